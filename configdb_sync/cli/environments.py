@@ -79,12 +79,12 @@ def status(
                 # Late: only this needs templates.
                 from configdb_sync.status_page.single_file import page
 
-                _write_page(file, page(api, SystemClock().now(), environment), "--html")
+                _write("page", file, page(api, SystemClock().now(), environment), "--html")
             if report is not None:
                 from configdb_sync.status_page.summary import summary_lines
 
                 now = SystemClock().now()
-                _write_page(report, "\n".join([*summary_lines(api, found, now - reach, now), ""]), "--report")
+                _write("report", report, "\n".join([*summary_lines(api, found, now - reach, now), ""]), "--report")
     code = _status_exit(found) if exit_code else Exit.OK
     if not output.is_own:
         output.show(found)
@@ -111,12 +111,12 @@ def _status_exit(found: list[dict[str, Any]]) -> Exit:
     return Exit.DRIFT if any(one["findings"] for one in found) else Exit.OK
 
 
-def _write_page(file: Path, text: str, option: str) -> None:
+def _write(what: str, file: Path, text: str, option: str) -> None:
     try:
         write_private(file, text)
     except OSError as error:
         raise SettingsError(
-            f"the page {file} can't be written: {error.strerror}", way_out=f"name another with {option}"
+            f"the {what} {file} can't be written: {error.strerror}", way_out=f"name another with {option}"
         ) from error
 
 

@@ -19,6 +19,7 @@ from configdb_sync.names import LevelPath, levels_of, one_line, place_of
 from configdb_sync.overrides import checks
 from configdb_sync.overrides.note_store import NoteStore, documents_with
 from configdb_sync.overrides.notes import Note, to_json
+from configdb_sync.store.findings import READ_ELSEWHERE
 
 _SHOWN = 60
 SettingsOf: TypeAlias = Callable[[Collection[tuple[str, str]] | None], Iterable[NodeSettings]]
@@ -31,8 +32,8 @@ def effect_text(key: KeyEffect) -> str:
         ("none", "equal"): "no effect: the value below it is the same",
         ("none", "hidden"): f"no effect: {hidden}",
         ("partial", "hidden"): hidden,
-        ("none", "other data source"): f"no effect: Puppet reads it from {key.data_source}",
-        ("partial", "other data source"): f"no effect on some nodes: Puppet reads it from {key.data_source}",
+        ("none", "other data source"): f"no effect: {READ_ELSEWHERE}{key.data_source}",
+        ("partial", "other data source"): f"no effect on some nodes: {READ_ELSEWHERE}{key.data_source}",
     }
     return why.get((key.effect, key.reason), "")
 

@@ -20,8 +20,6 @@ from configdb_sync.configdb.model import OVERRIDES, VALUES
 from configdb_sync.configdb.model import DocumentAddress as Document
 from configdb_sync.errors import MissingError, NodeError, ProductError, SettingsError
 from configdb_sync.hiera.lookup import HieraLookupError, Merge, parse_key
-from configdb_sync.names import levels_of as levels_at
-from configdb_sync.names import place_of
 from configdb_sync.overrides.notes import parse_duration
 from configdb_sync.queries import explanation
 from configdb_sync.queries.node_settings import read_settings
@@ -241,8 +239,7 @@ class StatusApi:
         owned = None if scope is None else owners
         changed = self._findings.changes(environment)
         items = environment_lists.finding_items(self._findings.open(environment), owned, changed)
-        text = query.get("text", "").casefold()
-        items = [one for one in items if any(text in str(value).casefold() for value in one.values())]
+        items = environment_lists.chosen_findings(items, query.get("text", ""))
         start = _place_after([environment_lists.finding_marker(one) for one in items], query.get("marker"))
         page = page_of(items[start:], limit, environment_lists.finding_marker)
         lately = self._findings.settled_since(since or self.clock.now() - _SETTLED, environment)
@@ -277,8 +274,10 @@ class StatusApi:
                 if isinstance(settings, NodeError):
                     raise refuse(404, f"node {node}: {settings.what}")
                 said = explanation.explain(client, found, settings, key, Merge(merge))
-            except (HieraLookupError, SettingsError) as error:
+            except HieraLookupError as error:
                 raise refuse(400, str(error)) from None
+            except SettingsError as error:
+                raise refuse(400, error.what) from None
             except MissingError:
                 raise refuse(404, f"ConfigDB has no settings of node {node} of environment {environment}") from None
         view = explanation.to_json(said, key, history.masker)
@@ -298,32 +297,19 @@ class StatusApi:
         addresses: Addresses,
     ) -> dict[str, tuple[str, ...]]:
         """Return which nodes drift, by the watch's last round, and which have overrides of their own, by ConfigDB."""
-        drifted = {
-            one.finding.node
-            for one in self._findings.open(environment)
-            if one.finding.kind in environment_lists.DRIFTED and (scope is None or one.finding.data_source in owned)
-        }
-        places: frozenset[str] = frozenset()
+        places, only = frozenset[str](), None if scope is None else owned
         if self.context.client is not None:
             client = self.context.client
 
             def overridden() -> frozenset[str]:
                 with contextlib.suppress(ProductError):
-                    found = client().overrides_of(environment)
-                    own = [one for one in found if scope is None or one.data_source in owned]
-                    return frozenset(place_of(levels_at(one.place)[-1:]) for one in own)
+                    return environment_lists.overridden_places(client().overrides_of(environment), only)
                 return frozenset()
 
             moment = int(self.clock.monotonic() / _MARKS_S)
             places = self.history.cache(("overridden", environment, scope), (moment, tuple(owned)), overridden)
-        marks = {}
-        for row in rows:
-            levels = addresses.of_node(row.node, row.fqdn) if places else None
-            own = levels is not None and place_of(levels[-1:]) in places
-            found = (*(["drifted"] if row.node in drifted else []), *(["overridden"] if own else []))
-            if found:
-                marks[row.node] = found
-        return marks
+        found = self._findings.open(environment)
+        return environment_lists.node_marks(rows, found, places, addresses, only)
 
     def document(self, place: ResourcePath, resource: Resource, query: Mapping[str, str]) -> StatusView:
         """Return what ``show`` asks for of a data source at a level: its leaves side by side, or its versions."""

@@ -10,18 +10,21 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from datetime import datetime
 from typing import Any
 
+from configdb_sync.addresses import Addresses
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.edits import shown_key
+from configdb_sync.configdb.model import OverrideNote
 from configdb_sync.errors import UnsupportedError
 from configdb_sync.names import levels_of, natural_key, place_of
 from configdb_sync.overrides.note_store import NoteStore
 from configdb_sync.queries.override_list import ListedOverride, effect_text, listed_overrides
 from configdb_sync.status_page.queries import History, SourceOwner
-from configdb_sync.store.findings import FindingKind, KeptFinding
-from configdb_sync.tenants.representations import moment
+from configdb_sync.status_page.representations import moment_text
+from configdb_sync.store.findings import READ_ELSEWHERE, FindingKind, KeptFinding
+from configdb_sync.store.states import NodeRow
 
 INEFFECTIVE, ENDING = "ineffective", "ending"
-DRIFTED = frozenset({FindingKind.DRIFT, FindingKind.WITHHELD})
+_DRIFTED = frozenset({FindingKind.DRIFT, FindingKind.WITHHELD})
 Item = dict[str, Any]
 
 
@@ -75,7 +78,7 @@ def override_items(
                 "data_source": document.data_source,
                 "tenant": None if owner is None else owner.tenant,
                 "effect": "none" if watched else key.effect,
-                "why": effect_text(key) or watched,
+                "why": _text(effect_text(key) or watched, owners if own else None),
             }
             noted = [note for note in one.notes if note.path[0] == key.key]
             items += [
@@ -84,14 +87,14 @@ def override_items(
                     "key": list(note.path),
                     "value": one.values[note.path],
                     "author": note.author,
-                    "time": _moment(note.time),
+                    "time": moment_text(note.time),
                     "reason": note.reason,
-                    "until": _moment(note.until),
+                    "until": moment_text(note.until),
                 }
                 for note in noted
             ]
             if not noted:
-                time = None if document.time is None else _moment(datetime.fromisoformat(document.time))
+                time = None if document.time is None else moment_text(datetime.fromisoformat(document.time))
                 more = {"author": document.author, "time": time, "reason": document.comment, "until": None}
                 items.append({**shared, "key": [key.key], **more})
     return sorted(items, key=_order)
@@ -107,7 +110,7 @@ def chosen_overrides(items: Iterable[Item], text: str, only: str, before: dateti
 
     ``only``: those without effect, or with an end; ``before``: those that end until then.
     """
-    last = _moment(before)
+    last = moment_text(before)
 
     def wanted(item: Item) -> bool:
         if only == INEFFECTIVE and item["effect"] not in {"none", "partial"}:
@@ -130,16 +133,16 @@ def finding_items(
     return [
         {
             "kind": one.finding.kind.value,
-            "text": one.finding.text,
+            "text": _text(one.finding.text, owned),
             "node": one.finding.node or None,
             "data_source": one.finding.data_source or None,
             "level": one.finding.level or None,
             "key": one.finding.key or None,
             "count": one.finding.count,
             "changes": list(changes.get(one.finding.identity, ())),
-            "first_seen_at": _moment(one.first_seen),
-            "last_seen_at": _moment(one.last_seen),
-            "settled_at": _moment(one.settled),
+            "first_seen_at": moment_text(one.first_seen),
+            "last_seen_at": moment_text(one.last_seen),
+            "settled_at": moment_text(one.settled),
         }
         for one in found
         if owned is None or one.finding.data_source in owned
@@ -151,9 +154,53 @@ def finding_marker(item: Mapping[str, Any]) -> str:
     return json.dumps([item[name] for name in ("kind", "node", "data_source", "level", "key")], separators=(",", ":"))
 
 
+def chosen_findings(items: Iterable[Item], text: str) -> list[Item]:
+    """Return the findings that contain a text, whatever its case."""
+    named = ("kind", "text", "node", "data_source", "level", "key")
+
+    def wanted(item: Item) -> bool:
+        parts = [*(item[name] or "" for name in named), *item["changes"]]
+        return any(text.casefold() in part.casefold() for part in parts)
+
+    return [item for item in items if wanted(item)]
+
+
+def overridden_places(found: Iterable[OverrideNote], owned: Collection[str] | None) -> frozenset[str]:
+    """Return the innermost levels, as places, that have overrides."""
+    return frozenset(place_of(levels_of(one.place)[-1:]) for one in found if owned is None or one.data_source in owned)
+
+
+def node_marks(
+    rows: Iterable[NodeRow],
+    found: Iterable[KeptFinding],
+    overridden: Collection[str],
+    addresses: Addresses,
+    owned: Collection[str] | None,
+) -> dict[str, tuple[str, ...]]:
+    """Return by node whether it is ``drifted``, by the watch's last round, or ``overridden``: has overrides of its own.
+
+    ``overridden``: the levels that have overrides. Nodes without a mark are left out.
+    """
+    drifted = {
+        one.finding.node
+        for one in found
+        if one.finding.kind in _DRIFTED and (owned is None or one.finding.data_source in owned)
+    }
+    marks = {}
+    for row in rows:
+        levels = addresses.of_node(row.node, row.fqdn) if overridden else None
+        own = levels is not None and place_of(levels[-1:]) in overridden
+        of_node = (*(["drifted"] if row.node in drifted else []), *(["overridden"] if own else []))
+        if of_node:
+            marks[row.node] = of_node
+    return marks
+
+
+def _text(text: str, owned: Collection[str] | None) -> str:
+    """Return why an override has no effect without the name of a data source that isn't the owner's (T12)."""
+    before, elsewhere, data_source = text.partition(READ_ELSEWHERE)
+    return text if owned is None or not elsewhere or data_source in owned else f"{before}{elsewhere}another data source"
+
+
 def _order(item: Item) -> Any:
     return [natural_key(part) for part in item["level"].values()], item["data_source"], item["key"]
-
-
-def _moment(time: datetime | None) -> str | None:
-    return None if time is None else moment(int(time.timestamp() * 1_000_000))

@@ -96,6 +96,18 @@ class Links:
         """Return the address of an environment's matrix."""
         return page_url(environment_page(self.scope, environment))
 
+    def tenants(self) -> str:
+        """Return the address of all tenants."""
+        return page_url(TENANTS)
+
+    def audit(self) -> str:
+        """Return the address of the audit trail."""
+        return page_url(AUDIT)
+
+    def tenant(self, tenant: str) -> str:
+        """Return the address of a tenant's environments."""
+        return page_url(environments_page(tenant))
+
     def runs(self, environment: int) -> str:
         """Return the address of its runs."""
         return page_url(environment_page(self.scope, environment, RouteKind.RUNS))

@@ -25,7 +25,7 @@ from configdb_sync.status_page.api import (
     StatusApi,
     StatusView,
 )
-from configdb_sync.status_page.page_urls import Links, environments_page, page_url
+from configdb_sync.status_page.page_urls import SIGN_IN, SIGN_OUT, Links, environments_page, page_url
 from configdb_sync.status_page.queries import History, StampedCache
 from configdb_sync.status_page.sessions import Sessions
 from configdb_sync.status_page.sign_in import SAFE, SignIn, form_parameters, page_answer
@@ -85,7 +85,7 @@ class Pages:
         try:
             shown = page_urls.page_route(target.segments)
             asked.append(Route(RouteKind.PAGE, shown.place))
-            if shown.document and shown != page_urls.AUDIT:
+            if shown.document in {SIGN_IN, SIGN_OUT}:
                 if self.sign_in is None:
                     raise refuse(404, "nobody needs to sign in here")
                 return self.sign_in.answer(environ, method, shown.document, target)

@@ -76,8 +76,8 @@ def _run_item(run: PastRun, failed: Mapping[str, int], scope: str | None) -> dic
         "environment": run.environment,
         "kind": run.kind,
         "stage": run.stage,
-        "started_at": _moment(run.started),
-        "finished_at": _moment(run.finished),
+        "started_at": moment_text(run.started),
+        "finished_at": moment_text(run.finished),
         "seconds": run.seconds,
         "outcome": run.outcome,
         "nodes": run.nodes,
@@ -203,8 +203,8 @@ def findings_view(
     shown = None
     if last_round is not None and scope is None:
         shown = {
-            "started_at": _moment(last_round.started),
-            "finished_at": _moment(last_round.finished),
+            "started_at": moment_text(last_round.started),
+            "finished_at": moment_text(last_round.finished),
             "outcome": last_round.outcome,
             "text": last_round.text,
         }
@@ -246,7 +246,7 @@ def node_items(
             "level": level(row),
             "statuses": statuses(row.states),
             "run": row.run,
-            "run_started_at": _moment(row.time),
+            "run_started_at": moment_text(row.time),
             "run_failed": row.failed,
             "marks": list(marks.get(row.node, ())),
             "problems": [{"data_source": one.data_source, "what": one.what} for one in row.problems],
@@ -302,7 +302,8 @@ def history_view(
 
 
 @lru_cache(maxsize=1024)
-def _moment(time: datetime | None) -> str | None:
+def moment_text(time: datetime | None) -> str | None:
+    """Return a time as the APIs write it; None if there is none."""
     return None if time is None else representations.moment(int(time.timestamp() * 1_000_000))
 
 

@@ -39,7 +39,9 @@ def summary_lines(
         yield from _runs(api, number, since)
         yield from _listed("Overrides changed", _changes(api, number, since))
         overrides = api.overrides(None, number, _all(api)).view["overrides"]
-        ending = [item for item in overrides if item["until"] and _moment(item["until"]) <= now + (now - since)]
+        ending = [
+            item for item in overrides if item["until"] and datetime.fromisoformat(item["until"]) <= now + (now - since)
+        ]
         yield from _listed(
             "Overrides that end soon", (f"{_override(item)}, until {_minute(item['until'])}" for item in ending)
         )
@@ -51,7 +53,11 @@ def summary_lines(
 
 
 def _runs(api: StatusApi, number: int, since: datetime) -> Iterator[str]:
-    runs = [one for one in api.runs(None, number, _all(api)).view["runs"] if _moment(one["started_at"]) >= since]
+    runs = [
+        one
+        for one in api.runs(None, number, _all(api)).view["runs"]
+        if datetime.fromisoformat(one["started_at"]) >= since
+    ]
     bad = [one for one in runs if one["outcome"] not in {"OK", AT_WORK}]
     written = sum(one["writes"] or 0 for one in runs)
     yield from ("", f"{count(len(runs), 'run')}, {len(bad)} with problems; {count(written, 'file')} written on nodes.")
@@ -84,6 +90,7 @@ def _changes(api: StatusApi, number: int, since: datetime) -> Iterator[str]:
         level = level_name(dict(levels_of(document.place)))
         place = ResourcePath(owner.tenant, number, document.data_source)
         view = api.document(place, owner.resource, {"show": "history", "level": level, "limit": str(MOST)}).view
+        where = f"{document.data_source} at {level or 'the root'}"
         older = view["versions_next"] is not None
         for version in view["versions"]:
             if datetime.fromisoformat(version["time"]) < since:
@@ -94,10 +101,9 @@ def _changes(api: StatusApi, number: int, since: datetime) -> Iterator[str]:
             for change in version["changes"] or ():
                 values = " -> ".join(part or "nothing" for part in (change["before"], change["after"]))
                 key = shown_key(tuple(change["key"]))
-                where = f"{document.data_source} at {level or 'the root'}"
                 yield f"{code(f'{key}: {values}')} in {code(where)}, {about}{why}"
         if older:
-            yield f"and older changes of {code(f'{document.data_source} at {level}')}"
+            yield f"and older changes of {code(where)}"
     if len(documents) > MOST:
         yield f"and of {len(documents) - MOST} more data sources"
 
@@ -127,10 +133,6 @@ def _finding(item: Mapping[str, Any]) -> str:
 
 def _all(api: StatusApi) -> dict[str, str]:
     return {"limit": str(api.context.limits.longest)}
-
-
-def _moment(text: str) -> datetime:
-    return datetime.fromisoformat(text)
 
 
 def _minute(text: str) -> str:

@@ -23,6 +23,8 @@ from configdb_sync.store.schema import FINDING_CHANGES, FINDINGS, WATCH_ROUNDS
 
 SKIPPED = "SKIPPED"
 """The outcome of a round that left the environment alone, since a run was at work; else an exit code's name."""
+READ_ELSEWHERE = "Puppet reads the key from "
+"""Begins why an override has no effect if another data source, which follows, has its key."""
 _KEPT = timedelta(days=30)
 _AT_ONCE = 500
 

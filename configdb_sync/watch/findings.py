@@ -11,7 +11,7 @@ from configdb_sync.configdb.model import OverrideNote
 from configdb_sync.errors import BusError, ConfigDBError, NailgunError, ProductError, UnsafeError
 from configdb_sync.exits import Exit, exit_of
 from configdb_sync.names import levels_of, natural_key, one_line, place_of
-from configdb_sync.store.findings import Finding, FindingKind
+from configdb_sync.store.findings import READ_ELSEWHERE, Finding, FindingKind
 from configdb_sync.store.runs import AT_WORK, PastRun
 from configdb_sync.sync.ineffective_overrides import IneffectiveReason
 from configdb_sync.sync.plan import DocumentChange, NodePlan, Plan
@@ -195,7 +195,7 @@ def _without_effect(plan: Plan, depth: int, listed: Iterable[OverrideNote]) -> I
         for idle in node.ineffective:
             place = idle.data_source, _innermost(idle.level), idle.key
             seen[place].add(node.node)
-            reasons[place] = f"Puppet reads the key from {idle.by}" if idle.by else _REASONS[idle.why]
+            reasons[place] = f"{READ_ELSEWHERE}{idle.by}" if idle.by else _REASONS[idle.why]
             if len(levels_of(idle.level)) == depth:
                 found.setdefault(place, reasons[place])
     for place, nodes in seen.items():

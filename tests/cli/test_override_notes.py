@@ -75,7 +75,7 @@ def test_what_another_data_source_hides_has_no_effect(synced: Product) -> None:
     good(synced, *hidden, "use_syslog", "--level", "nodes=1")
     good(synced, *hidden, "block.new", "--level", "nodes=1")
     shown = good(synced, "overrides", "--env", 5).out
-    assert "    use_syslog  (no effect: Puppet reads it from globals)\n" in shown
+    assert "    use_syslog  (no effect: Puppet reads the key from globals)\n" in shown
     assert "    block\n" in shown
     (document,) = good(synced, "overrides", "--env", 5, "-f", "json").json["overrides"]
     found = {one["key"]: (one["reason"], one["data_source"]) for one in document["keys"]}

@@ -17,7 +17,7 @@ from configdb_sync.status_page import queries
 from configdb_sync.status_page.api import StatusApi
 from configdb_sync.status_page.queries import History
 from configdb_sync.store.database import Database
-from configdb_sync.store.findings import Finding, FindingKind, Findings
+from configdb_sync.store.findings import READ_ELSEWHERE, Finding, FindingKind, Findings
 from configdb_sync.store.opening import open_store
 from configdb_sync.store.runs import PastRuns
 from configdb_sync.store.schema import NODES, OPEN_PROBLEMS, RECORDS, RUNS
@@ -145,4 +145,21 @@ def test_findings_settled_since_a_time(api: StatusApi, database: Database) -> No
     assert api.findings(None, ENV, {}).view["settled"] == []
     (one,) = api.findings(None, ENV, {}, then - timedelta(days=1)).view["settled"]
     assert one["kind"] == "run-failed"
+    findings.forget(ENV)
+
+
+def test_a_finding_names_no_data_source_of_another_tenant(api: StatusApi, database: Database) -> None:
+    """T12."""
+    findings, kind = Findings(database, ManualClock()), FindingKind.OVERRIDE_WITHOUT_EFFECT
+    hiding = {"a": "globals", "b": "plugins/theirs"}
+    found = [Finding(ENV, kind, READ_ELSEWHERE + by, data_source="astute", key=key) for key, by in hiding.items()]
+    findings.keep(ENV, found, lambda _: True)
+
+    def named(scope: str | None, **query: str) -> list[str]:
+        return [one["text"].removeprefix(READ_ELSEWHERE) for one in api.findings(scope, ENV, query).view["findings"]]
+
+    assert named(None) == ["globals", "plugins/theirs"]
+    assert named("admin") == ["globals", "another data source"]
+    assert named("admin", text="theirs") == []
+    assert named(None, text="None") == []  # a field without a value has no text
     findings.forget(ENV)
