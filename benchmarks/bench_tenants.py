@@ -36,16 +36,7 @@ from tests.peers import keystone, postgresql
 
 TENANTS = 100
 TIMES = itertools.count(1)
-HELLO = """
-from configdb_sync.web.service import Gunicorn, Listen, GunicornOptions
-BODY = b"x" * 600
-def app(environ, start_response):
-    start_response("200 OK", [("Content-Type", "application/json"), ("Content-Length", "600")])
-    return (BODY,)
-def ready(ports):
-    print(f"listens on http://127.0.0.1:{ports[0]}", flush=True)
-Gunicorn("hello", [Listen("127.0.0.1", 0)], GunicornOptions(), lambda _: (None, app), ready=ready).run()
-"""
+HELLO = (sys.executable, "-m", "benchmarks.hello_server")
 SERVE = (sys.executable, "-m", "configdb_sync", "tenants", "serve", "--admin", "127.0.0.1:0")
 
 WITHIN = ("--max-age", "600")
@@ -90,7 +81,7 @@ def served(folder: Path, url: str, what: str, full: bool) -> Iterator[Measure]:
         os.environ["CONFIGDB_SYNC_PACKAGES"] = sysconfig.get_path("purelib")
         theirs = stack.enter_context(keystone.running(folder / f"keystone-{what}", server))
         command = (*SERVE, "--state", str(state), "--database", url, "--auth", "keystone", *WITHIN)
-        hello, hello_pid = stack.enter_context(listening((sys.executable, "-c", HELLO)))
+        hello, hello_pid = stack.enter_context(listening(HELLO))
         mine, pid = stack.enter_context(listening(command, {**os.environ, **theirs.environ}))
         token = theirs.token()
         header = f"X-Auth-Token: {token}\r\n"

@@ -1,0 +1,28 @@
+"""The floor for a service: an application that does nothing, under the services' own web server."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+
+from configdb_sync.web.responses import ApiResponse
+from configdb_sync.web.service import Gunicorn, GunicornOptions, Listen
+
+BODY = b"x" * 600
+
+
+def hello(_environ: object, start_response: Callable[..., object]) -> Iterable[bytes]:
+    """Answer with as many bytes as a tenant's representation has."""
+    start_response("200 OK", [("Content-Type", "application/json"), ("Content-Length", str(len(BODY)))])
+    return (BODY,)
+
+
+if __name__ == "__main__":
+    Gunicorn(
+        "hello",
+        [Listen("127.0.0.1", 0)],
+        GunicornOptions(),
+        lambda _ports: (None, hello),
+        refused=lambda refusal: ApiResponse(refusal.status),
+        body_limit=0,
+        ready=lambda ports: print(f"listens on http://127.0.0.1:{ports[0]}", flush=True),
+    ).run()
