@@ -6,6 +6,7 @@ short HMAC under a key of the state folder: equal secrets look equal, and nobody
 
 from __future__ import annotations
 
+import functools
 import hashlib
 import hmac
 import re
@@ -40,6 +41,7 @@ Path = tuple[str, ...]
 """Keys (and list indexes as text) from a document's top level down."""
 
 
+@functools.lru_cache(maxsize=4096)  # the patterns are slow, and all nodes have the same few hundred names
 def is_secret_name(name: str) -> bool:
     """Tell whether everything below a key of this name is secret."""
     plain = _HUMP.sub("_", name)  # apiKey is api_key

@@ -116,7 +116,21 @@ def shown_value(path: Path, value: Slot, masker: Masker) -> str | None:
         return f"{{{len(value)} {'key' if len(value) == 1 else 'keys'}}}"
     if is_secret_path(path) and isinstance(value, list) and value:
         return masker.token(value)
-    text = json.dumps(masker.shown(path, value), ensure_ascii=False)
+    text = _list_start(path, value, masker) if isinstance(value, list) else _masked_json(path, value, masker)
     if len(text) > LONGEST_SHOWN:
         text = f"{text[: LONGEST_SHOWN - 1]}…"
     return "".join(character if character.isprintable() else f"\\u{ord(character):04x}" for character in text)
+
+
+def _masked_json(path: Path, value: Json, masker: Masker) -> str:
+    return json.dumps(masker.shown(path, value), ensure_ascii=False)
+
+
+def _list_start(path: Path, items: list[Json], masker: Masker) -> str:
+    """Return a list's text without the items that would be cut off: each node has lists of all nodes."""
+    text = ""
+    for item in items:
+        text += (", " if text else "") + _masked_json(path, item, masker)
+        if len(text) > LONGEST_SHOWN:
+            break
+    return f"[{text}]"
