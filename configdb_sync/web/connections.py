@@ -205,9 +205,10 @@ class Connection:
         return isinstance(self._body, Chunked)
 
     def decode(self) -> None:
-        """Put a body that came in chunks together. Raises ``ParseException`` and ``NoMoreData`` if they are broken."""
-        if self.chunked:
-            self.request.body = io.BytesIO(self.request.body.read())
+        """Make the body ready to be read. Raises ``ParseException`` and ``NoMoreData`` if its chunks are broken."""
+        assert self._source is not None
+        # gunicorn's reader copies a body kilobyte by kilobyte: only chunks need it.
+        self.request.body = io.BytesIO(self.request.body.read() if self.chunked else self._source.recv(self.taken))
 
     def expects_to_continue(self) -> bool:
         """Tell, once, whether the client waits for a word before it sends the body (RFC 9110 10.1.1)."""

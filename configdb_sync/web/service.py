@@ -9,6 +9,7 @@ from __future__ import annotations
 import ipaddress
 import json
 import logging
+import mmap
 import resource
 import socket
 import ssl
@@ -123,6 +124,31 @@ def check_bindable(listen: Listen, flag: str = "--listen") -> None:
         ) from None
 
 
+class WorkerLoads:
+    """How many connections each worker has, in memory that all of them share. Workers are known by their ``age``.
+
+    It is only advice, so there is no lock, and two workers may share a slot.
+    """
+
+    _SLOTS, _GONE = 64, 255
+
+    def __init__(self) -> None:
+        self._loads = mmap.mmap(-1, self._SLOTS)
+        self._loads[:] = bytes([self._GONE]) * self._SLOTS
+
+    def note(self, age: int, load: int) -> None:
+        """Note the load of a worker."""
+        self._loads[age % self._SLOTS] = min(load, self._GONE)
+
+    def forget(self, age: int) -> None:
+        """Note that a worker has ended."""
+        self.note(age, self._GONE)
+
+    def least(self) -> int:
+        """Return the load of the worker that has the least."""
+        return min(self._loads[:])
+
+
 class Gunicorn(BaseApplication):  # type: ignore[misc]  # gunicorn has no types
     """A service under gunicorn, with threads; ``run`` never returns but by ``SystemExit``.
 
@@ -149,6 +175,7 @@ class Gunicorn(BaseApplication):  # type: ignore[misc]  # gunicorn has no types
         self._name = name
         self._refused = refused
         self.body_limit = body_limit
+        self.loads = WorkerLoads()
         self._formatter = formatter
         self._listen = listen
         self._transport = transport
@@ -183,6 +210,7 @@ class Gunicorn(BaseApplication):  # type: ignore[misc]  # gunicorn has no types
             "when_ready": self._ready,
             "post_worker_init": self._started,
             "worker_exit": self._ended,
+            "child_exit": lambda _arbiter, worker: self.loads.forget(worker.age),
         }
         if transport.certificate is not None:
             settings.update(certfile=str(transport.certificate), keyfile=str(transport.key))

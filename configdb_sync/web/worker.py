@@ -24,6 +24,9 @@ from configdb_sync.web.connections import AnswerBuffer, Blocked, Connection, Pha
 from configdb_sync.web.framing import Arrived
 
 _SWEEP = 0.25
+_HEAD_START = 0.001
+"""Seconds that a worker with fewer connections has to take a new one. Else the first worker that wakes often takes all
+connections of a run, and keeps them while the others are idle."""
 _TURN = 1024 * 1024
 """Bytes that are read from one client before others have their turn."""
 
@@ -42,7 +45,7 @@ class Worker(ThreadWorker):  # type: ignore[misc]  # gunicorn has no types
     def __init__(self, *args: Any, **kwargs: Any) -> None:
         super().__init__(*args, **kwargs)
         self._connections: set[Connection] = set()
-        self._swept = 0.0
+        self._swept = self._notified = 0.0
         self._patience = connections.PATIENCE
         self._refusals = RefusalLog(self.log.warning)
 
@@ -50,6 +53,8 @@ class Worker(ThreadWorker):  # type: ignore[misc]  # gunicorn has no types
 
     def accept(self, listener: Any) -> None:
         """Take a client, in place of the one that has kept a connection unused for longest if there are too many."""
+        if self.app.loads.least() < min(self.nr_conns, self.cfg.threads):
+            time.sleep(_HEAD_START)
         try:
             sock, client = listener.accept()
         except (BlockingIOError, ConnectionAbortedError):
@@ -96,6 +101,14 @@ class Worker(ThreadWorker):  # type: ignore[misc]  # gunicorn has no types
                 self._late(connection)
         self._bound_memory()
         self._refusals.tick(now)
+
+    def notify(self) -> None:
+        """Tell the other workers how many connections this one has, and gunicorn that it lives."""
+        self.app.loads.note(self.age, self.nr_conns)
+        now = time.monotonic()
+        if now - self._notified >= _SWEEP:  # it changes a file, and the loop comes here twice in each request
+            self._notified = now
+            super().notify()
 
     def murder_pending(self) -> None:
         """Do nothing: all are looked at together."""
