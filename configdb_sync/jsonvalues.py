@@ -45,6 +45,7 @@ MAX_DEPTH = 200
 
 # Made once: json.dumps makes an encoder for each value.
 _CANONICAL = json.JSONEncoder(separators=(",", ":"), allow_nan=False, sort_keys=True)
+_COMPACT = json.JSONEncoder(separators=(",", ":"), allow_nan=False)
 
 
 def _refuse_constant(text: str) -> float:
@@ -156,6 +157,8 @@ def _ends_at(text: str, place: int) -> bool:
 
 
 def _end(text: str, place: int) -> int:
+    if text[place : place + 1] > " ":  # compact texts have no white space, and the pattern is slow to say so
+        return place
     found = _space(text, place)
     return found.end() if found else place
 
@@ -178,7 +181,13 @@ def check_depth(value: Json) -> None:
 
 def dumps(value: Json) -> str:
     """Return compact ASCII JSON in the value's own key order; ValueError for NaN and infinities."""
-    return json.dumps(value, separators=(",", ":"), allow_nan=False)
+    return _COMPACT.encode(value)
+
+
+def object_text(texts: Iterable[str]) -> str:
+    """Return an object's compact JSON from the ``"key":value`` of its members; they are copied once."""
+    parts = [part for text in texts for part in (",", text)]
+    return "".join(["{", *parts[1:], "}"])
 
 
 def packed(value: Document) -> bytes:
@@ -231,10 +240,8 @@ def value_digest(value: Json) -> str:
 
 def combine_digests(digests: Iterable[tuple[str, str]]) -> str:
     """Return a document's digest (hex) from its (key, value digest) pairs in any order."""
-    whole = hashlib.sha256()
-    for key, digest in sorted(digests):
-        whole.update(f"{encode_basestring_ascii(key)}:{digest}\n".encode("ascii"))
-    return whole.hexdigest()
+    lines = [f"{encode_basestring_ascii(key)}:{digest}\n" for key, digest in sorted(digests)]
+    return hashlib.sha256("".join(lines).encode("ascii")).hexdigest()
 
 
 def document_digest(document: Document) -> str:

@@ -14,6 +14,7 @@ from werkzeug.routing import BaseConverter, Map, MapAdapter, Rule
 from werkzeug.wrappers import Request, Response
 
 from configdb_sync.configdb_server import components, documents, environments, overrides
+from configdb_sync.configdb_server.contents import ContentReader
 from configdb_sync.configdb_server.document_paths import DocumentPath, EtagsPath, OverridesPath, id_or_name, read_path
 from configdb_sync.configdb_server.messages import (
     AUTHOR_HEADER,
@@ -27,12 +28,11 @@ from configdb_sync.configdb_server.messages import (
 from configdb_sync.configdb_server.schema import open_configdb
 from configdb_sync.errors import StateError
 from configdb_sync.store.database import Database
-from configdb_sync.store.gauges import KIND
 from configdb_sync.store.keyring import EncryptionKeyError
 from configdb_sync.web.access import Access, Caller, OpenAccess, has_token
 from configdb_sync.web.refusals import FAILED, RefusalError, refuse
 from configdb_sync.web.requests import client_address
-from configdb_sync.web.responses import ApiResponse, json_response
+from configdb_sync.web.responses import METRICS_TYPE, ApiResponse, json_response
 
 if TYPE_CHECKING:
     from _typeshed.wsgi import StartResponse, WSGIEnvironment
@@ -157,6 +157,7 @@ class ConfigDBApplication:
     behind_proxy: bool = field(kw_only=True)
     gauges: Gauges | None = field(default=None, kw_only=True)
     routes: MapAdapter = field(default_factory=lambda: _map().bind(""), init=False)
+    contents: ContentReader = field(default_factory=ContentReader, init=False)
 
     def __call__(self, environ: WSGIEnvironment, start_response: StartResponse) -> Iterable[bytes]:
         """Answer one request."""
@@ -176,7 +177,7 @@ class ConfigDBApplication:
                 return self._operating(path, request)
             author = self._author(request)
             handler, arguments = self._route(_path(request), request.method)
-            call = ConfigDBRequest(request, self.database, self.limits, author, self.clock)
+            call = ConfigDBRequest(request, self.database, self.limits, author, self.clock, self.contents)
             return handler(call, **arguments)
         except RefusalError as refusal:
             if refusal.status >= 500:
@@ -206,7 +207,7 @@ class ConfigDBApplication:
         if not has_token(request.environ, self.gauges.token):
             self._author(request)
         try:
-            return ApiResponse(200, self.gauges.text(), kind=KIND)
+            return ApiResponse(200, self.gauges.text(), kind=METRICS_TYPE)
         except StateError as error:
             raise refuse(503, "the database of runs can't be used now", ("Retry-After", "5")) from error
 

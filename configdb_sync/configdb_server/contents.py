@@ -10,13 +10,14 @@ import contextlib
 import hashlib
 import json
 import re
+import sys
+import threading
 import zlib
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from json.encoder import encode_basestring_ascii
-from typing import Any
+from typing import Any, NamedTuple
 
-from sqlalchemy import Connection, delete, exists
+from sqlalchemy import Connection, bindparam, delete, exists
 from sqlalchemy.exc import IntegrityError
 
 from configdb_sync.configdb_server.schema import contents, versions
@@ -28,6 +29,7 @@ from configdb_sync.jsonvalues import (
     dumps,
     loads,
     members,
+    object_text,
     value_digest,
 )
 from configdb_sync.store.database import Database
@@ -42,6 +44,7 @@ MAX_KEYS = 20_000
 
 _STRING = re.compile(r'"(?:[^"\\]++|\\.)*+"?', re.DOTALL)
 _FAST = 1  # a 220 KB document: 2 ms, and within a tenth of the size that the best level gives
+_COST_OF_KEY = 400  # bytes of the objects around a remembered key's texts
 _NUL = re.compile(r"(?<!\\)(?:\\\\)*\\u0000")
 
 
@@ -55,43 +58,56 @@ class DocumentContent:
     key_digests: Mapping[str, str]
 
 
-_known: dict[bytes, tuple[str, bool]] = {}
-"""What was found out of a value's text, by its digest: the value's digest, and whether it is written as we write it.
+class _Member(NamedTuple):
+    """A top-level key that was checked: the digest of its value, and ``"key":value`` as it is stored."""
 
-A fact of the text alone, so it is never out of date; nodes of an environment have most of their blocks in common, and a
-changed document most of those that it had.
-"""
-_MOST_KNOWN = 16_384
+    digest: str
+    text: str
 
 
-def content_of_text(text: str) -> DocumentContent:
-    """Return the content of a document given as JSON text.
+class ContentReader:
+    """Makes contents of JSON texts. Safe for several threads.
 
-    Raises ValueError for what is no JSON, ``RefusalError`` as ``content_of`` does.
+    Documents of a data source have most of their keys in common: a value whose text is that of the document before is
+    not parsed again. What is remembered follows from the text alone, so it is never out of date. ``budget``: about how
+    many bytes are remembered.
     """
-    if not text.lstrip(" \t\n\r").startswith("{"):
-        return content_of(loads(text))
-    digests: dict[str, str] = {}
-    texts: dict[str, str] = {}
-    for key, value, own in members(text):
-        if len(digests) == MAX_KEYS and key not in digests:
-            raise _too_many_keys()
-        name = hashlib.sha256(own.encode("utf-8", "surrogatepass")).digest()
-        known = _known.get(name)
-        if known is None:
-            check_depth([value])
-            texts[key] = checked_text(value)
-            digests[key] = value_digest(value)
-            if len(_known) >= _MOST_KNOWN:
-                _known.clear()
-            _known[name] = (digests[key], texts[key] == own)
-        else:
-            digests[key], compact = known
-            texts[key] = own if compact else dumps(value)
-    whole = ",".join(f"{encode_basestring_ascii(key)}:{value}" for key, value in texts.items())
-    if "\0" in "".join(texts):
-        raise _holds_nul()
-    return _content(f"{{{whole}}}", digests)
+
+    def __init__(self, budget: int = 32 << 20) -> None:
+        self._budget = budget
+        self._last: dict[str | int, tuple[int, dict[str, tuple[_Member, str]]]] = {}
+        self._cost = 0
+        self._lock = threading.Lock()
+
+    def read(self, data_source: str | int, text: str) -> DocumentContent:
+        """Return the content of a document of a data source (its name or id).
+
+        Raises ValueError for what is no JSON, ``RefusalError`` as ``content_of`` does.
+        """
+        if not text.lstrip(" \t\n\r").startswith("{"):
+            return content_of(loads(text))
+        _, known = self._last.get(data_source, (0, {}))
+        found: dict[str, tuple[_Member, str]] = {}
+        for key, value, own in members(text, known):
+            if len(found) == MAX_KEYS and key not in found:
+                raise _too_many_keys()
+            found[key] = value if isinstance(value, _Member) else _member(key, value), own
+        whole = object_text(member.text for member, _ in found.values())
+        cost = sum(map(sys.getsizeof, (data_source, text, whole))) + _COST_OF_KEY * (len(found) + 1)
+        self._remember(data_source, cost, found)
+        return _content(whole, {key: member.digest for key, (member, _) in found.items()})
+
+    def _remember(self, data_source: str | int, cost: int, found: dict[str, tuple[_Member, str]]) -> None:
+        with self._lock:
+            self._cost += cost - self._last.pop(data_source, (0, {}))[0]
+            self._last[data_source] = cost, found
+            while self._cost > self._budget:
+                self._cost -= self._last.pop(next(iter(self._last)))[0]
+
+
+def _member(key: str, value: Json) -> _Member:
+    check_depth([value])
+    return _Member(value_digest(value), f"{checked_text(key)}:{checked_text(value)}")
 
 
 def content_of(document: Json) -> DocumentContent:
@@ -115,14 +131,14 @@ def checked_text(value: Json) -> str:
     """Return the JSON text of a value that came from a client. Raises ``RefusalError`` 422 if it holds NUL."""
     text = dumps(value)
     if "\\u0000" in text and _NUL.search(text):
-        raise _holds_nul()
+        raise refuse(422, "a text or a key in the body holds the character NUL (\\u0000)")
     return text
 
 
 def check_count(text: str, what: str) -> None:
     """Raise ``RefusalError`` 413 if a JSON text holds more than ``MAX_VALUES`` values. ``what`` names it."""
-    # What stands in strings counts only for the first look, which costs next to nothing.
-    if _count(text) > MAX_VALUES and _count(_STRING.sub("", text)) > MAX_VALUES:
+    # What stands in strings counts only for the first looks, which cost next to nothing.
+    if len(text) > MAX_VALUES and _count(text) > MAX_VALUES and _count(_STRING.sub("", text)) > MAX_VALUES:
         raise refuse(413, f"{what} holds more than {MAX_VALUES} values")
 
 
@@ -132,10 +148,6 @@ def _count(text: str) -> int:
 
 def _too_many_keys() -> RefusalError:
     return refuse(413, f"a document has at most {MAX_KEYS} keys at its top")
-
-
-def _holds_nul() -> RefusalError:
-    return refuse(422, "a text or a key in the body holds the character NUL (\\u0000)")
 
 
 def type_name(value: Json) -> str:
@@ -181,12 +193,16 @@ def digests_of(packed: bytes) -> dict[str, str]:
     return {key: digests[64 * place : 64 * place + 64] for place, key in enumerate(keys)}
 
 
+_SWEEP_ALL = delete(contents).where(~exists().where(versions.c.content == contents.c.address))
+_SWEEP = _SWEEP_ALL.where(contents.c.address.in_(bindparam("addresses")))
+
+
 def sweep(connection: Connection, addresses: list[str] | None = None) -> None:
     """Delete the contents, all or those given, that no version refers to."""
-    statement = delete(contents).where(~exists().where(versions.c.content == contents.c.address))
-    if addresses is not None:
-        statement = statement.where(contents.c.address.in_(addresses))
-    connection.execute(statement)
+    if addresses is None:
+        connection.execute(_SWEEP_ALL)
+    else:
+        connection.execute(_SWEEP, {"addresses": addresses})
 
 
 EMPTY = DocumentContent("{}", hashlib.sha256(b"{}").hexdigest(), EMPTY_DIGEST, {})

@@ -8,11 +8,12 @@ integer is an id, unless it is in another script's digits.
 from __future__ import annotations
 
 import contextlib
+import functools
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any, Literal, TypeAlias
 
-from sqlalchemy import BigInteger, Connection, Row, Select, Text, bindparam, select
+from sqlalchemy import BigInteger, Connection, Row, Select, Text, bindparam, func, select, true
 
 from configdb_sync.configdb_server import schema
 from configdb_sync.names import NAME_LIMIT
@@ -127,6 +128,7 @@ def _document(levels: Levels, rest: list[str]) -> DocumentPath | None:
 ROOT = ("", "")
 
 _ENVIRONMENTS = schema.environments
+_DOCUMENTS = schema.documents
 _LEVELS = schema.hierarchy_levels
 _LINKS = schema.environment_components
 _DEFINITIONS = schema.resource_definitions
@@ -146,27 +148,43 @@ class DocumentPlace:
         return self.levels[-1] if self.levels else ROOT
 
 
-def _query(*, by_name: bool) -> Select[Any]:
+@functools.cache
+def _query(locked: Kind | None, *, by_name: bool) -> Select[Any]:
     wanted = (
         _DEFINITIONS.c.name == bindparam("resource", type_=Text)
         if by_name
         else _DEFINITIONS.c.id == bindparam("resource", type_=BigInteger)
     )
     definitions = _LINKS.join(_DEFINITIONS, (_LINKS.c.component_id == _DEFINITIONS.c.component_id) & wanted)
-    return (
+    environment = bindparam("environment", type_=BigInteger)
+    place = (
         select(_LEVELS.c.name.label("level"), _DEFINITIONS.c.id.label("definition"))
-        .select_from(
-            _ENVIRONMENTS.outerjoin(_LEVELS, _LEVELS.c.environment_id == _ENVIRONMENTS.c.id).outerjoin(
-                definitions, _LINKS.c.environment_id == _ENVIRONMENTS.c.id
-            )
-        )
-        .where(_ENVIRONMENTS.c.id == bindparam("environment"))
+        .select_from(_ENVIRONMENTS)
+        .outerjoin(_LEVELS, _LEVELS.c.environment_id == _ENVIRONMENTS.c.id)
+        .outerjoin(definitions, _LINKS.c.environment_id == _ENVIRONMENTS.c.id)
+        .where(_ENVIRONMENTS.c.id == environment)
         .order_by(_LEVELS.c.position, _DEFINITIONS.c.id)
     )
+    if locked is None:
+        return place
+    definition = (
+        select(func.min(_DEFINITIONS.c.id)).select_from(definitions).where(_LINKS.c.environment_id == environment)
+    )
+    half = (_DOCUMENTS.c[f"{locked}_{name}"].label(name) for name in ("version", "digest", "content"))
+    document = (
+        select(_DOCUMENTS.c.id, *half)
+        .where(
+            _DOCUMENTS.c.environment_id == environment,
+            _DOCUMENTS.c.definition_id == definition.scalar_subquery(),
+            _DOCUMENTS.c.level == bindparam("level"),
+            _DOCUMENTS.c.level_value == bindparam("value"),
+        )
+        .with_for_update()
+        .subquery()
+    )
+    return place.outerjoin_from(_ENVIRONMENTS, document, true()).add_columns(*document.c)
 
 
-_BY_NAME = _query(by_name=True)
-_BY_ID = _query(by_name=False)
 _ALL = (
     select(_LEVELS.c.name.label("level"))
     .select_from(_ENVIRONMENTS.outerjoin(_LEVELS, _LEVELS.c.environment_id == _ENVIRONMENTS.c.id))
@@ -181,14 +199,28 @@ def find_document(connection: Connection, environment: int, path: DocumentPath) 
     Raises ``RefusalError``: 404 for an environment, level or definition that isn't there, 409 for a name that two of
     the environment's components have.
     """
+    return _find(connection, environment, path, None)[0]
+
+
+def lock_document(connection: Connection, environment: int, path: DocumentPath) -> tuple[DocumentPlace, Row[Any]]:
+    """Return the place as ``find_document`` does, and the document's row, which the same statement locks.
+
+    The row has its ``id``, and ``version``, ``digest`` and ``content`` of the path's half; all None if none is stored.
+    """
+    return _find(connection, environment, path, path.kind)
+
+
+def _find(
+    connection: Connection, environment: int, path: DocumentPath, locked: Kind | None
+) -> tuple[DocumentPlace, Row[Any]]:
     levels, resource = path.levels, path.resource
     rows: Sequence[Row[Any]] = ()
     if is_id(environment):
         # An id that no database holds is asked for as one that none has.
         key = resource if isinstance(resource, str) or is_id(resource) else -1
-        rows = connection.execute(
-            _BY_NAME if isinstance(resource, str) else _BY_ID, {"environment": environment, "resource": key}
-        ).all()
+        level, value = levels[-1] if levels else ROOT
+        parameters = {"environment": environment, "resource": key, "level": level, "value": value}
+        rows = connection.execute(_query(locked, by_name=isinstance(resource, str)), parameters).all()
     check_levels(environment, [row.level for row in rows], levels)
     found = sorted({row.definition for row in rows if row.definition is not None})
     if not found:
@@ -199,7 +231,7 @@ def find_document(connection: Connection, environment: int, path: DocumentPath) 
             409,
             f"resource definition {quoted(resource)} is ambiguous in environment {environment}: use an id of {ids}",
         )
-    return DocumentPlace(environment, found[0], levels)
+    return DocumentPlace(environment, found[0], levels), rows[0]
 
 
 def check_chain(connection: Connection, environment: int, levels: Levels) -> None:

@@ -13,11 +13,11 @@ from sqlalchemy import Connection
 from configdb_sync.configdb import level_merge
 from configdb_sync.configdb_server import schema
 from configdb_sync.configdb_server.contents import EMPTY, DocumentContent, columns_of, digests_of, sweep
-from configdb_sync.configdb_server.document_paths import ROOT, DocumentPlace, Kind
+from configdb_sync.configdb_server.document_paths import ROOT, DocumentPath, DocumentPlace, Kind, lock_document
 from configdb_sync.configdb_server.messages import Authorship, ConfigDBRequest
 from configdb_sync.jsonvalues import EMPTY_DIGEST, combine_digests
 from configdb_sync.names import place_of
-from configdb_sync.store.database import Database, insert_of
+from configdb_sync.store.database import insert_of
 from configdb_sync.web.refusals import refuse
 from configdb_sync.web.requests import Preconditions
 
@@ -99,7 +99,9 @@ def _chain(depth: int, *, bodies: bool) -> sa.CompoundSelect[Any]:
 
 
 _OF_DEFINITION = _DOCUMENTS.c.definition_id == sa.bindparam("definition", type_=sa.BigInteger)
-_LOCKED = sa.select(*_columns()).where(*at_place(0), _OF_DEFINITION).with_for_update()
+_KEY_DIGESTS = sa.select(_CONTENTS.c.address, _CONTENTS.c.key_digests).where(
+    _CONTENTS.c.address.in_(sa.bindparam("addresses"))
+)
 _BODY = sa.select(_CONTENTS.c.body).where(_CONTENTS.c.address == sa.bindparam("address", type_=sa.Text))
 
 
@@ -129,11 +131,8 @@ def read_one(connection: Connection, place: DocumentPlace) -> Both:
 def _rows(
     connection: Connection, place: DocumentPlace, chain: Sequence[tuple[str, str]], *, bodies: bool
 ) -> Iterable[Any]:
-    return connection.execute(_chain(len(chain), bodies=bodies), _parameters(place, chain))
-
-
-def _parameters(place: DocumentPlace, chain: Sequence[tuple[str, str]]) -> dict[str, Any]:
-    return {**chain_parameters(place.environment, chain), "definition": place.definition}
+    parameters = {**chain_parameters(place.environment, chain), "definition": place.definition}
+    return connection.execute(_chain(len(chain), bodies=bodies), parameters).all()
 
 
 def effective_digest(connection: Connection, chain: Sequence[Both]) -> str:
@@ -161,9 +160,7 @@ def key_digests(connection: Connection, addresses: Iterable[str | None]) -> dict
     found: dict[str | None, dict[str, str]] = {None: {}}
     for start in range(0, len(wanted), 500):
         part = wanted[start : start + 500]
-        rows = connection.execute(
-            sa.select(_CONTENTS.c.address, _CONTENTS.c.key_digests).where(_CONTENTS.c.address.in_(part))
-        )
+        rows = connection.execute(_KEY_DIGESTS, {"addresses": part}).all()
         found.update((row.address, digests_of(row.key_digests)) for row in rows)
     return found
 
@@ -179,8 +176,8 @@ class Changed:
 def change(
     request: ConfigDBRequest,
     connection: Connection,
-    place: DocumentPlace,
-    kind: Kind,
+    environment: int,
+    path: DocumentPath,
     *,
     preconditions: Preconditions,
     authorship: Authorship,
@@ -190,13 +187,18 @@ def change(
     """Replace one half by what ``new`` makes of it; an equal document changes nothing, not even the history.
 
     The row is locked from the look at the present state to the end. ``new`` gets the half with its body only if
-    ``must_exist``. Raises ``RefusalError``: 412 if a condition fails, 404 if it must exist and doesn't.
+    ``must_exist``. Raises ``RefusalError``: 412 if a condition fails, 404 if it must exist and doesn't, and as
+    ``find_document``.
     """
-    row = _lock(request.database, connection, place, create=not must_exist)
-    if row is None:
+    kind = path.kind
+    place, row = lock_document(connection, environment, path)
+    if row.id is None and not must_exist:
+        _create(connection, place)
+        place, row = lock_document(connection, environment, path)
+    if row.id is None:
         where = f"{place_of(place.levels)} of environment {place.environment}"
         raise refuse(404, f"nothing is stored for resource definition {place.definition} at {where}")
-    present = both_of(row).half(kind)
+    present = Half(row.version, row.digest, row.content)
     if not preconditions.hold(present.digest, exists=present.version > 0):
         raise refuse(412, f"the {kind} aren't what the condition names", ("ETag", f'"{present.digest}"'))
     if must_exist and present.address is not None:
@@ -248,14 +250,15 @@ def _writes(dialect: str, kind: str) -> Sequence[Any]:
     return (document.add_cte(content.cte("new_content"), version.cte("new_version")),)
 
 
-def _lock(database: Database, connection: Connection, place: DocumentPlace, *, create: bool) -> Any:
+@functools.cache
+def _new_document(dialect: str) -> Any:
+    return insert_of(dialect)(_DOCUMENTS).on_conflict_do_nothing()
+
+
+def _create(connection: Connection, place: DocumentPlace) -> None:
     level, value = place.own
-    key = _parameters(place, [place.own])
-    found = connection.execute(_LOCKED, key).first()
-    if found is not None or not create:
-        return found
     connection.execute(
-        database.insert(_DOCUMENTS).on_conflict_do_nothing(),
+        _new_document(connection.dialect.name),
         {
             "environment_id": place.environment,
             "definition_id": place.definition,
@@ -265,13 +268,19 @@ def _lock(database: Database, connection: Connection, place: DocumentPlace, *, c
             "overrides_digest": EMPTY.digest,
         },
     )
-    return connection.execute(_LOCKED, key).one()
+
+
+_PRUNE = (
+    sa.delete(_VERSIONS)
+    .where(
+        _VERSIONS.c.document_id == sa.bindparam("document"),
+        _VERSIONS.c.kind == sa.bindparam("kind"),
+        _VERSIONS.c.number <= sa.bindparam("upto"),
+    )
+    .returning(_VERSIONS.c.content)
+)
 
 
 def _prune(connection: Connection, document: int, kind: Kind, upto: int) -> None:
-    gone = connection.execute(
-        sa.delete(_VERSIONS)
-        .where(_VERSIONS.c.document_id == document, _VERSIONS.c.kind == kind, _VERSIONS.c.number <= upto)
-        .returning(_VERSIONS.c.content)
-    ).scalars()
+    gone = connection.scalars(_PRUNE, {"document": document, "kind": kind, "upto": upto}).all()
     sweep(connection, sorted(set(gone)))

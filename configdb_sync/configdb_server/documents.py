@@ -94,7 +94,7 @@ def get_document(request: ConfigDBRequest, environment: int, path: DocumentPath)
 def put_document(request: ConfigDBRequest, environment: int, path: DocumentPath) -> ApiResponse:
     """PUT .../values or .../overrides: replaces the whole document; 412 if a condition fails."""
     with request.missing_first(lambda connection: find_document(connection, environment, path)):
-        content = request.document()
+        content = request.document(path.resource)
     return _written(request, environment, path, lambda _: content)
 
 
@@ -124,12 +124,11 @@ def _written(
     preconditions, authorship = request.preconditions(), request.authorship()
 
     def work(connection: Connection) -> Changed:
-        place = find_document(connection, environment, path)
         return change(
             request,
             connection,
-            place,
-            path.kind,
+            environment,
+            path,
             preconditions=preconditions,
             authorship=authorship,
             new=new,
@@ -240,7 +239,7 @@ def revert(request: ConfigDBRequest, environment: int, path: DocumentPath) -> Ap
         content = DocumentContent(text_of(old.body), address, old.digest, digests)
         said = authorship if authorship.comment else replace(authorship, comment=f"revert to version {old.version}")
         return change(
-            request, connection, place, path.kind, preconditions=preconditions, authorship=said, new=lambda _: content
+            request, connection, environment, path, preconditions=preconditions, authorship=said, new=lambda _: content
         )
 
     changed = change_contents(request.database, environment, work)
@@ -333,7 +332,7 @@ def _read(
     connection: Connection, environment: int, chain: list[tuple[str, str]]
 ) -> dict[int, dict[tuple[str, str], Both]]:
     found: dict[int, dict[tuple[str, str], Both]] = defaultdict(dict)
-    for row in connection.execute(_all_documents(len(chain)), chain_parameters(environment, chain)):
+    for row in connection.execute(_all_documents(len(chain)), chain_parameters(environment, chain)).all():
         documents = found[row.definition]
         if row.level is not None:
             documents[row.level, row.level_value] = both_of(row)

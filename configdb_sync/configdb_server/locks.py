@@ -22,7 +22,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TypeVar
 
-from sqlalchemy import Connection, TextClause, text
+from sqlalchemy import Connection, Integer, bindparam, func, select
 
 from configdb_sync.store.database import Database
 
@@ -32,40 +32,27 @@ Work = Callable[[Connection], Result]
 _CATALOG, _ENVIRONMENT = 0x636F6E66, 0x636F6E67
 """PostgreSQL's first key of advisory locks: any numbers, the same in all processes."""
 
-_CONTENTS = text(
-    "SELECT pg_advisory_xact_lock_shared(:catalog, 0), pg_advisory_xact_lock_shared(:environment, :number)"
-).bindparams(catalog=_CATALOG, environment=_ENVIRONMENT)
-_PLACES = text(
-    "SELECT pg_advisory_xact_lock_shared(:catalog, 0), pg_advisory_xact_lock(:environment, :number)"
-).bindparams(catalog=_CATALOG, environment=_ENVIRONMENT)
-_ALL = text("SELECT pg_advisory_xact_lock(:catalog, 0)").bindparams(catalog=_CATALOG)
+_NUMBER = bindparam("number", type_=Integer)
+_SHARED, _EXCLUSIVE = func.pg_advisory_xact_lock_shared, func.pg_advisory_xact_lock
+_CONTENTS = select(_SHARED(_CATALOG, 0), _SHARED(_ENVIRONMENT, _NUMBER))
+_PLACES = select(_SHARED(_CATALOG, 0), _EXCLUSIVE(_ENVIRONMENT, _NUMBER))
+_ALL = select(_EXCLUSIVE(_CATALOG, 0))
 
 
 def change_contents(database: Database, environment: int, work: Work[Result]) -> Result:
     """Return what ``work`` does to documents of an environment, whose structure stays as it is meanwhile."""
     # A content that another transaction's sweep takes away at this moment breaks the version's foreign key.
-    return _locked(database, work, _CONTENTS, meeting=True, number=_key(environment))
+    return database.write(work, meeting=True, locks=(_CONTENTS, {"number": _key(environment)}))
 
 
 def change_places(database: Database, environment: int, work: Work[Result]) -> Result:
     """Return what ``work`` does to one environment; nothing is written in it meanwhile."""
-    return _locked(database, work, _PLACES, number=_key(environment))
+    return database.write(work, locks=(_PLACES, {"number": _key(environment)}))
 
 
 def change_catalog(database: Database, work: Work[Result]) -> Result:
     """Return what ``work`` does to components, definitions or the set of environments; it is alone meanwhile."""
-    return _locked(database, work, _ALL)
-
-
-def _locked(
-    database: Database, work: Work[Result], locks: TextClause, *, meeting: bool = False, **values: int
-) -> Result:
-    def locked(connection: Connection) -> Result:
-        if database.postgresql:
-            connection.execute(locks, values)
-        return work(connection)
-
-    return database.write(locked, meeting=meeting)
+    return database.write(work, locks=(_ALL, {}))
 
 
 def _key(environment: int) -> int:

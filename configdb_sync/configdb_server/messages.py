@@ -17,10 +17,10 @@ from werkzeug.wrappers import Request
 
 from configdb_sync import __version__, jsonvalues
 from configdb_sync.configdb_server.contents import (
+    ContentReader,
     DocumentContent,
     check_count,
     checked_text,
-    content_of_text,
     type_name,
 )
 from configdb_sync.configdb_server.document_paths import MAX_ID, quoted
@@ -76,6 +76,7 @@ class ConfigDBRequest:
     limits: ServerLimits
     author: str
     clock: Callable[[], datetime]
+    contents: ContentReader
 
     @property
     def environ(self) -> Environ:
@@ -91,9 +92,9 @@ class ConfigDBRequest:
         """Return the JSON value of the body. Raises ``RefusalError`` 400, 413, 415."""
         return self._read(jsonvalues.loads)
 
-    def document(self) -> DocumentContent:
+    def document(self, data_source: str | int) -> DocumentContent:
         """Return the document in the body, ready to be stored. Raises ``RefusalError`` 400, 413, 415, 422."""
-        return self._read(content_of_text)
+        return self._read(lambda text: self.contents.read(data_source, text))
 
     def _read(self, convert: Callable[[str], Result]) -> Result:
         text = self._text()

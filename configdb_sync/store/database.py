@@ -9,9 +9,10 @@ to be stored: they may be passwords. PostgreSQL may go away and come back, even 
 from __future__ import annotations
 
 import contextlib
+import functools
 import itertools
 from collections import deque
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Any, Generic, TypeVar
 
@@ -43,6 +44,16 @@ COMMITS = sa.Table(
     sa.Column("time", sa.DateTime(timezone=True), nullable=False, server_default=sa.func.now(), index=True),
 )
 """The writes of a day: in every database on PostgreSQL, beside its other tables."""
+_SIGN = sa.insert(COMMITS).values(token=sa.bindparam("token"), attempt=sa.bindparam("attempt"))
+
+Locks = tuple[sa.Select[Any], Mapping[str, Any]]
+"""A statement, made once, that takes PostgreSQL's advisory locks, and its parameters."""
+
+
+@functools.cache
+def _signing(locks: sa.Select[Any] | None) -> sa.Executable:
+    """Return the statement that stores a write's token and takes its locks: a round trip is a tenth of a PUT."""
+    return _SIGN if locks is None else locks.add_cte(_SIGN.cte("signed"))
 
 
 def insert_of(dialect: str) -> Callable[[sa.Table], Any]:
@@ -73,14 +84,15 @@ class _SignedWrite(Generic[Result]):
 
     work: Callable[[Connection], Result]
     token: str
+    locks: Locks | None
     results: list[Result] = field(default_factory=list)
     unknown: bool = False
 
     def attempt(self, connection: Connection) -> None:
         """Do the work in a transaction that is open."""
+        locks, values = self.locks or (None, {})
+        connection.execute(_signing(locks), {**values, "token": self.token, "attempt": len(self.results)})
         self.results.append(self.work(connection))
-        row = {"token": self.token, "attempt": len(self.results) - 1}
-        connection.execute(sa.insert(COMMITS), row)
 
     def stored(self, connection: Connection) -> bool:
         """Tell whether an attempt was committed; its result is then the last one."""
@@ -130,12 +142,10 @@ class Database:
         self._written = itertools.count(1)
         self._cursors: deque[Any] = deque()
         self._driver_error: type[Exception] = self._engine.dialect.loaded_dbapi.Error
-        self._reader = self._engine.execution_options(isolation_level="AUTOCOMMIT") if self.postgresql else self._engine
-        self._snapshot = self._engine.execution_options(
-            **{"isolation_level": "REPEATABLE READ", "postgresql_readonly": True}
-            if self.postgresql
-            else {"configdb_begin": "BEGIN"}
-        )
+        self._reader = self._snapshot = self._engine
+        if self.postgresql:
+            self._reader = self._engine.execution_options(isolation_level="AUTOCOMMIT")
+            self._snapshot = self._engine.execution_options(isolation_level="REPEATABLE READ", postgresql_readonly=True)
 
     def close(self) -> None:
         """Close the connections that no one uses."""
@@ -157,19 +167,27 @@ class Database:
 
         def once() -> Result:
             with reader.connect() as connection:
-                return work(connection)
+                if snapshot and not self.postgresql:
+                    connection.exec_driver_sql("BEGIN")
+                result = work(connection)
+                # At a ROLLBACK psycopg drops its prepared statements, and PostgreSQL plans each of them anew.
+                connection.commit()
+                return result
 
         return self._tried(once, meeting=False)
 
-    def write(self, work: Callable[[Connection], Result], *, meeting: bool = False) -> Result:
+    def write(
+        self, work: Callable[[Connection], Result], *, meeting: bool = False, locks: Locks | None = None
+    ) -> Result:
         """Return what ``work`` does in one transaction; it may be run again from the start.
 
         ``meeting``: a broken constraint means that another writer got in between, so the write is tried again;
         otherwise the caller gets ``IntegrityError``. A result was stored. If the error of ``unavailable`` is raised,
-        it wasn't, or this can't be known.
+        it wasn't, or this can't be known. ``locks`` are taken first; SQLite, with one writer at a time, needs none.
         """
         if self.signed:
-            return self._write_signed(_SignedWrite(work, new_call_id()), meeting=meeting)
+            return self._write_signed(_SignedWrite(work, new_call_id(), locks), meeting=meeting)
+        assert locks is None or not self.postgresql  # once it is opened, its writes are signed
 
         def once() -> Result:
             try:
@@ -212,8 +230,10 @@ class Database:
     @contextlib.contextmanager
     def transaction(self) -> Iterator[Connection]:
         """A writing transaction as a context, never repeated. Raises ``OutcomeUnknownError`` if its end isn't known."""
-        with self._engine.connect().execution_options(configdb_begin="BEGIN IMMEDIATE") as connection:
+        with self._engine.connect() as connection:
             transaction = connection.begin()
+            if not self.postgresql:
+                connection.exec_driver_sql("BEGIN IMMEDIATE")
             yield connection
             try:
                 transaction.commit()

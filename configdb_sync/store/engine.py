@@ -16,7 +16,7 @@ from typing import Any
 from urllib.parse import quote
 
 import sqlalchemy
-from sqlalchemy import Connection, Engine, ExceptionContext, event
+from sqlalchemy import Engine, ExceptionContext, event
 from sqlalchemy.exc import ArgumentError, DBAPIError, NoSuchModuleError, OperationalError
 
 from configdb_sync.clock import Clock
@@ -140,7 +140,6 @@ def engine_of(url: sqlalchemy.URL, what: str, connections: int) -> Engine:
         event.listen(engine, "handle_error", _leave_standby)
     else:
         event.listen(engine, "connect", _set_up_sqlite)
-        event.listen(engine, "begin", _begin_sqlite)
     return engine
 
 
@@ -160,12 +159,9 @@ def _set_up_sqlite(connection: Any, _record: object) -> None:
     cursor = connection.cursor()
     cursor.execute("PRAGMA foreign_keys=ON")
     cursor.execute("PRAGMA synchronous=FULL")
+    # KiB, for each of a dozen connections. Another one's write empties it anyway, and the kernel has the pages.
+    cursor.execute("PRAGMA cache_size=-256")
     cursor.close()
-
-
-def _begin_sqlite(connection: Connection) -> None:
-    if (begin := connection.get_execution_options().get("configdb_begin")) is not None:
-        connection.exec_driver_sql(begin)
 
 
 def use_wal(execute: Callable[[str], object]) -> None:

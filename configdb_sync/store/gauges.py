@@ -21,8 +21,6 @@ from configdb_sync.store.tenant_schema import HOLDINGS, TENANTS
 if TYPE_CHECKING:
     from prometheus_client.core import GaugeMetricFamily
 
-KIND = "text/plain; version=0.0.4; charset=utf-8"
-"""The media type of the text."""
 GAUGES = {
     "last_run_timestamp_seconds": "When the last run that has ended began",
     "last_run_success": "Whether the last run that has ended did all that it had to",

@@ -18,7 +18,7 @@ from configdb_sync.tenants import api_schemas
 from configdb_sync.tenants.moves import NAMESPACE
 from configdb_sync.tenants.paths import ID_RULES, LONGEST_ID
 from configdb_sync.tenants.requests import Context, TenantRequest
-from configdb_sync.web.responses import ApiResponse, json_response
+from configdb_sync.web.responses import METRICS_TYPE, ApiResponse, json_response
 
 ID_PATTERN = "[^/]+"
 """The pattern of the source document, in XML Schema, which can't contain NUL anyway."""
@@ -158,7 +158,7 @@ def show_metrics(context: Context, request: TenantRequest) -> ApiResponse:
     told = {"outbox_waiting": ("Changes that ConfigDB has yet to follow", float(count))}
     own = b"" if context.meter is None else context.meter.text(told)
     environments = gauges.gauges_text(context.registry.database, request.clock)
-    return ApiResponse(200, own + environments, kind=gauges.KIND)
+    return ApiResponse(200, own + environments, kind=METRICS_TYPE)
 
 
 def calls(*, public: bool) -> dict[str, _Codes]:

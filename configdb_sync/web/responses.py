@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 from typing import Any
 
 from werkzeug.datastructures import Headers
@@ -11,6 +11,8 @@ from werkzeug.wrappers import Response
 from configdb_sync import jsonvalues
 
 HeaderLines = tuple[tuple[str, str], ...]
+METRICS_TYPE = "text/plain; version=0.0.4; charset=utf-8"
+"""The media type of metrics in Prometheus's text format."""
 
 
 class ApiResponse(Response):
@@ -27,9 +29,9 @@ class ApiResponse(Response):
     ) -> None:
         super().__init__(body, status, list(headers), content_type=kind if body else None)
 
-    def get_wsgi_headers(self, environ: Mapping[str, Any]) -> Headers:
+    def get_wsgi_headers(self, environ: dict[str, Any]) -> Headers:
         """Return the headers as WSGI has them. A 304 keeps Last-Modified, which Werkzeug would drop."""
-        headers = super().get_wsgi_headers(dict(environ))
+        headers = super().get_wsgi_headers(environ)
         if self.status_code == 304 and "Last-Modified" in self.headers:
             headers["Last-Modified"] = self.headers["Last-Modified"]
         return headers

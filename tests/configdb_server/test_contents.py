@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from functools import partial
 from typing import Any
 
 import pytest
@@ -19,6 +20,7 @@ VALUES = st.recursive(
     max_leaves=6,
 )
 DOCUMENTS = st.dictionaries(st.text(max_size=3), VALUES, max_size=4)
+read = partial(contents.ContentReader().read, "astute")
 
 
 def holds_nul(value: Any) -> bool:
@@ -32,12 +34,12 @@ def test_a_content_is_the_document(document: dict[str, Any], indent: int | None,
     text = json.dumps(document, indent=indent, ensure_ascii=only_ascii)
     if holds_nul(document):
         with pytest.raises(RefusalError):
-            contents.content_of_text(text)
+            read(text)
         with pytest.raises(RefusalError):
             contents.content_of(document)
         return
     # A second time everything is known.
-    for content in (contents.content_of(document), contents.content_of_text(text), contents.content_of_text(text)):
+    for content in (contents.content_of(document), read(text), read(text)):
         assert content.text == dumps(document)
         assert content.digest == document_digest(document)
         assert dict(content.key_digests) == {key: value_digest(value) for key, value in document.items()}
@@ -49,18 +51,36 @@ def test_a_content_is_the_document(document: dict[str, Any], indent: int | None,
 def test_of_a_key_given_twice_the_last_value_holds_at_the_first_place() -> None:
     text = '{"a":1,"b":{"c":1,"c":2},"a":3}'
     for _ in range(2):
-        content = contents.content_of_text(text)
+        content = read(text)
         assert content.text == '{"a":3,"b":{"c":2}}'
         assert content.digest == document_digest({"a": 3, "b": {"c": 2}})
 
 
-def test_what_is_known_is_bounded(monkeypatch: pytest.MonkeyPatch) -> None:
-    known: dict[bytes, tuple[str, bool]] = {}
-    monkeypatch.setattr(contents, "_known", known)
-    monkeypatch.setattr(contents, "_MOST_KNOWN", 3)
-    for number in range(10):
-        assert contents.content_of_text(f'{{"a":{number}}}').digest == document_digest({"a": number})
-        assert len(known) <= 3
+@given(st.lists(st.dictionaries(st.sampled_from("ab"), st.sampled_from([1, 12, 1.0, 1.25, "1", [1], [1, 2], True]))))
+def test_the_document_before_changes_nothing(documents: list[dict[str, Any]]) -> None:
+    reader = contents.ContentReader()
+    for document in documents:
+        assert reader.read("astute", dumps(document)) == contents.content_of(document)
+
+
+def test_only_values_that_differ_from_the_document_before_are_checked(monkeypatch: pytest.MonkeyPatch) -> None:
+    checked: list[Any] = []
+    monkeypatch.setattr(contents, "check_depth", checked.extend)
+    reader = contents.ContentReader()
+    for uid in (1, 2):
+        reader.read("astute", dumps({"nodes": [1, 2], "uid": uid}))
+        reader.read("globals", dumps({"nodes": "other"}))
+    assert checked == [[1, 2], 1, "other", 2]
+
+
+@pytest.mark.parametrize(
+    "document", [{}, {"a": "x" * 20_000}, {"a": "x" * 200_000}, dict.fromkeys(map(str, range(99)))]
+)
+def test_what_is_remembered_is_bounded(document: dict[str, Any]) -> None:
+    reader = contents.ContentReader(budget=100_000)
+    for number in range(200):
+        reader.read(str(number) * 1000, dumps(document))
+    assert len(repr(reader._last)) <= 100_000
 
 
 def test_depth_counts_the_whole_document() -> None:
@@ -68,10 +88,10 @@ def test_depth_counts_the_whole_document() -> None:
         for _ in range(2):
             text = '{"a":' + "[" * depth + "1" + "]" * depth + "}"
             if good:
-                contents.content_of_text(text)
+                read(text)
             else:
                 with pytest.raises(ValueError, match="deep"):
-                    contents.content_of_text(text)
+                    read(text)
 
 
 def test_texts_name_types_as_json_does() -> None:
