@@ -20,6 +20,7 @@ import requests
 
 from benchmarks.load import Shape, rates
 from benchmarks.measure import Measure, run
+from benchmarks.serving import COMMAND
 from tests.peers import postgresql, tuning_box
 from tests.support.ports import free_port
 
@@ -27,7 +28,7 @@ NODES = 10
 MANY = 1000
 MEMORY = "memory"
 SIZES = {"small": 5_000, "big": 220_000}
-SERVE = [sys.executable, "-c", "from configdb_sync.cli.serve import configdb; configdb()", "serve"]
+SERVE = (*COMMAND, "configdb", "serve")
 LAUNCHER = """
 import sys
 from tuning_box import app as box, db
@@ -129,6 +130,8 @@ def ours(url: str, folder: Path) -> Iterator[Peer]:
     token.write_text("a-token-for-the-benchmark")
     command = [
         *SERVE,
+        "--state",
+        str(folder / "state"),
         "--listen",
         "127.0.0.1:0",
         "--configdb-database",

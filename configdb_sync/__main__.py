@@ -1,5 +1,22 @@
-"""``python -m configdb_sync``."""
+"""The command as a process: ``configdb-sync`` and ``python -m configdb_sync``."""
 
-from configdb_sync.cli.main import main
+import gc
 
-main()
+_NEW_OBJECTS = 20_000
+"""Objects between two searches for cycles. With Python's 700 it searches a hundred times while modules load."""
+
+
+def run() -> None:
+    """Run the command that the arguments name, and end the process with its exit code."""
+    gc.set_threshold(_NEW_OBJECTS)
+    from configdb_sync.cli.main import main
+
+    try:
+        main()
+    finally:
+        # Else Python takes every class and table apart before it exits. Commands close what they open themselves.
+        gc.freeze()
+
+
+if __name__ == "__main__":
+    run()
