@@ -87,7 +87,7 @@ def _move_resource(work: Work, tenant: Tenant, holding: Holding, resource: Resou
     counts = counted(resource.status)
     target = work.holding(destination, resource.environment)
     chosen = RESOURCES.c.number == resource.number
-    _remember(work, tenant.number, holding.number, chosen)
+    _remember(work, holding, target, chosen)
     _enter(work, chosen, target)
     work.count(holding, -counts)
     work.count(target, counts)
@@ -135,7 +135,7 @@ def _merge(work: Work, tenant: Tenant, holding: Holding, target: Holding) -> Non
     """Move the data sources of a holding into the destination's holding of the same environment."""
     holders = tenant_schema.FORMER_HOLDERS
     _forget_pointers(work, holding.environment, tenant.number, target.tenant)
-    _remember(work, tenant.number, holding.number, sa.true())
+    _remember(work, holding, target, sa.true())
     _enter(work, RESOURCES.c.holding == holding.number, target)
     earlier = work.connection.execute(
         sa.select(holders.c.tenant, holders.c.moved).where(holders.c.holding == holding.number)
@@ -149,14 +149,18 @@ def _merge(work: Work, tenant: Tenant, holding: Holding, target: Holding) -> Non
     work.count(target, holding.counts, home=target.home or holding.home)
 
 
-def _remember(work: Work, tenant: int, holding: int, which: sa.ColumnElement[bool]) -> None:
-    """Record that data sources of a holding were this tenant's, and its earlier owners'."""
+def _remember(work: Work, holding: Holding, target: Holding, which: sa.ColumnElement[bool]) -> None:
+    """Record that data sources which leave a holding were its tenant's, and its earlier owners'.
+
+    The tenant that gets them back needs no record until it gives them away again.
+    """
     homes, holders = tenant_schema.FORMER_HOMES, tenant_schema.FORMER_HOLDERS
-    own = sa.select(sa.literal(tenant, sa.BigInteger), RESOURCES.c.number).where(RESOURCES.c.holding == holding, which)
+    leaving = RESOURCES.c.holding == holding.number, which
+    own = sa.select(sa.literal(holding.tenant, sa.BigInteger), RESOURCES.c.number).where(*leaving)
     earlier = (
         sa.select(holders.c.tenant, RESOURCES.c.number)
         .join(RESOURCES, RESOURCES.c.holding == holders.c.holding)
-        .where(holders.c.holding == holding, holders.c.cut > RESOURCES.c.entered, which)
+        .where(*leaving, holders.c.cut > RESOURCES.c.entered, holders.c.tenant != target.tenant)
     )
     for former in (own, earlier):
         statement = work.database.insert(homes).from_select(["tenant", "resource"], former)
