@@ -7,6 +7,7 @@ Requirements U11, U18, U19.
 from __future__ import annotations
 
 import re
+import threading
 from bisect import bisect_left
 from collections.abc import Iterable, Mapping
 from functools import cache
@@ -20,7 +21,7 @@ from configdb_sync.hiera.errors import UnreadableDocumentError
 from configdb_sync.hiera.events import KeyPlace, PlainScalars, Repeat
 from configdb_sync.hiera.file_text import FileText, FileTexts
 from configdb_sync.hiera.rewriting import KeptText, Rewrite
-from configdb_sync.jsonvalues import Json, combine_digests
+from configdb_sync.jsonvalues import Json, combine_digests, object_text
 
 _BUDGET = 4 << 20
 """Characters of text and JSON of remembered blocks; grows to four times the largest document."""
@@ -56,7 +57,7 @@ class HieraDocument:
 
     def json_bytes(self) -> bytes:
         """Return ``values`` as compact ASCII JSON in file order, what ``jsonvalues.dumps`` gives."""
-        return ("{" + ",".join([entry.member for entry in self._entries.values()]) + "}").encode("ascii")
+        return object_text(entry.member for entry in self._entries.values()).encode("ascii")
 
     def type_marks(self) -> Mapping[str, Json]:
         """Return ``{"key": KIND, "value": MARKS}`` (see ``marks``) of each top-level key that holds what JSON lacks."""
@@ -85,20 +86,23 @@ class Reader:
         self._blocks = Blocks(self._plain, _BUDGET)
         self._memory: BlockCache[Block] = BlockCache(_BUDGET)
         self._texts = FileTexts(self._plain, _BUDGET)
+        self._reading = threading.Lock()
 
     def read(self, raw: bytes) -> HieraDocument:
         """Return the document of a file's bytes.
 
         Raises ``DocumentError`` with the reason and the line; the caller adds node and file (``located``).
         """
-        text = decode(raw)
+        # One at a time: nothing here waits, and threads that began together would each parse the same blocks.
+        with self._reading:
+            return HieraDocument(raw, *self._parsed(decode(raw)), self)
+
+    def _parsed(self, text: str) -> _Parsed:
         self._memory.grow(4 * len(text))
         self._blocks.parts.grow(6 * len(text))
         pieces = split(text)
         found = self._joined(text, pieces) if pieces is not None else None
-        if found is None:
-            found = self._whole(text)
-        return HieraDocument(raw, *found, self)
+        return self._whole(text) if found is None else found
 
     def file_text(self, raw: bytes) -> FileText | None:
         """Return a file's text by top-level keys, None for one that can only be written as a whole."""

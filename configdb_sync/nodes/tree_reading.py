@@ -27,7 +27,6 @@ from configdb_sync.nodes.node_files import (
 from configdb_sync.nodes.tree import OPEN_FILE, NodeTree, OpenFolder, ResolvedPath, look
 
 _TRIES = 3
-_CHUNK = 1 << 20
 
 _Inode = tuple[int, int]
 
@@ -61,7 +60,7 @@ def read_whole(descriptor: int, limit: int) -> tuple[bytes, os.stat_result]:
         before = os.fstat(descriptor)
         if before.st_size > limit:
             raise node_files.too_large(limit)
-        content = _read(descriptor, limit + 1)
+        content = _read(descriptor, before.st_size + 1)
         after = os.fstat(descriptor)
         same = (before.st_size, before.st_mtime_ns) == (after.st_size, after.st_mtime_ns)
         if len(content) == after.st_size and same:
@@ -73,7 +72,7 @@ def _read(descriptor: int, most: int) -> bytes:
     parts: list[bytes] = []
     place = 0
     while place < most:
-        part = os.pread(descriptor, min(_CHUNK, most - place), place)
+        part = os.pread(descriptor, most - place, place)
         if not part:
             break
         parts.append(part)

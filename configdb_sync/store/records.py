@@ -161,11 +161,11 @@ class Records:
 
         self._database.write(work)
 
-    def fingerprint(self, node: str) -> bytes | None:
-        """Return what ``keep_fingerprints`` kept of a node."""
-        query = sa.select(FINGERPRINTS.c.body).where(self._here(FINGERPRINTS), FINGERPRINTS.c.node == node)
-        found: bytes | None = self._database.read(lambda connection: connection.execute(query).scalar())
-        return found
+    def fingerprints(self) -> dict[str, bytes]:
+        """Return what ``keep_fingerprints`` kept, by node."""
+        query = sa.select(FINGERPRINTS.c.node, FINGERPRINTS.c.body).where(self._here(FINGERPRINTS))
+        rows = self._database.read(lambda connection: connection.execute(query).all())
+        return {row.node: row.body for row in rows}
 
     def keep_fingerprints(self, nodes: Mapping[str, bytes]) -> None:
         """Remember the fingerprints of nodes on which nothing is left to do."""

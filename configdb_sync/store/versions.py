@@ -12,7 +12,7 @@ import hashlib
 import threading
 import zlib
 from collections.abc import Callable
-from dataclasses import asdict, dataclass, field
+from dataclasses import asdict, dataclass, field, fields
 from datetime import UTC, datetime, timedelta
 from typing import NamedTuple
 
@@ -170,8 +170,7 @@ class VersionStore:
         if connection.dialect.name == "postgresql":
             # One writer at a time, as on SQLite: versions are counted, and a content is dropped when none has it.
             connection.execute(sa.text("LOCK TABLE document_versions IN SHARE ROW EXCLUSIVE MODE"))
-        newest = sa.select(VERSIONS.c.number, VERSIONS.c.digest).where(*_of(key)).order_by(VERSIONS.c.number.desc())
-        last = connection.execute(newest.limit(1)).first()
+        last = connection.execute(_NEWEST, vars(key)).first()
         first = 1 if last is None else last.number + 1
         now = now_of(connection, self._clock)
         added = [(after, author_and_run)]
@@ -179,12 +178,21 @@ class VersionStore:
             added.insert(0, (before, {"comment": BY_OTHERS}))
         for number, (content, about) in enumerate(added, first):
             address = sealing_of(connection.dialect).address(content.address)
-            there = sa.select(BLOBS.c.address).where(BLOBS.c.address == address)
-            if connection.execute(there).first() is None:
-                connection.execute(sa.insert(BLOBS).values(address=address, body=content.body))
+            if connection.execute(_BLOB, {"address": address}).first() is None:
+                connection.execute(sa.insert(BLOBS), {"address": address, "body": content.body})
             row = {"number": number, "time": now, "digest": content.digest, "content": address}
-            connection.execute(sa.insert(VERSIONS).values({**asdict(key), **row, **about}))
-        _prune(connection, key, first + len(added) - 1 - self._keep)
+            connection.execute(sa.insert(VERSIONS), {**vars(key), **row, **about})
+        if (upto := first + len(added) - 1 - self._keep) > 0:
+            _prune(connection, key, upto)
+
+
+_NEWEST = (
+    sa.select(VERSIONS.c.number, VERSIONS.c.digest)
+    .filter_by(**{one.name: sa.bindparam(one.name) for one in fields(DocumentKey)})
+    .order_by(VERSIONS.c.number.desc())
+    .limit(1)
+)
+_BLOB = sa.select(BLOBS.c.address).where(BLOBS.c.address == sa.bindparam("address"))
 
 
 def _of(key: DocumentKey) -> list[sa.ColumnElement[bool]]:

@@ -57,6 +57,7 @@ class Examiner:
     def __init__(self, run: RunContext) -> None:
         self._run = run
         self._reader = Reader()
+        self._fingerprints = run.records.fingerprints()
         self._identifier = NodeIdentifier(run.options, run.roster)
         self._elsewhere = Elsewhere(run.client, run.options.environment)
 
@@ -82,7 +83,7 @@ class Examiner:
 
     def _unchanged(self, read: NodeRead, files: str) -> tuple[NodeWork | None, RemoteNode | None]:
         """Return a node's work if its fingerprint says that there is none, and what was read of ConfigDB for that."""
-        run, body = self._run, self._run.records.fingerprint(read.identity)
+        run, body = self._run, self._fingerprints.get(read.identity)
         if body is None:
             return None, None
         found = decode(body)

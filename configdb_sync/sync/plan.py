@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Collection, Iterable, Iterator, Mapping
-from dataclasses import astuple, dataclass
+from dataclasses import dataclass
 
 from configdb_sync.errors import PlanChangedError, ProductError, UnsafeError
 from configdb_sync.jsonvalues import canonical
@@ -58,7 +58,7 @@ class DocumentChange:
     @property
     def intent(self) -> tuple[str | None, ...]:
         """What the plan's digest covers of it: equal intents do the same to the same."""
-        return (self.data_source, self.path, self.write.value, *astuple(self.digests))
+        return (self.data_source, self.path, self.write.value, *vars(self.digests).values())
 
 
 @dataclass(frozen=True)

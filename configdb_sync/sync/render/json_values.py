@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict
 from typing import Any
@@ -116,13 +117,16 @@ def _move(move: OverrideMove) -> dict[str, Any]:
     }
 
 
+_upload_json = functools.lru_cache(maxsize=4096)(change_json)  # most keys are uploaded alike for all nodes
+
+
 def _document(change: DocumentChange) -> dict[str, Any]:
     return {
         "data_source": change.data_source,
         "file": change.path,
         "first": change.first,
         "uploads": change.uploads,
-        "upload": [change_json(one) for one in change.upload],
+        "upload": [_upload_json(one) for one in change.upload],
         "write": change.write.value,
         "written": [change_json(one) for one in change.written],
         "ordered": [change_json(one) for one in change.ordered],
