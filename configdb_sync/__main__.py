@@ -14,7 +14,7 @@ def run() -> None:
     try:
         main()
     finally:
-        # Else Python takes every class and table apart before it exits. Commands close what they open themselves.
+        # Else Python takes every class and table apart before it exits. What must be closed uses ``atexit``.
         gc.freeze()
 
 

@@ -8,9 +8,11 @@ to be stored: they may be passwords. PostgreSQL may go away and come back, even 
 
 from __future__ import annotations
 
+import atexit
 import contextlib
 import functools
 import itertools
+import weakref
 from collections import deque
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field
@@ -146,6 +148,7 @@ class Database:
         if self.postgresql:
             self._reader = self._engine.execution_options(isolation_level="AUTOCOMMIT")
             self._snapshot = self._engine.execution_options(isolation_level="REPEATABLE READ", postgresql_readonly=True)
+        _DATABASES.add(self)
 
     def close(self) -> None:
         """Close the connections that no one uses."""
@@ -317,6 +320,16 @@ class Database:
         # The driver's own text may hold the database's address and parameters.
         where = self.url.render_as_string(hide_password=True)
         return StateError(f"{self.what} {where} can't be used now", way_out="is it there, and not full or locked?")
+
+
+_DATABASES: weakref.WeakSet[Database] = weakref.WeakSet()
+
+
+@atexit.register
+def _close_all() -> None:
+    """Close what a process kept open to its end: only then SQLite moves its last changes into the database's file."""
+    for database in list(_DATABASES):
+        database.close()
 
 
 @dataclass(frozen=True)

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import itertools
 import sqlite3
+import subprocess
+import sys
 import threading
 from collections.abc import Callable
 from contextlib import closing
@@ -93,3 +95,19 @@ def test_a_backup_that_reads_a_new_database_is_waited_for(tmp_path: Path, begin:
         end.join()
     with closing(sqlite3.connect(path)) as connection:
         assert connection.execute("PRAGMA journal_mode").fetchone() == ("wal",)
+
+
+def test_a_database_that_stays_open_to_the_end_is_whole_in_its_file(tmp_path: Path) -> None:
+    code = (
+        "from configdb_sync.__main__ import run\nfrom configdb_sync.store.opening import open_store\n"
+        f"kept = open_store('sqlite:///{tmp_path}/own.sqlite')\nrun()"
+    )
+    subprocess.run([sys.executable, "-c", code, "--version"], check=True, capture_output=True)
+    assert not (tmp_path / "own.sqlite-wal").exists()
+
+
+def test_reads_keep_their_prepared_statements(cluster: postgresql.Cluster) -> None:
+    prepared = sa.text("SELECT count(*) FROM pg_prepared_statements")
+    with closing(Database(cluster.create("prepared"), what="it", connections=1)) as database:
+        found = [database.read(lambda connection: connection.scalar(prepared), snapshot=True) for _ in range(10)]
+    assert found[-1] > 0
