@@ -93,8 +93,9 @@ class ContentReader:
                 raise _too_many_keys()
             found[key] = value if isinstance(value, _Member) else _member(key, value), own
         whole = object_text(member.text for member, _ in found.values())
-        cost = sum(map(sys.getsizeof, (data_source, text, whole))) + _COST_OF_KEY * (len(found) + 1)
-        self._remember(data_source, cost, found)
+        cost = sum(map(sys.getsizeof, (data_source, text, whole, *found))) + _COST_OF_KEY * (len(found) + 1)
+        if cost <= self._budget:
+            self._remember(data_source, cost, found)
         return _content(whole, {key: member.digest for key, (member, _) in found.items()})
 
     def _remember(self, data_source: str | int, cost: int, found: dict[str, tuple[_Member, str]]) -> None:
