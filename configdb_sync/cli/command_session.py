@@ -86,6 +86,12 @@ class Session:
         )
 
     @property
+    def readers(self) -> int:
+        """How many threads a query reads ConfigDB with. SQLite in this process never waits: more would be slower."""
+        local = self.settings.configdb == EMBEDDED and self.configdb_database.startswith("sqlite")
+        return 1 if local else self.settings.parallel
+
+    @property
     def database(self) -> str:
         """URL of the product's own database."""
         return with_key_file(self.settings.database or self.state.database_url, self.settings.key_file)

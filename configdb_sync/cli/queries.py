@@ -242,9 +242,7 @@ def settings_of(
     nodes = NamedNodes(session, client, environment).paths
     below = {node: path for node, path in nodes.items() if levels is None or not set(path).isdisjoint(levels)}
     arrangement = Arrangement(session.settings.data_sources)
-    read = read_settings(
-        client, _environment(client, environment), below, arrangement, parallel=session.settings.parallel
-    )
+    read = read_settings(client, _environment(client, environment), below, arrangement, parallel=session.readers)
     yield from (one for _, one in read if not isinstance(one, NodeError))
 
 
@@ -273,7 +271,7 @@ def _of_nodes(
     from configdb_sync.queries.node_settings import read_settings
 
     found = False
-    for node, one in read_settings(client, environment, nodes, arrangement, parallel=session.settings.parallel):
+    for node, one in read_settings(client, environment, nodes, arrangement, parallel=session.readers):
         if isinstance(one, NodeError):
             click.echo(f"node {node} is left out: {one.what}", err=True)
         else:

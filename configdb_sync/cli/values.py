@@ -107,7 +107,7 @@ def _show_places(target: ValueTarget, path: KeyPath, form: str, kind: str | None
         chain = [level[:depth] for depth in range(len(level) + 1)]
         places = chain if target.levels else all_places(session, client, environment)
         wanted, kinds = (definitions[name] for name in names), KINDS if kind is None else (kind,)
-        parallel = session.settings.parallel
+        parallel = session.readers
         found = list(find_places(client, environment, wanted, places, path, kinds=kinds, parallel=parallel))
     if not found:
         where = target.data_source or "any data source"
