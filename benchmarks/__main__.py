@@ -46,8 +46,7 @@ def main() -> int:
         for each in measures or [Measure("did not run to its end", float("nan"), "")]:
             passed = passed or not each.within
             limit = "" if each.limit is None else f"{each.limit:g} {each.unit}"
-            verdict = each.note if each.within else f"OVER THE LIMIT {each.note}"
-            table.add_row(name, each.name, f"{each.value:.4g} {each.unit}", limit, verdict.strip())
+            table.add_row(name, each.name, f"{each.value:.4g} {each.unit}", limit, each.remarks)
     Console(width=None if sys.stdout.isatty() else 160).print(table)
     return 1 if failed or (passed and arguments.check) else 0
 

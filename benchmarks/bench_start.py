@@ -2,52 +2,62 @@
 
 from __future__ import annotations
 
-import resource
-import subprocess
+import sys
 import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
 from benchmarks.measure import Measure, run
+from benchmarks.processes import cost
 from benchmarks.serving import COMMAND
 from benchmarks.trees import write_environment
+from configdb_sync.cli.main import COMMANDS
 
 ENV = 5
 VALUE = ("--level", "nodes=1", "--resource", "globals", "--key", "use_syslog")
+LIBRARIES = "import click, os, sqlalchemy.dialects.sqlite, werkzeug, yaml; os._exit(0)"
+"""The floor for a command on the embedded ConfigDB: it loads the libraries and does nothing."""
 
 
-def cpu(*arguments: str, rounds: int) -> float:
-    """Return the CPU seconds of a command, the least of some rounds."""
-    took = []
-    for _ in range(rounds):
-        before = resource.getrusage(resource.RUSAGE_CHILDREN)
-        subprocess.run([*COMMAND, *arguments], check=True, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-        after = resource.getrusage(resource.RUSAGE_CHILDREN)
-        took.append(after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime)
-    return min(took)
+def least_cpu(folder: Path, rounds: int) -> dict[str, float]:
+    """Return the CPU seconds of commands by title: the least of some rounds, in which they take turns."""
+    write_environment(folder / "trees", 20, ENV)
+    where = ("--env", str(ENV), "--state", str(folder / "state"))
+    idle = (*COMMAND, "sync", "--env", str(ENV), "--from", str(folder / "trees"), "--state", str(folder / "idle"))
+    cost(*idle)
+    cost(*COMMAND, "sync", "--from", str(folder / "trees"), *where)
+    helps = {name: (*COMMAND, name, "--help") for commands in COMMANDS.values() for name in commands}
+    slowest = max(helps.values(), key=lambda command: min(cost(*command).cpu for _ in range(2)))
+    found: dict[str, list[float]] = {}
+    for number in range(rounds):
+        for title, command in {
+            "--version": (*COMMAND, "--version"),
+            "libraries": (sys.executable, "-c", LIBRARIES),
+            "get": (*COMMAND, "get", *VALUE, *where),
+            "override": (*COMMAND, "override", *VALUE, "-t", "bool", "-v", "true" if number % 2 else "false", *where),
+            "lookup": (*COMMAND, "lookup", "use_syslog", "--node", "1", *where),
+            "--help": slowest,
+            "sync": idle,
+        }.items():
+            found.setdefault(title, []).append(cost(*command).cpu)
+    return {title: min(seconds) for title, seconds in found.items()}
 
 
 def measure(full: bool) -> Iterator[Measure]:
-    """Yield the CPU time of commands as multiples of ``--version``.
-
-    SQLAlchemy alone takes nearly three times that long to load, werkzeug once as long.
-    """
-    rounds = 7 if full else 3
+    """Yield the CPU time of commands as multiples of ``--version``, and of loading their libraries."""
     with tempfile.TemporaryDirectory() as name:
-        folder = Path(name)
-        write_environment(folder / "trees", 2, ENV)
-        where = ("--env", str(ENV), "--state", str(folder / "state"))
-        cpu("sync", "--from", str(folder / "trees"), *where, rounds=1)
-        nothing = cpu("--version", rounds=rounds)
-        for title, limit, arguments in (
-            ("get", 7.5, ("get", *VALUE, *where)),
-            ("lookup", 9.0, ("lookup", "use_syslog", "--node", "1", *where)),
-            ("get --help", 2.0, ("get", "--help")),
-        ):
-            took = cpu(*arguments, rounds=rounds)
-            yield Measure(
-                f"CPU of {title} / --version", took / nothing, "times", limit, f"{took:.2f} s, {nothing:.3f} s"
-            )
+        cpu = least_cpu(Path(name), 11 if full else 3)
+
+    def ratio(title: str, base: str, limit: float | None = None, goal: float | None = None) -> Measure:
+        note = f"{cpu[title]:.2f} s against {cpu[base]:.2f} s"
+        return Measure(f"CPU of {title} / {base}", cpu[title] / cpu[base], "times", limit, note, goal)
+
+    yield ratio("--help", "--version", 2.5)
+    yield ratio("libraries", "--version")
+    for title in ("get", "override", "lookup"):
+        yield ratio(title, "--version", goal=2.5)
+        yield ratio(title, "libraries", 2.2)
+    yield Measure("CPU of a sync of 20 nodes with nothing to do", cpu["sync"], "s", 0.8)
 
 
 if __name__ == "__main__":

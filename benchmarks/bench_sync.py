@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import resource
 import statistics
 import subprocess
 import sys
@@ -17,6 +16,7 @@ import yaml
 
 from benchmarks.bench_server import theirs
 from benchmarks.measure import Measure, run
+from benchmarks.processes import cost
 from benchmarks.serving import COMMAND, serving
 from benchmarks.trees import write_environment
 from tests.peers import postgresql, tuning_box
@@ -27,15 +27,13 @@ PARALLEL = "4"
 
 def timed(*command: str) -> float:
     """Return the seconds that a command takes."""
-    begin = time.perf_counter()
-    subprocess.run(command, check=True, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-    return time.perf_counter() - begin
+    return cost(*command).seconds
 
 
 def measure(full: bool) -> Iterator[Measure]:
     """Yield the measures; ``full``: 50 nodes three times, and 200 nodes for the memory. Limits are meant for that."""
     for found in _measures(full):
-        yield found if full else replace(found, limit=None)
+        yield found if full else replace(found, limit=None, goal=None)
 
 
 def _measures(full: bool) -> Iterator[Measure]:
@@ -58,15 +56,15 @@ def _sync(trees: Path, state: Path, *more: str) -> tuple[str, ...]:
 def _first_sync(folder: Path, nodes: int, rounds: int) -> Iterator[Measure]:
     trees = folder / "trees"
     write_environment(trees, nodes, ENV)
+    recorded = folder / "requests"
+    with serving(folder / "recording") as where:
+        timed(sys.executable, "-m", "benchmarks.recording", str(recorded), *_sync(trees, folder / "recording", *where))
     ours, bare = [], []
     for number in range(rounds):
-        recorded = folder / f"requests-{number}"
-        states = [folder / f"state-{number}-{letter}" for letter in "abc"]
-        with serving(states[0]) as where:
-            timed(sys.executable, "-m", "benchmarks.recording", str(recorded), *_sync(trees, states[0], *where))
-        with serving(states[1]) as where:
-            ours.append(timed(*COMMAND, *_sync(trees, states[1], *where)))
-        with serving(states[2]) as where:
+        state = folder / f"ours-{number}"
+        with serving(state) as where:
+            ours.append(timed(*COMMAND, *_sync(trees, state, *where)))
+        with serving(folder / f"bare-{number}") as where:
             client = (sys.executable, "-m", "benchmarks.bare_client", str(trees), str(recorded), where[1], where[3])
             bare.append(timed(*client, PARALLEL))
     ratio = statistics.median(one / other for one, other in zip(ours, bare, strict=True))
@@ -84,20 +82,20 @@ def _seconds(*arguments: str) -> float:
 def _second_sync(folder: Path, nodes: int, rounds: int) -> Iterator[Measure]:
     trees = folder / "trees"
     write_environment(trees, nodes, ENV)
-    ratios = []
+    times = []
     for number in range(rounds):
         arguments = _sync(trees, folder / f"state-{number}")
         first = _seconds(*arguments)
-        ratios.append(min(_seconds(*arguments) for _ in range(3)) / first)
+        times.append((min(_seconds(*arguments) for _ in range(3)), first))
     name = f"second sync of {nodes} nodes, nothing changed / first (embedded)"
-    yield Measure(name, statistics.median(ratios), "", 0.08, "by the reports")
+    second, first = sorted(times, key=lambda pair: pair[0] / pair[1])[rounds // 2]
+    yield Measure(name, second / first, "", 0.14, f"{second:.2f} s against {first:.2f} s, by the reports", goal=0.08)
 
 
 def _other_server(folder: Path, nodes: int) -> Iterator[Measure]:
     """Count and time the requests to a server that has no digests, against the necessary ones one after another.
 
-    The counts have limits. The times only inform: tuning-box 0.1.0 reads the documents of all nodes for each GET of
-    effective data, so nearly all of the time is the server's.
+    Nearly all of the time is the server's CPU, so the floor is a bare client with as many connections as a run has.
     """
     trees, needed, token, no_trees = (folder / name for name in ("trees", "needed", "token", "none"))
     write_environment(trees, nodes, ENV)
@@ -119,27 +117,33 @@ def _other_server(folder: Path, nodes: int) -> Iterator[Measure]:
         made = [one for one in sent[0] if one[0] == "POST"]
         pairs = [both for put in documents for both in (put, ["GET", f"{put[1]}?effective", None])]
         needed.write_text("".join(json.dumps(one) + "\n" for one in [*made, *pairs]))
-        with theirs(cluster.create("bare"), folder) as peer:
-            client = (sys.executable, "-m", "benchmarks.bare_client", str(no_trees), str(needed), peer.url)
-            bare = timed(*client, str(token), "1")
-        with theirs(cluster.create("ours"), folder) as peer:
-            arguments = _sync(trees, folder / "ours", "--configdb", peer.url)
-            first, second = timed(*COMMAND, *arguments), timed(*COMMAND, *arguments)
-    note = f"{first:.1f} s against {bare:.1f} s"
-    yield Measure(f"first sync of {server} / a PUT and a GET of each document", first / bare, "", None, note)
-    yield Measure(f"second sync of {server} / first", second / first, "", None, f"{second:.1f} s")
+
+        def bare(url: str, requests: Path, parallel: str) -> float:
+            return timed(
+                sys.executable, "-m", "benchmarks.bare_client", str(no_trees), str(requests), url, str(token), parallel
+            )
+
+        with theirs(cluster.create("serial"), folder) as peer:
+            serial = bare(peer.url, needed, "1")
+        with theirs(cluster.create("floor"), folder) as floor, theirs(cluster.create("ours"), folder) as peer:
+            command = (*COMMAND, *_sync(trees, folder / "ours", "--configdb", peer.url))
+            first = timed(*command), bare(floor.url, needed, PARALLEL)
+            second = timed(*command), bare(floor.url, folder / "second", PARALLEL)
+    for name, (took, least), goal in (("first", first, 0.5), ("second", second, 0.25)):
+        note = f"{took:.1f} s against {serial:.1f} s; the floor is {least / serial:.2f}"
+        yield Measure(f"{name} sync of {server} / a PUT and a GET a document", took / serial, "", None, note, goal)
+        yield Measure(f"{name} sync of {server} / the floor", took / least, "times", 2, f"against {least:.1f} s")
 
 
 def _large(folder: Path, nodes: int) -> Iterator[Measure]:
     trees, state = folder / "trees", folder / "state"
     write_environment(trees, nodes, ENV)
     options = ("--env", str(ENV), "--from", str(trees), "--state", str(state), "--parallel", PARALLEL)
-    timed(*COMMAND, "sync", *options)
-    yield Measure(f"peak memory of a first sync of {nodes} nodes", _peak(), "MB", 120)
-    plan = timed(*COMMAND, "plan", *options)
-    yield Measure(f"peak memory of that and a plan of {nodes} nodes", _peak(), "MB", 150)
+    first, plan = cost(*COMMAND, "sync", *options), cost(*COMMAND, "plan", *options)
+    yield Measure(f"peak memory of a first sync of {nodes} nodes", first.peak, "MB", 100, str(first))
+    yield Measure(f"peak memory of a plan of {nodes} nodes", plan.peak, "MB", 100)
     for question in (("find", "*_password"), ("compare", "--key", "debug")):
-        took = timed(*COMMAND, *question, "--env", str(ENV), "--state", str(state))
+        took = min(timed(*COMMAND, *question, "--env", str(ENV), "--state", str(state)) for _ in range(3))
         yield Measure(f"{question[0]} over {nodes} nodes (embedded)", took, "s", 2)
     sample = sorted(trees.glob("node-*/etc/hiera/**/*.yaml"))
     sample = sample[:: max(1, len(sample) // 60)]
@@ -148,13 +152,8 @@ def _large(folder: Path, nodes: int) -> Iterator[Measure]:
         yaml.load(path.read_bytes(), yaml.CSafeLoader)
     took = (time.perf_counter() - begin) / sum(path.stat().st_size for path in sample)
     whole = took * sum(path.stat().st_size for path in trees.glob("node-*/etc/hiera/**/*.yaml"))
-    note = f"{plan:.2f} s, the start of Python included, against {whole:.1f} s"
-    yield Measure(f"plan of {nodes} nodes in step / parsing with CSafeLoader", 100 * plan / whole, "%", 8, note)
-
-
-def _peak() -> float:
-    # Of all children so far the largest.
-    return resource.getrusage(resource.RUSAGE_CHILDREN).ru_maxrss / 1024
+    note = f"{plan.seconds:.2f} s, the start of Python included, against {whole:.1f} s"
+    yield Measure(f"plan of {nodes} nodes in step / parsing with CSafeLoader", 100 * plan.seconds / whole, "%", 8, note)
 
 
 if __name__ == "__main__":

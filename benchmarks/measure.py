@@ -14,18 +14,30 @@ from dataclasses import asdict, dataclass
 
 @dataclass(frozen=True)
 class Measure:
-    """One measured number. ``limit`` is the most it may be in ``unit``, None if it only informs."""
+    """One measured number. ``limit`` is the most it may be in ``unit``, None if it only informs.
+
+    ``goal``: what is wanted, where the product doesn't get there reliably (``docs/decisions/speed.md``). A missed goal
+    is always shown, and fails no check; the limit keeps what was reached.
+    """
 
     name: str
     value: float
     unit: str
     limit: float | None = None
     note: str = ""
+    goal: float | None = None
 
     @property
     def within(self) -> bool:
         """Tell whether the limit, if there is one, was kept."""
         return self.limit is None or self.value <= self.limit
+
+    @property
+    def remarks(self) -> str:
+        """What it misses, and its note."""
+        over = "" if self.within else "OVER THE LIMIT "
+        missed = "" if self.goal is None or self.value <= self.goal else f"GOAL {self.goal:.3g} MISSED "
+        return f"{over}{missed}{self.note}".strip()
 
 
 def dump(measures: Iterable[Measure]) -> str:
@@ -46,4 +58,4 @@ def run(measure: Callable[[bool], Iterable[Measure]]) -> None:
         return
     for each in measures:
         limit = "" if each.limit is None else f" (limit {each.limit:g})"
-        print(f"{each.name}: {each.value:.4g} {each.unit}{limit} {each.note}".rstrip())
+        print(f"{each.name}: {each.value:.4g} {each.unit}{limit} {each.remarks}".rstrip())

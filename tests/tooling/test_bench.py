@@ -9,6 +9,8 @@ from pathlib import Path
 
 import pytest
 
+from benchmarks.__main__ import measure, names
+
 ROOT = Path(__file__).resolve().parents[2]
 LIMIT_S = 60
 BENCHMARK = """
@@ -63,3 +65,15 @@ def test_an_unknown_benchmark_is_named(project: Path) -> None:
     done = bench(project, "run")
     assert done.returncode == 2
     assert "no benchmark run; there are: walk" in done.stderr
+
+
+def test_a_missed_goal_is_shown_and_fails_no_check(project: Path) -> None:
+    (project / "benchmarks/bench_walk.py").write_text(BENCHMARK.replace('"MB"', '"MB", goal=10'), encoding="utf-8")
+    done = bench(project, "--check")
+    assert (done.returncode, "GOAL 10 MISSED" in done.stdout) == (0, True)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("name", names())
+def test_every_benchmark_runs_to_its_end(name: str) -> None:
+    assert measure(name, full=False)
