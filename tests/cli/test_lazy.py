@@ -18,7 +18,7 @@ HEAVY = ("alembic", "gunicorn", "keystoneauth1", "mako", "requests", "rich", "sq
 
 NEVER = (
     *("alembic", "mako", "requests", "keystoneauth1", "gunicorn", "rich", "jinja2", "stomp", "psycopg"),
-    *("sqlalchemy.dialects.postgresql", "sqlalchemy.orm"),
+    *("sqlalchemy.dialects.postgresql", "sqlalchemy.orm", "configdb_sync.store.tenant_schema"),
     *(f"configdb_sync.{room}" for room in ("tenants", "status_page", "mcollective", "nailgun", "backup")),
 )
 """What a command on single values needs none of."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from dataclasses import replace
 from datetime import UTC, datetime
 from typing import Any
@@ -12,7 +13,7 @@ from hypothesis import strategies as st
 from configdb_sync.jsonvalues import same, value_digest
 from configdb_sync.masking import Masker
 from configdb_sync.overrides.notes import Note
-from configdb_sync.sync.diff import LONGEST_SHOWN, changes, new_keys, noted
+from configdb_sync.sync.diff import LONGEST_SHOWN, changes, new_keys, noted, shown_value
 from configdb_sync.sync.render.wording import change_text
 
 MASKER = Masker(b"k" * 32)
@@ -99,3 +100,18 @@ def test_a_change_has_the_note_of_the_override_that_gives_it() -> None:
     node = ("/nodes/1/", {"own": 3}, {"b": {"c": 1}})
     found = changes({}, {"a": 1, "own": 3, "old": 1, "b": {"c": 1}, "free": 1}, MASKER)
     assert [change.note for change in noted(found, notes, "globals", [root, node])] == [upper, None, None, block, None]
+
+
+@given(
+    st.lists(st.sampled_from([1, "", "x" * 47, "mysql://u:p@h", {"password": "p", "a": 1}, [], [None]]), max_size=40)
+)
+def test_a_list_shows_as_the_start_of_its_masked_text(items: list[Any]) -> None:
+    whole = json.dumps(MASKER.shown(("a",), items))
+    assert shown_value(("a",), items, MASKER) == (
+        whole if len(whole) <= LONGEST_SHOWN else f"{whole[: LONGEST_SHOWN - 1]}…"
+    )
+
+
+def test_items_that_are_cut_off_are_not_looked_at() -> None:
+    no_json = object()
+    assert shown_value(("a",), ["x" * LONGEST_SHOWN, no_json], MASKER)

@@ -6,6 +6,7 @@ from sqlalchemy import func, inspect, select
 
 from configdb_sync.store import tenant_schema
 from configdb_sync.tenants.paths import ResourcePath
+from configdb_sync.tenants.queries import Moved
 from configdb_sync.tenants.registry import Registry, open_registry
 from tests.tenants.support import ME
 
@@ -45,3 +46,16 @@ def test_a_purge_leaves_no_word_of_former_homes(registry: Registry) -> None:
         registry.mark(ME, tenant, 0)
         assert registry.purge(ME, tenant)
         assert homes() == left
+
+
+def test_a_tenant_that_got_a_data_source_back_redirects_after_the_next_move(registry: Registry) -> None:
+    """T7."""
+    for tenant in ("a", "b", "c"):
+        registry.put(ME, tenant, None)
+    registry.own(ME, "a", 7, {"one": None})
+    registry.move(ME, ResourcePath("a"), "b")
+    registry.own(ME, "a", 7, {"two": None})
+    registry.move(ME, ResourcePath("b"), "a")
+    registry.move(ME, ResourcePath("a"), "c")
+    for tenant in ("a", "b"):
+        assert registry.locate(ResourcePath(tenant, 7, "one"))[1] == Moved(registry.tenant("c"))
