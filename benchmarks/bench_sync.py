@@ -142,9 +142,16 @@ def _large(folder: Path, nodes: int) -> Iterator[Measure]:
     first, plan = cost(*COMMAND, "sync", *options), cost(*COMMAND, "plan", *options)
     yield Measure(f"peak memory of a first sync of {nodes} nodes", first.peak, "MB", 100, str(first))
     yield Measure(f"peak memory of a plan of {nodes} nodes", plan.peak, "MB", 100)
-    for question in (("find", "*_password"), ("compare", "--key", "debug")):
-        took = min(timed(*COMMAND, *question, "--env", str(ENV), "--state", str(state)) for _ in range(3))
-        yield Measure(f"{question[0]} over {nodes} nodes (embedded)", took, "s", 2)
+    questions, where = (
+        (("find", "*_password"), ("compare", "--key", "debug")),
+        ("--env", str(ENV), "--state", str(state)),
+    )
+    # These limits are seconds, not ratios, and a shared machine is slow for several seconds at a time.
+    rounds = [[timed(*COMMAND, *question, *where) for question in questions] for _ in range(7)]
+    for question, times in zip(questions, zip(*rounds, strict=True), strict=True):
+        yield Measure(
+            f"{question[0]} over {nodes} nodes (embedded)", min(times), "s", 2, f"the slowest {max(times):.1f} s"
+        )
     sample = sorted(trees.glob("node-*/etc/hiera/**/*.yaml"))
     sample = sample[:: max(1, len(sample) // 60)]
     begin = time.perf_counter()
