@@ -187,6 +187,7 @@ class Database:
         ``meeting``: a broken constraint means that another writer got in between, so the write is tried again;
         otherwise the caller gets ``IntegrityError``. A result was stored. If the error of ``unavailable`` is raised,
         it wasn't, or this can't be known. ``locks`` are taken first; SQLite, with one writer at a time, needs none.
+        ``work`` must not catch a statement's error: PostgreSQL would roll back at COMMIT, and report no error.
         """
         if self.signed:
             return self._write_signed(_SignedWrite(work, new_call_id(), locks), meeting=meeting)
