@@ -1,0 +1,1 @@
+"""Names that users type: nodes, roles and key paths."""

@@ -1,0 +1,129 @@
+"""Parse the key paths that users give, and read or change the values at them."""
+
+from __future__ import annotations
+
+import difflib
+import re
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+
+from configdb_sync.errors import SettingsError
+from configdb_sync.hiera.keys import KeyPath, format_key, split_key
+from configdb_sync.jsonvalues import ABSENT, Document, Json, Slot, is_unicode, same
+
+_SYNTAX_HINT = 'write a.b, or a."b.c" if a segment contains a dot'
+_ASSIGNMENT = re.compile(r"""((?:"[^"]*"|'[^']*'|[^='"])+)=(.*)""", re.DOTALL)
+_MAX_SEGMENTS = 50
+_MAX_SUGGESTIONS = 5
+
+
+class NotAMappingError(ValueError):
+    """A key path leads through a list or a scalar."""
+
+
+def parse_key(key: str | Sequence[str]) -> KeyPath:
+    """Return the path for a key in Puppet's syntax (``a."b.c".d``), or for a sequence of literal segments.
+
+    Raises ``SettingsError`` if the key is empty or malformed.
+    """
+    if isinstance(key, str):
+        try:
+            path = tuple(segment for segment, _ in split_key(key))
+        except ValueError as error:
+            raise SettingsError(str(error), way_out=_SYNTAX_HINT) from None
+        if not all(segment.strip() for segment in path):
+            raise SettingsError(f"the key {key!r} is empty or has an empty segment", way_out=_SYNTAX_HINT)
+    else:
+        path = tuple(key)
+    if not 0 < len(path) <= _MAX_SEGMENTS:
+        raise SettingsError(f"the key has {len(path)} segments", way_out=f"use 1 to {_MAX_SEGMENTS}")
+    if not all(isinstance(segment, str) and is_unicode(segment) and "\0" not in segment for segment in path):
+        raise SettingsError(f"the key {key!a} is not UTF-8 text without NUL characters", way_out=_SYNTAX_HINT)
+    return path
+
+
+def parse_assignment(text: str) -> tuple[KeyPath, str]:
+    """Split ``KEY=VALUE`` at the first ``=`` outside quotes. Raises ``SettingsError``, which never shows the value."""
+    match = _ASSIGNMENT.fullmatch(text)
+    if match is None:
+        raise SettingsError("an argument is not of the form KEY=VALUE", way_out="for example: debug=true")
+    return parse_key(match[1]), match[2]
+
+
+def is_prefix(prefix: KeyPath, path: KeyPath) -> bool:
+    """Return whether ``path`` equals ``prefix`` or lies below it."""
+    return path[: len(prefix)] == prefix
+
+
+def is_overlapping(first: KeyPath, second: KeyPath) -> bool:
+    """Return whether either path is a prefix of the other."""
+    return is_prefix(first, second) or is_prefix(second, first)
+
+
+def get_value(data: Slot, path: KeyPath) -> Slot:
+    """Return the value at ``path``, or ``ABSENT``. Lists are not entered."""
+    for segment in path:
+        if not isinstance(data, (dict, Mapping)):
+            return ABSENT
+        data = data.get(segment, ABSENT)
+    return data
+
+
+def replace_value(data: Slot, path: KeyPath, value: Slot) -> Slot:
+    """Return a copy of ``data`` with ``value`` at ``path``; ``ABSENT`` removes the key.
+
+    Missing and null parents become mappings. Raises ``NotAMappingError`` if a parent has any other type.
+    """
+    if not path:
+        return value
+    if value is ABSENT and get_value(data, path) is ABSENT:
+        return data
+    if data is ABSENT or data is None:
+        data = {}
+    if not isinstance(data, dict):
+        raise NotAMappingError
+    child = replace_value(data.get(path[0], ABSENT), path[1:], value)
+    if child is ABSENT:
+        return {key: sibling for key, sibling in data.items() if key != path[0]}
+    return {**data, path[0]: child}
+
+
+def find_changed_paths(before: Slot, after: Slot, path: KeyPath = ()) -> Iterator[KeyPath]:
+    """Yield the deepest paths at which two values differ. Lists are compared whole."""
+    if before is after:
+        return
+    if isinstance(before, dict) and isinstance(after, dict):
+        for key in {**before, **after}:
+            yield from find_changed_paths(before.get(key, ABSENT), after.get(key, ABSENT), (*path, key))
+    elif not same(before, after):
+        yield path
+
+
+def iter_leaves(data: Json, path: KeyPath = ()) -> Iterator[tuple[KeyPath, Json]]:
+    """Yield ``(path, value)`` for every scalar, list and empty mapping in ``data``."""
+    if isinstance(data, dict) and data:
+        for key, child in data.items():
+            yield from iter_leaves(child, (*path, key))
+    else:
+        yield path, data
+
+
+def suggest_keys(documents: Iterable[Document], path: KeyPath) -> list[str]:
+    """Return up to five existing keys that resemble ``path``, the closest first (U25).
+
+    A key resembles it if one segment is spelled similarly, or if it has the same last segment in another block.
+    """
+    scores: dict[KeyPath, float] = {}
+    for document in documents:
+        for depth, segment in enumerate(path):
+            parent = get_value(document, path[:depth])
+            if not isinstance(parent, Mapping):
+                break
+            for name in difflib.get_close_matches(segment, list(parent), _MAX_SUGGESTIONS, 0.7):
+                candidate = (*path[:depth], name, *path[depth + 1 :])
+                if get_value(document, candidate) is not ABSENT:
+                    scores[candidate] = difflib.SequenceMatcher(None, segment, name).ratio()
+        for top_key, block in document.items():
+            if isinstance(block, dict) and path[-1] in block and (top_key, path[-1]) != path:
+                scores.setdefault((top_key, path[-1]), 0.5)
+    ranked = sorted(scores, key=lambda candidate: (-scores[candidate], candidate))
+    return [format_key(candidate) for candidate in ranked[:_MAX_SUGGESTIONS]]
