@@ -23,6 +23,8 @@ from configdb_sync.setting_values import DEFAULT_LEVELS, Levels
 
 DEFAULT_FILE = Path("/etc/configdb-sync/settings.yaml")
 ENVIRON_PREFIX = "CONFIGDB_SYNC_"
+MAX_ENVIRONMENT_ID = 2**31 - 1
+"""The largest integer that every supported database can store. Nailgun's IDs are no larger."""
 
 DEFAULT_WRITABLE = (
     "/etc/hiera",
@@ -89,6 +91,7 @@ class Settings:
     database: Annotated[str | None, values.text] = None
     key_file: Annotated[Path | None, values.path] = None
     state: Annotated[str | None, values.text] = None
+    env: Annotated[int | None, values.whole(1, MAX_ENVIRONMENT_ID)] = None
     tenant: Annotated[str, values.tenant] = "admin"
     levels: Annotated[Levels, values.levels] = DEFAULT_LEVELS
     data_sources: Annotated[tuple[str, ...], values.names] = ()
@@ -194,6 +197,13 @@ def read_settings(
             break
     login, login_origins = _login(places)
     return Settings(**found, origins=origins, login=login, login_origins=login_origins, services=services)
+
+
+def check_setting_names(names: Collection[str]) -> None:
+    """Raise ``SettingsError``, suggesting similar names, if one of ``names`` is not a setting."""
+    for name in names:
+        if name not in READERS:
+            raise SettingsError(f"unknown setting {name[:60]!r}", way_out=_meant(name, READERS))
 
 
 def _flags(flags: Mapping[str, Any]) -> SettingsLayer:

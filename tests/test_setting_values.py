@@ -50,7 +50,7 @@ NUMBERS = {"wait", "mco_timeout", "mco_connect_limit", "time_limit"}
 
 
 def good(name: str) -> str:
-    whole = name in NUMBERS | {"mco_attempts", "keep_runs", "keep_versions"}
+    whole = name in NUMBERS | {"env", "mco_attempts", "keep_runs", "keep_versions"}
     return GOOD.get(name, "20" if whole else f"/a b/{name}.x")
 
 
@@ -254,7 +254,14 @@ def test_a_value_of_another_type_is_refused(read: Read) -> None:
 @typed
 def test_a_number_or_a_truth_is_no_text(read: Read) -> None:
     for name in NAMES[read]:
-        takes_numbers = name in NUMBERS | {"parallel", "unsafe_share", "mco_attempts", "keep_runs", "keep_versions"}
+        takes_numbers = name in NUMBERS | {
+            "parallel",
+            "unsafe_share",
+            "env",
+            "mco_attempts",
+            "keep_runs",
+            "keep_versions",
+        }
         takes_numbers = takes_numbers or name.endswith("_port")
         for value in (17, 0.5, True, False, 0):
             truth = isinstance(value, bool) and name in {"configdb_insecure", "insecure"}

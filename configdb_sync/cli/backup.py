@@ -14,8 +14,8 @@ from configdb_sync.clock import SystemClock
 from configdb_sync.errors import SettingsError
 
 if TYPE_CHECKING:
+    from configdb_sync.api.session import Session
     from configdb_sync.backup.state_copy import StateFiles
-    from configdb_sync.cli.command_session import Session
 
 _FILE = click.Path(dir_okay=False, path_type=Path)
 _FOLDER = click.Path(file_okay=False, path_type=Path)

@@ -28,7 +28,7 @@ from configdb_sync.names import natural_key
 from configdb_sync.settings import READERS
 
 if TYPE_CHECKING:
-    from configdb_sync.cli.command_session import Session
+    from configdb_sync.api.session import Session
     from configdb_sync.configdb.client import ConfigDBClient
     from configdb_sync.names import LevelPath
     from configdb_sync.store.database import Database
@@ -49,9 +49,11 @@ class _Line:
 
     @functools.cached_property
     def session(self) -> Session:
-        from configdb_sync.cli.command_session import open_session
+        from configdb_sync.api.session import open_session
 
-        return open_session(self.flags, self.params.get("settings_file"), {"environment": self._number})
+        return open_session(
+            self.flags, self.params.get("settings_file"), environment_id=self._number, ask_nailgun=False
+        )
 
     @property
     def _number(self) -> int | None:
@@ -90,7 +92,7 @@ class _Line:
     @contextmanager
     def configdb(self) -> Iterator[ConfigDBClient]:
         """Yield a client that asks once. Raises ``LookupError`` if there is no embedded ConfigDB yet."""
-        from configdb_sync.configdb.connect import EMBEDDED
+        from configdb_sync.api.embedded import EMBEDDED
         from configdb_sync.http.session import RetryPolicy
 
         if self.session.settings.configdb == EMBEDDED:
@@ -129,7 +131,7 @@ def _completer(find: Callable[[_Line], Iterable[str]]) -> Completer:
 
     def complete(context: click.Context, _parameter: click.Parameter, incomplete: str) -> list[CompletionItem]:
         # What all need is loaded before the time runs: it is for databases and peers.
-        importlib.import_module("configdb_sync.cli.command_session")
+        importlib.import_module("configdb_sync.api.session")
         found: dict[str, None] = {}
         params = context.params
         options = {name for one in context.command.params for name in one.opts}

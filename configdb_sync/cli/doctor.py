@@ -12,7 +12,16 @@ import click
 
 from configdb_sync.cli.help import command
 from configdb_sync.cli.listing import ListOutput, list_options
-from configdb_sync.cli.options import BUS, env_option, format_option, node_names, node_option, shown, with_session
+from configdb_sync.cli.options import (
+    BUS,
+    SETTINGS,
+    env_option,
+    format_option,
+    node_names,
+    node_option,
+    shown,
+    with_session,
+)
 from configdb_sync.cli.output import show_json, show_note
 from configdb_sync.clock import SystemClock
 from configdb_sync.errors import BusError, NodeError, ProductError, StateError
@@ -22,7 +31,7 @@ from configdb_sync.masking import is_secret_name
 from configdb_sync.settings import READERS
 
 if TYPE_CHECKING:
-    from configdb_sync.cli.command_session import Session
+    from configdb_sync.api.session import Session
     from configdb_sync.nodes.mcollective import NodeCheck
 
 _PATIENCE = 5.0
@@ -58,7 +67,7 @@ class Check:
 
 
 @command("doctor", example="configdb-sync doctor --env 1")
-@with_session(*READERS)
+@with_session(*SETTINGS)
 @env_option("Also look for this environment at the peers.", required=False)
 @format_option("text", "json")
 def doctor(session: Session, *, environment: int | None, form: str) -> Exit:
@@ -66,6 +75,9 @@ def doctor(session: Session, *, environment: int | None, form: str) -> Exit:
 
     Shows each setting with its origin, then tests each peer. Changes nothing except the state folder.
     """
+    environment = environment or session.settings.env
+    if environment is not None:
+        session = session.for_environment(environment)
     rows = list(_settings(session))
     if form == "text":
         click.echo("Settings:")
@@ -212,7 +224,7 @@ def _uses_bus(session: Session) -> bool:
 
 def _brokers(session: Session) -> str:
     """Test each broker of the pool. Raises ``SettingsError``, ``BusError``."""
-    from configdb_sync.cli.sources import bus_settings
+    from configdb_sync.api.sources import bus_settings
     from configdb_sync.mcollective.broker import try_broker
 
     settings = bus_settings(session.settings)
@@ -234,7 +246,7 @@ def _nodes(session: Session, environment: int | None) -> str:
 
     Raises ``BusError``, and ``NodeError`` if a node can't be worked on.
     """
-    from configdb_sync.cli.sources import bus_settings
+    from configdb_sync.api.sources import bus_settings
     from configdb_sync.mcollective.client import BusRpc
     from configdb_sync.names import natural_key
     from configdb_sync.nodes.mcollective import MASTER, NodeCheck, check_over_bus
@@ -310,7 +322,7 @@ def ping(session: Session, *, nodes: tuple[str, ...], output: ListOutput) -> Exi
     Waits 5 seconds, or as long as --mco-timeout says; with --node only until these nodes have answered. Changes
     nothing.
     """
-    from configdb_sync.cli.sources import open_bus
+    from configdb_sync.api.sources import open_bus
 
     settings = session.settings
     timeout = settings.mco_timeout if settings.origins["mco_timeout"] == "--mco-timeout" else _PATIENCE

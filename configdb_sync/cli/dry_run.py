@@ -17,7 +17,7 @@ from configdb_sync.errors import UnsupportedError
 from configdb_sync.names import LevelPath, natural_key
 
 if TYPE_CHECKING:
-    from configdb_sync.cli.command_session import Session
+    from configdb_sync.api.session import Session
 
 
 def show_effect(

@@ -27,7 +27,7 @@ from configdb_sync.exits import Exit
 from configdb_sync.nodes.directory import DirectoryNodes
 
 if TYPE_CHECKING:
-    from configdb_sync.cli.command_session import Session
+    from configdb_sync.api.session import Session
     from configdb_sync.status_page.api import StatusApi
     from configdb_sync.sync.gc import Present
 
@@ -64,6 +64,7 @@ def status(
     """
     from configdb_sync.overrides.notes import parse_duration
     from configdb_sync.status_page.api import StatusApi
+    from configdb_sync.status_page.queries import History
     from configdb_sync.tenants.requests import ApiLimits, Context
 
     if since is not None and report is None:
@@ -71,7 +72,7 @@ def status(
     reach = parse_duration(since or "7d", "--since")
     session.records().close()
     with closing(session.registry()) as registry, session.client() as client:
-        history = session.history(registry.database)
+        history = History.from_session(session, registry.database)
         api = StatusApi(Context(registry, ApiLimits(longest=_ALL), client=lambda: client), history)
         with closing(history.versions):
             found = _listed(api, environment)

@@ -1,30 +1,22 @@
-"""Carries out ``plan`` and ``sync``: makes the run's parts, ends it in time, and reports to a deployment (U14, F5)."""
+"""Prints the results of ``plan`` and ``sync``, ends a hung run in time, and reports to a deployment (U14, F5)."""
 
 from __future__ import annotations
 
-import logging
 import os
-import socket
 import sys
 import threading
-from collections.abc import Callable, Iterator, Mapping
-from contextlib import ExitStack, contextmanager, suppress
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, Self
+from typing import Self
 
 import click
 
-from configdb_sync.cli.command_session import Session
-from configdb_sync.cli.options import node_names
+from configdb_sync.api.environment import Environment, Side
+from configdb_sync.api.runs import SyncJob
 from configdb_sync.cli.output import progress_for, show_lines, write_private
-from configdb_sync.cli.sources import node_source
-from configdb_sync.clock import SystemClock
 from configdb_sync.errors import ProductError, SettingsError
 from configdb_sync.exits import Exit, exit_of
-from configdb_sync.plugin.dashboard_link import settle_link
-from configdb_sync.store.runs import About
-from configdb_sync.sync.decide import Accept
 from configdb_sync.sync.deployment import (
     DEFAULT_POLICY,
     FailureKind,
@@ -36,18 +28,11 @@ from configdb_sync.sync.deployment import (
     error_lines,
     stage_lines,
 )
-from configdb_sync.sync.limits import STAGE_LIMIT, Deadline
 from configdb_sync.sync.plan import Plan
 from configdb_sync.sync.render.forms import form_of, lines
-from configdb_sync.sync.report import Report, RunProgress, exit_of_plan
-from configdb_sync.sync.run import Run, RunSession
-from configdb_sync.sync.run_options import RunOptions, Stage
-from configdb_sync.tenants.task import TaskOwners
+from configdb_sync.sync.report import Report, exit_of_plan
+from configdb_sync.sync.run_options import Stage
 
-_LOG = logging.getLogger(__name__)
-_TAKES = 75.0
-"""Seconds that an update of the link may take at most, with a slow Keystone and a slow Nailgun that both answer.
-Seven calls: the version before and after the login, which are two, the links, the environment, the change."""
 LAST_WORDS = 1.0
 """Seconds that a watchdog gives to what is done after the report."""
 
@@ -97,134 +82,63 @@ class ResultWriter:
 _ANOTHER = "name another file with --report"
 
 
-def plan(session: Session, asked: Mapping[str, Any], writer: ResultWriter, *, tell_drift: bool) -> Exit:
-    """Make a plan and show it. ``tell_drift``: changes to make have an exit code."""
+def plan(
+    env: Environment, writer: ResultWriter, *, nodes: Sequence[str] | None, accept: Side | None, tell_drift: bool
+) -> Exit:
+    """Print a plan. With ``tell_drift``, pending changes have their own exit code."""
     writer.check()
-    with opened_run(session, asked) as run:
-        found = run.plan()
-    writer.write(found)
-    writer.show(found)
-    return exit_of_plan(found, tell_drift=tell_drift)
+    with progress_for() as listener:
+        result = env.plan(nodes=nodes, accept=accept, listener=listener)
+    writer.write(result)
+    writer.show(result)
+    return exit_of_plan(result, tell_drift=tell_drift)
 
 
-def sync(session: Session, asked: Mapping[str, Any], writer: ResultWriter, deployment: Deployment | None) -> Exit:
-    """Carry out a run and report it, to the deployment that calls if there is one."""
-    settings, clock = session.settings, SystemClock()
-    stage = None if deployment is None else deployment.stage
-    if deployment is not None:
-        deployment.policy = frozenset(map(FailureKind, settings.failure_policy))
-    writer.check()
-    deadline = Deadline(clock, STAGE_LIMIT if settings.time_limit is None and stage else settings.time_limit)
-    stage_name = None if stage is None else stage.value
-    progress = RunProgress(session.run, asked["environment"], clock, stage_name)
-    begun: list[RunSession] = []
-    statuses: list[NodeStatuses] = [WithoutNailgun()]
+def sync(
+    env: Environment,
+    writer: ResultWriter,
+    deployment: Deployment | None = None,
+    *,
+    nodes: Sequence[str] | None = None,
+    accept: Side | None = None,
+    digest: str | None = None,
+    force: str | None = None,
+) -> Exit:
+    """Sync under a watchdog and print the report, in the short form if a deployment is the caller.
 
-    def tell(found: Report) -> Exit:
-        writer.write(found)
-        if deployment is not None:
-            return deployment.say(found, statuses[-1])
-        writer.show(found)
-        return found.exit
-
-    def give_up() -> Exit:
-        progress.stop(deadline.out_of_time())
-        return tell(progress.report())
-
-    def remember() -> None:
-        for run_session in begun:
-            with suppress(ProductError):
-                run_session.remember(progress.report())
-
-    with Watchdog(deadline.until_the_last_moment, give_up, remember), opened_run(session, asked, stage) as run:
-        statuses.append(run)
-        begun.append(_run_session(session, run, deadline, progress))
-        found = begun[0].sync()
-    if stage is Stage.PRE or (stage is not None and settings.page_url is not None):
-        _keep_link(session, asked["environment"], deadline.left)
-    return tell(found)
-
-
-def carried_out(session: Session, asked: Mapping[str, Any]) -> Report:
-    """Carry out a run, as ``sync`` does, and return its report. Raises as ``RunSession.sync``."""
-    clock = SystemClock()
-    progress = RunProgress(session.run, asked["environment"], clock)
-    with opened_run(session, asked) as run:
-        return _run_session(session, run, Deadline(clock, session.settings.time_limit), progress).sync()
-
-
-def _run_session(session: Session, run: Run, deadline: Deadline, progress: RunProgress) -> RunSession:
-    stage = run.options.stage
-    about = About(
-        *(session.run, run.options.environment, run.nodes.place, session.author, socket.gethostname(), os.getpid()),
-        stage=None if stage is None else stage.value,
-    )
-    settings = session.settings
-    return RunSession(run, about, session.state.folder, deadline, progress, settings.wait, settings.keep_runs)
-
-
-def _keep_link(session: Session, environment: int, left: float) -> None:
-    """Update the link in the Fuel UI to the setting. A failure is logged and fails no deployment.
-
-    ``left``: the run's remaining seconds; if they may not suffice, the next run updates the link.
+    The run takes the ID that the command's log lines carry, so a command can call this only once.
     """
-    if left < _TAKES:
-        return
-    try:
-        client = session.nailgun(hasty=True)
-        if client is None:
-            return
-        with client:
-            settle_link(client, environment, session.settings.page_url)
-    except ProductError as error:
-        _LOG.warning("the link in the Fuel UI was not updated: %s", error)
-    except Exception as error:
-        # The run itself is done. The log is readable by everyone, and the error's text may hold a secret.
-        _LOG.warning("the link in the Fuel UI was not updated: %s", type(error).__name__)
+    if deployment is not None:
+        deployment.policy = frozenset(map(FailureKind, env.session.settings.failure_policy))
+    writer.check()
+    statuses: NodeStatuses = WithoutNailgun()
 
+    def print_report(report: Report) -> Exit:
+        writer.write(report)
+        if deployment is not None:
+            return deployment.say(report, statuses)
+        writer.show(report)
+        return report.exit
 
-@contextmanager
-def opened_run(session: Session, asked: Mapping[str, Any], stage: Stage | None = None) -> Iterator[Run]:
-    """Yield the run that the options ask for. Raises ``SettingsError`` and as its parts do."""
-    settings = session.settings
-    accepts_node, accepts_configdb = asked.get("accept_node", False), asked.get("accept_configdb", False)
-    if accepts_node and accepts_configdb:
-        raise SettingsError("--accept-node and --accept-configdb exclude each other", way_out="give one of them")
-    options = RunOptions(
-        environment=asked["environment"],
-        nodes=node_names(asked.get("nodes", ())),
-        tenant=settings.tenant,
-        levels=settings.levels,
-        data_sources=settings.data_sources,
-        parallel=settings.parallel,
-        accept=Accept.NODE if accepts_node else Accept.CONFIGDB if accepts_configdb else Accept.NEITHER,
-        unsafe_share=settings.unsafe_share,
-        allowed_unsafe=asked.get("allowed"),
-        plan_digest=asked.get("digest"),
-        stage=stage,
-    )
-    options.check()
-    with ExitStack() as stack:
-        source = stack.enter_context(node_source(session, asked["place"], options))
-        client = stack.enter_context(session.client())
-        database = session.records()
-        stack.callback(database.close)
-        listener = stack.enter_context(progress_for())
-        registry = session.registry(connections=settings.parallel + 1)
-        stack.callback(registry.close)
-        yield Run(
-            session.run,
-            client,
-            source.nodes,
-            database,
-            session.masker,
-            options,
-            listener,
-            SystemClock(),
-            owners=TaskOwners(registry, SystemClock(), session.author),
-            roster=source.roster,
-            source=source.source,
+    def create_watchdog(job: SyncJob) -> Watchdog:
+        nonlocal statuses
+        statuses = job
+        seconds = job.deadline.until_the_last_moment
+        return Watchdog(seconds, lambda: print_report(job.time_out()), job.save_partial_report)
+
+    with progress_for() as listener:
+        report = env.sync(
+            nodes=nodes,
+            accept=accept,
+            digest=digest,
+            force=force,
+            stage=None if deployment is None else deployment.stage,
+            run_id=env.session.run,
+            listener=listener,
+            on_note=None if deployment is None else click.echo,
+            supervise=create_watchdog,
         )
+    return print_report(report)
 
 
 @dataclass

@@ -29,7 +29,7 @@ from configdb_sync.nodes.directory import DirectoryNodes
 from configdb_sync.nodes.hiera_backend import Removal, RemovalOrder, program, remove_in_trees, remove_over_bus
 
 if TYPE_CHECKING:
-    from configdb_sync.cli.command_session import Session
+    from configdb_sync.api.session import Session
     from configdb_sync.nailgun.roster import Roster
 
 Outcome: TypeAlias = Removal | NodeError
@@ -62,7 +62,7 @@ def remove(session: Session, *, environment: int, place: str, nodes: tuple[str, 
     again. Nodes of other environments are skipped. Without --node, Nailgun says which nodes should answer, if the
     settings name it; nodes unknown to Nailgun are included.
     """
-    from configdb_sync.cli.sources import MCOLLECTIVE
+    from configdb_sync.api.sources import MCOLLECTIVE
 
     code = program(Path(configdb_sync.__file__).resolve().parents[1])
     names = node_names(nodes)
@@ -89,7 +89,7 @@ def remove(session: Session, *, environment: int, place: str, nodes: tuple[str, 
 def _on_nodes(
     session: Session, stack: contextlib.ExitStack, code: bytes, names: tuple[str, ...], order: RemovalOrder
 ) -> Iterator[Outcome]:
-    from configdb_sync.cli.sources import open_bus
+    from configdb_sync.api.sources import open_bus
     from configdb_sync.nodes.mcollective import MCollectiveNodes
 
     settings = session.settings

@@ -18,7 +18,7 @@ from configdb_sync.configdb import typed
 from configdb_sync.errors import SettingsError
 
 if TYPE_CHECKING:
-    from configdb_sync.cli.command_session import Session
+    from configdb_sync.api.session import Session
     from configdb_sync.configdb.model import DocumentAddress, DocumentVersion, OverrideNote
 
 _kind_option = click.option(

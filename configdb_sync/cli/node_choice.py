@@ -19,7 +19,7 @@ from configdb_sync.queries.node_labels import NodeLabels, read_labels
 
 if TYPE_CHECKING:
     from configdb_sync.addresses import Addresses, Seen
-    from configdb_sync.cli.command_session import Session
+    from configdb_sync.api.session import Session
 
 
 @dataclass(frozen=True)

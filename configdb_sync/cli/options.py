@@ -8,15 +8,19 @@ from collections.abc import Callable, Iterable, Mapping
 from contextlib import ExitStack
 from dataclasses import dataclass
 from pathlib import Path
-from typing import IO, Any, TypeVar
+from typing import IO, TYPE_CHECKING, Any, TypeVar
 
 import click
 
 from configdb_sync.cli import completion
 from configdb_sync.cli.help import GENERAL, WHAT, HeadedOption
+from configdb_sync.cli.output import sign_log_lines
 from configdb_sync.closed_files import open_closed
 from configdb_sync.errors import SettingsError
-from configdb_sync.settings import FAILURES, Settings
+from configdb_sync.settings import FAILURES, MAX_ENVIRONMENT_ID, Settings
+
+if TYPE_CHECKING:
+    from configdb_sync.api.session import Session
 
 F = TypeVar("F", bound=Callable[..., Any])
 
@@ -95,7 +99,7 @@ class SettingOption:
 SETTINGS: Mapping[str, SettingOption] = {
     name: SettingOption(name, heading, *texts) for heading, group in _TEXTS.items() for name, texts in group.items()
 }
-"""The option of each setting."""
+"""The option of each setting except ``env``, which ``env_option`` provides."""
 
 CONNECTION = (
     *("configdb", "configdb_database", "configdb_token_file", "configdb_ca", "configdb_insecure", "keep_versions"),
@@ -108,7 +112,6 @@ RUN = (*CONNECTION, "tenant", "levels", "data_sources", "writable", "parallel", 
 SYNC = (*RUN, "wait", "time_limit", "failure_policy", "keep_runs", "page_url")
 
 _LONGEST_TEXT = 64 << 20  # What the embedded server takes as a body.
-_HIGHEST = 2**31 - 1  # What every database holds as an integer; Nailgun's numbers are no larger.
 
 
 def with_session(*names: str) -> Callable[[F], F]:
@@ -123,10 +126,22 @@ def with_session(*names: str) -> Callable[[F], F]:
         @functools.wraps(function)
         def wrapped(*args: Any, settings_file: str | None, **kwargs: Any) -> Any:
             # Late: help and a wrong option need none of what a session brings along.
-            from configdb_sync.cli.command_session import open_session
+            from configdb_sync.api.session import open_session
 
             flags = {name: kwargs.pop(name) for name in names}
-            return function(open_session(flags, settings_file, kwargs), *args, **kwargs)
+            environment = kwargs.get("environment")
+            environment_id = environment if isinstance(environment, int) else None
+            if environment_id:
+                flags["env"] = environment_id
+            session = open_session(
+                flags,
+                settings_file,
+                environment_id=environment_id,
+                staged=kwargs.get("deployment") is not None,
+                ask_nailgun="nailgun" in names,
+            )
+            sign_log_lines(session.run)
+            return function(session, *args, **kwargs)
 
         text = "Settings file (mode 0600).  [default: /etc/configdb-sync/settings.yaml]"
         decorated: Any = _headed(GENERAL, "--settings", "settings_file", metavar="FILE", help=text)(wrapped)
@@ -134,6 +149,29 @@ def with_session(*names: str) -> Callable[[F], F]:
             if option.name in names:
                 decorated = option.add_to(decorated)
         return decorated  # type: ignore[no-any-return]
+
+    return decorate
+
+
+def with_environment(*setting_names: str, lowest: int = 1, source: bool = False) -> Callable[[F], F]:
+    """Like ``with_session``, but add an optional ``--env`` and pass an ``api.Environment`` as the first argument.
+
+    ``lowest=0`` admits environment 0, which only ConfigDB has. ``source=True`` adds an optional ``--from``.
+    """
+
+    def decorate(function: F) -> F:
+        @functools.wraps(function)
+        def wrapped(session: Session, *args: Any, environment: int | None, **kwargs: Any) -> Any:
+            from configdb_sync.api import Workspace
+
+            node_source = kwargs.pop("source") if source else None
+            with Workspace.from_session(session) as workspace:
+                return function(workspace.environment(environment, node_source), *args, **kwargs)
+
+        text = "The environment's number.  [default: the setting env, else the only environment]"
+        decorated: Any = _source_option(wrapped) if source else wrapped
+        decorated = env_option(text, lowest=lowest, required=False)(decorated)
+        return with_session(*setting_names)(decorated)  # type: ignore[no-any-return]
 
     return decorate
 
@@ -167,7 +205,7 @@ def env_option(
 
     ``several``: it may be repeated, and the command gets ``environments``.
     """
-    kind, name = _WholeNumber(lowest, _HIGHEST), "environments" if several else "environment"
+    kind, name = _WholeNumber(lowest, MAX_ENVIRONMENT_ID), "environments" if several else "environment"
     return what_option("--env", name, type=kind, required=required, multiple=several, metavar="N", help=text)
 
 
@@ -206,6 +244,13 @@ def read_text(path: Path, what: str, way_out: str, *, closed: bool = False) -> s
         raise SettingsError(f"{what} {path} is not UTF-8 text", way_out="save it as UTF-8") from None
 
 
+_source_option = what_option(
+    "--from",
+    "source",
+    metavar="mcollective|DIR|nailgun",
+    help="Read the nodes over MCollective, a folder of node trees (node-<id>/etc/hiera/...), or Nailgun's data."
+    "  [default: the source of the last sync]",
+)
 node_option = what_option(
     "--node", "nodes", multiple=True, metavar="LIST", help="Only these nodes: IDs or FQDNs, separated by commas."
 )

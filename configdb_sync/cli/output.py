@@ -10,6 +10,7 @@ from __future__ import annotations
 import contextlib
 import io
 import json
+import logging
 import os
 import secrets
 import select
@@ -107,6 +108,14 @@ class LineProgress:
         if part > self._said and self._total > _MOST_LINES:
             self._said = part
             print(f"{self._done} of {self._total} nodes done", file=sys.stderr)
+
+
+def sign_log_lines(run_id: str) -> None:
+    """Include the ID of the run or service in every log line and, with ``--debug``, the time."""
+    time = "%(asctime)s " if logging.getLogger(__name__).isEnabledFor(logging.DEBUG) else ""
+    for handler in logging.getLogger().handlers:
+        if type(handler) is logging.StreamHandler:
+            handler.setFormatter(logging.Formatter(f"{time}%(levelname)s {run_id} %(name)s: %(message)s"))
 
 
 def progress_for() -> AbstractContextManager[ProgressListener]:

@@ -6,7 +6,7 @@ import functools
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 
-from configdb_sync.cli.command_session import Session
+from configdb_sync.api.session import Session
 from configdb_sync.cli.output import show_note
 from configdb_sync.cli.queries import settings_of
 from configdb_sync.cli.targets import Allowed

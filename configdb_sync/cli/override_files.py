@@ -33,7 +33,7 @@ from configdb_sync.names import RECORDS, levels_of
 
 if TYPE_CHECKING:
     from configdb_sync.addresses import Addresses, Seen
-    from configdb_sync.cli.command_session import Session
+    from configdb_sync.api.session import Session
     from configdb_sync.configdb.client import ConfigDBClient
     from configdb_sync.configdb.model import Definition, DocumentAddress, Environment
     from configdb_sync.masking import Masker

@@ -31,7 +31,7 @@ from configdb_sync.exits import Exit
 from configdb_sync.jsonvalues import ABSENT, Json, canonical
 
 if TYPE_CHECKING:
-    from configdb_sync.cli.command_session import Session
+    from configdb_sync.api.session import Session
     from configdb_sync.configdb.client import ConfigDBClient
     from configdb_sync.configdb.model import Environment
     from configdb_sync.hiera.arrangement import Arrangement, Asker, NodeSettings

@@ -14,7 +14,7 @@ from configdb_sync.closed_files import read_closed
 from configdb_sync.errors import SettingsError
 
 if TYPE_CHECKING:
-    from configdb_sync.cli.command_session import Session
+    from configdb_sync.api.session import Session
 
 _LONGEST = 4096
 _ONE_LINE = "give a file with one line, the password"

@@ -13,28 +13,20 @@ from configdb_sync.cli.help import command
 from configdb_sync.cli.options import (
     RUN,
     SYNC,
-    env_option,
     file_option,
     format_option,
+    node_names,
     node_option,
-    what_option,
-    with_session,
+    with_environment,
 )
+from configdb_sync.errors import SettingsError
 from configdb_sync.exits import Exit
 
 if TYPE_CHECKING:
-    from configdb_sync.cli.command_session import Session
+    from configdb_sync.api.environment import Environment, Side
     from configdb_sync.cli.execution import Deployment
 
 _SHARED = (
-    env_option(),
-    what_option(
-        "--from",
-        "place",
-        required=True,
-        metavar="mcollective|DIR|nailgun",
-        help="Read the nodes over MCollective, a folder of node trees (node-<id>/etc/hiera/...), or Nailgun's data.",
-    ),
     node_option,
     click.option("--accept-node", is_flag=True, help="Resolve ambiguous changes in favour of the node."),
     click.option("--accept-configdb", is_flag=True, help="Resolve ambiguous changes in favour of ConfigDB."),
@@ -69,28 +61,49 @@ def staged(function: Callable[..., Any]) -> Callable[..., Any]:
 
 
 @command("plan", example="configdb-sync plan --env 1 --from mcollective")
-@with_session(*RUN)
+@with_environment(*RUN, source=True)
 @_run_options
 @click.option("--summary", "brief", is_flag=True, help="Show the same change of many nodes once.")
 @click.option("--exit-code", is_flag=True, help="Exit with 10 if there are changes to make.")
-def plan(session: Session, *, form: str, report: Path | None, brief: bool, exit_code: bool, **asked: Any) -> Exit:
+def plan(
+    env: Environment,
+    *,
+    nodes: tuple[str, ...],
+    accept_node: bool,
+    accept_configdb: bool,
+    form: str,
+    report: Path | None,
+    brief: bool,
+    exit_code: bool,
+) -> Exit:
     """Show what `sync` would change.
 
     Lists what would be uploaded and written. Changes nothing.
     """
     from configdb_sync.cli import execution
 
-    return execution.plan(session, asked, execution.ResultWriter(form, report, brief), tell_drift=exit_code)
+    accept = _parse_accept(node=accept_node, configdb=accept_configdb)
+    writer = execution.ResultWriter(form, report, brief)
+    return execution.plan(env, writer, nodes=node_names(nodes) or None, accept=accept, tell_drift=exit_code)
 
 
 @command("sync", example="configdb-sync sync --env 1 --from mcollective --node 3,7")
 @staged
-@with_session(*SYNC)
+@with_environment(*SYNC, source=True)
 @_run_options
 @click.option("--digest", metavar="DIGEST", help="Carry out exactly the plan with this digest, or nothing.")
 @click.option("--force", metavar="DIGEST", help="Carry out exactly the unsafe changes with this digest, too.")
 def sync(
-    session: Session, *, form: str, report: Path | None, deployment: Deployment | None, force: str | None, **asked: Any
+    env: Environment,
+    *,
+    nodes: tuple[str, ...],
+    accept_node: bool,
+    accept_configdb: bool,
+    form: str,
+    report: Path | None,
+    deployment: Deployment | None,
+    digest: str | None,
+    force: str | None,
 ) -> Exit:
     """Upload the nodes' settings and write their files.
 
@@ -98,4 +111,14 @@ def sync(
     """
     from configdb_sync.cli import execution
 
-    return execution.sync(session, asked | {"allowed": force}, execution.ResultWriter(form, report), deployment)
+    accept = _parse_accept(node=accept_node, configdb=accept_configdb)
+    writer = execution.ResultWriter(form, report)
+    return execution.sync(
+        env, writer, deployment, nodes=node_names(nodes) or None, accept=accept, digest=digest, force=force
+    )
+
+
+def _parse_accept(*, node: bool, configdb: bool) -> Side | None:
+    if node and configdb:
+        raise SettingsError("--accept-node and --accept-configdb exclude each other", way_out="give one of them")
+    return "node" if node else "configdb" if configdb else None

@@ -15,6 +15,7 @@ import click
 from configdb_sync.cli.help import CommandGroup, command
 from configdb_sync.cli.listing import ListOutput, list_options
 from configdb_sync.cli.options import CONNECTION, file_option, with_session
+from configdb_sync.cli.output import sign_log_lines
 from configdb_sync.cli.services import configured
 from configdb_sync.clock import SystemClock
 from configdb_sync.closed_files import read_closed
@@ -25,7 +26,7 @@ from configdb_sync.tenants.metrics import Usage
 from configdb_sync.web.access import Access, KeystoneAccess, OpenAccess, TokenAccess, limited
 
 if TYPE_CHECKING:
-    from configdb_sync.cli.command_session import Session
+    from configdb_sync.api.session import Session
     from configdb_sync.cli.options import F
     from configdb_sync.status_page.sessions import Sessions
     from configdb_sync.tenants.outbox_worker import Connected
@@ -125,7 +126,6 @@ def serve(
     `services.configdb` in the settings file sets what no option sets. With --auth keystone, the service logs in with
     the login of the settings to validate the callers' tokens.
     """
-    from configdb_sync.cli.command_session import sign_log_lines
     from configdb_sync.configdb_server import app
     from configdb_sync.configdb_server.messages import ServerLimits
     from configdb_sync.store.gauges import gauges_text
@@ -208,6 +208,7 @@ def serve_tenants(
     """
     from configdb_sync.http.session import RetryPolicy
     from configdb_sync.status_page.pages import StatusPage
+    from configdb_sync.status_page.queries import History
     from configdb_sync.tenants import service
     from configdb_sync.tenants.policy import Policy
     from configdb_sync.tenants.requests import DAY, ApiLimits
@@ -262,7 +263,7 @@ def serve_tenants(
         connect=lambda: session.client(policy=policy_of_requests),
         drivers=chain,
         site=lambda registry: StatusPage(
-            history=session.history(registry.database),
+            history=History.from_session(session, registry.database),
             sessions=accesses.sessions,
             public_sessions=accesses.public_sessions if public_page else None,
             secure=transport.certificate is not None or transport.behind_proxy,

@@ -24,7 +24,7 @@ from configdb_sync.settings import READERS, SERVICES, Settings, read_settings
 from configdb_sync.state import locate
 
 if TYPE_CHECKING:
-    from configdb_sync.cli.command_session import Session
+    from configdb_sync.api.session import Session
 
 
 SYSTEMD = Systemd()
@@ -168,7 +168,7 @@ class _Service:
 
 def _services() -> Iterator[_Service]:
     """Yield the services with what the settings file says. Raises ``SettingsError``, ``StateError``."""
-    from configdb_sync.cli.command_session import Session
+    from configdb_sync.api.session import Session
     from configdb_sync.cli.serve import serve, serve_tenants
     from configdb_sync.cli.watch import watch
 

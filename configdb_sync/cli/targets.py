@@ -30,7 +30,7 @@ from configdb_sync.jsonvalues import Json
 from configdb_sync.names import RECORDS, LevelPath, one_line
 
 if TYPE_CHECKING:
-    from configdb_sync.cli.command_session import Session
+    from configdb_sync.api.session import Session
     from configdb_sync.configdb.client import ConfigDBClient
     from configdb_sync.configdb.model import DocumentAddress, DocumentEdit
 

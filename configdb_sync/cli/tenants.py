@@ -24,7 +24,7 @@ from configdb_sync.tenants.status import word_of
 from configdb_sync.web.refusals import RefusalError
 
 if TYPE_CHECKING:
-    from configdb_sync.cli.command_session import Session
+    from configdb_sync.api.session import Session
     from configdb_sync.configdb.client import ConfigDBClient
     from configdb_sync.tenants.outbox_worker import Done, Outbox
     from configdb_sync.tenants.queries import Page

@@ -18,15 +18,15 @@ import click
 from configdb_sync.cli.help import command
 from configdb_sync.cli.listing import ListOutput, list_options
 from configdb_sync.cli.options import RUN, env_option, file_option, what_option, with_session
-from configdb_sync.cli.output import write_private
+from configdb_sync.cli.output import progress_for, sign_log_lines, write_private
 from configdb_sync.cli.services import configured
-from configdb_sync.clock import SystemClock
+from configdb_sync.clock import SystemClock, new_run_id
 from configdb_sync.errors import EnvironmentMismatchError, ProductError, SettingsError
 from configdb_sync.exits import Exit, exit_of
 from configdb_sync.names import one_line
 
 if TYPE_CHECKING:
-    from configdb_sync.cli.command_session import Session
+    from configdb_sync.api.session import Session
     from configdb_sync.store.database import Database
     from configdb_sync.store.findings import Finding, KeptFinding, WatchRound
     from configdb_sync.sync.run import Run
@@ -166,13 +166,18 @@ class _Watcher:
         return _worst(codes)
 
     def _apply(self, environment: int) -> Exit:
-        from configdb_sync.cli import execution
+        from configdb_sync.api import Workspace
 
+        run_id = new_run_id()
+        sign_log_lines(run_id)
         try:
-            report = execution.carried_out(self._session(environment), self._of(environment))
+            with Workspace.from_session(self.session) as workspace, progress_for() as listener:
+                report = workspace.environment(environment, self.asked["from"]).sync(run_id=run_id, listener=listener)
         except ProductError as error:
             click.echo(f"configdb-sync: environment {environment}: {error}", err=True)
             return exit_of(error)
+        finally:
+            sign_log_lines(self.session.run)
         return report.exit
 
     def _notify(self, environment: int, count: int) -> None:
@@ -182,7 +187,7 @@ class _Watcher:
         from configdb_sync.watch.notifications import notify
 
         try:
-            session = self._session(environment)
+            session = self.session.for_environment(environment)
             nailgun = session.nailgun(hasty=True)
             if nailgun is None:
                 return
@@ -195,19 +200,14 @@ class _Watcher:
 
     @contextmanager
     def _opened(self, environment: int) -> Iterator[Run]:
-        from configdb_sync.cli import execution
+        from configdb_sync.api.runs import build_options, open_run
 
-        session = self._session(environment)
+        session = self.session.for_environment(environment)
         if session.settings.origins["parallel"] == "default":
             session = dataclasses.replace(session, settings=dataclasses.replace(session.settings, parallel=_PARALLEL))
-        with execution.opened_run(session, self._of(environment)) as run:
+        options = build_options(session.settings, environment)
+        with progress_for() as listener, open_run(session, self.asked["from"], options, listener) as run:
             yield run
-
-    def _session(self, environment: int) -> Session:
-        return self.session if self.session.reopened is None else self.session.reopened(environment)
-
-    def _of(self, environment: int) -> dict[str, Any]:
-        return {"environment": environment, "place": self.asked["from"]}
 
     def _known(self) -> list[int]:
         """Return the environments that runs or ConfigDB know; what is kept of those that Fuel no longer has goes.
@@ -229,7 +229,7 @@ class _Watcher:
         from configdb_sync.store.findings import Findings
 
         try:
-            nailgun = self._session(environment).nailgun(hasty=True)
+            nailgun = self.session.for_environment(environment).nailgun(hasty=True)
             if nailgun is not None:
                 with nailgun:
                     nailgun.cluster(environment)

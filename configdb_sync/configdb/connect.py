@@ -14,14 +14,13 @@ from configdb_sync.configdb.model import ChangeAuthor
 from configdb_sync.errors import MissingError, SettingsError, UnexpectedAnswerError
 from configdb_sync.http import tokens, urls
 from configdb_sync.http.session import ApiSession, RetryPolicy, Timing
-from configdb_sync.http.transport import InProcessTransport, TransferLimits, Transport
+from configdb_sync.http.transport import TransferLimits, Transport
 from configdb_sync.http.trust import Trust
 from configdb_sync.keystone.clouds import SERVICE_TYPE
 
 if TYPE_CHECKING:
     from configdb_sync.keystone.login import Login
 
-EMBEDDED = "embedded"
 CATALOG = "catalog"
 
 CONFIGDB = urls.Peer(
@@ -35,7 +34,6 @@ CONFIGDB = urls.Peer(
 def connect(
     where: str,
     *,
-    database_url: str | None = None,
     token_file: Path | None = None,
     token: str | None = None,
     author: ChangeAuthor | None = None,
@@ -52,10 +50,10 @@ def connect(
     policy: RetryPolicy | None = None,
     timing: Timing | None = None,
 ) -> ConfigDBClient:
-    """Return a client of the ConfigDB at ``where``: ``embedded``, ``catalog`` or an address.
+    """Return a client of the ConfigDB at ``where``: ``catalog`` or an address.
 
-    ``embedded`` needs ``database_url`` (SQLAlchemy). An address takes the token of ``token_file`` (or ``token``), if
-    any. ``catalog`` logs in to Keystone by ``OS_*`` or ``clouds.yaml`` of ``environ`` and takes the endpoint of type
+    An address takes the token of ``token_file`` (or ``token``), if any.
+    ``catalog`` logs in to Keystone by ``OS_*`` or ``clouds.yaml`` of ``environ`` and takes the endpoint of type
     ``config``; without one, the address that ``fallback`` gives, if a ConfigDB answers there. Nothing is sent before
     the first call, but ``catalog`` logs in. Raises ``SettingsError``; ``AccessError``, ``UnavailableError``,
     ``UnexpectedAnswerError`` and ``MissingError`` of Keystone and of what the fallback names, ``ConfigDBError`` if the
@@ -66,8 +64,6 @@ def connect(
     """
     source: tokens.TokenSource | None = None
     missing: MissingError | None = None
-    if where == EMBEDDED:
-        return open_client(_embedded(database_url, workers), None, author, policy, timing)
 
     @functools.cache
     def load_login() -> Login:
@@ -175,13 +171,3 @@ def _check(client: ConfigDBClient, missing: MissingError) -> None:
     except BaseException:
         client.close()
         raise
-
-
-def _embedded(database_url: str | None, workers: int) -> Transport:
-    if database_url is None:
-        raise SettingsError("the embedded ConfigDB needs a database", way_out="see --configdb-database and --state")
-    # Only here the client knows of the server, and only when it is to be in this process.
-    from configdb_sync.configdb_server import app
-
-    application = app.create_app(database_url, connections=workers)
-    return InProcessTransport(application, application.close)

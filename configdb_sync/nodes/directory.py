@@ -16,7 +16,17 @@ from pathlib import Path
 from configdb_sync.errors import NodeError, NodeFileError, SettingsError
 from configdb_sync.names import natural_key
 from configdb_sync.nodes import node_files, tree_writing
-from configdb_sync.nodes.node_files import HIERA, NodeFile, NodeRead, ReadLimits, as_file, is_plain, located, shown
+from configdb_sync.nodes.node_files import (
+    DIRECTORY_PLACE_PREFIX,
+    HIERA,
+    NodeFile,
+    NodeRead,
+    ReadLimits,
+    as_file,
+    is_plain,
+    located,
+    shown,
+)
 from configdb_sync.nodes.tree import OPEN_FOLDER, NodeTree, ResolvedPath
 from configdb_sync.nodes.tree_reading import open_regular, read_tree
 from configdb_sync.nodes.writable import BASE, writable_files
@@ -50,7 +60,7 @@ class DirectoryNodes:
     @property
     def place(self) -> str:
         """``directory:`` and the absolute path of the folder."""
-        return f"directory:{shown(str(self._root))}"
+        return f"{DIRECTORY_PLACE_PREFIX}{shown(str(self._root))}"
 
     def identities(self) -> Sequence[str]:
         """Return the ids of all ``node-<id>`` folders, ``2`` before ``10``; ``SettingsError`` for none."""

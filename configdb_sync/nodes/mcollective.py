@@ -14,6 +14,7 @@ from configdb_sync.errors import BusError, NodeError, NodeFileError, NotDeployed
 from configdb_sync.mcollective.outcomes import ErrorReply, Outcome, Reply, Rpc
 from configdb_sync.names import natural_key
 from configdb_sync.nodes.node_files import (
+    BUS_PLACE,
     HIERA,
     NodeFile,
     NodeRead,
@@ -78,7 +79,7 @@ class MCollectiveNodes:
     @property
     def place(self) -> str:
         """``nodes``: there is one bus for a master, whatever its address."""
-        return "nodes"
+        return BUS_PLACE
 
     def identities(self) -> Sequence[str]:
         """Return the nodes that answer or are expected, without the master, ``2`` before ``10``.

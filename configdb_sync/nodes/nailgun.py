@@ -15,10 +15,9 @@ from configdb_sync.errors import NodeError, NodeFileError
 from configdb_sync.jsonvalues import Json, dumps, value_digest
 from configdb_sync.nailgun.client import NailgunClient
 from configdb_sync.nailgun.roster import Roster
-from configdb_sync.nodes.node_files import NodeFile, NodeRead
+from configdb_sync.nodes.node_files import NAILGUN_PLACE, NodeFile, NodeRead
 
 FILE = "astute.yaml"
-PLACE = "nailgun"
 
 _BATCH = 20
 """Nodes asked for at once: the data of 20 of 200 nodes is about 10 MB, and the work that Nailgun does for each call is
@@ -41,7 +40,7 @@ class NailgunNodes:
     @property
     def place(self) -> str:
         """The same for any Nailgun: nothing is remembered of these nodes but their names."""
-        return PLACE
+        return NAILGUN_PLACE
 
     def identities(self) -> Sequence[str]:
         """Return the ids, ``2`` before ``10``. Raises ``NodeError`` if there is none."""

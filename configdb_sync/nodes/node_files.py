@@ -103,6 +103,12 @@ class SkippedNode(NodeRead):
     fqdn: str | None
 
 
+# The values of ``Nodes.place``. They are stored with each run.
+BUS_PLACE = "nodes"
+NAILGUN_PLACE = "nailgun"
+DIRECTORY_PLACE_PREFIX = "directory:"
+
+
 class Nodes(Protocol):
     """One way to reach the nodes of an environment (U8, U10)."""
 

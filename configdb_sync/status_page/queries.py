@@ -16,6 +16,7 @@ import sqlalchemy as sa
 from sqlalchemy import Connection
 
 from configdb_sync.addresses import Addresses
+from configdb_sync.api.session import Session
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.model import DocumentAddress as Document
 from configdb_sync.configdb.model import DocumentVersion
@@ -85,6 +86,13 @@ class History:
     levels: Levels = DEFAULT_LEVELS
     arrangement: Arrangement = field(default_factory=Arrangement)
     cache: StampedCache = field(default_factory=StampedCache, repr=False, compare=False)
+
+    @classmethod
+    def from_session(cls, session: Session, database: Database) -> History:
+        """Return the history stored in ``database``, interpreted with the session's settings."""
+        past_runs = PastRuns(database, session.clock)
+        arrangement = Arrangement(session.settings.data_sources)
+        return cls(database, past_runs, session.versions, session.masker, session.settings.levels, arrangement)
 
     def addresses(self, environment: int, client: Callable[[], ConfigDBClient] | None, stamp: object) -> Addresses:
         """Return where an environment's nodes are in ConfigDB: as runs recorded it there, else by the settings.

@@ -286,6 +286,16 @@ class PastRuns:
         query = sa.select(RUNS.c.environment).distinct().order_by(RUNS.c.environment)
         return [row[0] for row in self._rows(query)]
 
+    def list_sources(self, environment: int) -> list[str]:
+        """Return the sources (``Nodes.place``) of an environment's syncs, most recently used first."""
+        query = (
+            sa.select(RUNS.c.place)
+            .where(RUNS.c.environment == environment, RUNS.c.kind == "sync")
+            .group_by(RUNS.c.place)
+            .order_by(sa.func.max(RUNS.c.number).desc())
+        )
+        return [row.place for row in self._rows(query)]
+
     def last_done(self, environment: int) -> dict[str, datetime]:
         """Return when the last run began that was done with a node, by identity."""
         query = (

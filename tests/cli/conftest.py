@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from configdb_sync.configdb.connect import connect
+from configdb_sync.api.embedded import connect_embedded
 from tests.cli.support import ENV, NODE, Run
 from tests.configdb.legacy import legacy_url
 
@@ -17,7 +17,7 @@ __all__ = ["legacy_url"]
 def database(tmp_path: Path) -> str:
     """A ConfigDB with environment 7, its node 46 uploaded."""
     url = f"sqlite:///{tmp_path}/configdb.sqlite"
-    with connect("embedded", database_url=url) as client:
+    with connect_embedded(url) as client:
         component = client.create_component("admin/7", ["globals", "override/plugins"])
         environment = client.create_environment(ENV, [component.id], ["nodes"])
         number = client.definitions(environment)["globals"].id

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from configdb_sync.configdb.connect import connect
+from configdb_sync.api.embedded import connect_embedded
 from configdb_sync.errors import ConflictError, DocumentError, EnvironmentMismatchError, MissingError, SettingsError
 from tests.cli.support import Run
 
@@ -87,7 +87,7 @@ def test_to_0_1_0_and_back(run: Run, other: Run, dumped: Path, legacy_url: str, 
 
 def test_levels_below_levels(run: Run, other: Run, tmp_path: Path) -> None:
     """The way to a document doesn't count, only its own level does."""
-    with connect("embedded", database_url=run.configdb[-1]) as client:
+    with connect_embedded(run.configdb[-1]) as client:
         component = client.create_component("c", ["s"])
         client.create_environment(9, [component.id], ["cluster", "nodes"])
         number = component.definitions[0].id
@@ -95,7 +95,7 @@ def test_levels_below_levels(run: Run, other: Run, tmp_path: Path) -> None:
         client.put_overrides(9, (("cluster", "c2"), ("nodes", "3")), number, {"a": 3})
     run.bare("dump", "--env", "9", str(tmp_path / "dump"))
     other.bare("load", str(tmp_path / "dump"))
-    with connect("embedded", database_url=other.configdb[-1]) as client:
+    with connect_embedded(other.configdb[-1]) as client:
         number = client.components()[0].definitions[0].id
         assert client.effective(9, (("cluster", "c1"), ("nodes", "3")), number) == {"a": 3}
         assert client.effective(9, (("cluster", "c1"),), number) == {"a": 1}
@@ -110,7 +110,7 @@ def test_what_can_not_be_loaded(run: Run, other: Run, dumped: Path, tmp_path: Pa
         run.bare("dump", "--env", "99", str(tmp_path / "new"))
     with pytest.raises(SettingsError, match=r"--level is for tuning-box 0\.1\.0"):
         run.bare("dump", "--env", "7", "--level", "nodes=46", str(tmp_path / "new"))
-    with connect("embedded", database_url=other.configdb[-1]) as client:
+    with connect_embedded(other.configdb[-1]) as client:
         client.create_environment(7, [], ["role"])
     with pytest.raises(EnvironmentMismatchError, match=r"levels \['role'\], the dump \['nodes'\]"):
         other.bare("load", str(dumped))
@@ -133,7 +133,7 @@ def test_a_broken_file_is_found_before_anything_is_sent(other: Run, dumped: Path
     file.write_text(json.dumps({**json.loads(file.read_text()), **change}))
     with pytest.raises(DocumentError):
         other.bare("load", str(dumped))
-    with connect("embedded", database_url=other.configdb[-1]) as client:
+    with connect_embedded(other.configdb[-1]) as client:
         assert client.components() == []
 
 

@@ -87,7 +87,7 @@ def test_every_option_has_a_text(path: tuple[str, ...]) -> None:
 
 
 def test_every_setting_has_an_option() -> None:
-    assert SETTINGS.keys() == READERS.keys()
+    assert SETTINGS.keys() == READERS.keys() - {"env"}
     assert SETTINGS["mco_timeout"].default_text == "60"
     assert SETTINGS["levels"].default_text == "nodes=%{uid}"
     assert SETTINGS["configdb_insecure"].default_text is None

@@ -11,8 +11,9 @@ from typing import Any
 
 import pytest
 
+from configdb_sync.api.embedded import connect_embedded
 from configdb_sync.clock import SystemClock
-from configdb_sync.configdb import changes, connect
+from configdb_sync.configdb import changes
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.exits import Exit
 from configdb_sync.failpoints import VARIABLE
@@ -301,7 +302,7 @@ def test_what_was_changed_since_stays(synced: Product, trees: Path, later: Calla
 
 
 def synced_client(product: Product) -> ConfigDBClient:
-    return connect.connect("embedded", database_url=f"sqlite:///{product.state}/configdb.sqlite")
+    return connect_embedded(f"sqlite:///{product.state}/configdb.sqlite")
 
 
 def test_overrides_over_the_nodes_end_too(synced: Product, trees: Path, later: Callable[..., None]) -> None:

@@ -11,6 +11,7 @@ from typing import Any
 
 import pytest
 
+from configdb_sync.api.embedded import connect_embedded
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.connect import connect
 from configdb_sync.exits import Exit
@@ -71,7 +72,7 @@ def elsewhere(request: pytest.FixtureRequest, product: Product, tmp_path: Path) 
         return
     product.plain = True
     database = f"sqlite:///{tmp_path}/configdb.sqlite"
-    with connect("embedded", database_url=database) as other:
+    with connect_embedded(database) as other:
         yield Elsewhere(product, ("--configdb-database", database), other, prepared(other))
 
 

@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from configdb_sync.api.embedded import connect_embedded
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.connect import connect
 from configdb_sync.configdb.model import ChangeAuthor
@@ -22,7 +23,7 @@ WRITER = ChangeAuthor("req-00000000-0000-4000-8000-000000000001", "Zoë", "why: 
 @pytest.fixture
 def embedded(tmp_path: Path) -> Iterator[ConfigDBClient]:
     """A client of an embedded ConfigDB in this process, on SQLite."""
-    with connect("embedded", database_url=f"sqlite:///{tmp_path}/configdb.sqlite", author=WRITER) as client:
+    with connect_embedded(f"sqlite:///{tmp_path}/configdb.sqlite", author=WRITER) as client:
         yield client
 
 
@@ -54,5 +55,5 @@ def client(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFact
         database_url = f"sqlite:///{tmp_path_factory.mktemp('embedded')}/configdb.sqlite"
     else:
         database_url = request.getfixturevalue("cluster").create("client")
-    with connect("embedded", database_url=database_url, author=WRITER) as found:
+    with connect_embedded(database_url, author=WRITER) as found:
         yield found

@@ -20,7 +20,7 @@ import pytest
 from werkzeug.middleware.dispatcher import DispatcherMiddleware
 from werkzeug.serving import make_server
 
-from configdb_sync.configdb.connect import connect
+from configdb_sync.api.embedded import connect_embedded
 from configdb_sync.configdb_server import app
 from configdb_sync.exits import Exit
 from tests.lab.certificates import Authority, make_authority
@@ -228,7 +228,7 @@ def test_it_is_said_and_nothing_is_written(
     assert re.search(case.said, last), last
     assert "CANARY" not in result.out + result.err
     assert snapshot(trees) == before
-    with connect("embedded", database_url=peers.database) as client:
+    with connect_embedded(peers.database) as client:
         assert client.environment(5) is None
         assert client.components() == []
 
@@ -255,7 +255,7 @@ def test_an_endpoint_that_is_added_later_is_found_by_the_next_run(
         peers.keystone.add_endpoint(url, region="way-later")
         result = sync(product, trees, "--configdb", "catalog")
         assert result.code == Exit.OK, result.out
-    with connect("embedded", database_url=database) as client:
+    with connect_embedded(database) as client:
         assert client.environment(5) is not None
 
 
@@ -276,7 +276,7 @@ def test_without_an_endpoint_it_is_on_nailgun(
         result = sync(product, trees, "--configdb", "catalog", "--nailgun", url)
         assert result.code == Exit.OK, result.out
     application.close()
-    with connect("embedded", database_url=database) as client:
+    with connect_embedded(database) as client:
         assert client.environment(5) is not None
     # Each peer got Keystone's own token.
     assert all(token is None or peers.keystone.valid(token) for _, token in nailgun.seen)

@@ -247,8 +247,6 @@ def test_logins_that_are_none() -> None:
         connect("catalog", environ={**ENVIRON, "OS_AUTH_TYPE": "nope"})
     with pytest.raises(SettingsError, match="no catalog"):
         connect("catalog", environ={"OS_AUTH_URL": KEYSTONE, "OS_AUTH_TYPE": "none", "OS_ENDPOINT": "x"})
-    with pytest.raises(SettingsError, match="--configdb-database"):
-        connect("embedded")
 
 
 @pytest.mark.parametrize(

@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
+from configdb_sync.api.embedded import connect_embedded
 from configdb_sync.configdb import changes
 from configdb_sync.configdb.client import ConfigDBClient
-from configdb_sync.configdb.connect import connect
 from configdb_sync.configdb.model import OVERRIDES
 from configdb_sync.jsonvalues import value_digest
 from configdb_sync.names import RECORDS
@@ -30,7 +30,7 @@ def note(key: str, value: object = True, until: datetime | None = None) -> Note:
 
 @pytest.fixture
 def client(tmp_path: Path) -> Iterator[ConfigDBClient]:
-    with connect("embedded", database_url=f"sqlite:///{tmp_path}/configdb.sqlite") as found:
+    with connect_embedded(f"sqlite:///{tmp_path}/configdb.sqlite") as found:
         component = found.create_component("admin/7", ["globals"])
         found.create_environment(ENV, [component.id], ["nodes"])
         yield found

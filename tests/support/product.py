@@ -17,8 +17,8 @@ from typing import Any
 
 import pytest
 
+from configdb_sync.api import embedded
 from configdb_sync.cli.main import main
-from configdb_sync.configdb import connect
 from configdb_sync.http import session
 from configdb_sync.http.transport import HttpAnswer, HttpRequest, Transport
 from tests.support import outputs
@@ -115,12 +115,12 @@ def make_product(state: Path, patch: pytest.MonkeyPatch) -> Product:
         if name != "CONFIGDB_SYNC_FIXTURES":
             patch.delenv(name)
     product = Product(state)
-    embedded: Callable[[str | None, int], Transport] = connect._embedded
+    create_transport = embedded._create_transport
 
-    def watched(database_url: str | None, workers: int) -> Transport:
-        return _Watched(embedded(database_url, workers), product)
+    def watched(database_url: str, workers: int) -> Transport:
+        return _Watched(create_transport(database_url, workers), product)
 
-    patch.setattr(connect, "_embedded", watched)
+    patch.setattr(embedded, "_create_transport", watched)
 
     def rest(seconds: float) -> None:
         # What waits between two attempts is proven where it is decided; only a real server needs the time.

@@ -10,6 +10,7 @@ from typing import Any
 
 import yaml
 
+from configdb_sync.api.embedded import connect_embedded
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.connect import connect
 from configdb_sync.configdb.model import ChangeAuthor
@@ -61,9 +62,8 @@ class Cloud:
     def client(self, author: str | None = None, comment: str | None = None) -> Iterator[ConfigDBClient]:
         self.product.state.mkdir(mode=0o700, exist_ok=True)
         database = f"sqlite:///{self.product.state}/configdb.sqlite"
-        with connect(
-            self.url or "embedded", database_url=database, author=ChangeAuthor(None, author, comment)
-        ) as client:
+        writer = ChangeAuthor(None, author, comment)
+        with connect(self.url, author=writer) if self.url else connect_embedded(database, author=writer) as client:
             yield client
 
     def fill(self) -> Cloud:

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from configdb_sync.configdb.connect import connect
+from configdb_sync.api.embedded import connect_embedded
 from configdb_sync.exits import Exit
 from configdb_sync.http.transport import HttpAnswer, HttpRequest
 from tests.support.product import MEANT, Product, contents
@@ -395,7 +395,7 @@ def test_environment_with_other_levels_refuses_the_whole_run(product: Product, t
 def test_levels_that_the_environment_lacks_are_added(product: Product, trees: Path) -> None:
     """U6."""
     product.state.mkdir(mode=0o700)
-    with connect("embedded", database_url=f"sqlite:///{product.state}/configdb.sqlite") as client:
+    with connect_embedded(f"sqlite:///{product.state}/configdb.sqlite") as client:
         client.create_environment(5, [], ["cluster"])
         assert sync(product, trees, "--levels", "cluster=%{deployment_id},nodes=%{uid}")[0] == Exit.OK
         found = client.environment(5)

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from configdb_sync.cli import command_session, sources
+from configdb_sync.api import session, sources
 from configdb_sync.exits import Exit
 from configdb_sync.plugin.fuel_settings import NAME, Master
 from tests.simulator.direct import SIGNER, DirectRpc
@@ -37,7 +37,7 @@ def bus(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> dict[str, Tree]:
     """The nodes on the bus of a master whose environment has the deployed nodes 1 to 3, and no user."""
     data = serialize_environment(ENV) | {NAME: serialize_plugin({"configdb": "embedded"})}
     write_yaml(tmp_path / f"etc/fuel/cluster/{ENV}/astute.yaml", data)
-    monkeypatch.setattr(command_session, "MASTER", Master(tmp_path))
+    monkeypatch.setattr(session, "MASTER", Master(tmp_path))
     trees = {node_id: load_node(tmp_path, node_id, ENV) for node_id in "123"}
     monkeypatch.setattr(
         sources, "open_bus", lambda _: contextlib.nullcontext(DirectRpc(SimulatedNodes(trees, SIGNER, {})))

@@ -8,8 +8,8 @@ from typing import Any
 
 import pytest
 
+from configdb_sync.api.embedded import connect_embedded
 from configdb_sync.configdb.client import ConfigDBClient
-from configdb_sync.configdb.connect import connect
 from configdb_sync.errors import ConfigDBError, EnvironmentMismatchError, UnsupportedError
 from configdb_sync.names import RECORDS, component_name, records_component
 from configdb_sync.sync.remote_environment import RemoteEnvironment
@@ -21,7 +21,7 @@ NAMES = ("astute", "globals")
 
 @pytest.fixture
 def client(tmp_path: Path) -> Iterator[ConfigDBClient]:
-    with connect("embedded", database_url=f"sqlite:///{tmp_path}/configdb.sqlite") as found:
+    with connect_embedded(f"sqlite:///{tmp_path}/configdb.sqlite") as found:
         yield found
 
 

@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
+from configdb_sync.api.embedded import connect_embedded
 from configdb_sync.configdb.client import ConfigDBClient
-from configdb_sync.configdb.connect import connect
 from configdb_sync.exits import Exit
 from configdb_sync.http.transport import HttpRequest
 from tests.support.product import MEANT, Product, Result, contents
@@ -35,7 +35,7 @@ def trees(tmp_path: Path) -> Path:
 def other(product: Product) -> ConfigDBClient:
     """Another writer at the same ConfigDB."""
     product.state.mkdir(mode=0o700, exist_ok=True)
-    return connect("embedded", database_url=f"sqlite:///{product.state / 'configdb.sqlite'}")
+    return connect_embedded(f"sqlite:///{product.state / 'configdb.sqlite'}")
 
 
 def sync(product: Product, trees: Path, *more: object) -> Result:

@@ -14,9 +14,9 @@ from pathlib import Path
 import pytest
 import sqlalchemy as sa
 
+from configdb_sync.api.embedded import connect_embedded
 from configdb_sync.clock import SystemClock
 from configdb_sync.configdb.client import ConfigDBClient
-from configdb_sync.configdb.connect import connect
 from configdb_sync.configdb.model import Definition, ServerKind
 from configdb_sync.names import RECORDS, component_name, records_component
 from configdb_sync.store import tenant_schema
@@ -54,7 +54,7 @@ class World:
         self.state = state
         state.mkdir(mode=0o700)
         self.registry = Registry(open_registry(f"sqlite:///{state / 'configdb-sync.sqlite'}"))
-        self.client: ConfigDBClient = connect("embedded", database_url=f"sqlite:///{state / 'configdb.sqlite'}")
+        self.client: ConfigDBClient = connect_embedded(f"sqlite:///{state / 'configdb.sqlite'}")
         ours = self.client.create_component(component_name("a", ENV), list(NAMES))
         records = self.client.create_component(records_component(ENV), [RECORDS])
         self.client.create_environment(ENV, [ours.id, records.id], ["nodes"])

@@ -7,7 +7,7 @@ from typing import Any
 
 import yaml
 
-from configdb_sync.configdb.connect import connect
+from configdb_sync.api.embedded import connect_embedded
 from configdb_sync.exits import Exit
 from tests.support.product import Product
 from tests.support.trees import make_trees
@@ -21,7 +21,7 @@ def values(trees: Path, node: str) -> dict[str, dict[str, Any]]:
 def test_an_older_plugins_environment_is_gone_on_with(product: Product, tmp_path: Path) -> None:
     trees = make_trees(tmp_path / "trees", "1", "2")
     product.state.mkdir(mode=0o700)
-    with connect("embedded", database_url=f"sqlite:///{product.state / 'configdb.sqlite'}") as client:
+    with connect_embedded(f"sqlite:///{product.state / 'configdb.sqlite'}") as client:
         component = client.create_component("older", ["astute", "globals"])
         environment = client.create_environment(5, [component.id], ["nodes"])
         ids = {name: definition.id for name, definition in client.definitions(environment).items()}

@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
+from configdb_sync.api.embedded import connect_embedded
 from configdb_sync.clock import SystemClock
-from configdb_sync.configdb.connect import connect
 from configdb_sync.names import component_name
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.registry import Registry, open_registry
@@ -118,7 +118,7 @@ def test_after_the_purge_the_source_is_made_anew(product: Product, cloud: Path, 
     assert home is not None
     assert home.id == "second"
     assert "\ndebug: true" not in file.read_text()
-    with connect("embedded", database_url=f"sqlite:///{product.state / 'configdb.sqlite'}") as client:
+    with connect_embedded(f"sqlite:///{product.state / 'configdb.sqlite'}") as client:
         placed = {one.name: [each.name for each in one.definitions] for one in client.components()}
     assert component_name("a", ENV) not in placed
     assert "astute" in placed[component_name("second", ENV)]

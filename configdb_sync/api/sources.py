@@ -1,26 +1,25 @@
-"""Where a command finds the nodes: the sources that ``--from`` and ``--nailgun`` name, and the message bus."""
+"""The sources that nodes are read from: the message bus, Nailgun, or a directory of node trees."""
 
 from __future__ import annotations
 
 import os
 import re
 import socket
-from collections.abc import Iterator, Sequence
-from contextlib import ExitStack, contextmanager
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import ExitStack, closing, contextmanager
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-import click
-
-from configdb_sync.cli.command_session import Session
+from configdb_sync.api.session import Session
 from configdb_sync.errors import SettingsError
 from configdb_sync.nailgun.roster import Roster, why_not
 from configdb_sync.nodes.directory import DirectoryNodes
-from configdb_sync.nodes.node_files import Nodes
+from configdb_sync.nodes.node_files import BUS_PLACE, DIRECTORY_PLACE_PREFIX, NAILGUN_PLACE, Nodes
 from configdb_sync.nodes.selection import SelectedNodes
 from configdb_sync.settings import Settings
+from configdb_sync.store.runs import PastRuns
 from configdb_sync.sync.deployment import format_note
 from configdb_sync.sync.node_work import UploadSource
 from configdb_sync.sync.run_options import RunOptions
@@ -46,8 +45,30 @@ class NodeSource:
     source: UploadSource | None = None
 
 
+def find_last_source(session: Session, environment_id: int) -> str | Path:
+    """Return the source of an environment's last sync. Raises ``SettingsError`` if it was never synced.
+
+    An upload from Nailgun writes to no node, so it counts only if no recorded sync read the nodes' files.
+    """
+    with closing(session.records()) as database:
+        recorded_sources = PastRuns(database, session.clock).list_sources(environment_id)
+    for source in recorded_sources:
+        if source == BUS_PLACE:
+            return MCOLLECTIVE
+        if source.startswith(DIRECTORY_PLACE_PREFIX):
+            return Path(source.removeprefix(DIRECTORY_PLACE_PREFIX))
+    if NAILGUN_PLACE in recorded_sources:
+        return NAILGUN
+    raise SettingsError(
+        f"no source was given, and environment {environment_id} has not been synced yet",
+        way_out="give --from mcollective, --from DIR or --from nailgun",
+    )
+
+
 @contextmanager
-def node_source(session: Session, place: str, options: RunOptions) -> Iterator[NodeSource]:
+def open_source(
+    session: Session, source: str | Path, options: RunOptions, on_note: Callable[[str], None] | None = None
+) -> Iterator[NodeSource]:
     """Yield the nodes of an environment from ``mcollective``, ``nailgun``, or a folder of node trees.
 
     If the settings name Nailgun, it says which nodes there are (U4). Raises ``SettingsError``, ``NailgunError``,
@@ -59,18 +80,20 @@ def node_source(session: Session, place: str, options: RunOptions) -> Iterator[N
         if nailgun is not None:
             stack.enter_context(nailgun)
             roster = Roster(nailgun.base, options.environment, nailgun.nodes(options.environment))
-        if place == NAILGUN:
+        if source == NAILGUN:
             yield _from_nailgun(nailgun, roster)
-        elif place == MCOLLECTIVE:
+        elif source == MCOLLECTIVE:
             bus = stack.enter_context(open_bus(session.settings))
-            yield NodeSource(_select_on_bus(session, bus, roster, options), roster)
+            yield NodeSource(_select_on_bus(session, bus, roster, options, on_note), roster)
         else:
-            nodes = DirectoryNodes(Path(place), env=options.environment, writable=session.settings.writable)
+            nodes = DirectoryNodes(Path(source), env=options.environment, writable=session.settings.writable)
             nodes.identities()
             yield NodeSource(nodes if roster is None else SelectedNodes(nodes, roster, requested=options.nodes), roster)
 
 
-def _select_on_bus(session: Session, bus: BusRpc, roster: Roster | None, options: RunOptions) -> Nodes:
+def _select_on_bus(
+    session: Session, bus: BusRpc, roster: Roster | None, options: RunOptions, on_note: Callable[[str], None] | None
+) -> Nodes:
     """Return the environment's nodes among all nodes on the bus."""
     # Late, as the bus and Nailgun below: runs without them start sooner.
     from configdb_sync.nodes.mcollective import MCollectiveNodes
@@ -78,19 +101,19 @@ def _select_on_bus(session: Session, bus: BusRpc, roster: Roster | None, options
     env, settings = options.environment, session.settings
     connect_nodes = partial(MCollectiveNodes, bus, env=env, writable=settings.writable, timeout=settings.mco_timeout)
     if roster is not None:
-        nodes = connect_nodes(expected=_expected(roster, options.nodes))
+        nodes = connect_nodes(expected=_list_expected_ids(roster, options.nodes))
         return SelectedNodes(nodes, roster, roster.by_identity.keys(), options.nodes)
 
-    def print_ignored(node_ids: Sequence[str]) -> None:
-        if options.stage is not None:
-            click.echo(format_note(node_ids, f"skipped: it is not in environment {env}"))
+    def report_ignored(node_ids: Sequence[str]) -> None:
+        if on_note is not None:
+            on_note(format_note(node_ids, f"skipped: it is not in environment {env}"))
 
     member_ids = session.list_member_ids(env)
     nodes = connect_nodes(expected=options.nodes, awaited=() if options.nodes else member_ids or ())
-    return SelectedNodes(nodes, None, member_ids, options.nodes, print_ignored)
+    return SelectedNodes(nodes, None, member_ids, options.nodes, report_ignored)
 
 
-def _expected(roster: Roster, asked: tuple[str, ...]) -> tuple[str, ...]:
+def _list_expected_ids(roster: Roster, asked: tuple[str, ...]) -> tuple[str, ...]:
     """Return the identities that should answer: those asked for by ID or FQDN, else all that are ready."""
     wanted = {identity for name in asked for identity in (roster.identities(name) or (name,))}
     return tuple(
@@ -128,8 +151,8 @@ def bus_settings(settings: Settings) -> BusSettings:
     bounds = Bounds(connect=settings.mco_connect_limit, attempts=settings.mco_attempts)
     # A replaced letter does not matter: the settings on a Fuel master set the identity.
     identity = re.sub(r"[^A-Za-z0-9_.-]", "-", socket.gethostname())[:200] or "localhost"
-    found = read_config(settings.mco_config, os.environ, identity=identity, uid=os.getuid(), bounds=bounds)
-    for number, host in enumerate(found.hosts, 1):
+    config = read_config(settings.mco_config, os.environ, identity=identity, uid=os.getuid(), bounds=bounds)
+    for number, host in enumerate(config.hosts, 1):
         try:
             if host.tls is not None:
                 transport.tls_context(host.tls)
@@ -138,4 +161,4 @@ def bus_settings(settings: Settings) -> BusSettings:
                 f"{settings.mco_config}: plugin.rabbitmq.pool.{number}.ssl: {error}",
                 way_out="correct the file that it names, or the setting",
             ) from None
-    return found
+    return config

@@ -1,4 +1,4 @@
-"""What a command works with: its settings, and the clients, databases and keys that are made from them (U3)."""
+"""Settings, and the clients, databases and keys that are created from them (U3)."""
 
 from __future__ import annotations
 
@@ -8,15 +8,16 @@ import logging
 import os
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import configdb_sync
 from configdb_sync.addresses import Addresses
-from configdb_sync.clock import SystemClock, new_run_id
+from configdb_sync.api.embedded import EMBEDDED, connect_embedded
+from configdb_sync.clock import Clock, SystemClock, new_run_id
 from configdb_sync.configdb.client import ConfigDBClient
-from configdb_sync.configdb.connect import CATALOG, EMBEDDED, connect
+from configdb_sync.configdb.connect import CATALOG, connect
 from configdb_sync.configdb.model import ChangeAuthor
 from configdb_sync.errors import ProductError
 from configdb_sync.http.session import RetryPolicy
@@ -35,26 +36,47 @@ from configdb_sync.store.opening import open_store
 if TYPE_CHECKING:
     from configdb_sync.nailgun.client import NailgunClient
     from configdb_sync.overrides.note_store import NoteStore
-    from configdb_sync.status_page.queries import History
     from configdb_sync.store.versions import VersionStore
     from configdb_sync.tenants.registry import Registry
 
 MASTER = Master()
 """Where a Fuel Master's files are: on this machine, if it is one."""
 _LOG = logging.getLogger(__name__)
-_HASTE = TransferLimits(connect=3.0, read=5.0, total=10.0)
+_SHORT_TIMEOUTS = TransferLimits(connect=3.0, read=5.0, total=10.0)
+
+
+def _get_local_user() -> str:
+    try:
+        return shown(getpass.getuser())
+    except (KeyError, OSError):
+        return f"uid {os.geteuid()}"
 
 
 @dataclass(frozen=True)
 class Session:
-    """The settings of a command, and what is made from them on first use.
+    """Settings, and the resources that are created from them on first use.
 
-    ``reopened`` gives the session of the same command for one environment, which may have settings of its own.
+    ``run`` and ``author`` are recorded with every change. ``environment_id`` is the environment whose plugin settings
+    are included in ``settings``, if any. ``load_settings`` reads the settings for another environment.
     """
 
     settings: Settings
     run: str = field(default_factory=new_run_id)
-    reopened: Callable[[int], Session] | None = field(default=None, repr=False)
+    author: str = field(default_factory=_get_local_user)
+    clock: Clock = field(default_factory=SystemClock)
+    environment_id: int | None = None
+    load_settings: Callable[[int], Settings] | None = field(default=None, repr=False)
+
+    def for_environment(self, environment_id: int) -> Session:
+        """Return a session that includes an environment's plugin settings. Raises ``SettingsError``."""
+        if self.load_settings is None or environment_id == self.environment_id:
+            return self
+        return replace(self, settings=self.load_settings(environment_id), environment_id=environment_id)
+
+    def close(self) -> None:
+        """Close the version store if it was used. Other connections are closed by the code that opens them."""
+        if "versions" in vars(self):
+            self.versions.close()
 
     @functools.cached_property
     def state(self) -> StateFolder:
@@ -65,14 +87,6 @@ class Session:
     def masker(self) -> Masker:
         """Shows values without secrets."""
         return Masker(self.state.mask_key())
-
-    @functools.cached_property
-    def author(self) -> str:
-        """Who runs this: the local user's name."""
-        try:
-            return shown(getpass.getuser())
-        except (KeyError, OSError):
-            return f"uid {os.geteuid()}"
 
     @property
     def service_id(self) -> str:
@@ -121,16 +135,6 @@ class Session:
 
         return Registry(open_registry(self.database, connections=connections))
 
-    def history(self, database: Database) -> History:
-        """Return the history that the status page reads, from the product's own database."""
-        from configdb_sync.hiera.arrangement import Arrangement
-        from configdb_sync.status_page.queries import History
-        from configdb_sync.store.runs import PastRuns
-
-        past = PastRuns(database, SystemClock())
-        arrangement = Arrangement(self.settings.data_sources)
-        return History(database, past, self.versions, self.masker, self.settings.levels, arrangement)
-
     def seen(self, environment: int) -> dict[str, tuple[str, ...]]:
         """Return the FQDNs under which earlier runs saw nodes, by identity."""
         from configdb_sync.store.records import names_seen
@@ -158,7 +162,7 @@ class Session:
             return None
         from configdb_sync.nailgun.connect import LIMITS, connect
 
-        limits, policy = (_HASTE, RetryPolicy(attempts=1)) if hasty else (LIMITS, None)
+        limits, policy = (_SHORT_TIMEOUTS, RetryPolicy(attempts=1)) if hasty else (LIMITS, None)
         ca_file = settings.authorities("nailgun_ca")
         return connect(settings.nailgun, environ=self.environ, ca_file=ca_file, limits=limits, policy=policy)
 
@@ -167,7 +171,7 @@ class Session:
         """The versions that the product itself keeps; ``client`` closes the store."""
         from configdb_sync.store.versions import VersionStore
 
-        return VersionStore(self.records, self.settings.keep_versions, SystemClock())
+        return VersionStore(self.records, self.settings.keep_versions, self.clock)
 
     @contextmanager
     def client(self, *, comment: str | None = None, policy: RetryPolicy | None = None) -> Iterator[ConfigDBClient]:
@@ -178,7 +182,7 @@ class Session:
         from configdb_sync.sync.history import recorder
 
         author = ChangeAuthor(run=self.run, author=self.author, comment=comment)
-        with closing(self.versions) as versions, self._connected(author, policy) as client:
+        with closing(self.versions) as versions, self._connect(author, policy) as client:
             client.observe(recorder(versions, client.base, author))
             yield client
 
@@ -190,21 +194,21 @@ class Session:
         with closing(self.records()) as database:
             yield NoteStore(client, database)
 
-    def _connected(self, author: ChangeAuthor, policy: RetryPolicy | None) -> ConfigDBClient:
+    def _connect(self, author: ChangeAuthor, policy: RetryPolicy | None) -> ConfigDBClient:
         settings = self.settings
-        embedded = settings.configdb == EMBEDDED
-        may_log_in = not embedded and settings.names_user and settings.configdb_token_file is None
+        if settings.configdb == EMBEDDED:
+            return connect_embedded(self.configdb_database, author=author, workers=settings.parallel, policy=policy)
+        may_log_in = settings.names_user and settings.configdb_token_file is None
         return connect(
             settings.configdb,
-            database_url=self.configdb_database if embedded else None,
-            token_file=None if embedded else settings.file("configdb_token_file"),
+            token_file=settings.file("configdb_token_file"),
             author=author,
             workers=settings.parallel,
-            ca_file=None if embedded else settings.authorities("configdb_ca"),
+            ca_file=settings.authorities("configdb_ca"),
             insecure=settings.configdb_insecure,
             environ=self.environ if settings.configdb == CATALOG or may_log_in else {},
             get_default_trust=self.get_default_trust,
-            fallback=self._on_nailgun,
+            fallback=self._get_url_on_nailgun,
             policy=policy,
         )
 
@@ -221,7 +225,7 @@ class Session:
             return trust_in(self.settings.authorities("nailgun_ca"))
         return Trust()
 
-    def _on_nailgun(self) -> str | None:
+    def _get_url_on_nailgun(self) -> str | None:
         """Return the address on Nailgun, for a Keystone whose catalog has no ConfigDB (U5)."""
         nailgun = self.nailgun()
         if nailgun is None:
@@ -230,34 +234,43 @@ class Session:
             return f"{nailgun.address}/api/v1/config"
 
 
-def sign_log_lines(run: str) -> None:
-    """Put the identity of the run, or of the service, into every line that is logged; with ``--debug`` the time."""
-    time = "%(asctime)s " if _LOG.isEnabledFor(logging.DEBUG) else ""
-    for handler in logging.getLogger().handlers:
-        if type(handler) is logging.StreamHandler:
-            handler.setFormatter(logging.Formatter(f"{time}%(levelname)s {run} %(name)s: %(message)s"))
+def open_session(
+    explicit_settings: Mapping[str, Any],
+    settings_file: str | Path | None = None,
+    *,
+    environment_id: int | None = None,
+    staged: bool = False,
+    ask_nailgun: bool = True,
+    author: str | None = None,
+    clock: Clock | None = None,
+) -> Session:
+    """Read the settings and return a session (U3). Raises ``SettingsError``.
 
-
-def open_session(flags: Mapping[str, Any], file: str | None, options: Mapping[str, Any]) -> Session:
-    """Return the session of a command; on a Fuel Master the plugin's settings are among its settings (U3).
-
-    ``flags``: the settings that were given as options. ``options``: the other options, such as the environment and the
-    deployment.
+    ``explicit_settings`` take precedence over all others; None means not given. On a Fuel master, the plugin settings
+    of ``environment_id`` are included. They come from the master's files and, with ``ask_nailgun``, from Nailgun. The
+    files win during a deployment (``staged``).
     """
-    settings = _read(flags, file or os.environ.get("CONFIGDB_SYNC_SETTINGS"), options)
-    session = Session(settings, reopened=lambda env: open_session(flags, file, {**options, "environment": env}))
-    sign_log_lines(session.run)
-    return session
+    path = settings_file or os.environ.get("CONFIGDB_SYNC_SETTINGS")
+    load_settings = functools.partial(
+        _load_settings, explicit_settings, Path(path) if path else None, staged=staged, ask_nailgun=ask_nailgun
+    )
+    return Session(
+        load_settings(environment_id),
+        author=author or _get_local_user(),
+        clock=clock or SystemClock(),
+        environment_id=environment_id,
+        load_settings=load_settings,
+    )
 
 
-def _read(flags: Mapping[str, Any], name: str | None, options: Mapping[str, Any]) -> Settings:
-    file, env = Path(name) if name else None, options.get("environment")
-
+def _load_settings(
+    explicit_settings: Mapping[str, Any], file: Path | None, env: int | None, *, staged: bool, ask_nailgun: bool
+) -> Settings:
     def read_with(layers: Sequence[SettingsLayer]) -> Settings:
-        settings = read_settings(flags, os.environ, file, layers)
+        settings = read_settings(explicit_settings, os.environ, file, layers)
         return without_login(add_master_defaults(settings, MASTER, os.environ), layers)
 
-    if not isinstance(env, int):
+    if env is None:
         return read_with(())
 
     def ask(layers: Sequence[SettingsLayer]) -> Section | None:
@@ -267,9 +280,8 @@ def _read(flags: Mapping[str, Any], name: str | None, options: Mapping[str, Any]
         MASTER,
         Path(configdb_sync.__file__).parent,
         env,
-        staged=options.get("deployment") is not None,
-        # A command without an option for Nailgun doesn't ask it.
-        ask_nailgun=ask if "nailgun" in flags else None,
+        staged=staged,
+        ask_nailgun=ask if ask_nailgun else None,
     )
     return read_with(layers)
 
@@ -280,10 +292,10 @@ def _ask_nailgun(session: Session, env: int) -> Section | None:
         if client is None:
             return None
         with client:
-            found = client.plugin_settings(env, NAME)
-            place = f"Nailgun {client.base} ({NAME})"
+            plugin = client.plugin_settings(env, NAME)
+            origin = f"Nailgun {client.base} ({NAME})"
     except ProductError as error:
         # What needs Nailgun fails later, with a better message.
         _LOG.info("Nailgun was not asked for settings: %s", error)
         return None
-    return Section(place, found.values, found.metadata) if found is not None and found.enabled else None
+    return Section(origin, plugin.values, plugin.metadata) if plugin is not None and plugin.enabled else None

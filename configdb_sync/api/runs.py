@@ -1,0 +1,161 @@
+"""Assembles a run from a session's settings and clients, and executes it (U14, F5)."""
+
+from __future__ import annotations
+
+import logging
+import os
+import socket
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import closing, contextmanager, suppress
+from pathlib import Path
+
+from configdb_sync.api.session import Session
+from configdb_sync.api.sources import find_last_source, open_source
+from configdb_sync.errors import ProductError, SettingsError
+from configdb_sync.plugin.dashboard_link import settle_link
+from configdb_sync.settings import Settings
+from configdb_sync.store.runs import About
+from configdb_sync.sync.decide import Accept
+from configdb_sync.sync.limits import STAGE_LIMIT, Deadline
+from configdb_sync.sync.report import ProgressListener, Report, RunProgress
+from configdb_sync.sync.run import Run, RunSession
+from configdb_sync.sync.run_options import RunOptions, Stage
+from configdb_sync.tenants.task import TaskOwners
+
+_LOG = logging.getLogger(__name__)
+_LINK_UPDATE_SECONDS = 75.0
+"""The longest that a dashboard link update can take: seven requests to a slow Keystone and a slow Nailgun."""
+_ACCEPT = {None: Accept.NEITHER, "node": Accept.NODE, "configdb": Accept.CONFIGDB}
+
+
+def build_options(
+    settings: Settings,
+    environment_id: int,
+    *,
+    nodes: str | Iterable[str | int] | None = None,
+    accept: str | None = None,
+) -> RunOptions:
+    """Return validated run options; see ``Environment.plan`` for the arguments. Raises ``SettingsError``."""
+    if environment_id == 0:
+        raise SettingsError("environment 0 has no nodes", way_out="give the ID of a Fuel environment")
+    if accept not in _ACCEPT:
+        raise SettingsError(f"accept is {accept!r}", way_out="give 'node' or 'configdb'")
+    node_names = (nodes,) if isinstance(nodes, str) else tuple(dict.fromkeys(map(str, nodes or ())))
+    if nodes is not None and not node_names:
+        raise SettingsError("the list of nodes is empty", way_out="give IDs or FQDNs, or omit it for all nodes")
+    options = RunOptions(
+        environment=environment_id,
+        nodes=node_names,
+        tenant=settings.tenant,
+        levels=settings.levels,
+        data_sources=settings.data_sources,
+        parallel=settings.parallel,
+        accept=_ACCEPT[accept],
+        unsafe_share=settings.unsafe_share,
+    )
+    options.check()
+    return options
+
+
+@contextmanager
+def open_run(
+    session: Session,
+    source: str | Path | None,
+    options: RunOptions,
+    listener: ProgressListener | None = None,
+    on_note: Callable[[str], None] | None = None,
+) -> Iterator[Run]:
+    """Yield a run with its connections open. A ``source`` of None means that of the environment's last sync."""
+    if source is None:
+        source = find_last_source(session, options.environment)
+    with (
+        open_source(session, source, options, on_note) as node_source,
+        session.client() as client,
+        closing(session.records()) as database,
+        closing(session.registry(connections=options.parallel + 1)) as registry,
+    ):
+        yield Run(
+            session.run,
+            client,
+            node_source.nodes,
+            database,
+            session.masker,
+            options,
+            _NullListener() if listener is None else listener,
+            session.clock,
+            owners=TaskOwners(registry, session.clock, session.author),
+            roster=node_source.roster,
+            source=node_source.source,
+        )
+
+
+class _NullListener:
+    def begins(self, nodes: int) -> None:
+        """Ignore the start of the run."""
+
+    def node_done(self, node: str, problems: int) -> None:
+        """Ignore the finished node."""
+
+
+class SyncJob:
+    """One sync, whose ``deadline`` starts on creation. If it hangs, another thread can still report on it."""
+
+    def __init__(self, session: Session, options: RunOptions) -> None:
+        time_limit = session.settings.time_limit
+        self.deadline = Deadline(session.clock, STAGE_LIMIT if time_limit is None and options.stage else time_limit)
+        self.statuses: Mapping[str, str] | None = None
+        """Nailgun's status of each node before the run, by node ID. None unless Nailgun has responded."""
+        self._session = session
+        self._options = options
+        self._stage_name = None if options.stage is None else options.stage.value
+        self._progress = RunProgress(session.run, options.environment, session.clock, self._stage_name)
+        self._run_session: RunSession | None = None
+
+    def execute(self, run: Run) -> Report:
+        """Lock the environment, sync it and store the report. Raises what ``RunSession.sync`` raises."""
+        session, settings = self._session, self._session.settings
+        self.statuses = run.statuses
+        about = About(
+            identity=session.run,
+            environment=self._options.environment,
+            place=run.nodes.place,
+            author=session.author,
+            host=socket.gethostname(),
+            pid=os.getpid(),
+            stage=self._stage_name,
+        )
+        self._run_session = RunSession(
+            run, about, session.state.folder, self.deadline, self._progress, settings.wait, settings.keep_runs
+        )
+        return self._run_session.sync()
+
+    def time_out(self) -> Report:
+        """Mark the run as out of time and return a report of what it has done so far."""
+        self._progress.stop(self.deadline.out_of_time())
+        return self._progress.report()
+
+    def save_partial_report(self) -> None:
+        """Store the report of a run that timed out, if the run began and the database is available."""
+        if self._run_session is not None:
+            with suppress(ProductError):
+                self._run_session.remember(self._progress.report())
+
+    def update_dashboard_link(self) -> None:
+        """During a deployment, make the link in the Fuel UI match ``page_url``. Failures are only logged.
+
+        If too little time is left, the update is left to the next run.
+        """
+        stage, page_url = self._options.stage, self._session.settings.page_url
+        is_due = stage is Stage.PRE or (stage is not None and page_url is not None)
+        if not is_due or self.deadline.left < _LINK_UPDATE_SECONDS:
+            return
+        try:
+            client = self._session.nailgun(hasty=True)
+            if client is not None:
+                with client:
+                    settle_link(client, self._options.environment, page_url)
+        except ProductError as error:
+            _LOG.warning("the link in the Fuel UI was not updated: %s", error)
+        except Exception as error:
+            # The log is world-readable, and the message of an unexpected error may contain a secret.
+            _LOG.warning("the link in the Fuel UI was not updated: %s", type(error).__name__)

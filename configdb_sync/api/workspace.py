@@ -1,0 +1,111 @@
+"""The entry point of the Python API."""
+
+from __future__ import annotations
+
+import os
+from contextlib import closing
+from pathlib import Path
+from typing import Self
+
+from configdb_sync import setting_values
+from configdb_sync.api.environment import Environment
+from configdb_sync.api.session import Session, open_session
+from configdb_sync.clock import Clock
+from configdb_sync.errors import SettingsError
+from configdb_sync.settings import MAX_ENVIRONMENT_ID, check_setting_names
+from configdb_sync.store.runs import PastRuns
+
+
+class Workspace:
+    """A state directory and the settings that go with it. Use it as a context manager.
+
+    ``state`` and ``settings`` are the settings listed in ``docs/operations.md``. Like command-line options, they take
+    precedence over ``CONFIGDB_SYNC_*`` variables and over ``settings_file`` (U3). ``author`` is recorded in the
+    history and defaults to the local user. ``clock`` defaults to the system clock.
+
+    Raises ``SettingsError`` for an unknown setting or an invalid value.
+    """
+
+    def __init__(
+        self,
+        state: str | Path | None = None,
+        *,
+        settings_file: str | Path | None = None,
+        author: str | None = None,
+        clock: Clock | None = None,
+        **settings: object,
+    ) -> None:
+        check_setting_names(settings)
+        if author is not None:
+            author = setting_values.checked("Workspace", "author", author, setting_values.text)
+        explicit_settings = {
+            name: os.fspath(value) if isinstance(value, os.PathLike) else value
+            for name, value in {"state": state, **settings}.items()
+        }
+        self._sessions = [open_session(explicit_settings, settings_file, author=author, clock=clock)]
+
+    @classmethod
+    def from_session(cls, session: Session) -> Self:
+        """Return a workspace that uses an existing session."""
+        workspace = cls.__new__(cls)
+        workspace._sessions = [session]  # noqa: SLF001  # an alternative constructor
+        return workspace
+
+    @property
+    def session(self) -> Session:
+        """The workspace's settings and clients. Each environment has a session of its own."""
+        return self._sessions[0]
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def close(self) -> None:
+        """Close any database connection that the workspace or its environments still hold."""
+        for session in self._sessions:
+            session.close()
+
+    def environment(self, id: int | None = None, source: str | Path | None = None) -> Environment:  # noqa: A002
+        """Return an environment, which need not exist yet. On a Fuel master, its plugin settings apply (U3).
+
+        ``id`` defaults to the ``env`` setting, else to the only environment. ``source`` is ``"mcollective"``,
+        ``"nailgun"`` or a directory of node trees; a ``Path`` always means a directory. It defaults to the source of
+        the environment's last sync.
+
+        Raises ``SettingsError`` if an argument is invalid or there is no default environment, and ``ConfigDBError``
+        if the environments must be listed and ConfigDB is unavailable.
+        """
+        if isinstance(source, str) and setting_values.is_empty(source):
+            raise SettingsError("the source is empty", way_out="give mcollective, nailgun or a directory")
+        if id is None:
+            environment_id = self.session.settings.env or self._find_only_environment()
+        else:
+            environment_id = setting_values.checked(
+                "environment", "id", id, setting_values.whole(0, MAX_ENVIRONMENT_ID)
+            )
+        session = self.session.for_environment(environment_id)
+        self._sessions.append(session)
+        return Environment(environment_id, session, source)
+
+    def list_environment_ids(self) -> list[int]:
+        """Return the sorted IDs of the environments that are in ConfigDB or were synced. Raises ``ConfigDBError``."""
+        with self.session.client() as client:
+            stored_ids = {environment.id for environment in client.environments() if environment.id > 0}
+        # An environment's plugin settings may name another ConfigDB, so past runs count too. Runs that synced no
+        # node do not: a mistyped ID must not become an environment.
+        with closing(self.session.records()) as database:
+            past_runs = PastRuns(database, self.session.clock)
+            return sorted(stored_ids.union(filter(past_runs.last_done, past_runs.environments())))
+
+    def _find_only_environment(self) -> int:
+        environment_ids = self.list_environment_ids()
+        if len(environment_ids) == 1:
+            return environment_ids[0]
+        listing = ", ".join(map(str, environment_ids))
+        reason = f"there are several: {listing}" if environment_ids else "none has been synced yet"
+        raise SettingsError(
+            f"no environment was given, and {reason}",
+            way_out="give --env N, or set CONFIGDB_SYNC_ENV or `env` in the settings file",
+        )

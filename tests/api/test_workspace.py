@@ -1,0 +1,112 @@
+"""The Python API: settings, runs, and the default environment and source."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import closing
+from datetime import UTC, datetime
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from configdb_sync import Workspace
+from configdb_sync.api import session
+from configdb_sync.api.sources import find_last_source
+from configdb_sync.clock import SystemClock, new_run_id
+from configdb_sync.errors import SettingsError
+from configdb_sync.exits import Exit
+from configdb_sync.plugin.fuel_settings import Master
+from configdb_sync.store.runs import About, Journal, PastRuns
+from tests.support.product import Product
+
+
+class FixedClock(SystemClock):
+    def now(self) -> datetime:
+        return datetime(2030, 1, 1, tzinfo=UTC)
+
+
+def create_cloud(parent: Path, env: int) -> Path:
+    cloud = parent / f"cloud-{env}"
+    hiera = cloud / "node-12/etc/hiera"
+    hiera.mkdir(parents=True)
+    (hiera / "astute.yaml").write_text(f"uid: 12\nfqdn: n.example.com\ndeployment_id: {env}\nrole: compute\n")
+    (hiera / "globals.yaml").write_text("debug: false\n")
+    return cloud
+
+
+@pytest.fixture
+def workspace(product: Product) -> Iterator[Workspace]:
+    with Workspace(state=product.state, author="alice", clock=FixedClock()) as workspace:
+        yield workspace
+
+
+def test_each_sync_is_a_new_silent_run(workspace: Workspace, tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
+    env = workspace.environment(5, create_cloud(tmp_path, 5))
+    assert [node.node for node in env.plan(nodes="12").nodes] == ["12"]
+    assert [env.sync().exit, env.sync(nodes=[12]).exit] == [Exit.OK, Exit.OK]
+    with closing(env.session.records()) as database:
+        runs = PastRuns(database, FixedClock()).newest()
+    assert len({run.identity for run in runs}) == 2
+    assert {(run.author, run.started) for run in runs} == {("alice", FixedClock().now())}
+    assert capfd.readouterr() == ("", "")
+
+
+@pytest.mark.parametrize("settings", [{"paralel": 2}, {"parallel": 0}, {"author": ""}, {"env": 0}])
+def test_invalid_settings_are_rejected(product: Product, settings: dict[str, Any]) -> None:
+    with pytest.raises(SettingsError, match=next(iter(settings))):
+        Workspace(product.state, **settings)
+
+
+@pytest.mark.parametrize("arguments", [{"nodes": []}, {"accept": "both"}])
+def test_invalid_arguments_change_nothing(workspace: Workspace, tmp_path: Path, arguments: dict[str, Any]) -> None:
+    with pytest.raises(SettingsError, match=next(iter(arguments))):
+        workspace.environment(5, create_cloud(tmp_path, 5)).sync(**arguments)
+    assert workspace.list_environment_ids() == []
+
+
+def test_the_default_environment_is_the_only_one(workspace: Workspace, tmp_path: Path) -> None:
+    with pytest.raises(SettingsError, match="none has been synced"):
+        workspace.environment()
+    workspace.environment(5, create_cloud(tmp_path, 5)).sync()
+    assert workspace.environment().id == 5
+    workspace.environment(7, create_cloud(tmp_path, 7)).sync()
+    with pytest.raises(SettingsError, match="5, 7"):
+        workspace.environment()
+
+
+def test_the_env_setting_selects_an_environment_and_its_plugin_settings(
+    product: Product, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    cluster = tmp_path / "etc/fuel/cluster/7"
+    cluster.mkdir(parents=True)
+    (cluster / "astute.yaml").write_text("configdb-sync: {configdb: embedded, tenant: blue}\n")
+    monkeypatch.setattr(session, "MASTER", Master(tmp_path))
+    monkeypatch.setenv("CONFIGDB_SYNC_ENV", "7")
+    with Workspace(product.state) as workspace:
+        environments = [workspace.environment(), workspace.environment(0)]
+    assert [(env.id, env.session.settings.tenant) for env in environments] == [(7, "blue"), (0, "admin")]
+
+
+@pytest.mark.parametrize(
+    ("history", "expected"),
+    [
+        (["nailgun"], "nailgun"),
+        (["directory:/a", "nodes", "nailgun"], "mcollective"),
+        (["directory:/a", "nodes", "directory:/a"], Path("/a")),
+    ],
+)
+def test_the_default_source_prefers_node_files(workspace: Workspace, history: list[str], expected: str | Path) -> None:
+    with closing(workspace.session.records()) as database:
+        for source in history:
+            Journal(database, About(new_run_id(), 5, source, "alice", "host", 1), FixedClock()).begin()
+    assert find_last_source(workspace.session, 5) == expected
+    with pytest.raises(SettingsError, match="no source"):
+        workspace.environment(6).plan()
+
+
+def test_commands_use_the_defaults_even_after_a_mistyped_environment(product: Product, tmp_path: Path) -> None:
+    cloud = create_cloud(tmp_path, 5)
+    assert product("sync", "--env", 5, "--from", cloud).code == Exit.OK
+    assert product("sync", "--env", 55, "--from", cloud).code != Exit.OK
+    assert [product("plan", "--exit-code").code, product("sync").code] == [Exit.OK, Exit.OK]
