@@ -84,7 +84,7 @@ MISTAKES: list[tuple[str, Exit, str, str, str]] = [
     (f"{O} --kee debug {TRUE}", USAGE, "option", "--kee", "--key"),
     ("get --env 1 --level nodes=2 -r globals --format xml", USAGE, "--format", "xml", "'yaml'"),
     ("lookup debug --env 1 --node 2 --merge deeper", USAGE, "--merge", "deeper", "'deep'"),
-    ("plan --env 1", USAGE, "no source", "environment 1", "--from mcollective"),
+    ("plan --env 41", USAGE, "no source", "environment 41", "--from mcollective"),
     ("sync --env 1 --from TOP/cloud --stage late", USAGE, "--stage", "late", "'post'"),
     # Environments, levels, nodes
     (f"override --env one --level nodes=2 -r globals -k debug {TRUE}", USAGE, "--env", "'one'", "whole number"),
