@@ -87,6 +87,16 @@ class Addresses:
         """The name of the level that the nodes are at."""
         return self.levels[-1][0]
 
+    @property
+    def constant_levels(self) -> dict[str, str]:
+        """The values of the levels that are the same for all nodes, by level name."""
+        facts = self._known("", None)
+        return {
+            name: expand(template, facts)
+            for name, template in self._templates
+            if set(template.facts) <= {"deployment_id"}
+        }
+
     def of_facts(self, facts: Mapping[str, Json]) -> LevelPath:
         """Return the place of a node with these facts. Raises ``NodeError`` if they don't suffice."""
         return tuple((name, self._value(name, template, facts)) for name, template in self._templates)
@@ -161,7 +171,7 @@ class Addresses:
 
     def named_value(self, text: str, seen: Callable[[], Seen]) -> str:
         """Return the value of the nodes' level for a node's id, its FQDN or that value. Raises as ``named``."""
-        direct = self._could_be(text)
+        direct = self.is_node_value(text)
         if direct and self._templates[-1][1].parts == ("", "uid", ""):
             return text
         nodes = {
@@ -193,7 +203,7 @@ class Addresses:
             way_out=did_you_mean(text, names_in(seen())) + way_out,
         )
 
-    def _could_be(self, text: str) -> bool:
+    def is_node_value(self, text: str) -> bool:
         """Tell whether a text could be the value of some node's level."""
         parts = self._templates[-1][1].parts
         shapes = {**_SHAPES, "deployment_id": str(self.environment)}

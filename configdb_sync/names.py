@@ -30,6 +30,12 @@ def did_you_mean(name: str, known: Iterable[str]) -> str:
     return f"did you mean {' or '.join(close)}? " if close else ""
 
 
+def format_names(names: Iterable[str]) -> str:
+    """Join names with commas. A long list is cut after ten names, and ends with the total."""
+    items = list(names)
+    return ", ".join(items) if len(items) <= 10 else f"{', '.join(items[:10])}, ... ({len(items)})"
+
+
 def component_name(tenant: str, environment: int) -> str:
     """Return the name of the component that groups a tenant's data sources of an environment.
 

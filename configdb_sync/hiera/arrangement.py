@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
-from configdb_sync.hiera.data_source_config import DEFAULT, parse_entries
+from configdb_sync.hiera.data_source_config import list_data_sources
 from configdb_sync.hiera.data_sources import SUFFIX, DataSource, NodeMap, map_node
 from configdb_sync.hiera.hierarchy import Hierarchy
 from configdb_sync.hiera.layouts import Layout, NodeFacts, facts_of, layout_of
@@ -13,7 +13,7 @@ from configdb_sync.hiera.lookup import Layer
 from configdb_sync.jsonvalues import Document, Json
 from configdb_sync.names import LevelPath
 
-_BASE = tuple(dict.fromkeys(name.removesuffix(SUFFIX) for layout in Layout for name in layout.base_files))
+BASE_SOURCES = tuple(dict.fromkeys(name.removesuffix(SUFFIX) for layout in Layout for name in layout.base_files))
 _BY_ASKER = {
     "override/class/*": "calling_class",
     "override/module/*": "calling_module",
@@ -21,6 +21,27 @@ _BY_ASKER = {
     "module/*": "calling_module",
 }
 """Families of which Hiera reads a single file: the one of the class or module that asks."""
+
+
+def is_caller_specific(data_source: str) -> bool:
+    """Return whether Hiera reads a data source only for one Puppet class or module."""
+    return f"{data_source.rpartition('/')[0]}/*" in _BY_ASKER
+
+
+def identify_node(documents: Mapping[str, Document]) -> tuple[Layout, NodeFacts]:
+    """Return a node's layout and facts from its documents by data source. Raises ``NodeError``."""
+    base_files = {name + SUFFIX: documents[name] for name in BASE_SOURCES if documents.get(name)}
+    layout = layout_of(base_files)
+    return layout, facts_of(layout, base_files)
+
+
+@dataclass(frozen=True)
+class SourceOrder:
+    """A node's data sources: ``hierarchy`` has those that Hiera reads, the first match first."""
+
+    facts: NodeFacts
+    hierarchy: tuple[str, ...]
+    data_sources: tuple[str, ...]
 
 
 @dataclass(frozen=True)
@@ -89,23 +110,31 @@ class Arrangement:
         Raises ``NodeError`` if the data has no base file that tells who the node is.
         """
         there = {name: document for name, document in documents.items() if document}
-        layout = layout_of([name + SUFFIX for name in _BASE if name in there])
-        facts = facts_of(layout, {path: there[path.removesuffix(SUFFIX)] for path in layout.base_files})
-        sources = parse_entries(self.data_sources, DEFAULT[layout])
-        found = map_node(sources, facts.scope, [name + SUFFIX for name in there])
-        variables = {**_variables(facts), **self.asker.variables}
+        order = self.arrange(there, own)
+        layers = tuple(Layer(name, there[name]) for name in order.hierarchy)
+        unread = tuple(Layer(name, there[name]) for name in sorted(there.keys() - set(order.hierarchy)))
+        notes = own.notes if own is not None and self.hierarchy is None else ()
+        return NodeSettings(node, levels, layers, {**_variables(order.facts), **self.asker.variables}, unread, notes)
+
+    def arrange(self, documents: Mapping[str, Document], own: Hierarchy | None = None) -> SourceOrder:
+        """Return the order in which a node reads the data sources of ``documents``, including the empty ones.
+
+        ``own`` is the node's hierarchy, if known. Raises ``NodeError`` if the base documents do not identify a node.
+        """
+        layout, facts = identify_node(documents)
+        sources = list_data_sources(layout, facts.scope, self.data_sources)
+        node_map = map_node(sources, facts.scope, [name + SUFFIX for name in documents])
         hierarchy = self.hierarchy or own
         if hierarchy is None:
-            names = list(self._in_default_order(sources, found))
+            names = list(self._in_default_order(sources, node_map))
         else:
-            paths = hierarchy.paths(variables)
-            names = [name for path in paths if (name := found.source_of(path + SUFFIX)) is not None]
-        read = [name for name in dict.fromkeys(names) if name in there]
-        layers, unread = (
-            tuple(Layer(name, there[name]) for name in names) for names in (read, sorted(there.keys() - set(read)))
+            paths = hierarchy.paths({**_variables(facts), **self.asker.variables})
+            names = [name for path in paths if (name := node_map.source_of(path + SUFFIX)) is not None]
+        return SourceOrder(
+            facts,
+            tuple(name for name in dict.fromkeys(names) if name in documents),
+            tuple(name for name in node_map.sources if name in documents),
         )
-        notes = own.notes if own is not None and self.hierarchy is None else ()
-        return NodeSettings(node, levels, layers, variables, unread, notes)
 
     def of_files(self, node: str, files: Mapping[str, Document], own: Hierarchy | None = None) -> NodeSettings:
         """Return a node's layers from its files by path below ``/etc/hiera``; ``own`` is its hierarchy, if known. Pure.
@@ -114,7 +143,7 @@ class Arrangement:
         """
         layout = layout_of(files)
         facts = facts_of(layout, {path: files[path] for path in layout.base_files if path in files})
-        found = map_node(parse_entries(self.data_sources, DEFAULT[layout]), facts.scope, files)
+        found = map_node(list_data_sources(layout, facts.scope, self.data_sources), facts.scope, files)
         documents = {found.files[path]: files[path] for path in files if path in found.files}
         return self.settings(node, (), documents, own)
 

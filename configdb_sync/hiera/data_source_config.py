@@ -53,6 +53,26 @@ _FORMS = 'an entry is a name, "name=path", {"name": ..., "path": ...}, a family 
 _KNOWN = frozenset(source.name for sources in DEFAULT.values() for source in sources)
 
 
+PLUGIN_ENTRIES_KEY = ("configdb-sync", "metadata", "data_sources")
+"""The key of a base file under which the plugin's settings list further data sources (U7)."""
+
+
+def list_data_sources(layout: Layout, facts: Mapping[str, Json], entries: Sequence[Json]) -> tuple[DataSource, ...]:
+    """Return a node's data sources: the defaults, changed by the plugin's settings and then by ``entries``.
+
+    Raises ``SettingsError`` for an invalid entry.
+    """
+    plugin_entries: Json = facts
+    for key in PLUGIN_ENTRIES_KEY:
+        plugin_entries = plugin_entries.get(key, []) if isinstance(plugin_entries, Mapping) else []
+    if not isinstance(plugin_entries, list):
+        raise SettingsError(
+            f"{'.'.join(PLUGIN_ENTRIES_KEY)} is {type(plugin_entries).__name__}, not a list",
+            way_out="correct the plugin's settings",
+        )
+    return parse_entries(entries, parse_entries(plugin_entries, DEFAULT[layout]))
+
+
 def parse_entries(entries: Sequence[Json], base: Sequence[DataSource]) -> tuple[DataSource, ...]:
     """Return the data sources of ``base`` with the entries applied in order.
 

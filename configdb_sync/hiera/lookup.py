@@ -13,13 +13,13 @@ from dataclasses import dataclass, field
 from enum import Enum
 from typing import TypeAlias
 
+from configdb_sync.hiera.keys import split_key
 from configdb_sync.jsonvalues import ABSENT, Document, Json, Slot, canonical
 
 Key: TypeAlias = "tuple[str | int, ...]"
 """A dotted key in segments; the first one is text, a later integer stands for the item of a list."""
 
-_SEGMENTS = re.compile(r"""(\s*"[^"]+"\s*|\s*'[^']+'\s*|[^'".]+)""")
-_INDEX = re.compile(r"[+-]?[0-9]+", re.ASCII)
+_INDEX = re.compile(r"[+-]?[0-9]{1,9}", re.ASCII)
 _EXPRESSION = re.compile(r"%\{([^}]*)\}")
 _METHOD = re.compile(r"""(\w+)\((?:"([^"]+)"|'([^']+)')\)""", re.ASCII)
 _EMPTY = frozenset({"", "::", '""', "''", '"::"', "'::'"})
@@ -61,20 +61,11 @@ class Answer:
 
 def parse_key(text: str) -> Key:
     """Return the segments of a dotted key; quotes hold dots together (``"a.b".c``). Raises ``HieraLookupError``."""
-    if not re.search(r"""['".]""", text):
-        return (text,)
-    parts = _SEGMENTS.split(text)
-    segments = parts[1::2]
-    # Between two segments is a dot, and nothing else; at the ends there is nothing.
-    if not segments or parts[0] or parts[-1] or any(between != "." for between in parts[2:-1:2]):
-        raise HieraLookupError(f'the key {text!r} is not well formed: write a.b, or "a.b" for a key with a dot')
-    return tuple(_segment(part.strip(), first=not place) for place, part in enumerate(segments))
-
-
-def _segment(text: str, *, first: bool) -> str | int:
-    if text[:1] in {'"', "'"}:
-        return text[1:-1]
-    return int(text) if _INDEX.fullmatch(text) and not first and len(text) < 10 else text
+    try:
+        (root, _), *segments = split_key(text)
+    except ValueError as error:
+        raise HieraLookupError(f'{error}: write a.b, or "a.b" for a key with a dot') from None
+    return (root, *(name if is_quoted or not _INDEX.fullmatch(name) else int(name) for name, is_quoted in segments))
 
 
 def lookup(
@@ -248,7 +239,7 @@ def _hash(upper: Json, lower: Json) -> Json:
     return {**lower, **upper}
 
 
-def _deep(upper: Json, lower: Json) -> Json:
+def deep_merge(upper: Json, lower: Json) -> Json:
     """Return ``upper`` laid over ``lower`` as the library deep_merge does, with its peculiarities: lists are joined
     without repetition, also one that only ``upper`` has, and an empty mapping replaces nothing."""
     if upper is None:
@@ -268,7 +259,7 @@ def _deep(upper: Json, lower: Json) -> Json:
             next(keys)
         for key in keys:
             beneath = whole.get(key)
-            whole[key] = _deep(upper[key], upper[key] if beneath is None or beneath is False else beneath)
+            whole[key] = deep_merge(upper[key], upper[key] if beneath is None or beneath is False else beneath)
         return whole
     if isinstance(upper, list) and isinstance(lower, list):
         return _union(lower, upper)
@@ -278,5 +269,5 @@ def _deep(upper: Json, lower: Json) -> Json:
 _BEHAVIOURS: Mapping[Merge, Callable[[Json, Json], Json]] = {
     Merge.UNIQUE: _unique,
     Merge.HASH: _hash,
-    Merge.DEEP: _deep,
+    Merge.DEEP: deep_merge,
 }

@@ -10,8 +10,8 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 
-from configdb_sync.errors import EnvironmentMismatchError, NodeError, NodeFileError, ProductError, SettingsError
-from configdb_sync.hiera.data_source_config import DEFAULT, parse_entries
+from configdb_sync.errors import EnvironmentMismatchError, NodeError, NodeFileError, ProductError
+from configdb_sync.hiera.data_source_config import list_data_sources
 from configdb_sync.hiera.data_sources import DataSource
 from configdb_sync.hiera.layouts import Layout, NodeFacts, facts_of, is_foreign
 from configdb_sync.jsonvalues import Document, Json
@@ -20,9 +20,6 @@ from configdb_sync.names import LevelPath
 from configdb_sync.nodes.node_files import NodeRead
 from configdb_sync.sync.decide import Decision, Write
 from configdb_sync.sync.run_options import RunOptions
-
-PLUGIN = "configdb-sync"
-"""The plugin's name: its section in a base file holds the settings that the user set in the Fuel UI (U3)."""
 
 
 @dataclass(frozen=True)
@@ -52,15 +49,7 @@ class NodeIdentifier:
 
     def data_sources(self, layout: Layout, base: Mapping[str, Json]) -> tuple[DataSource, ...]:
         """Return the data sources of a node with these base files; ``SettingsError`` for an entry that is wrong."""
-        section = base.get(PLUGIN)
-        metadata = section.get("metadata") if isinstance(section, dict) else None
-        entries = metadata.get("data_sources", []) if isinstance(metadata, dict) else []
-        if not isinstance(entries, list):
-            raise SettingsError(
-                f"{PLUGIN}.metadata.data_sources is {type(entries).__name__}, not a list",
-                way_out="correct the plugin's settings",
-            )
-        return parse_entries(self.options.data_sources, parse_entries(entries, DEFAULT[layout]))
+        return list_data_sources(layout, base, self.options.data_sources)
 
     def identity(self, layout: Layout, base: Mapping[str, Document]) -> tuple[NodeFacts, LevelPath, tuple[str, ...]]:
         """Return who a node with these base files is, its place in ConfigDB, and the names of its data sources."""

@@ -1,0 +1,50 @@
+"""Read the documents of many nodes, most of which are nearly identical."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Literal
+
+from configdb_sync.configdb.client import ConfigDBClient
+from configdb_sync.configdb.model import Etags
+from configdb_sync.jsonvalues import EMPTY_DIGEST, Document, ObjectReader
+from configdb_sync.names import LevelPath
+
+_MAX_VARIANTS = 8
+"""Documents cached per data source. Nodes with the same roles often have the same document."""
+
+
+class DocumentCache:
+    """Skips documents whose digest it has seen, and shares equal blocks between the others. Thread-safe."""
+
+    def __init__(self, client: ConfigDBClient, environment_id: int) -> None:
+        self._client = client
+        self._environment_id = environment_id
+        self._readers: dict[tuple[int, str], ObjectReader] = {}
+        self._documents: dict[tuple[int, str], dict[str, Document]] = {}
+
+    def read(
+        self,
+        levels: LevelPath,
+        definition: int,
+        kind: Literal["values", "overrides", "effective"],
+        etags: Mapping[int, Etags] | None,
+    ) -> Document:
+        """Return a document, which the caller must not modify. Raises ``ConfigDBError``.
+
+        ``etags`` are the digests at ``levels``, or None if the server provides none.
+        """
+        digest = getattr(etags[definition], kind) if etags and definition in etags else None
+        if digest == EMPTY_DIGEST:
+            return {}
+        variants = self._documents.get((definition, kind), {})
+        if digest in variants:
+            return variants[digest]
+        reader = self._readers.setdefault((definition, kind), ObjectReader())
+        resource = "values?effective" if kind == "effective" else kind
+        document, etag = self._client.tagged(self._environment_id, levels, definition, resource, reader.loads)
+        # A document that changed after its digest was listed must not be served for other nodes.
+        if digest is not None and etag is not None and digest in etag:
+            # Replace the dict, because other threads may be reading it.
+            self._documents[definition, kind] = dict([*variants.items()][1 - _MAX_VARIANTS :]) | {digest: document}
+        return document

@@ -1,0 +1,155 @@
+"""The nodes of an environment, and the resolver for their names and roles (U16, U25)."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
+
+from configdb_sync.addresses import Addresses
+from configdb_sync.errors import SettingsError
+from configdb_sync.hiera.layouts import NodeFacts
+from configdb_sync.jsonvalues import Json
+from configdb_sync.names import LevelPath, did_you_mean, format_names
+
+
+class UnknownNodeError(SettingsError):
+    """No node has the given name or role."""
+
+
+class AmbiguousNodeError(SettingsError):
+    """Several nodes have the given name (R7)."""
+
+
+@dataclass(frozen=True)
+class Node:
+    """A node as Fuel describes it.
+
+    Attributes:
+        id: Nailgun's ID, the fact ``uid``.
+        levels: Where ConfigDB stores the node's documents.
+        name: The name in the Fuel UI.
+        roles: Fuel's role names, such as ``primary-controller``.
+    """
+
+    id: str
+    levels: LevelPath = ()
+    fqdn: str | None = None
+    name: str | None = None
+    roles: tuple[str, ...] = ()
+
+    @classmethod
+    def from_facts(cls, facts: NodeFacts, levels: LevelPath = ()) -> Node:
+        """Create a node from the contents of its base files."""
+        role_list, name = facts.scope.get("roles"), facts.scope.get("user_node_name")
+        candidates = [*(role_list if isinstance(role_list, list) else []), facts.scope.get("role")]
+        roles = tuple(dict.fromkeys(role for role in candidates if isinstance(role, str) and role))
+        return cls(facts.uid, levels, facts.fqdn, name if isinstance(name, str) else None, roles)
+
+    @property
+    def aliases(self) -> tuple[str, ...]:
+        """Every name of the node: ID, ``node-<ID>``, FQDN, host name, UI name and level value."""
+        hostname = self.fqdn and self.fqdn.partition(".")[0]
+        names = (self.id, f"node-{self.id}", self.fqdn, hostname, self.name, *dict(self.levels[-1:]).values())
+        return tuple(dict.fromkeys(name for name in names if name))
+
+    def has_name(self, name: str) -> bool:
+        """Return whether ``name`` is one of the node's aliases, ignoring case."""
+        return name.casefold() in map(str.casefold, self.aliases)
+
+    def has_role(self, role: str) -> bool:
+        """Return whether the node has a role. A ``primary-controller`` is also a ``controller``."""
+        return role in self.roles or f"primary-{role}" in self.roles
+
+
+def resolve_node(name: str, nodes: Sequence[Node]) -> Node:
+    """Return the node with this name. An ID takes precedence over the other aliases.
+
+    Raises ``UnknownNodeError`` with close matches, or ``AmbiguousNodeError``.
+    """
+    matches = [node for node in nodes if node.id == name] or [node for node in nodes if node.has_name(name)]
+    if len(matches) > 1:
+        node_ids = format_names(node.id for node in matches)
+        raise AmbiguousNodeError(f"nodes {node_ids} all have the name {name!r}", way_out="use the node's ID")
+    if not matches:
+        hint = did_you_mean(name, (alias for node in nodes for alias in node.aliases)).strip()
+        node_ids = format_names(node.id for node in nodes) or "none"
+        raise UnknownNodeError(f"there is no node {name!r}", way_out=hint or f"known nodes: {node_ids}")
+    return matches[0]
+
+
+@dataclass(frozen=True)
+class Inventory:
+    """The nodes that have been uploaded to ConfigDB.
+
+    Attributes:
+        nodes: The nodes, ordered by ID.
+        data_sources: The ``data_sources`` setting of the last sync.
+        vacant_levels: Levels that exist in ConfigDB but contain no node. They may still hold raw overrides.
+    """
+
+    addresses: Addresses
+    nodes: tuple[Node, ...]
+    data_sources: tuple[Json, ...] = ()
+    vacant_levels: tuple[LevelPath, ...] = ()
+
+    def resolve(self, name: str) -> Node:
+        """Return the node with this name; see ``resolve_node``."""
+        return resolve_node(name, self.nodes)
+
+    def resolve_id(self, name: str) -> str:
+        """Return the ID for a node name. ``7`` and ``node-7`` are accepted even if there is no such node."""
+        try:
+            return self.resolve(name).id
+        except UnknownNodeError:
+            node_id = name.removeprefix("node-")
+            if node_id.isascii() and node_id.isdigit() and not node_id.startswith("0"):
+                return node_id
+            raise
+
+    def find_by_role(self, role: str) -> list[Node]:
+        """Return the nodes that have a role. Raises ``UnknownNodeError`` with close matches if none has."""
+        matches = [node for node in self.nodes if node.has_role(role)]
+        if not matches:
+            roles = sorted({name.removeprefix("primary-") for node in self.nodes for name in node.roles})
+            hint = did_you_mean(role, roles).strip() or f"known roles: {', '.join(roles) or 'none'}"
+            raise UnknownNodeError(f"no node has the role {role!r}", way_out=hint)
+        return matches
+
+    def select(self, names: Iterable[str] = (), roles: Iterable[str] = ()) -> list[Node]:
+        """Return the named nodes and those with any of the roles, or all nodes if neither is given."""
+        selected = [*map(self.resolve, names), *(node for role in roles for node in self.find_by_role(role))]
+        return list(dict.fromkeys(selected) or self.nodes)
+
+    def resolve_levels(self, levels: LevelPath, *, allow_new: bool = False) -> LevelPath:
+        """Resolve the node name in a level path such as ``(("nodes", "<FQDN>"),)``, and add omitted outer levels.
+
+        With ``allow_new``, the path may name a node that has not been synced yet. Raises ``SettingsError`` if the node
+        is unknown, or if an outer level contradicts the node's.
+        """
+        name = dict(levels).get(self.addresses.node_level)
+        if name is None:
+            return levels
+        try:
+            node = self.resolve(name)
+        except UnknownNodeError:
+            if not allow_new:
+                raise
+            return self._locate_new_node(name, levels)
+        for level, value in levels:
+            if level != self.addresses.node_level and (level, value) not in node.levels:
+                actual = ",".join(map("=".join, node.levels))
+                raise SettingsError(f"node {node.id} is not in {level}={value}", way_out=f"its levels are {actual}")
+        return node.levels
+
+    def _locate_new_node(self, name: str, levels: LevelPath) -> LevelPath:
+        addresses = self.addresses
+        node_value = name if addresses.is_node_value(name) else addresses.value_of(self.resolve_id(name), None)
+        values = {**addresses.constant_levels, **dict(levels), addresses.node_level: node_value}
+        level_names = [level for level, _ in addresses.levels]
+        path = tuple((level, value) for level in level_names if (value := values.get(level)))
+        if not len(path) == len(level_names) == len(values):
+            raise SettingsError(
+                f"the levels of the new node {name!r} cannot be derived from its name",
+                way_out=f"give a value for each level: {','.join(map('='.join, addresses.levels))}",
+            )
+        return path

@@ -1,0 +1,134 @@
+"""Store the inventory in ConfigDB, so that names resolve on any master without reading each node's values.
+
+The index is one key of the environment's records. It is only a cache: nodes that it lacks are identified by their
+base documents.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+
+import msgspec
+
+from configdb_sync.addresses import Addresses, Seen, from_records
+from configdb_sync.configdb import changes
+from configdb_sync.configdb.client import ConfigDBClient
+from configdb_sync.configdb.model import Definition, DocumentAddress, Environment
+from configdb_sync.errors import NodeError, UnsupportedError
+from configdb_sync.hiera.arrangement import BASE_SOURCES, identify_node
+from configdb_sync.inventory.nodes import Inventory, Node
+from configdb_sync.jsonvalues import Document, Json, dumps, loads
+from configdb_sync.names import RECORDS, LevelPath, natural_key
+from configdb_sync.setting_values import Levels
+
+_INDEX_KEY = "inventory"
+
+
+@dataclass(frozen=True)
+class _Index:
+    nodes: tuple[Node, ...] = ()
+    data_sources: tuple[Json, ...] | None = None
+
+
+def load_inventory(
+    client: ConfigDBClient, environment_id: int, *, levels: Levels, data_sources: Sequence[Json], fqdns: Seen
+) -> Inventory:
+    """Read the inventory of an environment.
+
+    Args:
+        levels, data_sources: The settings to use if no sync has recorded its own.
+        fqdns: The FQDNs that this master has seen, by node ID, for a server that cannot list its nodes.
+
+    Raises ``UnknownNameError`` if the environment does not exist, and ``ConfigDBError``.
+    """
+    environment = changes.existing(client, environment_id)
+    definitions = client.definitions(environment)
+    records = client.values(environment_id, (), definitions[RECORDS].id) if RECORDS in definitions else {}
+    addresses = Addresses(environment_id, from_records(records) or levels)
+    index = _parse_index(records)
+    level_names = [name for name, _ in addresses.levels]
+    nodes = {node.id: node for node in index.nodes if [name for name, _ in node.levels] == level_names}
+    indexed = {level for node in nodes.values() for level in node.levels}
+    unindexed = [path for path in _list_levels(client, environment, addresses, fqdns) if path[-1] not in indexed]
+    for path in unindexed:
+        if path[-1][0] == addresses.node_level:
+            with suppress(NodeError):
+                node = _read_node(client, definitions, addresses, path)
+                nodes.setdefault(node.id, node)
+    occupied = {level for node in nodes.values() for level in node.levels}
+    return Inventory(
+        addresses,
+        _sort_nodes(nodes.values()),
+        tuple(data_sources) if index.data_sources is None else index.data_sources,
+        tuple(path for path in unindexed if path[-1] not in occupied),
+    )
+
+
+def add_to_index(records: Document, nodes: Collection[Node], data_sources: Sequence[Json]) -> dict[str, Json]:
+    """Return an environment's records with these nodes added to the index, or updated in it."""
+    node_ids, node_levels = {node.id for node in nodes}, {node.levels[-1:] for node in nodes}
+    others = [
+        node for node in _parse_index(records).nodes if node.id not in node_ids and node.levels[-1:] not in node_levels
+    ]
+    return _replace_index(records, _Index(_sort_nodes([*others, *nodes]), tuple(data_sources)))
+
+
+def remove_from_index(client: ConfigDBClient, address: DocumentAddress, node_ids: Collection[str]) -> None:
+    """Remove nodes from the index in the environment's records at ``address``. Raises ``ConfigDBError``."""
+
+    def remove(records: dict[str, Json]) -> dict[str, Json]:
+        index = _parse_index(records)
+        remaining = tuple(node for node in index.nodes if node.id not in node_ids)
+        return records if remaining == index.nodes else _replace_index(records, _Index(remaining, index.data_sources))
+
+    changes.rewrite(client, address, remove)
+
+
+def _parse_index(records: Document) -> _Index:
+    try:
+        return msgspec.convert(records.get(_INDEX_KEY, {}), _Index)
+    except msgspec.ValidationError:
+        return _Index()
+
+
+def _replace_index(records: Document, index: _Index) -> dict[str, Json]:
+    return {**records, _INDEX_KEY: loads(dumps(msgspec.to_builtins(index)))}
+
+
+def _sort_nodes(nodes: Iterable[Node]) -> tuple[Node, ...]:
+    return tuple(sorted(nodes, key=lambda node: natural_key(node.id)))
+
+
+def _list_levels(
+    client: ConfigDBClient, environment: Environment, addresses: Addresses, fqdns: Seen
+) -> list[LevelPath]:
+    """Return a path to every level value of the environment."""
+    paths: list[LevelPath] = []
+    parent: LevelPath = ()
+    try:
+        for name in environment.levels:
+            values = client.level_values(environment.id, name)
+            paths += [(*parent, (name, value)) for value in values]
+            if not values:
+                break
+            # A document belongs to its innermost level, so any value of an outer level leads to it.
+            parent = (*parent, (name, values[0]))
+    except UnsupportedError:
+        candidates = (addresses.of_node(node_id, fqdn) for node_id in fqdns for fqdn in fqdns[node_id])
+        return [path for path in candidates if path is not None]
+    return paths
+
+
+def _read_node(
+    client: ConfigDBClient, definitions: Mapping[str, Definition], addresses: Addresses, path: LevelPath
+) -> Node:
+    documents = {
+        name: client.values(addresses.environment, path, definitions[name].id)
+        for name in BASE_SOURCES
+        if name in definitions
+    }
+    _, facts = identify_node(documents)
+    levels = addresses.of_facts(facts.scope)
+    return Node.from_facts(facts, (*levels[:-1], path[-1]) if len(levels) == len(path) else path)
