@@ -53,11 +53,25 @@ def is_secret_path(path: Sequence[str]) -> bool:
     return any(map(is_secret_name, path))
 
 
+def contains_mask(text: str) -> bool:
+    """Return whether a text contains a placeholder that ``Masker`` shows instead of a secret."""
+    return re.search(r"<masked [0-9a-f]+>", text) is not None
+
+
 @dataclass(frozen=True)
 class Masker:
-    """Shows values without their secrets."""
+    """Shows values without their secrets.
+
+    ``secret_keys`` and ``secret_values`` are secret whatever their names: those of sensitive override rules.
+    """
 
     key: bytes = field(repr=False)
+    secret_keys: frozenset[Path] = frozenset()
+    secret_values: frozenset[str] = field(default=frozenset(), repr=False)
+
+    def is_secret(self, path: Sequence[str]) -> bool:
+        """Return whether everything at and below a key is secret."""
+        return is_secret_path(path) or any(tuple(path[: len(key)]) == key for key in self.secret_keys)
 
     def token(self, value: Json) -> str:
         """Return the text that stands for one secret value, the same for equal values."""
@@ -69,15 +83,19 @@ class Masker:
 
         Null and booleans are shown as they are: they reveal nothing.
         """
-        return self._shown(value, secret=is_secret_path(path))
+        return self._mask(tuple(path), value, secret=self.is_secret(path))
 
-    def _shown(self, value: Json, *, secret: bool) -> Json:
+    def _mask(self, path: Path, value: Json, *, secret: bool) -> Json:
+        secret = secret or path in self.secret_keys
         if isinstance(value, dict):
-            return {key: self._shown(child, secret=secret or is_secret_name(key)) for key, child in value.items()}
+            return {
+                key: self._mask((*path, key), child, secret=secret or is_secret_name(key))
+                for key, child in value.items()
+            }
         if isinstance(value, list):
-            return [self._shown(child, secret=secret) for child in value]
+            return [self._mask(path, child, secret=secret) for child in value]
         if value is None or isinstance(value, bool):
             return value
-        if secret or (isinstance(value, str) and _SECRET_TEXT.search(value)):
+        if secret or (isinstance(value, str) and (value in self.secret_values or _SECRET_TEXT.search(value))):
             return self.token(value) if value != "" else value
         return value

@@ -1,1 +1,1 @@
-"""Overrides: whether they do what their author means."""
+"""Override rules: what users ask for, and the ConfigDB overrides that are rendered from it (U32)."""

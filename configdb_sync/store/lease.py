@@ -184,6 +184,22 @@ def lease_name(environment: int) -> str:
 
 
 @contextmanager
+def lock_environment(
+    database: Database, directory: Path, environment: int, *, holder: str, host: str, wait: float, clock: Clock
+) -> Iterator[Lease]:
+    """Hold an environment's file lock in the state ``directory``, and its lease. Everything that changes it must.
+
+    Waits up to ``wait`` seconds for both together, then raises ``BusyError``.
+    """
+    started = clock.monotonic()
+    with run_lock(directory, environment, wait, clock, holder) as finished_holders:
+        lease = Lease(database, lease_name(environment), holder, host, clock, finished_holders.__contains__)
+        lease.take(max(0.0, wait - (clock.monotonic() - started)))
+        with lease.kept():
+            yield lease
+
+
+@contextmanager
 def run_lock(folder: Path, environment: int, wait: float, clock: Clock, run: str = "") -> Iterator[frozenset[str]]:
     """Hold the environment's lock in the state folder; wait at most ``wait`` seconds for it.
 

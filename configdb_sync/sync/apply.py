@@ -1,22 +1,24 @@
-"""Carries out what was decided for one node: upload, verify ConfigDB's answer, record, write, confirm.
+"""Carries out what was decided for one node: upload, store overrides, verify, record, write, confirm.
 
 A file is written only if ConfigDB's effective data is what the decision predicted (U10, U20).
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
+from functools import partial
 
 from configdb_sync import failpoints
 from configdb_sync.configdb import changes, edits
-from configdb_sync.configdb.changes import add_overrides
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.model import OVERRIDES, VALUES, DocumentAddress, DocumentEdit, Etags
 from configdb_sync.errors import AmbiguousError, NodeFileError, ProductError, UnexpectedAnswerError
 from configdb_sync.jsonvalues import EMPTY_DIGEST, Document, Json, document_digest, dumps, same
 from configdb_sync.names import LevelPath
+from configdb_sync.overrides.ledger import Ledger
+from configdb_sync.overrides.states import digest_files
 from configdb_sync.store.records import Record
 from configdb_sync.sync.decide import Decision, Write
 from configdb_sync.sync.fingerprint import UnchangedNode
@@ -37,9 +39,11 @@ def apply_node(run: RunContext, work: NodeWork) -> NodeReport:
     """
     task = _NodeTask(run, work)
     task.upload()
+    task.store_overrides()
     task.verify()
     if run.source is None:
         task.write()
+        task.record_synced()
     failpoints.here("node-done")
     return task.report()
 
@@ -56,6 +60,7 @@ class _NodeTask:
     problems: list[ProductError] = field(default_factory=list)
     moved: list[OverrideMove] = field(default_factory=list)
     carried: int = 0
+    ledger_changed: bool = False
     etags: Mapping[int, Etags] | None = None
 
     def __post_init__(self) -> None:
@@ -90,6 +95,7 @@ class _NodeTask:
                 return
         try:
             self._begin_records()
+            self._record_stale_values()
         except ProductError as error:
             self._failed_all(error)
             return
@@ -100,10 +106,46 @@ class _NodeTask:
                 with self._step(document, "upload"), self.run.deadline.step("upload"):
                     self._put(document)
                     self.uploaded.append(document.data_source)
-        for document in self.alive.copy():
-            if document.ordered:
-                with self._step(document, "override"):
-                    add_overrides(self.run.client, self._place(document), dict(document.ordered))
+
+    def store_overrides(self) -> None:
+        """Store the rendered overrides that changed (U32)."""
+        rendering = self.work.rendering
+        if rendering is None or not self.alive:
+            return
+        sources = [document.data_source for document in self.alive]
+        try:
+            with self.run.deadline.step("render"):
+                storage = self.run.remote.overrides
+                self.ledger_changed |= storage.write_rendering(rendering, self.work.rule_set.revision, sources)
+        except ProductError as error:
+            affected = [document for document in self.alive if rendering.is_changed(document.data_source)]
+            self._failed_all(error.located(phase="render"), affected)
+
+    def record_synced(self) -> None:
+        """Record what the files now hold for the overridden keys."""
+        rendering = self.work.rendering
+        if rendering is None:
+            return
+        files = dict(rendering.data.values)
+        for document in self.work.documents:
+            as_read = document.document.values if document.document else {}
+            files[document.data_source] = document.decision.target if document.data_source in self.written else as_read
+        try:
+            self._update_ledger(partial(replace, synced=digest_files(rendering, files)))
+        except ProductError as error:
+            self._failed_all(error, [])
+
+    def _record_stale_values(self) -> None:
+        # They are found by comparing with the stored values, so they must be recorded before the upload.
+        if self.work.rendering is not None:
+            ledger = self.work.rendering.data.ledger
+            self._update_ledger(partial(replace, held_back=ledger.held_back, copied=ledger.copied))
+
+    def _update_ledger(self, update: Callable[[Ledger], Ledger]) -> None:
+        stored, remote = self.work.stored, self.run.remote
+        if stored is not None and remote.records is not None and update(stored.ledger) != stored.ledger:
+            remote.overrides.update_ledger(self._levels, update)
+            self.ledger_changed = True
 
     def _move(self, move: OverrideMove) -> None:
         """Move an override; where that fails nothing is done with the file that it is for."""
@@ -250,16 +292,17 @@ class _NodeTask:
     def _unchanged(self) -> UnchangedNode | None:
         """Return the fingerprint of a node in step: nothing was to be done, or all of it is done and verified."""
         plan, stored = self.work.plan, self.work.stored
-        if self.work.files is None or stored is None:
+        if self.work.files is None or stored is None or plan.details is None or self.ledger_changed:
             return None
-        if plan.problems or self.problems or plan.unsafe or plan.ineffective or plan.moves or plan.held or self.written:
+        if plan.problems or self.problems or plan.unsafe or plan.moves or plan.held or self.written:
             return None
         state = stored.state(self.work.files, self.etags)
         names = (*plan.unchanged, *(change.data_source for change in plan.changes))
         if state is None:
             return None
+        rules_digest = self.run.rules.compute_digest(plan.details, self.work.rule_set)
         return UnchangedNode(
-            state, stored.levels, plan.fqdn, names, plan.undeclared, plan.notes, self.work.data_sources
+            state, plan.details, rules_digest, names, plan.undeclared, plan.notes, self.work.data_sources, plan.warnings
         )
 
 
@@ -357,7 +400,7 @@ def _with_move(found: dict[str, Json], move: OverrideMove) -> dict[str, Json]:
     if other:
         raise AmbiguousError(
             f"{', '.join(other)}: someone has just overridden it, not as {_move_origin(move)}, which stays",
-            way_out="remove one of the two overrides with `configdb-sync rm-override`",
+            way_out="remove one of the two overrides with `configdb-sync config rm-override`",
         )
     return {**found, **move.content}
 

@@ -14,7 +14,7 @@ from configdb_sync.errors import AccessError, ConfigDBError, ProductError, Unava
 from configdb_sync.exits import Exit
 from configdb_sync.nailgun.roster import DEPLOYING, READY
 from configdb_sync.names import one_line
-from configdb_sync.sync.render.wording import count, shared_notes, shortened
+from configdb_sync.sync.render.wording import count, format_warnings, shared_notes, shortened
 from configdb_sync.sync.report import Report
 from configdb_sync.sync.run_options import Stage
 
@@ -108,6 +108,8 @@ def stage_lines(report: Report, result: DeploymentResult) -> Iterator[str]:
     )
     for note, node_ids in shared_notes(skipped, 1).items():
         yield format_note(node_ids, note)
+    for warning in format_warnings(node.plan for node in report.nodes)[:SHOWN_PROBLEMS]:
+        yield one_line(f"note: {warning}", LONGEST)
     for problem in report.problems[:SHOWN_PROBLEMS]:
         yield one_line(str(problem), LONGEST)
     if len(report.problems) > SHOWN_PROBLEMS:

@@ -7,9 +7,13 @@ import json
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
 
+import msgspec
+
+from configdb_sync.inventory.keys import is_prefix
 from configdb_sync.jsonvalues import ABSENT, Document, Json, Slot
-from configdb_sync.masking import Masker, Path, is_secret_path
-from configdb_sync.overrides.notes import Note, of_key, to_json
+from configdb_sync.masking import Masker, Path
+from configdb_sync.overrides.rendering import Rendering
+from configdb_sync.overrides.rules import Provenance
 from configdb_sync.sync.three_way_merge import equal
 
 LONGEST_SHOWN = 100
@@ -20,13 +24,13 @@ class LeafChange:
     """One leaf that changes, or one block of ``new_keys``: its path and how each side shows.
 
     A side is None where it has nothing. The texts are compact JSON, masked, cut where long: made to be read, never to
-    be parsed back. ``note``: that of the override which makes the change, if it has one.
+    be parsed back. ``provenance`` describes the rule that makes the change, if one does.
     """
 
     path: Path
     before: str | None
     after: str | None
-    note: Note | None = None
+    provenance: Provenance | None = None
 
     @property
     def sign(self) -> str:
@@ -39,10 +43,8 @@ class LeafChange:
 def change_json(change: LeafChange) -> dict[str, Json]:
     """Return a change as JSON values."""
     found: dict[str, Json] = {"key": list(change.path), "before": change.before, "after": change.after}
-    if change.note is not None:
-        note = to_json(change.note)
-        about = {name: note[name] for name in ("author", "time", "reason", "until") if name in note}
-        found["override"] = {"level": change.note.place, **about}
+    if change.provenance is not None:
+        found["override"] = msgspec.to_builtins(change.provenance)
     return found
 
 
@@ -54,28 +56,20 @@ def changes(before: Document, after: Document, masker: Masker) -> tuple[LeafChan
     return tuple(_changes((), dict(before), dict(after), masker))
 
 
-def noted(
-    found: Iterable[LeafChange],
-    notes: Iterable[Note],
-    data_source: str,
-    levels: Iterable[tuple[str, Document, Document]],
-) -> tuple[LeafChange, ...]:
-    """Return changes of a node's file with the notes on the overrides that make them.
+def add_provenance(file_changes: Iterable[LeafChange], source: str, rendering: Rendering) -> tuple[LeafChange, ...]:
+    """Return the changes to a data source's file, each with the rule that makes it."""
+    annotated = []
+    for change in file_changes:
+        rules = reversed(rendering.applied.get(change.path[0], ()))
+        causes = (rule for rule in rules if rule.data_source in {None, source} and is_prefix(rule.key, change.path))
+        annotated.append(_annotate(change, next((rule.provenance for rule in causes), None)))
+    return tuple(annotated)
 
-    ``levels``: place, values and overrides of the data source, from the root to the node; the innermost that has a
-    top-level key gives it.
-    """
-    here = [note for note in notes if note.data_source == data_source]
-    by_key: dict[str, str | None] = {}
-    holding: list[Note] = []
-    for place, values, overrides in levels if here else ():
-        by_key |= dict.fromkeys(values) | dict.fromkeys(overrides, place)
-        holding += [note for note in here if note.place == place and note.holds(overrides)]
-    places = ((change, by_key.get(change.path[0])) for change in found)
-    return tuple(
-        change if place is None else replace(change, note=of_key(holding, place, data_source, change.path))
-        for change, place in places
-    )
+
+@functools.lru_cache(maxsize=4096)
+def _annotate(change: LeafChange, provenance: Provenance | None) -> LeafChange:
+    # A report keeps the changes of all nodes, and a rule makes the same change on most of them.
+    return replace(change, provenance=provenance)
 
 
 def new_keys(document: Document, masker: Masker) -> tuple[LeafChange, ...]:
@@ -114,7 +108,7 @@ def shown_value(path: Path, value: Slot, masker: Masker) -> str | None:
         return None
     if isinstance(value, dict) and value:
         return f"{{{len(value)} {'key' if len(value) == 1 else 'keys'}}}"
-    if is_secret_path(path) and isinstance(value, list) and value:
+    if masker.is_secret(path) and isinstance(value, list) and value:
         return masker.token(value)
     text = _list_start(path, value, masker) if isinstance(value, list) else _masked_json(path, value, masker)
     if len(text) > LONGEST_SHOWN:

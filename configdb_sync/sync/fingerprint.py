@@ -12,11 +12,14 @@ from collections.abc import Mapping, Sequence
 from dataclasses import asdict, dataclass
 from typing import Any
 
+import msgspec
+
 from configdb_sync import __version__
 from configdb_sync.configdb.model import Etags
+from configdb_sync.inventory.nodes import Node
 from configdb_sync.jsonvalues import EMPTY_DIGEST, canonical, packed, unpacked
-from configdb_sync.names import LevelPath
 from configdb_sync.nodes.node_files import NodeRead
+from configdb_sync.overrides.warnings import OverrideWarning
 
 
 @dataclass(frozen=True)
@@ -24,12 +27,13 @@ class UnchangedNode:
     """A node with nothing to do: its state, and what a plan shows of it without examining it again."""
 
     state: str
-    levels: LevelPath
-    fqdn: str | None
+    node: Node
+    rules_digest: str
     unchanged: tuple[str, ...]
     undeclared: tuple[str, ...]
     notes: tuple[str, ...]
     wanted: tuple[str, ...]
+    warnings: tuple[OverrideWarning, ...]
 
 
 def encode(quiet: UnchangedNode) -> bytes:
@@ -37,12 +41,12 @@ def encode(quiet: UnchangedNode) -> bytes:
     return packed(asdict(quiet))
 
 
-def decode(body: bytes) -> UnchangedNode:
-    """Return what ``encode`` made the bytes of."""
-    found = unpacked(body)
-    levels = tuple((name, value) for name, value in found.pop("levels"))
-    state, fqdn = found.pop("state"), found.pop("fqdn")
-    return UnchangedNode(state=state, levels=levels, fqdn=fqdn, **{name: tuple(value) for name, value in found.items()})
+def decode(body: bytes) -> UnchangedNode | None:
+    """Return the fingerprint that ``encode`` stored, or None if it has another version's format."""
+    try:
+        return msgspec.convert(unpacked(body), UnchangedNode)
+    except msgspec.ValidationError:
+        return None
 
 
 def files_digest(

@@ -2,36 +2,50 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import cached_property, partial
-from typing import Any
+from typing import Any, NamedTuple, TypeVar
 
-from configdb_sync.configdb.level_merge import effective as merge_levels
 from configdb_sync.errors import DocumentError, NodeError, ProductError
 from configdb_sync.hiera import hierarchy
 from configdb_sync.hiera.arrangement import Arrangement
-from configdb_sync.hiera.data_sources import NodeMap, map_node
+from configdb_sync.hiera.data_sources import SUFFIX, NodeMap, map_node
 from configdb_sync.hiera.documents import HieraDocument, Reader
 from configdb_sync.hiera.layouts import facts_of, layout_of
+from configdb_sync.inventory.nodes import Node
 from configdb_sync.jsonvalues import EMPTY_DIGEST, Json
 from configdb_sync.masking import Masker
 from configdb_sync.names import LevelPath
 from configdb_sync.nodes.node_files import NodeRead, SkippedNode
+from configdb_sync.overrides.derived_values import GLOBALS
+from configdb_sync.overrides.ledger import Ledger
+from configdb_sync.overrides.node_data import NodeData
+from configdb_sync.overrides.rendering import Rendering, render
+from configdb_sync.overrides.rules import RuleSet, select_rules
+from configdb_sync.overrides.warnings import (
+    OverrideWarning,
+    check_expiry,
+    check_globals_inputs,
+    check_stale_values,
+    check_states,
+)
 from configdb_sync.store.approvals import UnsafeChange
 from configdb_sync.sync.decide import Decision, Meant, Write, decide, needs_stored, what_node_means
-from configdb_sync.sync.diff import LeafChange, changes, new_keys, noted
+from configdb_sync.sync.diff import LeafChange, add_provenance, changes, new_keys
 from configdb_sync.sync.fingerprint import decode, files_digest
 from configdb_sync.sync.folder_documents import HeldOverride, OverrideMove, folder_documents
-from configdb_sync.sync.ineffective_overrides import IneffectiveOverride, ineffective_overrides, unread_overrides
 from configdb_sync.sync.node_identity import IdentityGuard, NodeIdentifier
+from configdb_sync.sync.node_overrides import track_stale_values
 from configdb_sync.sync.node_work import DocumentWork, ExaminedDocument, NodeWork, RunContext
 from configdb_sync.sync.plan import Digests, DocumentChange, NodePlan
 from configdb_sync.sync.record_recovery import Elsewhere, NodeRecords, changed_by_others
 from configdb_sync.sync.remote_node import RemoteNode, RemoteNodeWithFolders
 from configdb_sync.sync.run_options import Stage
 from configdb_sync.sync.safety_checks import ambiguous, unsafe_change, withheld
-from configdb_sync.sync.standing_overrides import standing_values
+
+T = TypeVar("T")
 
 
 @dataclass(frozen=True)
@@ -49,6 +63,13 @@ class _Node:
     def unrecorded(self) -> bool:
         """Whether values of the node were uploaded, and no record of it is left anywhere."""
         return self.records.unknown and self.remote.has_values
+
+
+class _Source(NamedTuple):
+    """A document that the run works on, and the node's own values in it."""
+
+    examined: ExaminedDocument
+    meant: Meant
 
 
 class Examiner:
@@ -85,18 +106,24 @@ class Examiner:
     def _unchanged(self, read: NodeRead, files: str) -> tuple[NodeWork | None, RemoteNode | None]:
         """Return a node's work if its fingerprint says that there is none, and what was read of ConfigDB for that."""
         run, body = self._run, self._fingerprints.get(read.identity)
-        if body is None:
+        fingerprint = None if body is None else decode(body)
+        if fingerprint is None or fingerprint.rules_digest != run.rules.compute_digest(fingerprint.node):
             return None, None
-        found = decode(body)
-        remote = self._remote(found.levels)
-        if not run.remote.may_work_on(found.wanted) or remote.state(files) != found.state:
+        remote = self._remote(fingerprint.node.levels)
+        if not run.remote.may_work_on(fingerprint.wanted) or remote.state(files) != fingerprint.state:
             return None, remote
         if run.roster is not None:
-            run.roster.check(read.identity, found.fqdn)
-        run.remote.claim(found.levels, read.identity)
-        run.remote.want(found.wanted)
+            run.roster.check(read.identity, fingerprint.node.fqdn)
+        run.remote.claim(fingerprint.node.levels, read.identity)
+        run.remote.want(fingerprint.wanted)
         plan = NodePlan(
-            read.identity, found.fqdn, unchanged=found.unchanged, undeclared=found.undeclared, notes=found.notes
+            read.identity,
+            fingerprint.node.fqdn,
+            unchanged=fingerprint.unchanged,
+            undeclared=fingerprint.undeclared,
+            notes=fingerprint.notes,
+            warnings=fingerprint.warnings,
+            details=fingerprint.node,
         )
         return NodeWork(plan, remote), remote
 
@@ -142,32 +169,55 @@ class Examiner:
         node = _Node(read, base, guard, records, remote, plan)
         wanted = tuple(dict.fromkeys([*mapped.sources, *(move.data_source for move in plan.moves)]))
         run.remote.want(wanted)
-        documents = self._documents(node, self._paths(node, mapped))
-        if run.source is None:
-            plan.ineffective += self._unread(node, documents, hierarchy.from_json(order))
+        source_paths = self._paths(node, mapped)
+        readable = self._try_each(node, source_paths, partial(self._read_source, node))
+        own_base = {source.examined.path: source.meant.values for source in readable.values() if source}
+        with suppress(NodeError):
+            # Roles come from Fuel's values, so that a rule cannot change which rules apply.
+            facts = facts_of(layout, values | own_base)
+        plan.details = Node.from_facts(facts, levels)
+        rule_set, rendering = self._render(node, plan.details, {**mapped.sources, **source_paths}, readable)
+        decided = self._try_each(
+            node,
+            {name: source_paths[name] for name in readable},
+            lambda name, _: None if (source := readable[name]) is None else self._decide(node, source, rendering),
+        )
+        documents = tuple(document for document in decided.values() if document)
+        # An override is only moved together with its file.
+        plan.moves = tuple(move for move in plan.moves if move.data_source in decided)
+        if rendering is not None and run.source is None:
+            plan.warnings += self._check_overrides(rendering, rule_set, documents)
         fresh = records.unknown and not node.unrecorded
         return NodeWork(
-            plan.build(), remote, documents, wanted, own, frozenset(elsewhere), fresh, files, plan.moves, order
+            plan.build(),
+            remote,
+            documents,
+            wanted,
+            own,
+            frozenset(elsewhere),
+            fresh,
+            files,
+            plan.moves,
+            order,
+            rule_set,
+            rendering,
         )
 
-    def _documents(self, node: _Node, paths: Mapping[str, str]) -> tuple[DocumentWork, ...]:
-        documents, reached = [], set()
+    def _try_each(self, node: _Node, paths: Mapping[str, str], step: Callable[[str, str], T]) -> dict[str, T]:
+        """Call ``step`` with each data source and its path. Failures go to the plan and are left out of the result."""
+        results = {}
         for name, path in paths.items():
             try:
-                document = self._document_work(node, name, path)
+                results[name] = step(name, path)
             except ProductError as error:
                 self._run.breaker.failed(error)
                 node.plan.problems.append(error.located(node=node.plan.node, file=path, data_source=name))
             else:
                 self._run.breaker.worked()
-                reached.add(name)
-                documents += [] if document is None else [document]
-        # A move takes place only with its file: where that can't be worked on, the override stays where it is.
-        node.plan.moves = tuple(move for move in node.plan.moves if move.data_source in reached)
-        return tuple(documents)
+        return results
 
-    def _document_work(self, node: _Node, name: str, path: str) -> DocumentWork | None:
-        """Return what is to be done with one document; None if no run has to do with it, or not yet."""
+    def _read_source(self, node: _Node, name: str, path: str) -> _Source | None:
+        """Return a document with the node's own values in it, or None if this run must leave it alone."""
         read, remote = node.read, node.remote
         self._run.remote.check_owner(name)
         remote.check(name)
@@ -189,7 +239,14 @@ class Examiner:
         examined = node.records.told(examined)
         if self._run.source is None:
             self._look(examined, remote)
-        return self._decided(node, examined)
+            meant = self._meant(examined, remote)
+        else:
+            meant, notes = self._run.source.meant(examined, remote, self._run.options.accept)
+            node.plan.notes += notes
+        # Fetch these now, so that a failure counts against this document alone.
+        remote.above(name)
+        remote.overrides(name)
+        return _Source(examined, meant)
 
     def _look(self, examined: ExaminedDocument, remote: RemoteNode) -> None:
         """Let a server without digests say by the effective data alone whether there is anything to do, if it can."""
@@ -197,29 +254,47 @@ class Examiner:
         if record is None:
             remote.look(name, None)
         elif document is not None and record.is_plain and document.digest == record.values:
-            standing = any(order.data_source == name for order in self._run.remote.standing)
-            remote.look(name, None if standing else record.values)
+            # Effective data does not reveal an override that equals the node's value, but rendering must know of it.
+            rule_set = self._run.rules.rule_set
+            has_rules = any(rule.key[0] in document.values for rule in rule_set.rules)
+            has_blocks = rule_set.revision and any(block.data_source == name for block in remote.ledger.blocks)
+            remote.look(name, None if has_rules or has_blocks else record.values)
 
-    def _unread(
-        self, node: _Node, documents: Sequence[DocumentWork], order: hierarchy.Hierarchy | None
-    ) -> list[IneffectiveOverride]:
-        """Return the overrides that another data source hides from Puppet, beside those without effect anyway."""
-        remote, layers = node.remote, None
-        known = {(one.data_source, one.level, one.key) for one in node.plan.ineffective}
-        found: list[IneffectiveOverride] = []
-        for one in documents:
-            levels = [*remote.above(one.data_source), (one.decision.meant.values, remote.overrides(one.data_source))]
-            if not any(overrides for _, overrides in levels):
-                continue
-            if layers is None:
-                effective = {other.data_source: other.decision.target for other in documents}
-                arrangement = Arrangement(self._run.options.data_sources)
-                try:
-                    layers = arrangement.settings(node.plan.node, remote.levels, effective, order).layers
-                except NodeError:  # A base file can't be worked on, which is among the problems.
-                    return []
-            found += unread_overrides(one.data_source, remote.places[-len(levels) :], levels, layers)
-        return [one for one in found if (one.data_source, one.level, one.key) not in known]
+    def _render(
+        self, node: _Node, details: Node, names: Collection[str], readable: Mapping[str, _Source | None]
+    ) -> tuple[RuleSet, Rendering | None]:
+        """Render the rules on the values that this run uploads. The rendering is None if nothing is overridden."""
+        rules, remote = self._run.rules, node.remote
+        sources = {name: source for name, source in readable.items() if source}
+        records = {name: source.examined.record for name, source in sources.items() if source.examined.record}
+        has_overrides = any(record.hidden for record in records.values()) or any(
+            remote.overrides(name) or any(overrides for _, overrides in remote.above(name)) for name in sources
+        )
+        ledger = remote.ledger if has_overrides or rules.rule_set.revision or remote.has_etags else Ledger()
+        rule_set = rules.refresh(ledger)
+        if not has_overrides and ledger == Ledger() and not select_rules(rule_set.rules, details, rules.now):
+            return rule_set, None
+        # A document that this run cannot read still decides where rules go, so its stored values stand in for it.
+        values = {name: sources[name].meant.values if name in sources else remote.values(name) for name in names}
+        base_values = {path.removesuffix(SUFFIX): document.values for path, document in node.base.items()}
+        own_hierarchy = hierarchy.from_json(node.records.hierarchy or remote.hierarchy)
+        order = Arrangement(self._run.options.data_sources).arrange(values | base_values, own_hierarchy)
+        stacks = {name: [*remote.above(name), (values[name], remote.overrides(name))] for name in names}
+        data = NodeData.from_documents(details, order.hierarchy, stacks, ledger)
+        uploads = [name for name, source in sources.items() if source.meant.digest != remote.values_digest(name)]
+        ledger = track_stale_values(data, {name: remote.values(name) for name in uploads}, records)
+        return rule_set, render(replace(data, ledger=ledger), rule_set.rules, rules.now)
+
+    def _check_overrides(
+        self, rendering: Rendering, rule_set: RuleSet, documents: Sequence[DocumentWork]
+    ) -> Iterator[OverrideWarning]:
+        files = {work.data_source: work.document.values for work in documents if work.document}
+        yield from check_expiry(rendering, rule_set.rules, files, self._run.rules.now)
+        yield from check_states(rendering)
+        yield from check_stale_values(rendering)
+        # In the stage `pre`, the globals task is still to come.
+        if GLOBALS in files and self._run.options.stage is not Stage.PRE:
+            yield from check_globals_inputs(files, {work.data_source: work.decision.target for work in documents})
 
     def _paths(self, node: _Node, mapped: NodeMap) -> dict[str, str]:
         """Return the node's data sources and files, with those that an override may create here."""
@@ -249,22 +324,17 @@ class Examiner:
         except DocumentError as error:
             raise error.located(node=read.identity, file=path) from error
 
-    def _decided(self, node: _Node, examined: ExaminedDocument) -> DocumentWork:
+    def _decide(self, node: _Node, source: _Source, rendering: Rendering | None) -> DocumentWork:
         run, remote, plan = self._run, node.remote, node.plan
+        examined, meant = source
         name, document = examined.data_source, examined.document
         record = examined.record if run.source is None else None
         before_digest = remote.values_digest(name)
-        if run.source is None:
-            meant = self._meant(examined, remote)
-        else:
-            meant, notes = run.source.meant(examined, remote, run.options.accept)
-            plan.notes += notes
-        above, overrides = remote.above(name), remote.overrides(name)
-        levels = [*above, (meant.values, overrides)]
-        ordered: Mapping[str, Json] = {}
-        if run.source is None and run.remote.standing:
-            ordered = standing_values(run.remote.standing, name, overrides, merge_levels(levels))
-        decision = decide(document, meant, above, {**overrides, **ordered}, record)
+        overrides = remote.overrides(name)
+        renders = rendering is not None and rendering.is_changed(name)
+        if rendering is not None and renders:
+            overrides = rendering.update_document(name, overrides)
+        decision = decide(document, meant, remote.above(name), overrides, record)
         if run.source is None:
             node.guard.check(examined.path, decision)
         elif document is not None:
@@ -272,26 +342,21 @@ class Examiner:
             decision = replace(decision, write=Write.NONE, target=document.values, hidden={})
         plan.problems += [ambiguous(examined, key, plan.node) for key in meant.ambiguous]
         if run.source is None:
-            plan.ineffective += ineffective_overrides(name, remote.places[-len(levels) :], levels)
             if record is not None and changed_by_others(before_digest, meant.digest, record):
                 plan.notes.append(f"{name}: someone else changed its values in ConfigDB; the node's own replace them")
             if document is not None:
                 plan.notes += [f"{examined.path}: {warning}" for warning in document.warnings]
         change = None
-        if before_digest != meant.digest or decision.write is not Write.NONE or ordered:
-            change = change_of(examined, remote, before_digest, decision, run.masker)
-            merged = [(place, *level) for place, level in zip(remote.places[-len(levels) :], levels, strict=True)]
-            change = replace(change, written=noted(change.written, run.notes, name, merged))
-            if ordered:
-                change = replace(change, ordered=changes(overrides, {**overrides, **ordered}, run.masker))
+        if before_digest != meant.digest or decision.write is not Write.NONE or renders:
+            change = change_of(examined, remote, before_digest, decision, run.rules.masker)
+            if rendering is not None:
+                change = replace(change, written=add_provenance(change.written, name, rendering), renders=renders)
             if document is not None:
                 self._check_safety(node, change, document, decision)
             plan.changes.append(change)
         else:
             plan.unchanged.append(name)
-        return DocumentWork(
-            name, examined.path, examined.file, document, decision, record, change, ordered, remote.aside(name)
-        )
+        return DocumentWork(name, examined.path, examined.file, document, decision, record, change, remote.aside(name))
 
     def _meant(self, examined: ExaminedDocument, remote: RemoteNode) -> Meant:
         name, document, record = examined.data_source, examined.document, examined.record
@@ -331,7 +396,8 @@ class PlanBuilder:
     changes: list[DocumentChange] = field(default_factory=list)
     unchanged: list[str] = field(default_factory=list)
     unsafe: list[UnsafeChange] = field(default_factory=list)
-    ineffective: list[IneffectiveOverride] = field(default_factory=list)
+    warnings: list[OverrideWarning] = field(default_factory=list)
+    details: Node | None = None
     moves: tuple[OverrideMove, ...] = ()
     held: tuple[HeldOverride, ...] = ()
 

@@ -11,15 +11,16 @@ from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.hiera.documents import HieraDocument, created
 from configdb_sync.hiera.rewriting import Rewrite, either
 from configdb_sync.jsonvalues import EMPTY_DIGEST, Json, dumps
-from configdb_sync.masking import Masker
 from configdb_sync.nailgun.roster import Roster
 from configdb_sync.nodes.node_files import NodeFile, NodeRead, Nodes
-from configdb_sync.overrides.notes import Note
+from configdb_sync.overrides.rendering import Rendering
+from configdb_sync.overrides.rules import NO_RULES, RuleSet
 from configdb_sync.store.approvals import UnsafeChange
 from configdb_sync.store.records import Record, Records
 from configdb_sync.sync.decide import Accept, Decision, Meant, Write, hidden_after_write
 from configdb_sync.sync.folder_documents import OverrideMove
 from configdb_sync.sync.limits import CircuitBreaker, Deadline
+from configdb_sync.sync.node_overrides import RunRules
 from configdb_sync.sync.plan import DocumentChange, NodePlan
 from configdb_sync.sync.remote_environment import RemoteEnvironment
 from configdb_sync.sync.remote_node import RemoteNode
@@ -56,7 +57,6 @@ class DocumentWork:
     decision: Decision = field(repr=False)
     record: Record | None = field(repr=False)
     change: DocumentChange | None
-    ordered: Mapping[str, Json] = field(default_factory=dict, repr=False)
     aside: frozenset[str] = frozenset()
 
 
@@ -67,7 +67,7 @@ class NodeWork:
     ``outdated``: the data sources of which another environment has newer records. ``fresh``: nothing was ever uploaded
     of this node. ``files``: the digest of its files if the run may remember the node's fingerprint. ``moves``:
     overrides to be moved out of folders' documents before anything else. ``hierarchy``: the node's, as JSON, None if
-    it is unknown.
+    it is unknown. ``rendering``: the result of applying ``rule_set``, or None if no override concerns the node.
     """
 
     plan: NodePlan
@@ -80,6 +80,8 @@ class NodeWork:
     files: str | None = None
     moves: tuple[OverrideMove, ...] = ()
     hierarchy: Json = None
+    rule_set: RuleSet = NO_RULES
+    rendering: Rendering | None = None
 
 
 class UploadSource(Protocol):
@@ -103,8 +105,7 @@ class RunContext:
     """What all nodes of one run share.
 
     ``allowed``: unsafe changes that the user let through. ``roster``: what Nailgun knows of the nodes, None without
-    Nailgun. ``source``: where documents come from, None for the nodes' own files. ``notes``: those on overrides, for
-    plans.
+    Nailgun. ``source``: where documents come from, None for the nodes' own files.
     """
 
     client: ConfigDBClient
@@ -113,12 +114,11 @@ class RunContext:
     records: Records
     options: RunOptions
     deadline: Deadline
-    masker: Masker
+    rules: RunRules
     breaker: CircuitBreaker = field(default_factory=CircuitBreaker)
     allowed: frozenset[UnsafeChange] = frozenset()
     roster: Roster | None = None
     source: UploadSource | None = None
-    notes: tuple[Note, ...] = ()
 
 
 @dataclass(frozen=True)

@@ -11,14 +11,14 @@ from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 
 from configdb_sync.errors import PlanChangedError, ProductError, UnsafeError
+from configdb_sync.inventory.nodes import Node
 from configdb_sync.jsonvalues import canonical
 from configdb_sync.names import natural_key
+from configdb_sync.overrides.warnings import OverrideWarning
 from configdb_sync.store.approvals import UnsafeChange, unsafe_digest
 from configdb_sync.sync.decide import Write
 from configdb_sync.sync.diff import LeafChange
-from configdb_sync.sync.expiry import EndedOverride
 from configdb_sync.sync.folder_documents import HeldOverride, OverrideMove
-from configdb_sync.sync.ineffective_overrides import IneffectiveOverride, Orphan
 
 
 @dataclass(frozen=True)
@@ -37,8 +37,8 @@ class DocumentChange:
     """What is to happen with one document of one node.
 
     ``first``: ConfigDB holds nothing of it yet. ``upload``: how the stored values change, empty if they don't;
-    ``write``: what becomes of the file, with ``written`` saying how its data changes. ``ordered``: the overrides that a
-    standing override gives to the node.
+    ``write``: what becomes of the file, with ``written`` saying how its data changes. ``renders``: the overrides that
+    are rendered from rules change.
     """
 
     data_source: str
@@ -48,7 +48,7 @@ class DocumentChange:
     write: Write
     written: tuple[LeafChange, ...]
     digests: Digests
-    ordered: tuple[LeafChange, ...] = ()
+    renders: bool = False
 
     @property
     def uploads(self) -> bool:
@@ -66,7 +66,7 @@ class NodePlan:
     """What is to happen with one node. ``problems`` are the documents (or the node) that can't be worked on.
 
     ``moves`` and ``held``: overrides in folders' documents that are to be moved, and that stay (``folder_documents``).
-    ``skipped``: the node was not examined, and ``notes`` says why.
+    ``skipped``: the node was not examined, and ``notes`` says why. ``details``: its names and roles, if known.
     """
 
     node: str
@@ -77,10 +77,11 @@ class NodePlan:
     notes: tuple[str, ...] = ()
     problems: tuple[ProductError, ...] = ()
     unsafe: tuple[UnsafeChange, ...] = ()
-    ineffective: tuple[IneffectiveOverride, ...] = ()
+    warnings: tuple[OverrideWarning, ...] = ()
     moves: tuple[OverrideMove, ...] = ()
     held: tuple[HeldOverride, ...] = ()
     skipped: bool = False
+    details: Node | None = None
 
 
 @dataclass(frozen=True)
@@ -99,15 +100,13 @@ class EnvironmentChange:
 class Plan:
     """What a run would do. Its digest covers files, ConfigDB's documents and what is intended; no time, no run.
 
-    ``orphans``: overrides of nodes that aren't there any more; no run touches them. ``expired``: those that the run
-    removes first, since their end has come; the nodes' plans are made without them.
+    ``warnings`` concern overrides that belong to none of the nodes.
     """
 
     environment: int
     change: EnvironmentChange
     nodes: tuple[NodePlan, ...]
-    orphans: tuple[Orphan, ...] = ()
-    expired: tuple[EndedOverride, ...] = ()
+    warnings: tuple[OverrideWarning, ...] = ()
 
     def documents(self) -> Iterator[tuple[NodePlan, DocumentChange]]:
         """Yield every document that changes, with its node."""
@@ -128,7 +127,7 @@ class Plan:
     @property
     def drifts(self) -> bool:
         """Whether there is anything to do at all."""
-        return bool(self.change or self.expired) or any(node.changes or node.moves for node in self.nodes)
+        return bool(self.change) or any(node.changes or node.moves for node in self.nodes)
 
     @property
     def problems(self) -> tuple[ProductError, ...]:
@@ -158,8 +157,6 @@ class Plan:
             sorted(rows, key=canonical),
             held,
         ]
-        if self.expired:
-            whole.append(sorted([one.level, one.data_source, *one.key] for one in self.expired))
         return hashlib.sha256(canonical(whole).encode("ascii")).hexdigest()[:16]
 
 

@@ -4,21 +4,23 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Collection, Iterable, Mapping, Sequence
+from functools import partial
 
 from configdb_sync import addresses
 from configdb_sync.configdb import changes
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.model import Component, Definition, DocumentAddress, Environment, Etags, ServerKind
 from configdb_sync.errors import ConfigDBError, EnvironmentMismatchError, NodeError, ProductError, UnsupportedError
-from configdb_sync.jsonvalues import EMPTY_DIGEST, Document, document_digest
+from configdb_sync.inventory.nodes import Node
+from configdb_sync.inventory.storage import add_to_index
+from configdb_sync.jsonvalues import EMPTY_DIGEST, Document, Json, same
 from configdb_sync.names import RECORDS, LevelPath, component_name, records_component
-from configdb_sync.overrides.notes import to_records
+from configdb_sync.overrides.storage import OverrideStorage
 from configdb_sync.setting_values import DEFAULT_LEVELS, Levels
 from configdb_sync.sync.decide import Level
 from configdb_sync.sync.owners import NoOwners, Owners
 from configdb_sync.sync.plan import EnvironmentChange
 from configdb_sync.sync.run_options import RunOptions
-from configdb_sync.sync.standing_overrides import StandingOverride, from_records
 
 
 class RemoteEnvironment:
@@ -35,9 +37,7 @@ class RemoteEnvironment:
         self._registered: dict[str, int] | None = None
         self._components: dict[int, str] = {}
         self._records: int | None = None
-        self._told = EMPTY_DIGEST
-        """Digest of the environment's records without the notes on overrides, which no node's state depends on."""
-        self._standing: tuple[StandingOverride, ...] = ()
+        self._root_records: Document = {}
         self._without_records = False
         self._lock = threading.Lock()
         self.moving = threading.Lock()
@@ -75,9 +75,8 @@ class RemoteEnvironment:
         recorded = None
         if self._records is not None:
             told = self._client.values(self._number, (), self._records)
-            self._tell(told)
+            self._root_records = told
             recorded = told["tenant"] if isinstance(told.get("tenant"), str) else None
-            self._standing = from_records(told)
             self._check_templates(addresses.from_records(told))
         self._tenant = self._owners.home(self._number, recorded, self._setting)
 
@@ -89,7 +88,7 @@ class RemoteEnvironment:
                 f"environment {self._number} keeps its nodes at {addresses.shown(recorded)},"
                 f" the settings say {addresses.shown(self._addresses.levels)}; nothing was changed",
                 way_out=f"use --levels '{addresses.shown(recorded)}'; to begin anew at other places, first run"
-                f" `configdb-sync del --env {self._number} -r {RECORDS} --key levels`",
+                f" `configdb-sync config del --env {self._number} -r {RECORDS} --key levels`",
             )
 
     def _record_levels(self) -> None:
@@ -99,7 +98,7 @@ class RemoteEnvironment:
         if self._records is None or noted:
             return
         root = DocumentAddress(self._number, (), RECORDS, self._records, innermost=False)
-        self._tell(changes.rewrite(self._client, root, lambda found: addresses.to_records(found, levels)).after)
+        changes.rewrite(self._client, root, lambda records: addresses.to_records(records, levels))
         self._recorded = levels
 
     def _know(self, environment: Environment, components: Sequence[Component] | None = None) -> None:
@@ -135,9 +134,19 @@ class RemoteEnvironment:
         return self._records
 
     @property
-    def standing(self) -> tuple[StandingOverride, ...]:
-        """The overrides that hold for all nodes of the environment."""
-        return self._standing
+    def overrides(self) -> OverrideStorage:
+        """The storage of rules and rendered overrides, with the data sources that exist by now."""
+        definitions = {name: definition.id for name, definition in self._definitions.items()}
+        if self._records is not None:
+            definitions[RECORDS] = self._records
+        return OverrideStorage(self._client, self._number, definitions)
+
+    def index_nodes(self, nodes: Collection[Node], data_sources: Sequence[Json]) -> None:
+        """Add nodes to the inventory. No request is sent if it is up to date."""
+        update = partial(add_to_index, nodes=nodes, data_sources=data_sources)
+        if self._records is not None and nodes and not same(update(self._root_records), self._root_records):
+            address = DocumentAddress(self._number, (), RECORDS, self._records, innermost=False)
+            changes.rewrite(self._client, address, update)
 
     @property
     def exists(self) -> bool:
@@ -174,11 +183,6 @@ class RemoteEnvironment:
         """Return the id of a data source's resource definition, None if the environment has none of that name."""
         found = self._definitions.get(data_source)
         return None if found is None else found.id
-
-    @property
-    def claimed(self) -> Mapping[str, str]:
-        """The nodes that this run has examined, by the value of their level."""
-        return self._claimed
 
     def claim(self, levels: LevelPath, node: str) -> None:
         """Take the place of a node in the hierarchy; ``NodeError`` if another node of this run has it already.
@@ -263,7 +267,6 @@ class RemoteEnvironment:
         if self._records is not None:
             document = addresses.to_records({"tenant": self._tenant}, self._addresses.levels)
             self._client.put_values(self._number, (), self._records, document)
-            self._tell(document)
             self._recorded = self._addresses.levels
 
     def _add(self, environment: Environment, data_sources: Collection[str]) -> None:
@@ -293,20 +296,15 @@ class RemoteEnvironment:
         except UnsupportedError:
             self._without_records = True
 
-    def _tell(self, records: Document) -> None:
-        self._told = document_digest(to_records(records, ()))
-
-    def without_notes(self, levels: LevelPath, etags: Mapping[int, Etags]) -> Mapping[int, Etags]:
-        """Return the digests at a level as far as a node's state depends on them: not on notes on overrides."""
-        found = None if self._records is None else etags.get(self._records)
-        if found is None or self._records is None:
+    def filter_etags(self, levels: LevelPath, etags: Mapping[int, Etags]) -> Mapping[int, Etags]:
+        """Return a level's digests without the environment's own records, which change for other nodes' sake."""
+        if self._records is None or self._records not in etags:
             return etags
-        values = found.values if levels else self._told
-        return {**etags, self._records: Etags(values, found.overrides, EMPTY_DIGEST)}
+        records = etags[self._records] if levels else Etags(EMPTY_DIGEST, EMPTY_DIGEST, EMPTY_DIGEST)
+        return {**etags, self._records: Etags(records.values, records.overrides, EMPTY_DIGEST)}
 
     def etags_above(self, levels: LevelPath) -> list[Mapping[int, Etags]] | None:
-        """Return the digests at each level over the node's, root first, ``without_notes``; None if the server has
-        none."""
+        """Return the filtered digests of each level above the node's, root first, or None if the server has none."""
         found: list[Mapping[int, Etags]] = []
         for depth in range(len(levels)):
             with self._lock:
@@ -315,7 +313,7 @@ class RemoteEnvironment:
                 etags = self._etags[levels[:depth]]
             if etags is None:
                 return None
-            found.append(self.without_notes(levels[:depth], etags))
+            found.append(self.filter_etags(levels[:depth], etags))
         return found
 
     def above(self, definition: int, levels: LevelPath) -> tuple[Level, ...]:

@@ -16,7 +16,8 @@ from configdb_sync.configdb.model import Etags
 from configdb_sync.errors import AmbiguousError
 from configdb_sync.hiera.documents import HieraDocument
 from configdb_sync.jsonvalues import EMPTY_DIGEST, Json, document_digest, same
-from configdb_sync.names import HIERARCHY, LevelPath, place_of
+from configdb_sync.names import HIERARCHY, LevelPath
+from configdb_sync.overrides.ledger import Ledger
 from configdb_sync.sync.decide import Level
 from configdb_sync.sync.fingerprint import state_of
 from configdb_sync.sync.folder_documents import FolderDocuments, HeldOverride, OverrideMove, as_read, content_of
@@ -35,7 +36,6 @@ class RemoteNode:
         self._remote = remote
         self._environment = environment
         self.levels = levels
-        self.places = [place_of(levels[:depth]) for depth in range(len(levels) + 1)]
         self._there = remote.may_hold(levels)
         self._etags = client.etags(environment, levels) if self._there else None
         self._cache: dict[tuple[str, str], dict[str, Json]] = {}
@@ -75,7 +75,7 @@ class RemoteNode:
         above = self._remote.etags_above(self.levels) if own is not None else None
         if own is None or above is None:
             return None
-        return state_of(files, [*above, self._remote.without_notes(self.levels, own)])
+        return state_of(files, [*above, self._remote.filter_etags(self.levels, own)])
 
     def look(self, data_source: str, in_step: str | None) -> None:
         """Where the server gives no digests, ask a data source's effective data if it may tell all there is to know.
@@ -121,6 +121,25 @@ class RemoteNode:
     def records(self) -> dict[str, Json]:
         """Return what ConfigDB keeps of our own records of this node, by data source (``node_records``)."""
         return {name: record for name, record in self._kept().items() if name != HIERARCHY}
+
+    @property
+    def has_etags(self) -> bool:
+        """Whether the server lists digests, so that reading an empty document costs no request."""
+        return self._etags is not None
+
+    @cached_property
+    def ledger(self) -> Ledger:
+        """The record of the node's rendered overrides."""
+        definition = self._remote.records
+        etags = self._etags.get(definition) if self._etags and definition is not None else None
+        if not self._there or (etags and etags.overrides == EMPTY_DIGEST):
+            return Ledger()
+        return self._remote.overrides.read_ledger(self.levels)
+
+    @property
+    def hierarchy(self) -> Json:
+        """The node's hierarchy as an earlier run stored it, or None."""
+        return self._kept().get(HIERARCHY)
 
     def _kept(self) -> dict[str, Json]:
         definition = self._remote.records
@@ -301,7 +320,7 @@ class RemoteNodeWithFolders(RemoteNode):
                 raise AmbiguousError(
                     f"{', '.join(keys)}: overridden at {move.destination}, and otherwise in the document of the folder"
                     f" {move.folder} (key {move.stem}, at {move.place}); neither was changed, nor the file",
-                    way_out="remove one of the two overrides with `configdb-sync rm-override`",
+                    way_out="remove one of the two overrides with `configdb-sync config rm-override`",
                     data_source=data_source,
                 )
 

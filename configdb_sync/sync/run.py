@@ -15,25 +15,24 @@ from typing import TypeVar
 from configdb_sync import failpoints
 from configdb_sync.clock import Clock
 from configdb_sync.configdb.client import ConfigDBClient
-from configdb_sync.configdb.model import ServerKind
-from configdb_sync.errors import BusyError, NodeError, OutOfTimeError, ProductError
+from configdb_sync.errors import BusyError, ConfigDBError, NodeError, OutOfTimeError, ProductError
 from configdb_sync.exits import Exit, exit_of
+from configdb_sync.inventory.storage import load_inventory
 from configdb_sync.masking import Masker
 from configdb_sync.nailgun.roster import Roster
 from configdb_sync.nodes.node_files import NodeRead, Nodes
-from configdb_sync.overrides.note_store import NoteStore
+from configdb_sync.overrides.warnings import OverrideWarning
 from configdb_sync.store.approvals import Approvals, UnsafeChange, unsafe_digest
 from configdb_sync.store.database import Database
 from configdb_sync.store.findings import SETTLED_BY_RUNS, Findings
-from configdb_sync.store.lease import Lease, lease_name, run_lock
+from configdb_sync.store.lease import lock_environment
 from configdb_sync.store.records import Records, names_seen
 from configdb_sync.store.runs import INTERRUPTED, About, Journal, Problem
 from configdb_sync.sync.apply import apply_node
-from configdb_sync.sync.expiry import preview, remove_ended
 from configdb_sync.sync.fingerprint import encode
-from configdb_sync.sync.ineffective_overrides import Orphan, orphans
 from configdb_sync.sync.limits import Deadline
 from configdb_sync.sync.node import Examiner
+from configdb_sync.sync.node_overrides import RunRules, find_orphans
 from configdb_sync.sync.node_work import RunContext, UploadSource
 from configdb_sync.sync.owners import NoOwners, Owners
 from configdb_sync.sync.plan import ExpectedPlan, NodePlan, Plan, expected_plan, in_order, let_through
@@ -69,10 +68,6 @@ class Run:
     source: UploadSource | None = None
 
     @property
-    def _notes(self) -> NoteStore:
-        return NoteStore(self.client, self.database)
-
-    @property
     def statuses(self) -> Mapping[str, str] | None:
         """Nailgun's statuses of the nodes, by identity, as they were before the run (U14); None without Nailgun."""
         return None if self.roster is None else self.roster.statuses
@@ -83,11 +78,8 @@ class Run:
         Raises ``SettingsError`` if the nodes can't be listed, ``EnvironmentMismatchError`` if the environment has other
         levels than the settings, ``ConfigDBError`` if ConfigDB is away or refuses, ``OutOfTimeError``.
         """
-        there = list(self.nodes.identities())
-        notes = self._notes.read(self.options.environment)
-        client, expired = preview(self._notes, self.options.environment, notes, self.clock.now())
-        run, identities = self._begin(there, client)
-        run = replace(run, notes=notes)
+        node_ids = list(self.nodes.identities())
+        run, identities = self._begin(node_ids)
         examiner = Examiner(run)
         plans: list[NodePlan] = []
 
@@ -102,8 +94,8 @@ class Run:
             if outcome is not None:
                 plans.append(outcome)
         plans += self._absent(identities, plans)
-        left = self._orphans(run.remote, there)
-        return Plan(self.options.environment, run.remote.change, in_order(plans), left, expired)
+        orphans = self._find_orphans(run, plans, node_ids)
+        return Plan(self.options.environment, run.remote.change, in_order(plans), orphans)
 
     def sync(self, progress: RunProgress | None = None, approved: frozenset[UnsafeChange] = frozenset()) -> Report:
         """Carry the run out and return what was done; ``progress`` collects the same meanwhile.
@@ -116,13 +108,9 @@ class Run:
         progress = progress or RunProgress(self.identity, self.options.environment, self.clock, stage)
         allowed, expected = self._agreed(approved)
         identities = list(self.nodes.identities())
-        run, identities = self._begin(
-            identities if self.log is None else self.log.order(identities), self.client, allowed
-        )
+        run, identities = self._begin(identities if self.log is None else self.log.order(identities), allowed)
         examiner = Examiner(run)
         progress.begins(identities, lambda: run.remote.made, lambda: run.remote.change)
-        now, may_change = self.clock.now(), run.remote.may_work_on
-        progress.removed(remove_ended(self._notes, self.options.environment, now, may_change))
         run.remote.register()
         self.owners.begins(self.options.environment, self.identity)
         failpoints.here("run-begun")
@@ -147,11 +135,20 @@ class Run:
         if progress.stopped is None:
             for plan in self._absent(identities, plans):
                 progress.done(plan.node, NodeReport(plan, problems=plan.problems))
+        self._update_inventory(run, plans, progress)
         fingerprints = {one.plan.node: encode(one.unchanged) for one in progress.reports if one.unchanged is not None}
         run.records.keep_fingerprints(fingerprints)
         run.records.saw({plan.node: plan.fqdn for plan in plans if plan.fqdn})
         failpoints.here("run-done")
         return progress.report()
+
+    def _update_inventory(self, run: RunContext, plans: list[NodePlan], progress: RunProgress) -> None:
+        if isinstance(progress.stopped, ConfigDBError | BusyError):
+            return
+        try:
+            run.remote.index_nodes([plan.details for plan in plans if plan.details], self.options.data_sources)
+        except ConfigDBError as error:
+            progress.stop(error)
 
     def _agreed(self, approved: frozenset[UnsafeChange]) -> tuple[frozenset[UnsafeChange], ExpectedPlan | None]:
         """Return the unsafe changes to let through and the plan to keep to, by a plan made now if either needs one."""
@@ -167,41 +164,40 @@ class Run:
         return allowed, expected_plan(plan, options.plan_digest, allowed)
 
     def _begin(
-        self, identities: list[str], client: ConfigDBClient, allowed: frozenset[UnsafeChange] = frozenset()
+        self, identities: list[str], allowed: frozenset[UnsafeChange] = frozenset()
     ) -> tuple[RunContext, list[str]]:
         options = self.options
         if options.nodes and set(options.nodes) <= set(identities):
             identities = [identity for identity in identities if identity in options.nodes]
-        remote = RemoteEnvironment(client, options, self.owners)
+        remote = RemoteEnvironment(self.client, options, self.owners)
         remote.load()
         records = Records(self.database, self.nodes.place, options.environment, self.identity)
         deadline = Deadline(self.clock) if self.deadline is None else self.deadline
         self.listener.begins(len(identities))
         run = RunContext(
-            client,
+            self.client,
             self.nodes,
             remote,
             records,
             options,
             deadline,
-            self.masker,
+            RunRules(remote.overrides, self.masker, self.clock.now()),
             allowed=allowed,
             roster=self.roster,
             source=self.source,
         )
         return run, identities
 
-    def _orphans(self, remote: RemoteEnvironment, identities: list[str]) -> tuple[Orphan, ...]:
-        if not remote.exists or self.client.server() is not ServerKind.EMBEDDED:
+    def _find_orphans(self, run: RunContext, plans: list[NodePlan], node_ids: list[str]) -> tuple[OverrideWarning, ...]:
+        if not run.remote.exists:
             return ()
-        addresses, seen = self.options.addresses, names_seen(self.database, self.options.environment)
-        taken, met = set(remote.claimed), set(remote.claimed.values())
-        for node in identities:
-            values = addresses.values_of(node, seen)
-            if not values and node not in met:
-                return ()  # an override may be this node's
-            taken |= values
-        return orphans(self.client.overrides_of(self.options.environment), addresses.node_level, taken)
+        options = self.options
+        fqdns = names_seen(self.database, options.environment)
+        inventory = load_inventory(
+            self.client, options.environment, levels=options.levels, data_sources=options.data_sources, fqdns=fqdns
+        )
+        examined = [plan.details for plan in plans if plan.details]
+        return tuple(find_orphans(run.remote.overrides, inventory, run.rules, examined, node_ids))
 
     def _absent(self, identities: list[str], plans: list[NodePlan]) -> list[NodePlan]:
         """Return a plan with an error for each node that was asked for and isn't there."""
@@ -231,7 +227,7 @@ class RunSession:
 
     def sync(self) -> Report:
         """Carry the run out and remember it. Raises ``BusyError`` if another one is at work, and as ``Run.sync``."""
-        with self._alone() as deadline:
+        with self._lock_environment() as deadline:
             journal = self._journal()
             journal.begin()
             try:
@@ -256,19 +252,19 @@ class RunSession:
         self._finish(self._journal(), report)
 
     @contextmanager
-    def _alone(self) -> Iterator[Deadline]:
+    def _lock_environment(self) -> Iterator[Deadline]:
         """Hold the environment's lock and lease; a step that the deadline lets begin has both."""
-        run, clock = self.run, self.run.clock
-        environment = run.options.environment
-        began = clock.monotonic()
-        wait = self.deadline.wait(self.wait)
-        with run_lock(self.folder, environment, wait, clock, run.identity) as over:
-            lease = Lease(
-                run.database, lease_name(environment), run.identity, self.about.host, clock, over.__contains__
-            )
-            lease.take(max(0.0, wait - (clock.monotonic() - began)))
-            with lease.kept():
-                yield self.deadline.guarded(lease.check)
+        run = self.run
+        with lock_environment(
+            run.database,
+            self.folder,
+            run.options.environment,
+            holder=run.identity,
+            host=self.about.host,
+            wait=self.deadline.wait(self.wait),
+            clock=run.clock,
+        ) as lease:
+            yield self.deadline.guarded(lease.check)
 
     def _journal(self) -> Journal:
         return Journal(self.run.database, self.about, self.run.clock, whole=not self.run.options.nodes)

@@ -7,6 +7,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import asdict
 from typing import Any
 
+import msgspec
+
 from configdb_sync.errors import ProductError
 from configdb_sync.jsonvalues import OUTPUT_VERSION
 from configdb_sync.store.approvals import UnsafeChange
@@ -28,9 +30,8 @@ def plan_json(plan: Plan) -> dict[str, Any]:
         "uploads": plan.uploads,
         "writes": plan.writes,
         "configdb": _environment(plan.change),
-        "expired": [asdict(one) for one in plan.expired],
         "nodes": [_node(node) for node in plan.nodes],
-        "orphans": [{"node": one.node, "data_sources": list(one.data_sources)} for one in plan.orphans],
+        "warnings": msgspec.to_builtins(list(plan.warnings)),
         "exit": int(exit_of_plan(plan)),
     }
 
@@ -56,7 +57,6 @@ def report_json(report: Report) -> dict[str, Any]:
         "digest": report.plan_digest,
         "unsafe_digest": report.unsafe_digest,
         "configdb": _environment(report.change),
-        "expired": [asdict(one) for one in report.expired],
         "nodes": nodes,
         "stopped": None if report.stopped is None else problem_json(report.stopped),
         "not_attempted": list(report.not_attempted),
@@ -96,10 +96,7 @@ def _node(node: NodePlan) -> dict[str, Any]:
         "notes": list(node.notes),
         "problems": [problem_json(problem) for problem in node.problems],
         "unsafe": [_unsafe(change) for change in node.unsafe],
-        "without_effect": [
-            {"data_source": one.data_source, "level": one.level, "key": one.key, "why": one.why.value, "by": one.by}
-            for one in node.ineffective
-        ],
+        "warnings": msgspec.to_builtins(list(node.warnings)),
         "moves": [_move(move) for move in node.moves],
         "held": [{"folder": one.folder, "key": one.stem, "level": one.place, "why": one.why} for one in node.held],
     }
@@ -117,7 +114,7 @@ def _move(move: OverrideMove) -> dict[str, Any]:
     }
 
 
-_upload_json = functools.lru_cache(maxsize=4096)(change_json)  # most keys are uploaded alike for all nodes
+_shared_change_json = functools.lru_cache(maxsize=4096)(change_json)  # most changes are the same on all nodes
 
 
 def _document(change: DocumentChange) -> dict[str, Any]:
@@ -126,10 +123,10 @@ def _document(change: DocumentChange) -> dict[str, Any]:
         "file": change.path,
         "first": change.first,
         "uploads": change.uploads,
-        "upload": [_upload_json(one) for one in change.upload],
+        "upload": [_shared_change_json(one) for one in change.upload],
         "write": change.write.value,
-        "written": [change_json(one) for one in change.written],
-        "ordered": [change_json(one) for one in change.ordered],
+        "written": [_shared_change_json(one) for one in change.written],
+        "renders": change.renders,
     }
 
 

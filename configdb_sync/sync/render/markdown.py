@@ -14,15 +14,13 @@ from configdb_sync.errors import ProductError
 from configdb_sync.names import one_line
 from configdb_sync.sync.decide import Write
 from configdb_sync.sync.diff import LeafChange
-from configdb_sync.sync.ineffective_overrides import orphan_lines
 from configdb_sync.sync.plan import DocumentChange, EnvironmentChange, NodePlan, Plan
 from configdb_sync.sync.render.summary import TO_WRITE, change_groups
 from configdb_sync.sync.render.text import summary
 from configdb_sync.sync.render.wording import (
     change_text,
     count,
-    expired_lines,
-    ineffective_lines,
+    format_warnings,
     notes_of,
     on_nodes,
     shared_notes,
@@ -55,10 +53,9 @@ def plan_markdown(plan: Plan, *, brief: bool = False) -> Iterator[str]:
         f" {count(plan.writes, 'file')} to write. Digest {code(plan.digest)}"
     )
     yield from _environment(plan.change)
-    yield from _listed("Overrides to be removed, since their end has come", expired_lines(plan.expired))
     yield from _groups(plan.nodes) if brief else _nodes(plan.nodes)
     yield from _listed("Notes", on_nodes(shared_notes(plan.nodes, 1 if brief else 2)))
-    yield from _listed("Overrides left", orphan_lines(plan.orphans, plan.environment))
+    yield from _listed("Warnings", format_warnings(plan.nodes, plan.warnings))
     yield from _rest(plan.nodes, plan.problems, plan.unsafe_digest)
 
 
@@ -72,7 +69,6 @@ def report_markdown(report: Report) -> Iterator[str]:
         f" {report.started.isoformat(' ', 'seconds')}. Outcome {code(report.exit.name)}: {code(summary(report))}"
     )
     yield from _environment(report.change)
-    yield from _listed("Overrides removed, since their end has come", expired_lines(report.expired))
     done = [
         replace(node.plan, changes=tuple(filter(_is_shown, node.done_changes)), moves=node.moved)
         for node in report.nodes
@@ -82,6 +78,7 @@ def report_markdown(report: Report) -> Iterator[str]:
     if report.not_attempted:
         yield ""
         yield f"Not worked on: {', '.join(map(code, report.not_attempted))}"
+    yield from _listed("Warnings", format_warnings(done))
     yield from _rest(done, report.problems, report.unsafe_digest)
 
 
@@ -148,7 +145,6 @@ def _changes(changes: Sequence[LeafChange]) -> Iterator[str]:
 
 def _rest(nodes: Sequence[NodePlan], problems: Sequence[ProductError], unsafe_digest: str | None) -> Iterator[str]:
     yield from _listed("Overrides moved out of folders' documents", takeover_lines(nodes))
-    yield from _listed("Overrides without effect", ineffective_lines(nodes))
     yield from _listed("Problems", [str(problem) for problem in problems])
     if unsafe_digest:
         yield ""

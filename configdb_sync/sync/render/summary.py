@@ -10,6 +10,7 @@ from configdb_sync.sync.diff import LeafChange
 from configdb_sync.sync.plan import DocumentChange, NodePlan
 from configdb_sync.sync.render.wording import change_text
 
+RENDER = "update the rendered overrides in ConfigDB"
 TO_WRITE = {Write.REPLACE: "write", Write.CREATE: "write the new file", Write.REMOVE: "remove"}
 
 
@@ -53,7 +54,7 @@ def _actions(document: DocumentChange) -> Iterator[tuple[str, str, Sequence[Leaf
         yield document.data_source, "upload, the first time", ()
     elif document.uploads:
         yield document.data_source, "upload", document.upload
-    if document.ordered:
-        yield document.data_source, "standing override for all nodes", document.ordered
+    if document.renders and document.write is Write.NONE:
+        yield document.data_source, RENDER, ()
     if document.write is not Write.NONE:
         yield document.path, TO_WRITE[document.write], document.written

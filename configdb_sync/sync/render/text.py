@@ -15,14 +15,12 @@ from configdb_sync.store.runs import PastRun, RunNode
 from configdb_sync.sync.decide import Write
 from configdb_sync.sync.diff import LeafChange
 from configdb_sync.sync.gc import LeftDocument, Leftovers
-from configdb_sync.sync.ineffective_overrides import orphan_lines
 from configdb_sync.sync.plan import DocumentChange, EnvironmentChange, NodePlan, Plan
-from configdb_sync.sync.render.summary import TO_WRITE, ChangeGroup, change_groups
+from configdb_sync.sync.render.summary import RENDER, TO_WRITE, ChangeGroup, change_groups
 from configdb_sync.sync.render.wording import (
     change_text,
     count,
-    expired_lines,
-    ineffective_lines,
+    format_warnings,
     nodes_text,
     notes_of,
     on_nodes,
@@ -45,7 +43,6 @@ def plan_lines(plan: Plan, *, brief: bool = False) -> Iterator[str]:
         f" {count(plan.uploads, 'document')} to upload, {count(plan.writes, 'file')} to write"
     )
     yield from _environment(plan.change, "will create", "will add")
-    yield from _listed("Overrides to be removed, since their end has come:", expired_lines(plan.expired))
     shared = shared_notes(plan.nodes, 1 if brief else 2)
     if brief:
         yield from group_lines(change_groups(plan.nodes))
@@ -60,11 +57,7 @@ def plan_lines(plan: Plan, *, brief: bool = False) -> Iterator[str]:
     yield from _unchanged([node for node in plan.nodes if _is_unchanged(node, shared)])
     yield from _listed("Notes:", on_nodes(shared))
     yield from _listed("Overrides to be moved out of folders' documents:", takeover_lines(plan.nodes))
-    yield from _listed("Overrides without effect:", ineffective_lines(plan.nodes))
-    if plan.orphans:
-        yield ""
-        yield "Overrides left:"
-        yield from (f"  {line}" for line in orphan_lines(plan.orphans, plan.environment))
+    yield from _listed("Warnings:", format_warnings(plan.nodes, plan.warnings))
     yield from _listed(f"Problems ({len(plan.problems)}):", list(map(str, plan.problems)))
     yield ""
     if plan.unsafe_digest:
@@ -80,7 +73,6 @@ def report_lines(report: Report) -> Iterator[str]:
         f" in {report.seconds:.1f} s"
     )
     yield from _environment(report.change, "created", "added")
-    yield from _listed("Overrides removed, since their end has come:", expired_lines(report.expired))
     shared = shared_notes(node.plan for node in report.nodes)
     unchanged = [node.plan for node in report.nodes if _is_unchanged(node.plan, shared) and not node.problems]
     for node in report.nodes:
@@ -94,7 +86,7 @@ def report_lines(report: Report) -> Iterator[str]:
     yield from _listed("Notes:", on_nodes(shared))
     done = [replace(node.plan, moves=node.moved) for node in report.nodes]
     yield from _listed("Overrides moved out of folders' documents:", takeover_lines(done))
-    yield from _listed("Overrides without effect:", ineffective_lines(done))
+    yield from _listed("Warnings:", format_warnings(done))
     yield from _listed(f"Problems ({len(report.problems)}):", list(map(str, report.problems)))
     if report.not_attempted:
         yield f"Not worked on: {shortened(report.not_attempted)}"
@@ -149,9 +141,8 @@ def _change(change: DocumentChange, upload: str, writes: Mapping[Write, str]) ->
         else:
             yield f"  {one_line(change.data_source)}: {upload} {count(len(change.upload), 'change')}"
             yield from _changes(change.upload)
-    if change.ordered:
-        yield f"  {change.data_source}: standing override for all nodes"
-        yield from _changes(change.ordered)
+    if change.renders and change.write is Write.NONE:
+        yield f"  {one_line(change.data_source)}: {RENDER}"
     if change.write is not Write.NONE:
         yield f"  {one_line(change.path)}: {writes[change.write]}"
         yield from _changes(change.written)

@@ -4,15 +4,12 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
-from datetime import datetime
 
 from configdb_sync.configdb.edits import shown_key
 from configdb_sync.names import one_line
-from configdb_sync.overrides.notes import time_text
+from configdb_sync.overrides.warnings import OverrideWarning
 from configdb_sync.sync.diff import LeafChange
-from configdb_sync.sync.expiry import EndedOverride
 from configdb_sync.sync.folder_documents import OverrideMove
-from configdb_sync.sync.ineffective_overrides import IneffectiveOverride, IneffectiveReason
 from configdb_sync.sync.plan import NodePlan
 
 _LONGEST_NOTE = 200
@@ -37,7 +34,7 @@ def key_text(path: Sequence[str]) -> str:
 def change_text(change: LeafChange) -> str:
     """Return one change in one line: ``~ debug: false -> true``, and who overrides it, until when and why."""
     sides = " -> ".join(side for side in (change.before, change.after) if side is not None)
-    about = "" if change.note is None else f" (override by {one_line(change.note.about, _LONGEST_NOTE)})"
+    about = "" if change.provenance is None else f" (override {one_line(str(change.provenance), _LONGEST_NOTE)})"
     return f"{change.sign} {key_text(change.path)}: {sides}{about}"
 
 
@@ -90,31 +87,10 @@ def _move_text(move: OverrideMove) -> str:
     return f"{text}: {', '.join(map(repr, move.content))}"
 
 
-def expired_lines(expired: Iterable[EndedOverride]) -> list[str]:
-    """Return a line for each override whose end has come: which, when, who set it and why."""
-    return [
-        f"{key_text(one.key)} of {one.data_source} at {one.level}, until {time_text(datetime.fromisoformat(one.until))}"
-        f" (set by {one.author}{'' if one.reason is None else f': {one.reason}'})"
-        for one in expired
-    ]
-
-
-def ineffective_lines(nodes: Iterable[NodePlan]) -> list[str]:
-    """Return a line for each override without effect, with the nodes on which it has none."""
-    where: dict[IneffectiveOverride, list[str]] = defaultdict(list)
+def format_warnings(nodes: Iterable[NodePlan], others: Iterable[OverrideWarning] = ()) -> list[str]:
+    """Return a line for each override warning with the nodes that it concerns, followed by ``others``."""
+    node_ids: dict[str, list[str]] = defaultdict(list)
     for node in nodes:
-        for override in node.ineffective:
-            where[override].append(node.node)
-    return [
-        f"{key_text([override.key])} of {override.data_source} at {override.level}: {_why(override)}"
-        f" ({nodes_text(names)})"
-        for override, names in where.items()
-    ]
-
-
-def _why(override: IneffectiveOverride) -> str:
-    return {
-        IneffectiveReason.OTHER_DATA_SOURCE: f"Puppet reads it from {override.by}",
-        IneffectiveReason.HIDDEN: "a deeper level has the key too and hides it",
-        IneffectiveReason.EQUAL: "it equals the value that it covers",
-    }[override.why]
+        for warning in node.warnings:
+            node_ids[warning.message].append(node.node)
+    return [*on_nodes(node_ids), *(warning.message for warning in others)]

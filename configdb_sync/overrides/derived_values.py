@@ -1,0 +1,91 @@
+"""Track the values that Fuel's ``globals`` task derives from overridden keys.
+
+The task computes ``globals.yaml`` from the base files, and an override never triggers it. What it computed from an
+override therefore outlives that override, until the task runs again.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping
+from fnmatch import fnmatchcase
+
+from configdb_sync.hiera.keys import KeyPath
+from configdb_sync.inventory.keys import get_value, iter_leaves
+from configdb_sync.jsonvalues import ABSENT, Document, Json, Slot, same
+from configdb_sync.overrides.ledger import CopiedValue, compute_digest
+from configdb_sync.overrides.node_data import Documents
+
+GLOBALS = "globals"
+
+DERIVED_KEYS: Mapping[str, tuple[str, ...]] = {
+    "amqp_ports": ("amqp_port", "amqp_hosts"),
+    "ceilometer": ("use_ceilometer",),
+    "cinder_report_interval": ("cinder",),
+    "cinder_service_down_time": ("cinder",),
+    "debug": ("default_log_levels", "*::default_log_levels"),
+    "memcache_server_port": ("memcached_servers",),
+    "memcached_addresses": ("memcached_servers",),
+    "murano_settings": ("murano",),
+    "network_metadata": ("*_vip", "*_nodes", "service_endpoint", "node", "roles", "amqp_hosts", "memcached_*"),
+    "network_scheme": ("*_vip", "apache_*", "amqp_hosts", "local_memcached_server"),
+    "neutron_agent_down_time": ("neutron_config",),
+    "neutron_report_interval": ("neutron_config",),
+    "nova": ("nova_db_password", "sql_connection"),
+    "nova_report_interval": ("nova",),
+    "nova_service_down_time": ("nova",),
+    "public_ssl": ("nova",),
+    "quantum": ("use_neutron", "use_ovs"),
+    "quantum_settings": ("neutron_config", "neutron_*_password", "neutron_metadata_proxy_secret", "base_mac"),
+    "storage": ("ceph_tuning_settings", "glance_backend", "glance_known_stores", "manage_volumes"),
+    "use_ssl": ("nova",),
+    "workers_ratio": ("workers_max",),
+}
+"""Inputs of the task in fuel-library 9.0 to 10, with patterns for the differently named keys that follow from them."""
+
+_MIN_SUBSTRING = 4
+"""Shorter strings occur in other values by chance."""
+
+
+def find_copies(source: str, key: KeyPath, value: Slot, before: Document, after: Document) -> Iterator[CopiedValue]:
+    """Yield the values that a run of the task took from an override.
+
+    Args:
+        source, key, value: The overridden leaf of a base file.
+        before, after: The node's own values of ``globals`` before and after the task ran.
+    """
+    patterns = DERIVED_KEYS.get(key[0], ())
+    for name, block in after.items():
+        is_derived = any(fnmatchcase(name, pattern) for pattern in patterns)
+        if name != key[0] and not is_derived:
+            continue
+        paths = {path for path, leaf in iter_leaves(block, (name,)) if is_derived and _contains(leaf, value)}
+        mirror = (name, *key[1:])
+        if isinstance(get_value(after, mirror[:-1]), Mapping) and same(get_value(after, mirror), value):
+            paths.add(mirror)
+        # A scalar input leaves no recognisable copy, as with the log levels that follow from `debug`.
+        if is_derived and len(key) == 1 and name in before:
+            paths.add((name,))
+        for path in paths:
+            copy = get_value(after, path)
+            is_new = not same(get_value(before, path), copy) if before else copy is not ABSENT or not is_derived
+            if is_new:
+                yield CopiedValue(path, compute_digest(copy), source, key, compute_digest(value))
+
+
+def _contains(leaf: Json, value: Slot) -> bool:
+    return isinstance(leaf, str) and isinstance(value, str) and len(value) >= _MIN_SUBSTRING and value in leaf
+
+
+def is_present(copy: CopiedValue, values: Documents) -> bool:
+    """Return whether a node's own values still contain a copy."""
+    return compute_digest(get_value(values, (GLOBALS, *copy.key))) == copy.digest
+
+
+def find_stale_copies(copies: Iterable[CopiedValue], effective: Documents) -> list[CopiedValue]:
+    """Return the copies that the node still reads, although their input has changed."""
+    return [
+        copy
+        for copy in sorted(copies)
+        if is_present(copy, effective)
+        and compute_digest(get_value(effective, (copy.input_source, *copy.input_key))) != copy.input_digest
+    ]

@@ -1,0 +1,42 @@
+"""Parse and format expiry times and durations (U27)."""
+
+from __future__ import annotations
+
+import re
+from contextlib import suppress
+from datetime import UTC, date, datetime, time, timedelta
+
+from configdb_sync.errors import SettingsError
+
+_UNITS = {"m": "minutes", "h": "hours", "d": "days", "w": "weeks"}
+_DURATION = re.compile(r"([1-9][0-9]{0,4})([mhdw])", re.ASCII)
+
+
+def parse_duration(text: str, name: str) -> timedelta:
+    """Parse a duration such as ``8h``. Raises ``SettingsError``, which calls the value ``name``."""
+    match = _DURATION.fullmatch(text.strip())
+    if match is None:
+        raise SettingsError(f"{name} {text!r} is not a duration", way_out="for example: 30m, 8h, 7d or 2w")
+    return timedelta(**{_UNITS[match[2]]: int(match[1])})
+
+
+def parse_expiry(value: str | date) -> datetime:
+    """Return an ISO 8601 date or time as a time in UTC. Raises ``SettingsError``.
+
+    A date means the end of that day. Without an offset the value is in UTC, so it means the same on every machine.
+    """
+    text = value.strip() if isinstance(value, str) else value.isoformat()
+    try:
+        with suppress(ValueError):
+            return datetime.combine(date.fromisoformat(text) + timedelta(days=1), time(), UTC)
+        moment = datetime.fromisoformat(text)
+        return moment.replace(tzinfo=moment.tzinfo or UTC).astimezone(UTC)
+    except (ValueError, OverflowError):
+        raise SettingsError(
+            f"the expiry {text!r} is not a date or time", way_out="for example: 2027-03-01 or 2027-03-01T18:00+01:00"
+        ) from None
+
+
+def format_time(moment: datetime) -> str:
+    """Return a time for display, in UTC and to the minute."""
+    return moment.astimezone(UTC).strftime("%Y-%m-%d %H:%M UTC")

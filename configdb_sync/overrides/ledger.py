@@ -1,0 +1,100 @@
+"""The per-node record of what was rendered and synced. It is stored in ConfigDB and holds digests, never values."""
+
+from __future__ import annotations
+
+import sys
+from dataclasses import dataclass
+from typing import NamedTuple
+
+import msgspec
+
+from configdb_sync.hiera.keys import KeyPath
+from configdb_sync.jsonvalues import ABSENT, Document, Json, Slot, value_digest
+
+_FORMAT_VERSION = 1
+_DIGEST_LENGTH = 24
+
+
+def compute_digest(value: Slot) -> str:
+    """Return the digest that a ledger keeps of a value. ``ABSENT`` has the empty digest."""
+    return "" if value is ABSENT else sys.intern(value_digest(value)[:_DIGEST_LENGTH])
+
+
+class BlockDigest(NamedTuple):
+    """The value of a top-level key in one of the node's override documents."""
+
+    data_source: str
+    key: str
+    digest: str
+
+
+class KeyDigest(NamedTuple):
+    """The values that the node's files have for a key."""
+
+    key: KeyPath
+    digest: str
+
+
+class HeldBackValue(NamedTuple):
+    """A value that a raw override copied from Fuel, and that Fuel has changed since."""
+
+    data_source: str
+    key: KeyPath
+    digest: str
+
+
+class CopiedValue(NamedTuple):
+    """A value in ``globals`` that Fuel's task took from an overridden key of a base file."""
+
+    key: KeyPath
+    digest: str
+    input_source: str
+    input_key: KeyPath
+    input_digest: str
+
+
+@dataclass(frozen=True)
+class Ledger:
+    """What is known about one node's overrides.
+
+    Attributes:
+        revision: The revision of the rules that was last rendered.
+        rendered: The blocks that were rendered from rules. Every other block is a raw override.
+        pending: Blocks that are about to be written, so that they are recognised after a crash.
+        synced: What the node's files held for each overridden key at the end of the last sync.
+    """
+
+    revision: int = 0
+    rendered: frozenset[BlockDigest] = frozenset()
+    pending: frozenset[BlockDigest] = frozenset()
+    synced: frozenset[KeyDigest] = frozenset()
+    held_back: frozenset[HeldBackValue] = frozenset()
+    copied: frozenset[CopiedValue] = frozenset()
+
+    @classmethod
+    def from_document(cls, document: Document) -> Ledger:
+        """Parse the stored document.
+
+        An unreadable ledger counts as empty. That loses nothing: the node's blocks then count as raw overrides, which
+        are never changed, and the rules on them are reported as blocked.
+        """
+        try:
+            return msgspec.convert(document, cls) if document.get("version") == _FORMAT_VERSION else cls()
+        except msgspec.ValidationError:
+            return cls()
+
+    def to_document(self) -> dict[str, Json]:
+        """Return the document to store."""
+        if self == Ledger():
+            return {}
+        return {"version": _FORMAT_VERSION, **msgspec.json.decode(msgspec.json.encode(self, order="deterministic"))}
+
+    @property
+    def blocks(self) -> frozenset[BlockDigest]:
+        """All blocks that count as rendered."""
+        return self.rendered | self.pending
+
+    def owns(self, data_source: str, key: str, block: Json) -> bool:
+        """Return whether a block at the node's level was rendered from rules."""
+        entry = BlockDigest(data_source, key, compute_digest(block))
+        return entry in self.rendered or entry in self.pending

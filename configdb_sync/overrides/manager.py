@@ -1,0 +1,278 @@
+"""The one flow for every change of rules: validate, store with a history entry, render (U17, U25, U32)."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from dataclasses import dataclass, replace
+from datetime import datetime
+from typing import TypeAlias
+
+from configdb_sync import failpoints
+from configdb_sync.errors import ConflictError, ProductError
+from configdb_sync.hiera.arrangement import Arrangement
+from configdb_sync.hiera.keys import KeyPath
+from configdb_sync.inventory.keys import find_changed_paths, get_value
+from configdb_sync.inventory.nodes import Inventory, Node
+from configdb_sync.jsonvalues import ABSENT, Document, Slot, same
+from configdb_sync.masking import Masker, is_secret_path
+from configdb_sync.overrides import validation
+from configdb_sync.overrides.ledger import compute_digest
+from configdb_sync.overrides.node_data import NodeData, RawAddress, RawOverride
+from configdb_sync.overrides.rendering import Rendering, render
+from configdb_sync.overrides.results import ChangeResult, OverrideStatus, ValueChange
+from configdb_sync.overrides.rules import NO_RULES, Change, DamagedRulesError, Rule, RuleSet, Scope
+from configdb_sync.overrides.states import NodeState, compute_state
+from configdb_sync.overrides.storage import OverrideStorage, check_rules_exist
+from configdb_sync.overrides.validation import InvalidRuleError, Proposal
+from configdb_sync.overrides.warnings import OverrideWarning, check_globals_inputs
+
+Edit: TypeAlias = Callable[[RuleSet], Iterable[Rule | Proposal]]
+"""Returns all the rules that should exist, given the current ones. It is called again after a concurrent change."""
+
+_MAX_ATTEMPTS = 30
+
+
+@dataclass(frozen=True)
+class ChangeRequest:
+    """A change to make.
+
+    Attributes:
+        action, reason: For the history entry.
+        check: Called with the validated change before it is stored. It may raise to refuse the change.
+        adopted: Raw overrides that the new rules supersede. Rendering replaces those at a node's level; the caller
+            removes the others.
+        replace_damaged: Start from no rules if the rules document is unreadable or missing.
+    """
+
+    action: str
+    edit: Edit
+    reason: str | None = None
+    check: Callable[[Change], None] = lambda _: None
+    adopted: frozenset[RawAddress] = frozenset()
+    replace_damaged: bool = False
+
+
+@dataclass(frozen=True)
+class OverrideManager:
+    """Lists and changes the overrides of one environment. Hold the environment's lock while changing them.
+
+    Attributes:
+        max_history: The number of history entries to keep.
+        check_writable: Raises ``ProductError`` if the given data source must not be written now.
+    """
+
+    storage: OverrideStorage
+    inventory: Inventory
+    masker: Masker
+    author: str
+    now: datetime
+    max_history: int
+    check_writable: Callable[[str], None] = lambda _: None
+
+    def read_rules(self) -> RuleSet:
+        """Return the rules. Raises ``DamagedRulesError`` if they are unreadable or have been lost."""
+        return self._verify(self.storage.read_rules())
+
+    def read_nodes(self, nodes: Iterable[Node], keys: Collection[str] | None = None) -> Iterator[NodeData]:
+        """Yield the stored data of nodes, restricted to the top-level ``keys`` if given."""
+        return self.storage.read_nodes(nodes, Arrangement(self.inventory.data_sources), keys)
+
+    def list_overrides(self, nodes: Sequence[Node] | None = None) -> list[OverrideStatus]:
+        """Return all rules and then all raw overrides, or only those that apply to ``nodes``."""
+        rule_set = self.storage.read_rules()
+        masker = rule_set.extend_masker(self.masker)
+        states: dict[Rule | RawAddress, dict[str, NodeState]] = defaultdict(dict)
+        raw: dict[RawAddress, RawOverride] = {}
+        for data in self.read_nodes(self.inventory.nodes if nodes is None else nodes):
+            check_rules_exist(rule_set, data.ledger)
+            rendering = render(data, rule_set.rules, self.now)
+            for rule in rendering.rules:
+                states[rule][data.node.id] = compute_state(rendering, rule)
+            for override in data.raw:
+                raw[override.address] = replace(override, hidden_by=None)
+                states[override.address][data.node.id] = compute_state(rendering, override)
+        if nodes is None:
+            for levels in ((), *self.inventory.vacant_levels):
+                raw |= {override.address: override for override in self.storage.read_raw_overrides(levels)}
+        rules = [rule for rule in rule_set.rules if nodes is None or any(map(rule.scope.matches, nodes))]
+        return [self._build_status(rule, states[rule], masker) for rule in rules] + [
+            OverrideStatus(override, masker.shown((address.key,), override.value), states[address])
+            for address, override in raw.items()
+        ]
+
+    def change(self, request: ChangeRequest, *, dry_run: bool = False) -> ChangeResult:
+        """Change the rules in one conditional write, and render them for the known nodes.
+
+        Raises ``SettingsError`` for an invalid change, ``DamagedRulesError`` and ``ConfigDBError``.
+        """
+        validation.check_reason(request.reason)
+        for _ in range(_MAX_ATTEMPTS):
+            document, etag = self.storage.read_rules_document()
+            try:
+                current, is_damaged = self._verify(RuleSet.from_document(document)), False
+            except DamagedRulesError:
+                if not request.replace_damaged:
+                    raise
+                current, is_damaged = NO_RULES, True
+            entries = list(request.edit(current))
+            pending = self._check_proposals(entries, current)
+            nodes, keys = (self.inventory.nodes, None) if is_damaged else self._find_affected(entries, current, request)
+            node_data = list(self.read_nodes(nodes, keys))
+            rules = [self._finalise(entry, pending, node_data, current) for entry in entries]
+            change = self._build_change(request, current, rules)
+            is_changed = bool(change.added or change.removed or is_damaged)
+            updated = current.apply(change, self.max_history) if is_changed else current
+            requested = [rule for rule, entry in zip(rules, entries, strict=True) if isinstance(entry, Proposal)]
+            result = self._preview(request, updated, {*requested, *change.added}, node_data)
+            result = replace(result, change=change if is_changed else None)
+            if dry_run:
+                return result
+            if not is_changed or self.storage.write_rules(updated, document, etag):
+                failpoints.here("rules-written")
+                adopted_data = [data.adopt(request.adopted) for data in node_data]
+                return replace(result, errors=self._write_nodes(adopted_data, updated, keys))
+        raise ConflictError("others keep changing the override rules; nothing was stored", way_out="try again")
+
+    def render_nodes(self, nodes: Iterable[Node], keys: Collection[str] | None = None) -> tuple[ProductError, ...]:
+        """Render the current rules, as needed after values or raw overrides change. Return the failures."""
+        return self._write_nodes(self.read_nodes(nodes, keys), self.storage.read_rules(), keys)
+
+    def _verify(self, rule_set: RuleSet) -> RuleSet:
+        if rule_set.revision == 0:
+            for node in self.inventory.nodes:
+                ledger = self.storage.read_ledger(node.levels)
+                if ledger.blocks:
+                    # Read again: another master may have just set the first rule.
+                    check_rules_exist(self.storage.read_rules(), ledger)
+                    break
+        return rule_set
+
+    def _check_proposals(self, entries: Sequence[Rule | Proposal], current: RuleSet) -> set[Rule]:
+        """Check the proposals that request a new value, and return their rules.
+
+        A value that is already stored was checked when it was set. Converting it again could change it.
+        """
+        stored = defaultdict(list)
+        for rule in current.rules:
+            stored[rule.scope, rule.key, rule.data_source].append(rule.target)
+        pending, rule_ids = set(), set()
+        for entry in entries:
+            rule = _get_rule(entry)
+            if rule.id in rule_ids:
+                raise InvalidRuleError(f"{rule} is given twice", way_out="remove one of them")
+            rule_ids.add(rule.id)
+            if isinstance(entry, Proposal):
+                validation.check_reason(rule.reason)
+                if not any(same(rule.target, value) for value in stored[rule.scope, rule.key, rule.data_source]):
+                    validation.check_proposal(entry, self.inventory, self.storage.data_sources)
+                    pending.add(rule)
+        return pending
+
+    def _find_affected(
+        self, entries: Sequence[Rule | Proposal], current: RuleSet, request: ChangeRequest
+    ) -> tuple[Sequence[Node], set[str] | None]:
+        """Return the nodes and top-level keys to render. Repeating a request repairs an interrupted rendering."""
+        rules = {*current.rules} ^ {entry for entry in entries if isinstance(entry, Rule)}
+        rules |= {entry.rule for entry in entries if isinstance(entry, Proposal)}
+        scopes = {rule.scope for rule in rules}
+        adopted_levels = {address.levels for address in request.adopted}
+        nodes = [
+            node
+            for node in self.inventory.nodes
+            if node.levels in adopted_levels or any(scope.matches(node) for scope in scopes)
+        ]
+        return nodes, {rule.key[0] for rule in rules} | {address.key for address in request.adopted}
+
+    def _finalise(
+        self, entry: Rule | Proposal, pending: set[Rule], node_data: Sequence[NodeData], current: RuleSet
+    ) -> Rule:
+        rule = _get_rule(entry)
+        if isinstance(entry, Proposal) and rule in pending:
+            in_scope = [data for data in node_data if rule.scope.matches(data.node)]
+            rule = validation.fit_to_nodes(entry, in_scope, current.rules, self.now, self._read_samples(rule.scope))
+        return replace(rule, sensitive=True) if is_secret_path(rule.key) and not rule.sensitive else rule
+
+    def _read_samples(self, scope: Scope) -> Iterator[Document]:
+        one_per_role_set = {node.roles: node for node in self.inventory.nodes if scope.matches(node)}
+        for data in self.read_nodes(one_per_role_set.values()):
+            yield from data.values.values()
+
+    def _build_change(self, request: ChangeRequest, current: RuleSet, rules: Sequence[Rule]) -> Change:
+        old_rules, new_rules = set(current.rules), set(rules)
+        change = Change(
+            revision=current.revision + 1,
+            action=request.action,
+            author=self.author,
+            time=self.now,
+            reason=request.reason,
+            removed=tuple(rule for rule in current.rules if rule not in new_rules),
+            added=tuple(rule for rule in rules if rule not in old_rules),
+        )
+        validation.check_conflicts(rules, new_rules - old_rules, self.inventory.nodes, self.now)
+        request.check(change)
+        return change
+
+    def _preview(
+        self, request: ChangeRequest, rule_set: RuleSet, reported: set[Rule], node_data: Iterable[NodeData]
+    ) -> ChangeResult:
+        masker = rule_set.extend_masker(self.masker)
+        states: dict[Rule, dict[str, NodeState]] = {rule: {} for rule in rule_set.rules if rule in reported}
+        value_changes: dict[tuple[object, ...], ValueChange] = {}
+        warnings: dict[OverrideWarning, list[str]] = defaultdict(list)
+        for data in node_data:
+            rendering = render(data.adopt(request.adopted), rule_set.rules, self.now)
+            self._check_writable(rendering)
+            for rule in reported.intersection(rendering.rules):
+                states[rule][data.node.id] = compute_state(rendering, rule)
+            before, after = data.merge(data.rendered), rendering.effective
+            for source in {**before, **after}:
+                for key in find_changed_paths(before.get(source, {}), after.get(source, {})):
+                    old, new = (_mask(masker, key, get_value(side, (source, *key))) for side in (before, after))
+                    group = (source, key, compute_digest(old), compute_digest(new))
+                    value_change = value_changes.setdefault(group, ValueChange(source, key, old, new, []))
+                    value_change.node_ids.append(data.node.id)
+            for warning in check_globals_inputs(before, after, data.ledger.copied):
+                warnings[warning].append(data.node.id)
+        statuses = tuple(self._build_status(rule, nodes, masker) for rule, nodes in states.items())
+        return ChangeResult(None, statuses, tuple(value_changes.values()), dict(warnings), masker)
+
+    def _build_status(self, rule: Rule, nodes: dict[str, NodeState], masker: Masker) -> OverrideStatus:
+        return OverrideStatus(rule, _mask(masker, rule.key, rule.target), nodes, rule.is_expired(self.now))
+
+    def _check_writable(self, rendering: Rendering) -> None:
+        for source in filter(rendering.is_changed, rendering.data.values):
+            self.check_writable(source)
+
+    def _write_nodes(
+        self, node_data: Iterable[NodeData], rule_set: RuleSet, keys: Collection[str] | None
+    ) -> tuple[ProductError, ...]:
+        """Render and store the nodes' blocks. Start over if a master that does not share our lock interferes."""
+        conflicts: list[ProductError] = []
+        try:
+            for _ in range(_MAX_ATTEMPTS):
+                conflicts, nodes = [], []
+                for data in node_data:
+                    nodes.append(data.node)
+                    check_rules_exist(rule_set, data.ledger)
+                    rendering = render(data, rule_set.rules, self.now)
+                    self._check_writable(rendering)
+                    try:
+                        self.storage.write_rendering(rendering, rule_set.revision, data.values)
+                    except ConflictError as error:
+                        conflicts.append(error.located(node=data.node.id))
+                latest = self.storage.read_rules()
+                if latest.revision == rule_set.revision and not conflicts:
+                    break
+                node_data, rule_set = self.read_nodes(nodes, keys), latest
+        except ProductError as error:
+            return (*conflicts, error)
+        return tuple(conflicts)
+
+
+def _get_rule(entry: Rule | Proposal) -> Rule:
+    return entry.rule if isinstance(entry, Proposal) else entry
+
+
+def _mask(masker: Masker, key: KeyPath, value: Slot) -> Slot:
+    return value if value is ABSENT else masker.shown(key, value)

@@ -1,0 +1,119 @@
+"""The input of rendering: a node's own values, its hierarchy and its current overrides."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from typing import NamedTuple, TypeAlias
+
+from configdb_sync.inventory.nodes import Node
+from configdb_sync.jsonvalues import Document, Json
+from configdb_sync.names import LevelPath
+from configdb_sync.overrides.ledger import Ledger
+
+Documents: TypeAlias = Mapping[str, Document]
+"""Documents by data source."""
+
+LevelDocuments: TypeAlias = Sequence[tuple[Document, Document]]
+"""The values and overrides of one data source at consecutive levels, ending with the node's."""
+
+
+class RawAddress(NamedTuple):
+    """The location of a raw override. ``key`` is a top-level key, and empty ``levels`` mean the environment."""
+
+    data_source: str
+    levels: LevelPath
+    key: str
+
+
+@dataclass(frozen=True)
+class RawOverride:
+    """An override that was written to ConfigDB directly. It replaces a whole top-level key.
+
+    ``hidden_by`` is the deeper level that has the same key for this node, if any. ConfigDB prefers that level.
+    """
+
+    address: RawAddress
+    value: Json = field(repr=False)
+    hidden_by: LevelPath | None = None
+
+
+@dataclass(frozen=True)
+class NodeData:
+    """Everything about a node that its overrides depend on.
+
+    Attributes:
+        hierarchy: The data sources that every lookup reads, the highest priority first.
+        values: The values without any override, for every data source that the node may have.
+        rendered: The blocks that were last rendered from rules.
+        raw: The raw overrides at the node's level and above it.
+        keys: The top-level keys that the data is restricted to, or None if it is complete.
+    """
+
+    node: Node
+    hierarchy: tuple[str, ...]
+    values: Documents = field(repr=False)
+    rendered: Documents = field(default_factory=dict, repr=False)
+    raw: tuple[RawOverride, ...] = ()
+    ledger: Ledger = field(default_factory=Ledger, repr=False)
+    keys: Collection[str] | None = None
+
+    @classmethod
+    def from_documents(
+        cls,
+        node: Node,
+        hierarchy: Sequence[str],
+        documents: Mapping[str, LevelDocuments],
+        ledger: Ledger,
+        keys: Collection[str] | None = None,
+    ) -> NodeData:
+        """Separate a node's stored documents into values, rendered blocks and raw overrides.
+
+        Rules on different top-level keys are independent, so ``keys`` may restrict the data to some of them.
+        """
+        values: dict[str, dict[str, Json]] = {source: {} for source in documents}
+        rendered: dict[str, dict[str, Json]] = {}
+        raw = []
+        for source, stack in documents.items():
+            winners: dict[str, LevelPath] = {}
+            for height, (level_values, level_overrides) in enumerate(reversed(stack)):
+                levels = node.levels[: len(node.levels) - height]
+                for key, block in _restrict(level_overrides, keys).items():
+                    if height == 0 and ledger.owns(source, key, block):
+                        rendered.setdefault(source, {})[key] = block
+                    else:
+                        raw.append(RawOverride(RawAddress(source, levels, key), block, winners.get(key)))
+                        winners.setdefault(key, levels)
+                for key, block in _restrict(level_values, keys).items():
+                    values[source].setdefault(key, block)
+                    winners.setdefault(key, levels)
+        if keys is not None:
+            ledger = replace(
+                ledger,
+                rendered=frozenset(entry for entry in ledger.rendered if entry.key in keys),
+                pending=frozenset(entry for entry in ledger.pending if entry.key in keys),
+                synced=frozenset(entry for entry in ledger.synced if entry.key[0] in keys),
+            )
+        return cls(node, tuple(hierarchy), values, rendered, tuple(raw), ledger, keys)
+
+    def merge(self, rendered: Documents) -> Documents:
+        """Return the node's effective data with these rendered blocks. Empty data sources are omitted."""
+        effective = {source: {**values, **rendered.get(source, {})} for source, values in self.values.items()}
+        for override in self.raw:
+            if override.hidden_by is None:
+                effective[override.address.data_source][override.address.key] = override.value
+        return {source: document for source, document in effective.items() if document}
+
+    def adopt(self, addresses: Collection[RawAddress]) -> NodeData:
+        """Return the data without these raw overrides. Those at the node's level count as rendered instead."""
+        rendered = dict(self.rendered)
+        for override in self.raw:
+            source, levels, key = override.address
+            if override.address in addresses and levels == self.node.levels:
+                rendered[source] = {**rendered.get(source, {}), key: override.value}
+        raw = tuple(override for override in self.raw if override.address not in addresses)
+        return replace(self, rendered=rendered, raw=raw)
+
+
+def _restrict(document: Document, keys: Collection[str] | None) -> Document:
+    return document if keys is None else {key: value for key, value in document.items() if key in keys}

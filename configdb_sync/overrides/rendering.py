@@ -1,0 +1,193 @@
+"""Render rules into a node's override documents (U32). This module does no I/O.
+
+ConfigDB replaces whole top-level keys, called blocks here. A rendered block is the node's current block with the rules
+applied, so everything that no rule names keeps following Fuel.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field
+from datetime import datetime
+from functools import cached_property
+from itertools import combinations
+from typing import TypeAlias
+
+from configdb_sync.errors import ConflictError
+from configdb_sync.hiera.arrangement import is_caller_specific
+from configdb_sync.hiera.keys import KeyPath, format_key
+from configdb_sync.inventory.keys import NotAMappingError, get_value, is_prefix, replace_value
+from configdb_sync.jsonvalues import ABSENT, Document, Json, Slot, same
+from configdb_sync.names import place_of
+from configdb_sync.overrides.node_data import Documents, NodeData
+from configdb_sync.overrides.rules import Rule, select_rules
+
+NEW_KEY_SOURCE = "override/node"
+"""The data source for a top-level key that the node does not have."""
+
+Blocks: TypeAlias = dict[str, Json]
+"""The values of one top-level key, by data source."""
+
+
+@dataclass(frozen=True)
+class Rendering:
+    """The result of rendering one node.
+
+    Attributes:
+        rules: The rules in force on the node, in the order of application.
+        overrides: The blocks to store at the node's level. A block that equals the node's own is omitted.
+        blocked: The rules that could not be applied, each with the reason.
+    """
+
+    data: NodeData
+    rules: tuple[Rule, ...]
+    overrides: Documents = field(repr=False)
+    blocked: Mapping[Rule, str]
+
+    @cached_property
+    def effective(self) -> Documents:
+        """What the node's files should hold."""
+        return self.data.merge(self.overrides)
+
+    @cached_property
+    def applied(self) -> Mapping[str, Sequence[Rule]]:
+        """The rules that are not blocked, by top-level key."""
+        return _group_by_block(rule for rule in self.rules if rule not in self.blocked)
+
+    def is_changed(self, source: str) -> bool:
+        """Return whether a data source's rendered blocks differ from the stored ones."""
+        return not same(self.data.rendered.get(source, {}), self.overrides.get(source, {}))
+
+    def update_document(self, source: str, document: Document) -> dict[str, Json]:
+        """Return the node's override document with the new blocks instead of the old ones. Raw overrides stay.
+
+        Raises ``ConflictError`` if someone else has changed one of these blocks since the node's data was read.
+        """
+        old, new = self.data.rendered.get(source, {}), self.overrides.get(source, {})
+        for key in {**old, **new}:
+            if not any(same(document.get(key, ABSENT), expected.get(key, ABSENT)) for expected in (old, new)):
+                raise ConflictError(
+                    f"someone else changed the override of {format_key([key])} at the same time",
+                    way_out="run `configdb-sync sync` again",
+                )
+        return {key: block for key, block in {**document, **new}.items() if key in new or key not in old}
+
+
+def render(data: NodeData, rules: Iterable[Rule], now: datetime) -> Rendering:
+    """Apply the rules that are in force at ``now`` to a node's own values."""
+    in_force = select_rules((rule for rule in rules if data.keys is None or rule.key[0] in data.keys), data.node, now)
+    raw_addresses = {override.address.key: override.address for override in data.raw if override.hidden_by is None}
+    overrides: dict[str, dict[str, Json]] = defaultdict(dict)
+    blocked: dict[Rule, str] = {}
+    for key, block_rules in _group_by_block(in_force).items():
+        if address := raw_addresses.get(key):
+            location = f"{address.data_source} at {place_of(address.levels)}"
+            blocked |= dict.fromkeys(block_rules, f"the raw override of {format_key([key])} in {location}")
+            continue
+        suspended = set()
+        for first, second in find_conflicts(block_rules):
+            for rule, rival in ((first, second), (second, first)):
+                blocked[rule] = f"a conflict with {rival}"
+                # A conflict must leave the key unchanged, so the rule that the node already follows stays applied.
+                if not _is_rendered(data, rule, second.key):
+                    suspended.add(rule)
+        blocks, failures = apply_rules(data, key, [rule for rule in block_rules if rule not in suspended])
+        blocked |= failures
+        for source, block in blocks.items():
+            if not same(block, data.values[source].get(key, ABSENT)):
+                overrides[source][key] = block
+    return Rendering(data, tuple(in_force), dict(overrides), blocked)
+
+
+def get_blocks(documents: Documents, key: str) -> Blocks:
+    """Return the values of a top-level key in the data sources that have it."""
+    return {source: document[key] for source, document in documents.items() if key in document}
+
+
+def apply_rules(data: NodeData, key: str, rules: Iterable[Rule]) -> tuple[Blocks, dict[Rule, str]]:
+    """Apply rules on one top-level key in order. Return the blocks, and the reason for each rule that failed."""
+    blocks = get_blocks(data.values, key)
+    failures = {}
+    for rule in rules:
+        if rule.remove and len(rule.key) == 1:
+            failures[rule] = "ConfigDB, which cannot remove a top-level key"
+        elif rule.data_source is not None and rule.data_source not in data.values:
+            failures[rule] = f"the missing data source {rule.data_source}"
+        else:
+            try:
+                blocks |= dict(_apply_rule(data, blocks, rule))
+            except NotAMappingError:
+                failures[rule] = "a list or scalar on its key path"
+    return blocks, failures
+
+
+def _apply_rule(data: NodeData, blocks: Blocks, rule: Rule) -> Iterator[tuple[str, Json]]:
+    for source in _choose_sources(data, blocks, rule):
+        block = blocks[source] if source in blocks else _find_hidden_block(data, blocks, source)
+        if not rule.remove or get_value(block, rule.key[1:]) is not ABSENT:
+            yield source, replace_value(block, rule.key[1:], rule.target)
+
+
+def _choose_sources(data: NodeData, blocks: Blocks, rule: Rule) -> list[str]:
+    """Return the data sources to change, so that first-match and merging lookups all give the rule's value."""
+    if rule.data_source is not None:
+        return [rule.data_source]
+    with_path = [source for source, block in blocks.items() if get_value(block, rule.key[1:]) is not ABSENT]
+    first_matches = [source for source in data.hierarchy if source in blocks][:1]
+    # A class's or module's file may be the first match for that caller.
+    first_matches += filter(is_caller_specific, blocks)
+    if not first_matches:
+        first_matches = [NEW_KEY_SOURCE] if NEW_KEY_SOURCE in data.hierarchy else list(data.hierarchy[-1:])
+    return list(dict.fromkeys([*with_path, *first_matches]))
+
+
+def _find_hidden_block(data: NodeData, blocks: Blocks, source: str) -> Slot:
+    """Return the block that a new one in ``source`` would hide from a first-match lookup, to start from."""
+    position = data.hierarchy.index(source) if source in data.hierarchy else 0
+    return next((blocks[lower] for lower in data.hierarchy[position:] if lower in blocks), ABSENT)
+
+
+def find_conflicts(rules: Sequence[Rule]) -> Iterator[tuple[Rule, Rule]]:
+    """Yield the pairs of role rules that disagree, the rule with the shorter key first.
+
+    ``rules`` are those in force on one node, in order. A node rule that covers the key settles the disagreement.
+    """
+    node_keys = [rule.key for rule in rules if rule.scope.kind == "node"]
+    role_rules = [rule for rule in rules if rule.scope.kind == "role"]
+    for first, second in combinations(role_rules, 2):
+        if first.scope == second.scope or not is_prefix(first.key, second.key):
+            continue
+        if first.data_source and second.data_source and first.data_source != second.data_source:
+            continue
+        if any(is_prefix(key, second.key) for key in node_keys):
+            continue
+        values = [
+            _compute_value([rule for rule in role_rules if rule.scope == scope], second.key)
+            for scope in (first.scope, second.scope)
+        ]
+        if not same(*values):
+            yield first, second
+
+
+def _compute_value(rules: Iterable[Rule], key: KeyPath) -> Slot:
+    document: Slot = {}
+    for rule in rules:
+        with suppress(NotAMappingError):
+            document = replace_value(document, rule.key, rule.target)
+    return get_value(document, key)
+
+
+def _is_rendered(data: NodeData, rule: Rule, key: KeyPath) -> bool:
+    value = get_value(rule.target, key[len(rule.key) :])
+    blocks = get_blocks(data.values, key[0]) | get_blocks(data.rendered, key[0])
+    sources = _choose_sources(data, blocks, rule)
+    return all(same(get_value(blocks.get(source, ABSENT), key[1:]), value) for source in sources)
+
+
+def _group_by_block(rules: Iterable[Rule]) -> dict[str, list[Rule]]:
+    groups: dict[str, list[Rule]] = {}
+    for rule in rules:
+        groups.setdefault(rule.key[0], []).append(rule)
+    return groups

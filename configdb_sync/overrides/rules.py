@@ -1,0 +1,222 @@
+"""Override rules, and the versioned document that holds the rules of an environment (U27, U32)."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import dataclass, field, replace
+from datetime import datetime
+from functools import cached_property
+from typing import Annotated, Literal, TypeAlias, get_args
+
+import msgspec
+
+from configdb_sync.errors import ConfigDBError
+from configdb_sync.hiera.keys import KeyPath, format_key
+from configdb_sync.inventory.keys import iter_leaves
+from configdb_sync.inventory.nodes import Node
+from configdb_sync.jsonvalues import ABSENT, Document, Json, Slot, dumps, loads, value_digest
+from configdb_sync.masking import Masker
+from configdb_sync.names import natural_key
+from configdb_sync.overrides.expiry import format_time
+
+ScopeKind: TypeAlias = Literal["all", "role", "node"]
+"""The kinds of scope, from the lowest precedence to the highest."""
+
+_Time: TypeAlias = Annotated[datetime, msgspec.Meta(tz=True)]
+_FORMAT_VERSION = 1
+
+
+@dataclass(eq=False)
+class DamagedRulesError(ConfigDBError):
+    """The rules document is unreadable, or it is missing although overrides have been rendered from it."""
+
+    way_out: str = "restore it from a backup, or replace it with `configdb-sync override apply FILE --force`"
+
+
+@dataclass(frozen=True)
+class Scope:
+    """The nodes that a rule applies to. ``name`` is the role or the node ID, and empty for all nodes."""
+
+    kind: ScopeKind
+    name: str = ""
+
+    def __str__(self) -> str:
+        return "all nodes" if self.kind == "all" else f"{self.kind} {self.name}"
+
+    def matches(self, node: Node) -> bool:
+        """Return whether a node is in the scope."""
+        if self.kind == "role":
+            return node.has_role(self.name)
+        return self.kind == "all" or node.id == self.name
+
+
+ALL_NODES = Scope("all")
+
+RuleID: TypeAlias = tuple[Scope, KeyPath, bool]
+"""A rule's scope, its key and whether it is temporary. An environment has at most one rule per ID."""
+
+
+@dataclass(frozen=True)
+class Provenance:
+    """Who set a rule, when, why and for how long. It holds no value, so plans and reports may keep it."""
+
+    scope: Scope
+    author: str
+    created_at: datetime
+    reason: str | None
+    expires_at: datetime | None
+
+    def __str__(self) -> str:
+        expiry = f", until {format_time(self.expires_at)}" if self.expires_at else ""
+        reason = f": {self.reason}" if self.reason else ""
+        return f"for {self.scope} by {self.author}{expiry}{reason}"
+
+
+@dataclass(frozen=True, eq=False, kw_only=True)
+class Rule:
+    """A request to give one key a value on the nodes of a scope.
+
+    Two rules are equal if they differ at most in ``author`` and ``created_at``.
+
+    Attributes:
+        value: Any JSON value. None if ``remove`` is true.
+        remove: Remove the key instead of setting it.
+        data_source: The only data source to change, or None to change those that Puppet reads the key from.
+        expires_at: The time from which the rule is no longer in force, or None for a permanent rule.
+        manager: The name of the overrides file that declares the rule.
+        sensitive: Mask the value wherever it is shown.
+    """
+
+    scope: Scope
+    key: Annotated[KeyPath, msgspec.Meta(min_length=1)]
+    value: Json = field(repr=False)
+    remove: bool = False
+    data_source: str | None = None
+    reason: str | None = None
+    author: str
+    created_at: _Time
+    expires_at: _Time | None = None
+    manager: str | None = None
+    sensitive: bool = False
+
+    def __eq__(self, other: object) -> bool:
+        return isinstance(other, Rule) and self.digest == other.digest
+
+    def __hash__(self) -> int:
+        return hash(self.digest)
+
+    def __str__(self) -> str:
+        return f"the {'temporary ' if self.expires_at else ''}rule on {format_key(self.key)} for {self.scope}"
+
+    @cached_property
+    def digest(self) -> str:
+        """The SHA-256 of the fields that equality compares. Unlike ``==`` on values, it tells 1 from true."""
+        return value_digest(msgspec.to_builtins(self) | {"author": None, "created_at": None})
+
+    @property
+    def id(self) -> RuleID:
+        """The rule's identity."""
+        return self.scope, self.key, self.expires_at is not None
+
+    @property
+    def target(self) -> Slot:
+        """The value that the key should have, or ``ABSENT`` if it should not exist."""
+        return ABSENT if self.remove else self.value
+
+    @cached_property
+    def precedence(self) -> tuple[object, ...]:
+        """The sort key for applying rules: the last one wins."""
+        rank = get_args(ScopeKind).index(self.scope.kind)
+        return rank, len(self.key), self.expires_at is not None, self.key, natural_key(self.scope.name)
+
+    @cached_property
+    def provenance(self) -> Provenance:
+        """The rule's metadata."""
+        return Provenance(self.scope, self.author, self.created_at, self.reason, self.expires_at)
+
+    def is_expired(self, now: datetime) -> bool:
+        """Return whether the rule has expired. It is kept all the same, because the clock may be wrong."""
+        return self.expires_at is not None and self.expires_at <= now
+
+    def replaces(self, other: Rule) -> bool:
+        """Return whether setting this rule removes ``other``. A temporary rule only covers a permanent one."""
+        return self.id == other.id or (self.expires_at is None and (self.scope, self.key) == (other.scope, other.key))
+
+
+def select_rules(rules: Iterable[Rule], node: Node, now: datetime) -> list[Rule]:
+    """Return the rules that are in force on a node, in the order in which they are applied."""
+    in_force = [rule for rule in rules if rule.scope.matches(node) and not rule.is_expired(now)]
+    return sorted(in_force, key=lambda rule: rule.precedence)
+
+
+@dataclass(frozen=True, kw_only=True)
+class Change:
+    """One history entry: what one command did to the rules (U17). A replaced rule is in both lists.
+
+    Attributes:
+        revision: The revision of the rules that the change created.
+        action: The operation, such as ``set`` or ``apply``.
+    """
+
+    revision: int
+    action: str
+    author: str
+    time: _Time
+    reason: str | None = None
+    removed: tuple[Rule, ...] = ()
+    added: tuple[Rule, ...] = ()
+
+
+@dataclass(frozen=True)
+class RuleSet:
+    """The rules of an environment with their history, which are written together in one request.
+
+    Attributes:
+        revision: The number of changes so far. 0 means that there is no rules document.
+        history: The most recent changes, the oldest first.
+        sensitive_keys: Every key that has had a sensitive rule. Files and old versions may still hold its value.
+    """
+
+    revision: int
+    rules: tuple[Rule, ...]
+    history: tuple[Change, ...]
+    sensitive_keys: tuple[KeyPath, ...]
+
+    @classmethod
+    def from_document(cls, document: Document) -> RuleSet:
+        """Parse the stored document. Raises ``DamagedRulesError``."""
+        if not document:
+            return NO_RULES
+        if document.get("version") != _FORMAT_VERSION:
+            raise DamagedRulesError("the rules document in ConfigDB is damaged or was written by a newer version")
+        try:
+            return msgspec.convert(document, cls)
+        except msgspec.ValidationError as error:
+            raise DamagedRulesError(f"the rules document in ConfigDB is damaged: {error}") from None
+
+    def to_document(self) -> dict[str, Json]:
+        """Return the document to store."""
+        return {"version": _FORMAT_VERSION, **loads(dumps(msgspec.to_builtins(self)))}
+
+    def apply(self, change: Change, max_history: int) -> RuleSet:
+        """Return the rule set after a change, with at most ``max_history`` history entries."""
+        rules = {*self.rules}.difference(change.removed).union(change.added)
+        return RuleSet(
+            change.revision,
+            tuple(sorted(rules, key=lambda rule: rule.precedence)),
+            (*self.history, change)[-max_history:],
+            tuple(sorted({*self.sensitive_keys, *(rule.key for rule in change.added if rule.sensitive)})),
+        )
+
+    def extend_masker(self, masker: Masker) -> Masker:
+        """Return a masker that also hides the values of sensitive rules, and copies of them under other keys."""
+        rules = [*self.rules, *(rule for change in self.history for rule in change.removed)]
+        leaves = [leaf for rule in rules if rule.sensitive for _, leaf in iter_leaves(rule.value)]
+        return replace(
+            masker,
+            secret_keys=masker.secret_keys.union(self.sensitive_keys),
+            secret_values=masker.secret_values.union(leaf for leaf in leaves if isinstance(leaf, str)),
+        )
+
+
+NO_RULES = RuleSet(0, (), (), ())

@@ -1,0 +1,141 @@
+"""The state of an override on a node (U25, U32). Plans, lists, the status page and the metrics all use this module."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from enum import StrEnum
+from functools import reduce
+
+from configdb_sync.hiera.arrangement import is_caller_specific
+from configdb_sync.hiera.keys import KeyPath
+from configdb_sync.hiera.lookup import deep_merge
+from configdb_sync.inventory.keys import find_changed_paths, get_value, is_overlapping, is_prefix
+from configdb_sync.jsonvalues import ABSENT, Json, Slot, same
+from configdb_sync.names import place_of
+from configdb_sync.overrides.ledger import KeyDigest, compute_digest
+from configdb_sync.overrides.node_data import Documents, NodeData, RawOverride
+from configdb_sync.overrides.rendering import Blocks, Rendering, apply_rules, get_blocks
+from configdb_sync.overrides.rules import Rule
+
+
+class State(StrEnum):
+    """How far an override has come on a node."""
+
+    PENDING = "pending"
+    SYNCED = "synced"
+    SHADOWED = "shadowed"
+    BLOCKED = "blocked"
+
+
+@dataclass(frozen=True)
+class NodeState:
+    """The state of an override on one node.
+
+    Attributes:
+        cause: What shadows or blocks the override, as a noun phrase.
+        winner: The rule that shadows it, if it is shadowed by a rule.
+    """
+
+    state: State
+    cause: str | None = None
+    winner: Rule | None = None
+
+    def __str__(self) -> str:
+        return f"{self.state} by {self.cause}" if self.cause else str(self.state)
+
+    @property
+    def has_effect(self) -> bool:
+        """Whether the node has the value, or gets it at the next sync."""
+        return self.state in {State.PENDING, State.SYNCED}
+
+
+_PENDING, _SYNCED = NodeState(State.PENDING), NodeState(State.SYNCED)
+
+
+def compute_state(rendering: Rendering, override: Rule | RawOverride) -> NodeState:
+    """Return the state of one of a node's rules or raw overrides.
+
+    "Synced" refers to the files as the last sync left them. A plan finds later changes on the node.
+    """
+    if isinstance(override, Rule):
+        key, obstacle = override.key, _check_rule(rendering, override)
+    else:
+        key, obstacle = (override.address.key,), _check_raw(rendering, override)
+    return obstacle or (_SYNCED if _is_synced(rendering, key) else _PENDING)
+
+
+def digest_files(rendering: Rendering, files: Documents) -> frozenset[KeyDigest]:
+    """Return what a node's files hold for each overridden key, for ``Ledger.synced``."""
+    raw_keys = [(override.address.key,) for override in rendering.data.raw if override.hidden_by is None]
+    return frozenset(_digest_key(files, key) for key in {*raw_keys, *(rule.key for rule in rendering.rules)})
+
+
+def _digest_key(documents: Documents, key: KeyPath) -> KeyDigest:
+    return KeyDigest(key, compute_digest(_get_values(get_blocks(documents, key[0]), key)))
+
+
+def _get_values(blocks: Blocks, key: KeyPath) -> dict[str, Json]:
+    return {source: value for source, block in blocks.items() if (value := get_value(block, key[1:])) is not ABSENT}
+
+
+def _is_synced(rendering: Rendering, key: KeyPath) -> bool:
+    wanted, synced = _digest_key(rendering.effective, key), rendering.data.ledger.synced
+    if wanted in synced:
+        return True
+    # Where nothing was overridden at the last sync, the files hold the node's own values.
+    is_own_value = wanted == _digest_key(rendering.data.values, key)
+    return is_own_value and not any(is_overlapping(entry.key, key) for entry in synced)
+
+
+def _check_rule(rendering: Rendering, rule: Rule) -> NodeState | None:
+    if rule in rendering.blocked:
+        return NodeState(State.BLOCKED, rendering.blocked[rule])
+    data, top_key = rendering.data, rule.key[0]
+    blocks, rules = get_blocks(rendering.effective, top_key), rendering.applied[top_key]
+    later_rules = [other for other in rules[rules.index(rule) + 1 :] if is_overlapping(other.key, rule.key)]
+    if later_rules:
+        blocks_without, _ = apply_rules(data, top_key, [other for other in rules if other != rule])
+        results = _look_up(data, blocks, rule.key)
+        covering = [other for other in later_rules if is_prefix(other.key, rule.key)]
+        is_overruled = covering or not same(results[0], rule.target)
+        if is_overruled and same(results, _look_up(data, blocks_without, rule.key)):
+            winner = (covering or later_rules)[-1]
+            return NodeState(State.SHADOWED, str(winner), winner)
+    if rule.data_source is None:
+        return None
+    first_match, merge = _find_winning_sources(data, blocks, rule.data_source, rule.key)
+    if first_match:
+        return NodeState(State.SHADOWED, first_match if merge else f"{first_match} in first-match lookups")
+    return NodeState(State.SHADOWED, f"{merge} in merging lookups") if merge else None
+
+
+def _check_raw(rendering: Rendering, override: RawOverride) -> NodeState | None:
+    data, (source, _, top_key) = rendering.data, override.address
+    if override.hidden_by is not None:
+        is_node_level = override.hidden_by == data.node.levels
+        return NodeState(State.SHADOWED, "the node's own level" if is_node_level else place_of(override.hidden_by))
+    blocks = get_blocks(rendering.effective, top_key)
+    keys = find_changed_paths(data.values[source].get(top_key, {}), override.value, (top_key,))
+    winners = [_find_winning_sources(data, blocks, source, key) for key in keys]
+    # A raw override promises nothing about lookup types, so it is shadowed only if no lookup sees any part of it.
+    return NodeState(State.SHADOWED, winners[0][0]) if winners and all(map(all, winners)) else None
+
+
+def _look_up(data: NodeData, blocks: Blocks, key: KeyPath) -> list[Slot]:
+    """Return the results of a first-match lookup and of a deep merge, without interpolation."""
+    values = [get_value(blocks[source], key[1:]) for source in data.hierarchy if source in blocks]
+    present = [value for value in values if value is not ABSENT]
+    return [values[0], reduce(deep_merge, present)] if present else [ABSENT, ABSENT]
+
+
+def _find_winning_sources(data: NodeData, blocks: Blocks, source: str, key: KeyPath) -> tuple[str | None, str | None]:
+    """Return what keeps a first-match lookup, and what keeps a merging one, from giving the value in ``source``."""
+    if source not in data.hierarchy:
+        cause = None if is_caller_specific(source) else f"hiera.yaml, which does not list {source}"
+        return cause, cause
+    values = _get_values(blocks, key)
+    wanted = values.get(source, ABSENT)
+    first_match, merged = _look_up(data, blocks, key)
+    rivals = [name for name in data.hierarchy if name in blocks and name != source]
+    differing = (name for name in rivals if name in values and not same(values[name], wanted))
+    return None if same(first_match, wanted) else rivals[0], None if same(merged, wanted) else next(differing, None)

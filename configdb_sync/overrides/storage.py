@@ -1,0 +1,192 @@
+"""Read and write rules, ledgers and rendered blocks in ConfigDB.
+
+Rules and ledgers are the *overrides* documents of the product's own data source, ``records``: the rules at the
+environment's level, a ledger at each node's. That needs no new definition, which tuning-box 0.1.0 could not add to an
+existing environment.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from functools import cache, partial
+
+from configdb_sync import failpoints
+from configdb_sync.configdb import changes
+from configdb_sync.configdb.client import ConfigDBClient
+from configdb_sync.configdb.document_cache import DocumentCache
+from configdb_sync.configdb.model import OVERRIDES, DocumentAddress
+from configdb_sync.errors import NodeError, PreconditionError, SettingsError, UnknownNameError
+from configdb_sync.hiera import hierarchy
+from configdb_sync.hiera.arrangement import Arrangement
+from configdb_sync.inventory.nodes import Node
+from configdb_sync.jsonvalues import Document, same
+from configdb_sync.names import HIERARCHY, RECORDS, LevelPath
+from configdb_sync.overrides.ledger import BlockDigest, Ledger, compute_digest
+from configdb_sync.overrides.node_data import NodeData, RawAddress, RawOverride
+from configdb_sync.overrides.rendering import Rendering
+from configdb_sync.overrides.rules import NO_RULES, DamagedRulesError, RuleSet
+
+RENDER_COMMENT = "rendered from override rules"
+"""The history comment of a rendered document."""
+
+
+def check_rules_exist(rule_set: RuleSet, ledger: Ledger) -> None:
+    """Raise ``DamagedRulesError`` if a node has rendered blocks but there is no rules document."""
+    if rule_set.revision == 0 and ledger.blocks:
+        raise DamagedRulesError("the rules document is missing from ConfigDB, but overrides were rendered from it")
+
+
+@dataclass(frozen=True)
+class OverrideStorage:
+    """The overrides of one environment. Every method may raise ``ConfigDBError``.
+
+    ``definitions`` maps the environment's data sources, including ``records``, to their IDs.
+    """
+
+    client: ConfigDBClient
+    environment_id: int
+    definitions: Mapping[str, int]
+
+    @classmethod
+    def open(cls, client: ConfigDBClient, environment_id: int) -> OverrideStorage:
+        """Look up an environment's data sources. Raises ``UnknownNameError`` if the environment does not exist."""
+        definitions = client.definitions(changes.existing(client, environment_id))
+        return cls(client, environment_id, {name: definition.id for name, definition in definitions.items()})
+
+    @property
+    def data_sources(self) -> list[str]:
+        """The names of the data sources that stand for files."""
+        return [name for name in self.definitions if name != RECORDS]
+
+    def read_rules(self) -> RuleSet:
+        """Return the rules. Raises ``DamagedRulesError`` if the document is unreadable."""
+        return RuleSet.from_document(self.read_rules_document()[0]) if RECORDS in self.definitions else NO_RULES
+
+    def read_rules_document(self) -> tuple[Document, str | None]:
+        """Return the rules document and its ETag. Raises ``SettingsError`` if the environment cannot hold one."""
+        if RECORDS not in self.definitions:
+            raise SettingsError(
+                f"environment {self.environment_id} cannot hold override rules yet",
+                way_out="run `configdb-sync sync` first; on tuning-box 0.1.0, an environment that another tool"
+                " created supports only `configdb-sync config override`",
+            )
+        return self.client.tagged(self.environment_id, (), self.definitions[RECORDS], OVERRIDES)
+
+    def write_rules(self, rule_set: RuleSet, previous: Document, etag: str | None) -> bool:
+        """Store the rules unless the document is no longer ``previous``. Return whether they were stored.
+
+        Without an ETag the write cannot be conditional, so the document is compared before and read back after it.
+        """
+        if etag is None and not same(self.read_rules_document()[0], previous):
+            return False
+        change = rule_set.history[-1]
+        # After a lost response, the retry fails its condition although the write succeeded. Reading back tells.
+        with suppress(PreconditionError):
+            document, definition = rule_set.to_document(), self.definitions[RECORDS]
+            self.client.put_overrides(self.environment_id, (), definition, document, if_match=etag)
+        return change in self.read_rules().history
+
+    def read_ledger(self, levels: LevelPath) -> Ledger:
+        """Return the ledger of the node at ``levels``."""
+        if RECORDS not in self.definitions or not levels:
+            return Ledger()
+        return Ledger.from_document(self.client.overrides(self.environment_id, levels, self.definitions[RECORDS]))
+
+    def update_ledger(self, levels: LevelPath, update: Callable[[Ledger], Ledger]) -> None:
+        """Change a node's ledger. ``update`` is called again if another writer intervenes."""
+        address = self._locate(levels, RECORDS)
+        changes.rewrite(
+            self.client, address, lambda document: update(Ledger.from_document(document)).to_document(), kind=OVERRIDES
+        )
+
+    def write_rendering(self, rendering: Rendering, revision: int, sources: Collection[str]) -> bool:
+        """Store a node's rendered blocks in the given data sources, and return whether anything was written.
+
+        The ledger names a block before it is written and until it is gone, so a crash never turns one into a raw
+        override. Raises ``ConflictError`` if someone else changed one of the blocks after it was read.
+        """
+        data = rendering.data
+        levels, ledger = data.node.levels, data.ledger
+        wanted = frozenset(
+            BlockDigest(source, key, compute_digest(block))
+            for source in sources
+            for key, block in rendering.overrides.get(source, {}).items()
+        )
+        added = wanted - ledger.rendered
+        obsolete = {entry for entry in ledger.rendered - wanted if entry.data_source in sources}
+        settled = added | {entry for entry in ledger.pending if entry.data_source in sources}
+        if added:
+            self.update_ledger(levels, lambda old: replace(old, revision=revision, pending=old.pending | added))
+            failpoints.here("render-announced")
+        changed_sources = [source for source in sources if rendering.is_changed(source)]
+        for source in changed_sources:
+            update = partial(rendering.update_document, source)
+            changes.rewrite(self.client, self._locate(levels, source), update, kind=OVERRIDES, reason=RENDER_COMMENT)
+            failpoints.here("render-written")
+        if obsolete or settled:
+            # Apply only the difference: another master may have added entries in the meantime.
+            self.update_ledger(
+                levels,
+                lambda old: replace(
+                    old, revision=revision, rendered=(old.rendered - obsolete) | added, pending=old.pending - settled
+                ),
+            )
+        return bool(changed_sources or obsolete or settled)
+
+    def read_nodes(
+        self, nodes: Iterable[Node], arrangement: Arrangement, keys: Collection[str] | None = None
+    ) -> Iterator[NodeData]:
+        """Yield the stored data of nodes, one at a time, restricted to the top-level ``keys`` if given.
+
+        Nodes without stored base values are skipped.
+        """
+        documents = DocumentCache(self.client, self.environment_id)
+
+        def read_level(levels: LevelPath) -> dict[str, tuple[Document, Document]]:
+            etags = self.client.etags(self.environment_id, levels)
+            return {
+                name: (documents.read(levels, id_, "values", etags), documents.read(levels, id_, "overrides", etags))
+                for name, id_ in self.definitions.items()
+                if name != RECORDS or levels
+            }
+
+        read_outer_level = cache(read_level)
+        for node in nodes:
+            stored = read_level(node.levels)
+            records, ledger = stored.pop(RECORDS, ({}, {}))
+            values = {name: level_values for name, (level_values, _) in stored.items()}
+            try:
+                layout = arrangement.arrange(values, hierarchy.from_json(records.get(HIERARCHY)))
+            except NodeError:
+                continue
+            stack = [*(read_outer_level(node.levels[:depth]) for depth in range(len(node.levels))), stored]
+            yield NodeData.from_documents(
+                Node.from_facts(layout.facts, node.levels),
+                layout.hierarchy,
+                {name: [level[name] for level in stack] for name in layout.data_sources},
+                Ledger.from_document(ledger),
+                keys,
+            )
+
+    def read_raw_overrides(self, levels: LevelPath) -> list[RawOverride]:
+        """Return the raw overrides that are stored at exactly this level."""
+        documents = DocumentCache(self.client, self.environment_id)
+        etags = self.client.etags(self.environment_id, levels)
+        blocks = [
+            (source, key, block)
+            for source in self.data_sources
+            for key, block in documents.read(levels, self.definitions[source], "overrides", etags).items()
+        ]
+        ledger = self.read_ledger(levels) if blocks else Ledger()
+        return [
+            RawOverride(RawAddress(source, levels, key), block)
+            for source, key, block in blocks
+            if not ledger.owns(source, key, block)
+        ]
+
+    def _locate(self, levels: LevelPath, source: str) -> DocumentAddress:
+        if source not in self.definitions:
+            raise UnknownNameError(f"environment {self.environment_id} has no data source {source}")
+        return DocumentAddress(self.environment_id, levels, source, self.definitions[source], innermost=True)

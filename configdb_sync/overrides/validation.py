@@ -1,0 +1,228 @@
+"""Check that a new rule does what its author means, and give its value the right type (U25). No I/O."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from dataclasses import dataclass, field, replace
+from datetime import datetime
+
+from configdb_sync.configdb import typed
+from configdb_sync.errors import SettingsError
+from configdb_sync.hiera import path_template
+from configdb_sync.hiera.data_source_config import PLUGIN_ENTRIES_KEY
+from configdb_sync.hiera.keys import KeyPath, format_key
+from configdb_sync.inventory.keys import get_value, is_overlapping, suggest_keys
+from configdb_sync.inventory.nodes import Inventory, Node, UnknownNodeError
+from configdb_sync.jsonvalues import ABSENT, Document, Json, dumps
+from configdb_sync.masking import contains_mask, is_secret_path
+from configdb_sync.names import did_you_mean
+from configdb_sync.overrides.node_data import NodeData
+from configdb_sync.overrides.rendering import apply_rules, find_conflicts, get_blocks
+from configdb_sync.overrides.rules import Rule, select_rules
+
+_IDENTITY_FACTS = ("uid", "deployment_id", "fqdn", "hostname")
+_NUMBER = re.compile(r"-?(?:0|[1-9][0-9]{0,99})(\.[0-9]+)?")
+_BOOLEANS = {"true": True, "false": False}
+_YAML_STARTS = ("[", "{", '"', "'")
+_TYPE_NAMES = {bool: "boolean", int: "number", float: "number", str: "string", list: "list", dict: "mapping"}
+_MAX_REASON_LENGTH = 1000
+_MAX_DEPTH = 100
+
+
+class InvalidRuleError(SettingsError):
+    """A rule is malformed, or cannot be applied to any node."""
+
+
+class UnknownKeyError(InvalidRuleError):
+    """No node in the rule's scope has its key."""
+
+
+class TypeMismatchError(InvalidRuleError):
+    """The value has another type than the one it replaces, and cannot be converted."""
+
+
+class RuleConflictError(InvalidRuleError):
+    """Two role rules disagree on a node that has both roles."""
+
+
+@dataclass(frozen=True)
+class Untyped:
+    """A value as typed on a command line: ``1.10`` is a string if it replaces a string, and a number otherwise."""
+
+    text: str = field(repr=False)
+
+    def parse(self) -> Json:
+        """Return the value on its own. Lists, mappings and quoted strings are YAML. Raises ``SettingsError``."""
+        if not self.text:
+            raise InvalidRuleError("the value is empty", way_out="write KEY='\"\"' for an empty string")
+        if self.text.startswith(_YAML_STARTS):
+            try:
+                return typed.load_yaml(self.text)
+            except ValueError as error:
+                raise InvalidRuleError(f"the value is invalid: {error}", way_out="quote it if it is a string") from None
+        return None if self.text == "null" else _parse_scalar(self.text)
+
+
+@dataclass(frozen=True)
+class Proposal:
+    """A rule that has not been validated yet.
+
+    Attributes:
+        text: The value as the user typed it, if it was ``Untyped``.
+        new_key: Accept a key that no node in the scope has.
+        new_node: Accept a node or role that has not been synced yet.
+        change_type: Keep the value's type even if it replaces a value of another type.
+    """
+
+    rule: Rule
+    text: str | None = field(default=None, repr=False)
+    new_key: bool = False
+    new_node: bool = False
+    change_type: bool = False
+
+
+def check_value(key: KeyPath, value: Json, *, sensitive: bool = False) -> None:
+    """Raise ``SettingsError`` for a value that is not JSON, contains a mask, or is an empty secret."""
+    name = format_key(key)
+    try:
+        typed.check_json(value)
+    except ValueError as error:
+        raise InvalidRuleError(f"the value of {name} is invalid: {error}", way_out="use JSON types only") from None
+    typed.check_texts(value)
+    # The rules document nests values further, and must stay readable.
+    if _measure_depth(value) > _MAX_DEPTH:
+        raise InvalidRuleError(f"the value of {name} is nested too deeply", way_out=f"use at most {_MAX_DEPTH} levels")
+    if contains_mask(dumps(value)):
+        raise InvalidRuleError(f"the value of {name} contains a mask instead of a secret", way_out="give the secret")
+    if (sensitive or is_secret_path(key)) and isinstance(value, str) and not value.strip():
+        raise InvalidRuleError(f"the secret value of {name} is empty", way_out="check the file or variable it is from")
+
+
+def _measure_depth(value: Json) -> int:
+    if not isinstance(value, (dict, list)):
+        return 0
+    return 1 + max(map(_measure_depth, value.values() if isinstance(value, dict) else value), default=0)
+
+
+def check_reason(reason: str | None) -> None:
+    """Raise ``SettingsError`` for a reason that cannot be stored."""
+    typed.check_texts(reason)
+    if len(reason or "") > _MAX_REASON_LENGTH:
+        raise InvalidRuleError("the reason is too long", way_out=f"use at most {_MAX_REASON_LENGTH} characters")
+
+
+def check_proposal(proposal: Proposal, inventory: Inventory, data_sources: Collection[str]) -> None:
+    """Run the checks that need no node's values. Raises ``SettingsError``."""
+    rule = proposal.rule
+    name = format_key(rule.key)
+    check_value(rule.key, rule.value, sensitive=rule.sensitive)
+    if rule.remove and len(rule.key) == 1:
+        raise InvalidRuleError(f"ConfigDB cannot remove the top-level key {name}", way_out="set it to null instead")
+    level_facts = [fact for _, template in inventory.addresses.levels for fact in path_template.parse(template).facts]
+    if rule.key[0] in {*_IDENTITY_FACTS, *level_facts} or is_overlapping(rule.key, PLUGIN_ENTRIES_KEY):
+        raise InvalidRuleError(f"{name} identifies the node and cannot be overridden", way_out="change it in Fuel")
+    if rule.data_source is not None and rule.data_source not in data_sources:
+        raise InvalidRuleError(
+            f"there is no data source {rule.data_source!r}",
+            way_out=f"{did_you_mean(rule.data_source, data_sources)}available: {', '.join(sorted(data_sources))}",
+        )
+    if rule.scope.kind != "all" and not proposal.new_node:
+        find = inventory.find_by_role if rule.scope.kind == "role" else inventory.resolve
+        try:
+            find(rule.scope.name)
+        except UnknownNodeError as error:
+            raise replace(error, way_out=f"{error.way_out}; use --new-node if it will be added later") from None
+
+
+def fit_to_nodes(
+    proposal: Proposal, nodes: Sequence[NodeData], rules: Iterable[Rule], now: datetime, samples: Iterable[Document]
+) -> Rule:
+    """Check a proposal against the nodes in its scope, and return its rule with the type of the value it replaces.
+
+    Args:
+        rules: The current rules. A key that one of them added exists, too.
+        samples: Documents in which to find similar keys. Read only if the key is unknown.
+
+    Raises ``InvalidRuleError``.
+    """
+    rule = proposal.rule
+    name, top_key = format_key(rule.key), rule.key[0]
+    related = [other for other in rules if other.key[0] == top_key]
+    replaced_values, failures = [], []
+    for data in nodes:
+        in_force = select_rules(related, data.node, now)
+        earlier = [other for other in in_force if other.precedence < rule.precedence]
+        failures.append(apply_rules(data, top_key, [*earlier, rule])[1].get(rule))
+        replaced_value = next(_iter_replaced_values(data, rule, in_force), ABSENT)
+        if replaced_value is not ABSENT:
+            replaced_values.append(replaced_value)
+    if failures and all(failures):
+        raise InvalidRuleError(
+            f"{name} cannot be overridden because of {failures[0]}",
+            way_out="check the key with `configdb-sync lookup`; a list can only be replaced whole",
+        )
+    if nodes and not replaced_values and not proposal.new_key:
+        suggestions = " or ".join(suggest_keys(samples, rule.key))
+        hint = f"did you mean {suggestions}? " if suggestions else ""
+        raise UnknownKeyError(f"the key {name} does not exist for {rule.scope}", way_out=f"{hint}--new-key adds it")
+    if proposal.change_type:
+        return rule
+    return replace(rule, value=convert_value(rule.key, rule.value, replaced_values, proposal.text))
+
+
+def _iter_replaced_values(data: NodeData, rule: Rule, in_force: Sequence[Rule]) -> Iterator[Json]:
+    """Yield a node's values for a rule's key: Fuel's in lookup order, then those that overrides added."""
+    top_key = rule.key[0]
+    raw_blocks = {raw.address.data_source: raw.value for raw in data.raw if raw.address.key == top_key}
+    for blocks in (get_blocks(data.values, top_key), apply_rules(data, top_key, in_force)[0], raw_blocks):
+        for source in (rule.data_source, *data.hierarchy, *blocks):
+            if source in blocks and (value := get_value(blocks[source], rule.key[1:])) is not ABSENT:
+                yield value
+
+
+def convert_value(key: KeyPath, value: Json, replaced_values: Sequence[Json], text: str | None = None) -> Json:
+    """Return ``value`` with the type of the values it replaces. Null replaces, and is replaced by, any type.
+
+    ``text`` is the value as the user typed it. Raises ``TypeMismatchError`` unless the conversion is unambiguous.
+    """
+    types = {_TYPE_NAMES[type(old)] for old in replaced_values if old is not None and old is not ABSENT}
+    if value is None or not types:
+        return value
+    if _TYPE_NAMES[type(value)] in types:
+        if not isinstance(value, dict):
+            return value
+        return {
+            name: convert_value((*key, name), child, [get_value(old, (name,)) for old in replaced_values])
+            for name, child in value.items()
+        }
+    if types == {"string"} and isinstance(value, (bool, int, float)):
+        return text or dumps(value)
+    if isinstance(value, str) and types == {_TYPE_NAMES[type(scalar := _parse_scalar(value))]}:
+        return scalar
+    expected = " or ".join(sorted(types))
+    raise TypeMismatchError(
+        f"{format_key(key)} is a {expected}, but the new value is a {_TYPE_NAMES[type(value)]}",
+        way_out=f"give a {expected}, or use --change-type",
+    )
+
+
+def _parse_scalar(text: str) -> Json:
+    if match := _NUMBER.fullmatch(text):
+        return float(text) if match[1] else int(text)
+    return _BOOLEANS.get(text.lower(), text)
+
+
+def check_conflicts(rules: Sequence[Rule], added: Collection[Rule], nodes: Iterable[Node], now: datetime) -> None:
+    """Raise ``RuleConflictError`` if an added rule conflicts with another on a node, now or after a rule expires."""
+    top_keys = {rule.key[0] for rule in added if rule.scope.kind == "role"}
+    related = [rule for rule in rules if rule.key[0] in top_keys]
+    examples = {tuple(select_rules(related, node, now)): node for node in nodes}
+    for in_force, node in examples.items():
+        for moment in sorted({now, *(rule.expires_at for rule in in_force if rule.expires_at)}):
+            for first, second in find_conflicts(select_rules(in_force, node, moment)):
+                if first in added or second in added:
+                    raise RuleConflictError(
+                        f"{first} conflicts with {second} on node {node.id}",
+                        way_out="give both roles the same value, or first set the key for the nodes that have both",
+                    )

@@ -1,0 +1,129 @@
+"""What plans, syncs, the watch and the override commands report about a node's overrides."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass
+from datetime import datetime
+from enum import StrEnum
+
+from configdb_sync.hiera.arrangement import BASE_SOURCES
+from configdb_sync.hiera.keys import KeyPath, format_key
+from configdb_sync.inventory.keys import find_changed_paths, get_value
+from configdb_sync.jsonvalues import ABSENT, Document, same
+from configdb_sync.names import place_of
+from configdb_sync.overrides.derived_values import DERIVED_KEYS, GLOBALS, find_stale_copies
+from configdb_sync.overrides.expiry import format_time
+from configdb_sync.overrides.ledger import CopiedValue, HeldBackValue, compute_digest
+from configdb_sync.overrides.node_data import Documents, NodeData, RawOverride
+from configdb_sync.overrides.rendering import Rendering
+from configdb_sync.overrides.rules import Rule
+from configdb_sync.overrides.states import State, compute_state
+
+
+class WarningKind(StrEnum):
+    """The subject of a warning."""
+
+    BLOCKED = "blocked"
+    SHADOWED = "shadowed"
+    EXPIRED = "expired"
+    HELD_BACK = "held-back"
+    GLOBALS_INPUT = "globals-input"
+    GLOBALS_STALE = "globals-stale"
+    ORPHANED = "orphaned"
+
+
+@dataclass(frozen=True)
+class OverrideWarning:
+    """Something about an override that its author should know. The message names keys, never values."""
+
+    kind: WarningKind
+    key: KeyPath
+    message: str
+
+
+def check_states(rendering: Rendering) -> Iterator[OverrideWarning]:
+    """Yield a warning for each override that has no effect. A more specific rule winning is normal, and is omitted."""
+    overrides: list[Rule | RawOverride] = [*rendering.rules, *rendering.data.raw]
+    for override in overrides:
+        node_state = compute_state(rendering, override)
+        if node_state.has_effect or node_state.winner is not None:
+            continue
+        kind = WarningKind.BLOCKED if node_state.state is State.BLOCKED else WarningKind.SHADOWED
+        if isinstance(override, Rule):
+            yield OverrideWarning(kind, override.key, f"{override} is {node_state}")
+        else:
+            source, levels, key = override.address
+            subject = f"the raw override of {format_key([key])} in {source} at {place_of(levels)}"
+            yield OverrideWarning(kind, (key,), f"{subject} is {node_state}")
+
+
+def check_expiry(
+    rendering: Rendering, rules: Iterable[Rule], files: Documents, now: datetime
+) -> Iterator[OverrideWarning]:
+    """Yield a warning for each expired rule whose key is about to change in the node's files (U27)."""
+    synced_keys = {entry.key for entry in rendering.data.ledger.synced}
+    for rule in rules:
+        if not (rule.is_expired(now) and rule.key in synced_keys and rule.scope.matches(rendering.data.node)):
+            continue
+        for source, document in files.items():
+            value = get_value(document, rule.key)
+            # Deeper rules may have changed parts of a mapping.
+            is_from_rule = isinstance(rule.value, dict) or same(value, rule.target)
+            if is_from_rule and not same(value, get_value(rendering.effective, (source, *rule.key))):
+                message = f"{rule} expired at {format_time(rule.expires_at or now)}"
+                yield OverrideWarning(WarningKind.EXPIRED, rule.key, message)
+                break
+
+
+def check_globals_inputs(
+    before: Documents, after: Documents, copies: Iterable[CopiedValue] = ()
+) -> Iterator[OverrideWarning]:
+    """Yield a warning for each input of Fuel's ``globals`` task that differs between two versions of a node's data.
+
+    The inputs are those of ``DERIVED_KEYS``, and the keys that the task is known to have made ``copies`` of.
+    """
+    inputs = {copy.input_key[0]: (f"{copy.key[0]} in {GLOBALS}",) for copy in sorted(copies)} | dict(DERIVED_KEYS)
+    for key, derived_keys in inputs.items():
+        if any(not same(get_value(before, (source, key)), get_value(after, (source, key))) for source in BASE_SOURCES):
+            message = f"Fuel's globals task must run: it computes {', '.join(derived_keys)} from {key}"
+            yield OverrideWarning(WarningKind.GLOBALS_INPUT, (key,), message)
+
+
+def check_stale_values(rendering: Rendering) -> Iterator[OverrideWarning]:
+    """Yield a warning for each outdated value that a raw override, or the ``globals`` task, keeps on the node."""
+    ledger = rendering.data.ledger
+    for source, key, _ in sorted(ledger.held_back):
+        message = (
+            f"a raw override in {source} holds back Fuel's change to {format_key(key)};"
+            " `configdb-sync override adopt` turns it into rules"
+        )
+        yield OverrideWarning(WarningKind.HELD_BACK, key, message)
+    for copy in find_stale_copies(ledger.copied, rendering.effective):
+        message = (
+            f"Fuel's globals task must run: {format_key(copy.key)} in {GLOBALS} still comes from an earlier override"
+            f" of {format_key(copy.input_key)}"
+        )
+        yield OverrideWarning(WarningKind.GLOBALS_STALE, copy.key, message)
+
+
+def find_held_back(data: NodeData, override: RawOverride, previous_values: Document) -> Iterator[HeldBackValue]:
+    """Yield the leaves of a raw override that repeated Fuel's value until Fuel changed it.
+
+    ``previous_values`` are the node's values of the data source as last uploaded.
+    """
+    source, _, top_key = override.address
+    values = data.values[source]
+    keys = {
+        entry.key
+        for entry in data.ledger.held_back
+        if (entry.data_source, entry.key[0]) == (source, top_key)
+        and entry.digest == compute_digest(get_value(override.value, entry.key[1:]))
+    }
+    for key in find_changed_paths(previous_values.get(top_key, ABSENT), values.get(top_key, ABSENT), (top_key,)):
+        if same(get_value(override.value, key[1:]), get_value(previous_values, key)):
+            keys.add(key)
+    for key in keys:
+        held_value = get_value(override.value, key[1:])
+        if not same(held_value, get_value(values, key)):
+            yield HeldBackValue(source, key, compute_digest(held_value))

@@ -1,0 +1,102 @@
+"""The part of a run that renders override rules for a node and keeps its ledger (U32)."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Collection, Iterator, Mapping
+from dataclasses import replace
+from datetime import datetime
+
+from configdb_sync.hiera.arrangement import BASE_SOURCES
+from configdb_sync.hiera.keys import format_key
+from configdb_sync.inventory.keys import find_changed_paths, get_value
+from configdb_sync.inventory.nodes import Inventory, Node
+from configdb_sync.jsonvalues import value_digest
+from configdb_sync.masking import Masker
+from configdb_sync.names import format_names, place_of
+from configdb_sync.overrides.derived_values import GLOBALS, find_copies, is_present
+from configdb_sync.overrides.ledger import HeldBackValue, Ledger
+from configdb_sync.overrides.node_data import Documents, NodeData
+from configdb_sync.overrides.rules import RuleSet, select_rules
+from configdb_sync.overrides.storage import OverrideStorage, check_rules_exist
+from configdb_sync.overrides.warnings import OverrideWarning, WarningKind, find_held_back
+from configdb_sync.store.records import Record
+
+_ORPHAN_HINT = "use `configdb-sync node replace` or `configdb-sync node forget`"
+
+
+class RunRules:
+    """The rules as one run sees them. Expiry is judged once, at ``now``, for all nodes. Thread-safe."""
+
+    def __init__(self, storage: OverrideStorage, masker: Masker, now: datetime) -> None:
+        self._storage = storage
+        self._lock = threading.Lock()
+        self.now = now
+        self.rule_set = storage.read_rules()
+        self.masker = self.rule_set.extend_masker(masker)
+
+    def refresh(self, ledger: Ledger) -> RuleSet:
+        """Return the rules to render for a node. Raises ``DamagedRulesError`` if they have been lost.
+
+        They are read again if another master has rendered a newer revision, which this run must not undo.
+        """
+        with self._lock:
+            if ledger.revision > self.rule_set.revision:
+                self.rule_set = self._storage.read_rules()
+                self.masker = self.rule_set.extend_masker(self.masker)
+            check_rules_exist(self.rule_set, ledger)
+            return self.rule_set
+
+    def compute_digest(self, node: Node, rule_set: RuleSet | None = None) -> str:
+        """Return a digest of the rules in force on a node, for its fingerprint."""
+        return value_digest([rule.digest for rule in select_rules((rule_set or self.rule_set).rules, node, self.now)])
+
+
+def track_stale_values(data: NodeData, previous: Documents, records: Mapping[str, Record]) -> Ledger:
+    """Return the node's ledger, updated with what this run's uploads reveal.
+
+    Args:
+        previous: The stored values of the data sources that are about to be uploaded.
+        records: What earlier runs wrote to the node's files, by data source.
+    """
+    held_back: set[HeldBackValue] = set()
+    for override in data.raw:
+        source = override.address.data_source
+        if override.hidden_by is None:
+            held_back.update(find_held_back(data, override, previous.get(source, data.values[source])))
+    copied = {copy for copy in data.ledger.copied if is_present(copy, data.values)}
+    for source in records.keys() & BASE_SOURCES if GLOBALS in previous else ():
+        for top_key, hidden in records[source].hidden.items():
+            for block in hidden.ours:
+                for key in find_changed_paths(hidden.values, block, (top_key,)):
+                    value = get_value(block, key[1:])
+                    copied.update(find_copies(source, key, value, previous[GLOBALS], data.values[GLOBALS]))
+    return replace(data.ledger, held_back=frozenset(held_back), copied=frozenset(copied))
+
+
+def find_orphans(
+    storage: OverrideStorage,
+    inventory: Inventory,
+    rules: RunRules,
+    present: Collection[Node],
+    node_ids: Collection[str],
+) -> Iterator[OverrideWarning]:
+    """Yield a warning for the overrides of each node that is not in the environment.
+
+    ``node_ids`` are all of the environment's nodes, and ``present`` those that the run examined.
+    """
+    for rule in rules.rule_set.rules:
+        if rule.scope.kind == "node" and rule.scope.name not in node_ids and not rule.is_expired(rules.now):
+            yield OverrideWarning(WarningKind.ORPHANED, rule.key, f"{rule} reaches no node; {_ORPHAN_HINT}")
+    addresses = inventory.addresses
+    values = {node.id: node.levels[-1][1] for node in (*inventory.nodes, *present)}
+    occupied = {values.get(node_id) or addresses.value_of(node_id, None) for node_id in node_ids}
+    if None in occupied:
+        return  # Any raw override might belong to the node whose level is unknown.
+    for levels in (*(node.levels for node in inventory.nodes), *inventory.vacant_levels):
+        name, value = levels[-1]
+        if name == addresses.node_level and value not in occupied:
+            keys = sorted({(override.address.key,) for override in storage.read_raw_overrides(levels)})
+            if keys:
+                subject = f"the raw overrides of {format_names(map(format_key, keys))} at {place_of(levels)}"
+                yield OverrideWarning(WarningKind.ORPHANED, keys[0], f"{subject} reach no node; {_ORPHAN_HINT}")
