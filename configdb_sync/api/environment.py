@@ -11,6 +11,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Literal
 
+from configdb_sync.api.overrides import Overrides
 from configdb_sync.api.session import Session
 from configdb_sync.clock import new_run_id
 
@@ -32,6 +33,11 @@ class Environment:
     session: Session = field(repr=False)
     source: str | Path | None = None
 
+    @property
+    def overrides(self) -> Overrides:
+        """The environment's override rules."""
+        return Overrides(self.id, self.session)
+
     def plan(
         self,
         *,
@@ -51,7 +57,7 @@ class Environment:
 
         options = runs.build_options(self.session.settings, self.id, nodes=nodes, accept=accept)
         with runs.open_run(self.session, self.source, options, listener) as run:
-            return run.plan()
+            return runs.PrintablePlan(**vars(run.plan()))
 
     def sync(
         self,
@@ -90,4 +96,4 @@ class Environment:
         with supervise(job), runs.open_run(session, self.source, options, listener, on_note) as run:
             report = job.execute(run)
         job.update_dashboard_link()
-        return report
+        return runs.PrintableReport(**vars(report))

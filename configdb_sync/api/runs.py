@@ -17,6 +17,8 @@ from configdb_sync.settings import Settings
 from configdb_sync.store.runs import About
 from configdb_sync.sync.decide import Accept
 from configdb_sync.sync.limits import STAGE_LIMIT, Deadline
+from configdb_sync.sync.plan import Plan
+from configdb_sync.sync.render.text import plan_lines, report_lines
 from configdb_sync.sync.report import ProgressListener, Report, RunProgress
 from configdb_sync.sync.run import Run, RunSession
 from configdb_sync.sync.run_options import RunOptions, Stage
@@ -26,6 +28,20 @@ _LOG = logging.getLogger(__name__)
 _LINK_UPDATE_SECONDS = 75.0
 """The longest that a dashboard link update can take: seven requests to a slow Keystone and a slow Nailgun."""
 _ACCEPT = {None: Accept.NEITHER, "node": Accept.NODE, "configdb": Accept.CONFIGDB}
+
+
+class PrintablePlan(Plan):
+    """A plan whose ``str`` is what ``configdb-sync plan`` prints."""
+
+    def __str__(self) -> str:
+        return "\n".join(plan_lines(self))
+
+
+class PrintableReport(Report):
+    """A report whose ``str`` is what ``configdb-sync sync`` prints."""
+
+    def __str__(self) -> str:
+        return "\n".join(report_lines(self))
 
 
 def build_options(

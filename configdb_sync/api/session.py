@@ -13,7 +13,6 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import configdb_sync
-from configdb_sync.addresses import Addresses
 from configdb_sync.api.embedded import EMBEDDED, connect_embedded
 from configdb_sync.clock import Clock, SystemClock, new_run_id
 from configdb_sync.configdb.client import ConfigDBClient
@@ -23,6 +22,8 @@ from configdb_sync.errors import ProductError
 from configdb_sync.http.session import RetryPolicy
 from configdb_sync.http.transport import TransferLimits
 from configdb_sync.http.trust import Trust
+from configdb_sync.inventory.nodes import Inventory
+from configdb_sync.inventory.storage import load_inventory
 from configdb_sync.masking import Masker
 from configdb_sync.nodes.node_files import shown
 from configdb_sync.plugin.fuel_settings import NAME, Master, Section, add_master_defaults, plugin_layers, without_login
@@ -35,7 +36,6 @@ from configdb_sync.store.opening import open_store
 
 if TYPE_CHECKING:
     from configdb_sync.nailgun.client import NailgunClient
-    from configdb_sync.overrides.note_store import NoteStore
     from configdb_sync.store.versions import VersionStore
     from configdb_sync.tenants.registry import Registry
 
@@ -142,15 +142,12 @@ class Session:
         with closing(self.records()) as database:
             return names_seen(database, environment)
 
-    def identity_of(self, environment: int, fqdn: str) -> str:
-        """Return the identity of the node that earlier runs saw under this FQDN. Raises ``SettingsError``."""
-        return Addresses(environment).named_value(fqdn, lambda: self.seen(environment))
-
-    def addresses(self, client: ConfigDBClient, environment: int) -> Addresses:
-        """Return the places of an environment's nodes, by the levels noted in ConfigDB, else by the settings."""
-        from configdb_sync.sync import standing_overrides
-
-        return standing_overrides.addresses_of(client, environment, self.settings.levels)
+    def load_inventory(self, client: ConfigDBClient, environment_id: int) -> Inventory:
+        """Return an environment's nodes. Raises ``UnknownNameError`` if it does not exist, and ``ConfigDBError``."""
+        settings, fqdns = self.settings, self.seen(environment_id)
+        return load_inventory(
+            client, environment_id, levels=settings.levels, data_sources=settings.data_sources, fqdns=fqdns
+        )
 
     def nailgun(self, *, hasty: bool = False) -> NailgunClient | None:
         """Return a client of the Nailgun that the settings name, None if they name none.
@@ -185,14 +182,6 @@ class Session:
         with closing(self.versions) as versions, self._connect(author, policy) as client:
             client.observe(recorder(versions, client.base, author))
             yield client
-
-    @contextmanager
-    def notes(self, client: ConfigDBClient) -> Iterator[NoteStore]:
-        """Yield the notes on overrides in a client's ConfigDB (U27)."""
-        from configdb_sync.overrides.note_store import NoteStore
-
-        with closing(self.records()) as database:
-            yield NoteStore(client, database)
 
     def _connect(self, author: ChangeAuthor, policy: RetryPolicy | None) -> ConfigDBClient:
         settings = self.settings

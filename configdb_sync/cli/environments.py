@@ -62,7 +62,7 @@ def status(
 
     Says how many findings of `watch` are open. `configdb-sync watch --last` lists them.
     """
-    from configdb_sync.overrides.notes import parse_duration
+    from configdb_sync.overrides.expiry import parse_duration
     from configdb_sync.status_page.api import StatusApi
     from configdb_sync.status_page.queries import History
     from configdb_sync.tenants.requests import ApiLimits, Context
@@ -179,7 +179,7 @@ def runs(
 
     Lists active and past runs, the newest first. RUN is the beginning of a run's ID, or `last`.
     """
-    from configdb_sync.overrides.notes import parse_duration
+    from configdb_sync.overrides.expiry import parse_duration
     from configdb_sync.store.runs import PastRuns
     from configdb_sync.sync.render.json_values import run_json
     from configdb_sync.sync.render.text import run_lines, runs_lines

@@ -14,7 +14,7 @@ import click
 
 from configdb_sync.cli.options import format_option
 from configdb_sync.cli.output import show_json
-from configdb_sync.configdb.edits import shown_key
+from configdb_sync.hiera.keys import format_key
 from configdb_sync.jsonvalues import Json, dumps
 from configdb_sync.names import one_line
 
@@ -136,7 +136,7 @@ def _field(entry: Json, name: str) -> Any:
         if not isinstance(found, dict) or part not in found:
             return _ABSENT
         found = found[part]
-    return shown_key(found) if name == "key" and isinstance(found, list) else found
+    return format_key(found) if name == "key" and isinstance(found, list) else found
 
 
 def _text(value: Any, *, for_people: bool = False) -> str:

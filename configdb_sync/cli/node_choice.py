@@ -60,9 +60,9 @@ class NamedNodes:
             if not found:
                 raise
         if len(found) > 1:
-            from configdb_sync.sync.render.wording import shortened
+            from configdb_sync.names import format_names
 
-            raise SettingsError(f"nodes {shortened(found)} are all named {name!r}", way_out="give their IDs")
+            raise SettingsError(f"nodes {format_names(found)} are all named {name!r}", way_out="give their IDs")
         return self.paths[found[0]]
 
     def known(self, name: str) -> tuple[str, LevelPath]:

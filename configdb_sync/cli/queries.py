@@ -25,9 +25,9 @@ from configdb_sync.cli.options import (
     with_session,
 )
 from configdb_sync.cli.output import show_note
-from configdb_sync.configdb.edits import shown_key
 from configdb_sync.errors import DocumentError, NodeError, SettingsError, UnknownNameError
 from configdb_sync.exits import Exit
+from configdb_sync.hiera.keys import format_key
 from configdb_sync.jsonvalues import ABSENT, Json, canonical
 
 if TYPE_CHECKING:
@@ -165,7 +165,7 @@ def find_keys(
     else:
         for hit in hits:
             text = _text(session.masker.shown(hit.path, hit.value))
-            click.echo(f"{hit.data_source}  {shown_key(hit.path)} = {text}  ({_nodes(hit.nodes)})")
+            click.echo(f"{hit.data_source}  {format_key(hit.path)} = {text}  ({_nodes(hit.nodes)})")
         if not hits:
             # The value may be a secret: whoever looks for it knows it, others read logs.
             value_too = "" if value is None else " with that value"
@@ -345,7 +345,7 @@ def _show_explanation(said: Explanation, path: Sequence[str | int], masker: Mask
     if form != "plain":
         click.echo(typed.text(whole, form))
         return
-    key = shown_key([str(part) for part in path])
+    key = format_key([str(part) for part in path])
     click.echo(f"{key} on node {said.node}: {_text(whole['value']) if whole['found'] else 'not found'}")
     for layer in whole["layers"]:
         value = _text(layer["value"]) if "value" in layer else "(its block lacks this key)"
@@ -354,7 +354,7 @@ def _show_explanation(said: Explanation, path: Sequence[str | int], masker: Mask
 
 def _show_groups(found: Sequence[Difference], masker: Masker) -> None:
     for one in found:
-        click.echo(f"{one.data_source}  {shown_key(one.path) if one.path else '(whole)'}")
+        click.echo(f"{one.data_source}  {format_key(one.path) if one.path else '(whole)'}")
         for group in one.groups:
             click.echo(f"  {_value(group, one, masker)}  ({_nodes(group.nodes)})")
 
@@ -366,7 +366,7 @@ def _show_pairs(
         _show_differences(output, pairs, numbers, masker)
         return
     for pair in pairs:
-        click.echo(f"{pair[0].data_source}  {shown_key(pair[0].path)}")
+        click.echo(f"{pair[0].data_source}  {format_key(pair[0].path)}")
         for number, one in zip(numbers, pair, strict=True):
             for group in one.groups:
                 click.echo(f"  environment {number}: {_value(group, one, masker)}  ({_nodes(group.nodes)})")

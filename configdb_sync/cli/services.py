@@ -204,7 +204,7 @@ def _whole(texts: Iterable[str | None]) -> tuple[str | None, ...] | None:
 
 def _timer(options: Mapping[str, Any]) -> str | None:
     """Return the drop-in of a timer, None if its interval isn't set. Raises ``SettingsError``."""
-    from configdb_sync.overrides.notes import parse_duration
+    from configdb_sync.overrides.expiry import parse_duration
 
     interval = options.get("interval")
     return None if interval is None else units.timer_drop_in(parse_duration(interval, "interval").total_seconds())

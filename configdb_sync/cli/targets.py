@@ -23,9 +23,10 @@ from configdb_sync.cli.options import (
     with_session,
 )
 from configdb_sync.cli.output import show_note
-from configdb_sync.configdb import edits, typed
-from configdb_sync.configdb.edits import KeyPath
+from configdb_sync.configdb import typed
 from configdb_sync.errors import SettingsError
+from configdb_sync.hiera.keys import KeyPath, format_key
+from configdb_sync.inventory.keys import parse_key
 from configdb_sync.jsonvalues import Json
 from configdb_sync.names import RECORDS, LevelPath, one_line
 
@@ -95,7 +96,7 @@ class ValueTarget:
             raise SettingsError("--all-nodes excludes --node and --role", way_out="give one of them")
         if key is None:
             raise SettingsError("--all-nodes needs one key", way_out="name it with --key")
-        return edits.parse_key(key)
+        return parse_key(key)
 
 
 def target_options(function: Callable[..., Any]) -> Callable[..., Any]:
@@ -218,14 +219,14 @@ def one_or_all(key: str | None, *, whole: bool, what: str) -> KeyPath | None:
     """Return the path that ``--key`` names, or None for ``--all-keys``: one of the two must be given."""
     if (key is None) != whole:
         raise SettingsError("give either --key or --all-keys", way_out=f"--all-keys selects all {what} of this level")
-    return None if key is None else edits.parse_key(key)
+    return None if key is None else parse_key(key)
 
 
 def read_value(
     key: str | None, *, value: str | None, value_file: Path | None, type_name: str | None
 ) -> tuple[KeyPath | None, Json]:
     """Return the path and the value that the options give; no secret from the command line (Y20)."""
-    path = None if key is None else edits.parse_key(key)
+    path = None if key is None else parse_key(key)
     found = _given(path, value, value_file, type_name)
     typed.check_texts([*(path or ()), found])
     return path, found
@@ -254,7 +255,7 @@ def _on_command_line(value: Json, path: KeyPath) -> Json:
     for leaf, content in typed.leaves(value, path):
         if masking.is_secret_path(leaf) and content is not None and not isinstance(content, bool):
             raise SettingsError(
-                f"{edits.shown_key(leaf)} is a secret, and other users can see a command line",
+                f"{format_key(leaf)} is a secret, and other users can see a command line",
                 way_out="give it by --value-file FILE, or --value-file - for standard input",
             )
     return value
@@ -269,11 +270,11 @@ def parse_setting(text: str) -> tuple[KeyPath, Json]:
     key, equals, value = text.partition("]=" if as_list else "=")
     if not equals or not key or not value:
         raise SettingsError("--set needs KEY=VALUE", way_out="like --set debug=true; an empty text is KEY=''")
-    path = edits.parse_key(f"{key}]" if as_list else key)
+    path = parse_key(f"{key}]" if as_list else key)
     try:
         found = typed.parse(value, "yaml")
     except SettingsError as error:
-        raise SettingsError(f"--set {edits.shown_key(path)}: {error.what}", way_out="the value is YAML") from None
+        raise SettingsError(f"--set {format_key(path)}: {error.what}", way_out="the value is YAML") from None
     typed.check_texts([*path, found])
     return path, _on_command_line(found, path)
 

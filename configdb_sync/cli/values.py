@@ -26,8 +26,9 @@ from configdb_sync.cli.targets import (
     warn_of_node,
 )
 from configdb_sync.configdb import edits, typed
-from configdb_sync.configdb.edits import KeyPath
 from configdb_sync.errors import SettingsError
+from configdb_sync.hiera.keys import KeyPath, format_key
+from configdb_sync.inventory.keys import parse_key
 from configdb_sync.names import RECORDS, place_of
 
 if TYPE_CHECKING:
@@ -60,7 +61,7 @@ def get_value(target: ValueTarget, *, key: str | None, form: str, show_lookup: b
         raise SettingsError(
             "--show-lookup shows merged data; it excludes --values and --overrides", way_out="give one of them"
         )
-    path = None if key is None else edits.parse_key(key)
+    path = None if key is None else parse_key(key)
     by_level = bool(target.levels) or kind is not None or show_lookup
     if path is not None and not show_lookup and not (target.data_source and by_level):
         _show_places(target, path, form, kind)
@@ -73,7 +74,7 @@ def get_value(target: ValueTarget, *, key: str | None, form: str, show_lookup: b
             found = client.lookup(place.env, place.levels, place.definition)
             if path is not None:
                 value = edits.get({name: pair[0] for name, pair in found.items()}, path)
-                found = {edits.shown_key(path): (value, found[path[0]][1])}
+                found = {format_key(path): (value, found[path[0]][1])}
             click.echo(typed.lookup_text(found, form))
             return
         if kind is None:
@@ -92,9 +93,10 @@ def _show_places(target: ValueTarget, path: KeyPath, form: str, kind: str | None
     """Print where a key is: in all data sources unless one is named, at all levels or those on the way to one."""
     from configdb_sync.cli.node_choice import all_places
     from configdb_sync.configdb import changes
+    from configdb_sync.names import format_names
     from configdb_sync.queries.key_places import KINDS, alike, find_places
     from configdb_sync.sync.diff import shown_value
-    from configdb_sync.sync.render.wording import key_text, shortened
+    from configdb_sync.sync.render.wording import key_text
 
     session, environment = target.session, target.environment
     with session.client() as client:
@@ -112,8 +114,8 @@ def _show_places(target: ValueTarget, path: KeyPath, form: str, kind: str | None
     if not found:
         where = target.data_source or "any data source"
         raise edits.NoSuchKeyError(
-            f"there is no key {edits.shown_key(path)} in {where} at {'that level' if target.levels else 'any level'}",
-            way_out=f"configdb-sync find {edits.shown_key(path)} --env {environment} shows keys that end like it",
+            f"there is no key {format_key(path)} in {where} at {'that level' if target.levels else 'any level'}",
+            way_out=f"configdb-sync find {format_key(path)} --env {environment} shows keys that end like it",
         )
     if form != "plain":
         listed = [
@@ -129,7 +131,11 @@ def _show_places(target: ValueTarget, path: KeyPath, form: str, kind: str | None
         return
     for group in alike(found):
         one = group[0]
-        at = "the root" if not one.levels else f"{one.levels[-1][0]} {shortened(each.levels[-1][1] for each in group)}"
+        at = (
+            "the root"
+            if not one.levels
+            else f"{one.levels[-1][0]} {format_names(each.levels[-1][1] for each in group)}"
+        )
         value = shown_value(path, one.value, session.masker)
         click.echo(f"{one.data_source}  {key_text(path)} = {value}  ({one.kind} at {at})")
 

@@ -81,7 +81,7 @@ def watch(
     with another code if an environment could not be looked at. Writes to no node and changes nothing in ConfigDB,
     unless --apply is given.
     """
-    from configdb_sync.overrides.notes import parse_duration
+    from configdb_sync.overrides.expiry import parse_duration
 
     pause = None if interval is None else parse_duration(interval, "--interval")
     most = None if jitter is None else parse_duration(jitter, "--jitter")
@@ -143,7 +143,7 @@ class _Watcher:
 
     def look(self, output: ListOutput) -> Exit:
         """Look at all environments once and show what is found. Raises ``BusyError`` if another one is at work."""
-        from configdb_sync.overrides.notes import parse_duration
+        from configdb_sync.overrides.expiry import parse_duration
         from configdb_sync.watch.findings import APPLIED
         from configdb_sync.watch.round import Watch, WatchLimits
 
@@ -261,7 +261,7 @@ def _show(shown: list[tuple[WatchRound, tuple[KeptFinding, ...]]], output: ListO
 
 
 def _lines(done: WatchRound, found: tuple[KeptFinding, ...]) -> Iterator[str]:
-    from configdb_sync.overrides.notes import time_text
+    from configdb_sync.overrides.expiry import format_time
     from configdb_sync.store.findings import SKIPPED
 
     count = f"{len(found)} finding{'' if len(found) == 1 else 's'}" if found else "nothing to report"
@@ -269,7 +269,7 @@ def _lines(done: WatchRound, found: tuple[KeptFinding, ...]) -> Iterator[str]:
     yield f"environment {done.environment}: {'left alone, ' if why else ''}{count}{why}"
     for one in found:
         finding = one.finding
-        yield f"  {finding.kind.value}: {_place(finding)}{finding.text}; since {time_text(one.first_seen)}"
+        yield f"  {finding.kind.value}: {_place(finding)}{finding.text}; since {format_time(one.first_seen)}"
 
 
 def _place(finding: Finding) -> str:

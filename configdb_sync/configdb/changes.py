@@ -8,7 +8,6 @@ from typing import TypeAlias
 
 from configdb_sync.configdb import edits
 from configdb_sync.configdb.client import ConfigDBClient
-from configdb_sync.configdb.edits import KeyPath
 from configdb_sync.configdb.model import (
     OVERRIDES,
     VALUES,
@@ -19,6 +18,7 @@ from configdb_sync.configdb.model import (
     ServerKind,
 )
 from configdb_sync.errors import ConflictError, PreconditionError, ProductError, SettingsError, UnknownNameError
+from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.jsonvalues import Json, same
 from configdb_sync.names import LevelPath, did_you_mean
 

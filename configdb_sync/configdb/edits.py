@@ -6,17 +6,10 @@ top-level key, as it stands where the change is made, with the one leaf set.
 
 from __future__ import annotations
 
-import json
-from collections.abc import Sequence
-from typing import TypeAlias
-
 from configdb_sync.errors import SettingsError
+from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.jsonvalues import Document, Json, same
 from configdb_sync.names import did_you_mean
-
-KeyPath: TypeAlias = tuple[str, ...]
-"""Keys from a document's top level down; an item of a list by its index, as text."""
-
 
 ALL_OVERRIDES = "`configdb-sync overrides` lists the overrides of an environment"
 """The way out for whoever looks for an override in the wrong place."""
@@ -30,31 +23,6 @@ class NotOverriddenError(SettingsError):
     """The key whose override was to be removed has none."""
 
 
-def parse_key(text: str) -> KeyPath:
-    """Return the path of ``a.b``, or of a JSON list of texts for keys that hold dots: ``["DEFAULT/x", "a.b"]``.
-
-    Raises ``SettingsError`` for an empty key or a list of something else.
-    """
-    if text.startswith("["):
-        try:
-            found = json.loads(text)
-        except (ValueError, RecursionError):
-            found = None
-        if not isinstance(found, list) or not found or not all(isinstance(part, str) for part in found):
-            raise SettingsError(f"key {text!r} is no JSON list of texts", way_out='like ["DEFAULT/x", "a.b"]')
-        return tuple(found)
-    path = tuple(text.split("."))
-    if "" in path:
-        raise SettingsError(f"key {text!r} has an empty part", way_out='for keys with dots: ["a.b", "c"]')
-    return path
-
-
-def shown_key(path: Sequence[str]) -> str:
-    """Return the text of a path that ``parse_key`` reads back."""
-    plain = bool(path) and all(part and "." not in part for part in path) and not path[0].startswith("[")
-    return ".".join(path) if plain else json.dumps(list(path), ensure_ascii=False)
-
-
 def get(document: Document, path: KeyPath) -> Json:
     """Return the value at ``path``; ``NoSuchKeyError`` if there is none."""
     here: Json = document
@@ -64,7 +32,7 @@ def get(document: Document, path: KeyPath) -> Json:
         elif isinstance(here, list) and (index := _index(here, part)) is not None:
             here = here[index]
         else:
-            raise NoSuchKeyError(f"there is no key {shown_key(path[: depth + 1])}", way_out=_offer(here, part))
+            raise NoSuchKeyError(f"there is no key {format_key(path[: depth + 1])}", way_out=_offer(here, part))
     return here
 
 
@@ -106,25 +74,25 @@ def free(overrides: Document, beneath: Document, path: KeyPath) -> dict[str, Jso
     """
     top, rest = path[0], path[1:]
     if top not in overrides:
-        raise NotOverriddenError(f"{shown_key(path)} isn't overridden", way_out=_overridden(overrides))
+        raise NotOverriddenError(f"{format_key(path)} isn't overridden", way_out=_overridden(overrides))
     if not rest:
         return dict(_without(overrides, path))
     if not has(overrides, path):
         if not has(beneath, path):
             raise NotOverriddenError(
-                f"{shown_key(path)} isn't overridden, there is no such key", way_out=_overridden(overrides)
+                f"{format_key(path)} isn't overridden, there is no such key", way_out=_overridden(overrides)
             )
         try:
             freed: Json = _set(overrides[top], rest, get(beneath, path), path)
         except NoSuchKeyError:
             raise NotOverriddenError(
-                f"{top} is overridden as a whole, by something that holds no {shown_key(path)}",
-                way_out=f"rm-override --key {shown_key((top,))} takes that override",
+                f"{top} is overridden as a whole, by something that holds no {format_key(path)}",
+                way_out=f"rm-override --key {format_key((top,))} takes that override",
             ) from None
     elif has(beneath, path):
         if same(get(overrides, path), get(beneath, path)):
             raise NotOverriddenError(
-                f"the override of {top} leaves {shown_key(path)} as it is",
+                f"the override of {top} leaves {format_key(path)} as it is",
                 way_out=_leaves(overrides[top], beneath.get(top), top),
             )
         freed = _set(overrides[top], rest, get(beneath, path), path)
@@ -161,7 +129,7 @@ def _set(block: Json, rest: KeyPath, value: Json, path: KeyPath) -> Json:
         return [*block[:index], _set(block[index], deeper, value, path), *block[index + 1 :]]
     place = path[: len(path) - len(rest)]
     kind = "a list without that index" if isinstance(block, list) else "no mapping"
-    raise NoSuchKeyError(f"{shown_key(path)} can't be set: {shown_key(place)} is {kind}", way_out=_offer(block))
+    raise NoSuchKeyError(f"{format_key(path)} can't be set: {format_key(place)} is {kind}", way_out=_offer(block))
 
 
 def _without(here: Json, path: KeyPath) -> Json:
@@ -210,5 +178,5 @@ def _overridden(overrides: Document) -> str:
 
 
 def _leaves(block: Json, beneath: Json, top: str) -> str:
-    leaves = [shown_key((top, *leaf)) for leaf in changed_leaves(beneath, block)]
+    leaves = [format_key((top, *leaf)) for leaf in changed_leaves(beneath, block)]
     return f"overridden there: {', '.join(leaves[:12])}" if leaves else f"rm-override --key {top} takes the block"

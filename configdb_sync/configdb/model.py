@@ -11,7 +11,7 @@ from enum import Enum
 from typing import Any, TypeAlias
 
 from configdb_sync.configdb import edits
-from configdb_sync.configdb.edits import KeyPath
+from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.http.json_bodies import a_list, an_object, kind_of, texts
 from configdb_sync.jsonvalues import Json
 from configdb_sync.names import LevelPath, place_of

@@ -11,8 +11,8 @@ from typing import Any
 import yaml
 
 from configdb_sync import jsonvalues
-from configdb_sync.configdb.edits import shown_key
 from configdb_sync.errors import SettingsError
+from configdb_sync.hiera.keys import format_key
 from configdb_sync.jsonvalues import Json, is_unicode
 
 FORMATS = ("plain", "json", "yaml")
@@ -166,7 +166,7 @@ def lookup_text(found: Mapping[str, tuple[Json, str]], form: str) -> str:
 
 def shown_path(path: Sequence[str]) -> str:
     """Return a path fit for a terminal, readable by ``edits.parse_key`` where it is printable."""
-    shown = shown_key(path)
+    shown = format_key(path)
     return "".join(character if character.isprintable() else "?" for character in shown)
 
 

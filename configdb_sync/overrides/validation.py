@@ -14,7 +14,7 @@ from configdb_sync.hiera.data_source_config import PLUGIN_ENTRIES_KEY
 from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.inventory.keys import get_value, is_overlapping, suggest_keys
 from configdb_sync.inventory.nodes import Inventory, Node, UnknownNodeError
-from configdb_sync.jsonvalues import ABSENT, Document, Json, dumps
+from configdb_sync.jsonvalues import ABSENT, Document, Json, Slot, dumps
 from configdb_sync.masking import contains_mask, is_secret_path
 from configdb_sync.names import did_you_mean
 from configdb_sync.overrides.node_data import NodeData
@@ -65,8 +65,29 @@ class Untyped:
 
 
 @dataclass(frozen=True)
+class Secret:
+    """A value that is masked wherever it is shown, whatever its key is called."""
+
+    value: Json = field(repr=False)
+
+
+def unwrap_value(key: KeyPath, given: Secret | Untyped | Slot) -> tuple[Slot, str | None]:
+    """Return a checked value, and its text if it was ``Untyped``. Raises ``SettingsError``."""
+    value = given.value if isinstance(given, Secret) else given
+    text = None
+    if isinstance(value, Untyped):
+        try:
+            value, text = value.parse(), value.text
+        except InvalidRuleError as error:
+            raise replace(error, what=f"{format_key(key)}: {error.what}") from None
+    if value is not ABSENT:
+        check_value(key, value, sensitive=isinstance(given, Secret))
+    return value, text
+
+
+@dataclass(frozen=True)
 class Proposal:
-    """A rule that has not been validated yet.
+    """A rule that has not been checked against the nodes yet. Its value comes from ``unwrap_value``.
 
     Attributes:
         text: The value as the user typed it, if it was ``Untyped``.
@@ -116,7 +137,6 @@ def check_proposal(proposal: Proposal, inventory: Inventory, data_sources: Colle
     """Run the checks that need no node's values. Raises ``SettingsError``."""
     rule = proposal.rule
     name = format_key(rule.key)
-    check_value(rule.key, rule.value, sensitive=rule.sensitive)
     if rule.remove and len(rule.key) == 1:
         raise InvalidRuleError(f"ConfigDB cannot remove the top-level key {name}", way_out="set it to null instead")
     level_facts = [fact for _, template in inventory.addresses.levels for fact in path_template.parse(template).facts]

@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
 from configdb_sync.configdb import edits
-from configdb_sync.configdb.edits import KeyPath
+from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.jsonvalues import ABSENT, Document, Json, canonical, same
 
 Settings = Mapping[str, Document]

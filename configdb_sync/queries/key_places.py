@@ -8,8 +8,8 @@ from dataclasses import dataclass, field
 
 from configdb_sync.configdb import edits
 from configdb_sync.configdb.client import ConfigDBClient
-from configdb_sync.configdb.edits import KeyPath
 from configdb_sync.configdb.model import OVERRIDES, VALUES, Definition
+from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.jsonvalues import ABSENT, EMPTY_DIGEST, Json, Slot, canonical
 from configdb_sync.names import LevelPath
 

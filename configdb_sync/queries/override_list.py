@@ -10,9 +10,9 @@ from typing import Self, TypeAlias
 
 from configdb_sync.configdb import changes, edits
 from configdb_sync.configdb.client import ConfigDBClient
-from configdb_sync.configdb.edits import KeyPath, shown_key
 from configdb_sync.configdb.model import OVERRIDES, KeyEffect, OverrideNote, ServerKind
 from configdb_sync.hiera.arrangement import NodeSettings
+from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.jsonvalues import Json, dumps
 from configdb_sync.masking import Masker
 from configdb_sync.names import LevelPath, levels_of, one_line, place_of
@@ -115,7 +115,7 @@ def _keys(overrides: dict[str, Json]) -> tuple[KeyEffect, ...]:
 
 
 def _line(note: Note, value: Json) -> str:
-    return f"{shown_key(note.path)} = {one_line(dumps(value), _SHOWN)}, {note.about}"
+    return f"{format_key(note.path)} = {one_line(dumps(value), _SHOWN)}, {note.about}"
 
 
 def with_unread(

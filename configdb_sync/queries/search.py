@@ -8,8 +8,8 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from functools import lru_cache
 
-from configdb_sync.configdb.edits import KeyPath
 from configdb_sync.errors import SettingsError
+from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.jsonvalues import ABSENT, Json, Slot, canonical, loads, same
 from configdb_sync.masking import Masker
 

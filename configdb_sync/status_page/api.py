@@ -20,7 +20,7 @@ from configdb_sync.configdb.model import OVERRIDES, VALUES
 from configdb_sync.configdb.model import DocumentAddress as Document
 from configdb_sync.errors import MissingError, NodeError, ProductError, SettingsError
 from configdb_sync.hiera.lookup import HieraLookupError, Merge, parse_key
-from configdb_sync.overrides.notes import parse_duration
+from configdb_sync.overrides.expiry import parse_duration
 from configdb_sync.queries import explanation
 from configdb_sync.queries.node_settings import read_settings
 from configdb_sync.queries.override_list import ListedOverride

@@ -12,9 +12,9 @@ from typing import Any
 
 from configdb_sync.addresses import Addresses
 from configdb_sync.configdb.client import ConfigDBClient
-from configdb_sync.configdb.edits import shown_key
 from configdb_sync.configdb.model import OverrideNote
 from configdb_sync.errors import UnsupportedError
+from configdb_sync.hiera.keys import format_key
 from configdb_sync.names import levels_of, natural_key, place_of
 from configdb_sync.overrides.note_store import NoteStore
 from configdb_sync.queries.override_list import ListedOverride, effect_text, listed_overrides
@@ -72,7 +72,7 @@ def override_items(
             continue
         for key in document.keys:
             # A document is that of its innermost level.
-            watched = unread.get((document.data_source, place_of(levels[-1:]), shown_key((key.key,))), "")
+            watched = unread.get((document.data_source, place_of(levels[-1:]), format_key((key.key,))), "")
             shared = {
                 "level": dict(levels),
                 "data_source": document.data_source,

@@ -7,8 +7,8 @@ from collections.abc import Iterable, Iterator, Mapping
 from datetime import datetime
 from typing import Any
 
-from configdb_sync.configdb.edits import shown_key
 from configdb_sync.errors import UnsupportedError
+from configdb_sync.hiera.keys import format_key
 from configdb_sync.names import levels_of
 from configdb_sync.status_page.api import StatusApi
 from configdb_sync.status_page.html import value_text
@@ -100,7 +100,7 @@ def _changes(api: StatusApi, number: int, since: datetime) -> Iterator[str]:
             why = f": {code(version['comment'])}" if version["comment"] else ""
             for change in version["changes"] or ():
                 values = " -> ".join(part or "nothing" for part in (change["before"], change["after"]))
-                key = shown_key(tuple(change["key"]))
+                key = format_key(tuple(change["key"]))
                 yield f"{code(f'{key}: {values}')} in {code(where)}, {about}{why}"
         if older:
             yield f"and older changes of {code(where)}"
@@ -122,7 +122,7 @@ def _override(item: Mapping[str, Any]) -> str:
     value = f" = {value_text(item['value'])}" if "value" in item else ""
     where = f"{item['data_source']} at {level_name(item['level']) or 'the root'}"
     reason = f", {code(item['reason'])}" if item["reason"] else ""
-    return f"{code(shown_key(tuple(item['key'])) + value)} in {code(where)}, {code(item['author'] or '?')}{reason}"
+    return f"{code(format_key(tuple(item['key'])) + value)} in {code(where)}, {code(item['author'] or '?')}{reason}"
 
 
 def _finding(item: Mapping[str, Any]) -> str:

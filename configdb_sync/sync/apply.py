@@ -11,10 +11,11 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 
 from configdb_sync import failpoints
-from configdb_sync.configdb import changes, edits
+from configdb_sync.configdb import changes
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.model import OVERRIDES, VALUES, DocumentAddress, DocumentEdit, Etags
 from configdb_sync.errors import AmbiguousError, NodeFileError, ProductError, UnexpectedAnswerError
+from configdb_sync.hiera.keys import format_key
 from configdb_sync.jsonvalues import EMPTY_DIGEST, Document, Json, document_digest, dumps, same
 from configdb_sync.names import LevelPath
 from configdb_sync.overrides.ledger import Ledger
@@ -411,7 +412,7 @@ def _without_move(found: dict[str, Json], move: OverrideMove) -> dict[str, Json]
 
 
 def _move_origin(move: OverrideMove) -> str:
-    return edits.shown_key((move.folder, move.stem))
+    return format_key((move.folder, move.stem))
 
 
 def _move_comment(client: ConfigDBClient, source: DocumentAddress, move: OverrideMove) -> str:

@@ -13,8 +13,8 @@ from typing import Protocol
 from configdb_sync.errors import AccessError, ConfigDBError, ProductError, UnavailableError
 from configdb_sync.exits import Exit
 from configdb_sync.nailgun.roster import DEPLOYING, READY
-from configdb_sync.names import one_line
-from configdb_sync.sync.render.wording import count, format_warnings, shared_notes, shortened
+from configdb_sync.names import format_names, one_line
+from configdb_sync.sync.render.wording import count, format_warnings, shared_notes
 from configdb_sync.sync.report import Report
 from configdb_sync.sync.run_options import Stage
 
@@ -115,7 +115,7 @@ def stage_lines(report: Report, result: DeploymentResult) -> Iterator[str]:
     if len(report.problems) > SHOWN_PROBLEMS:
         yield f"... and {len(report.problems) - SHOWN_PROBLEMS} more: configdb-sync runs {report.run}"
     if report.not_attempted:
-        yield f"not worked on: {one_line(shortened(report.not_attempted), LONGEST)}"
+        yield f"not worked on: {one_line(format_names(report.not_attempted), LONGEST)}"
     if report.exit is Exit.OK and len(skipped) == len(report.nodes):
         yield f"warning: no node was synced: check the nodes with `configdb-sync doctor --env {report.environment}`"
     else:
@@ -124,7 +124,7 @@ def stage_lines(report: Report, result: DeploymentResult) -> Iterator[str]:
 
 def format_note(node_ids: Collection[str], note: str) -> str:
     """Return the log line for a note that applies to each of the given nodes."""
-    return one_line(f"note: {'node' if len(node_ids) == 1 else 'nodes'} {shortened(node_ids)}: {note}", LONGEST)
+    return one_line(f"note: {'node' if len(node_ids) == 1 else 'nodes'} {format_names(node_ids)}: {note}", LONGEST)
 
 
 def error_lines(error: ProductError, result: DeploymentResult) -> Iterator[str]:
@@ -146,7 +146,7 @@ def _what_to_do(report: Report) -> str:
             f"changes were withheld as unsafe: look at `configdb-sync plan --env {report.environment}`, allow exactly"
             f" these with `configdb-sync approve {report.unsafe_digest}`, and deploy again"
         )
-    failed = one_line(shortened(node.plan.node for node in report.nodes if node.problems), LONGEST)
+    failed = one_line(format_names(node.plan.node for node in report.nodes if node.problems), LONGEST)
     way = {
         Exit.ACCESS: "ConfigDB refused the credentials: correct them in the plugin's settings, and deploy again",
         Exit.CONFIGDB: "ConfigDB can't be reached or answers incorrectly: check that it runs, and deploy again",

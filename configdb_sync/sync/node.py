@@ -13,7 +13,7 @@ from configdb_sync.hiera import hierarchy
 from configdb_sync.hiera.arrangement import Arrangement
 from configdb_sync.hiera.data_sources import SUFFIX, NodeMap, map_node
 from configdb_sync.hiera.documents import HieraDocument, Reader
-from configdb_sync.hiera.layouts import facts_of, layout_of
+from configdb_sync.hiera.layouts import NodeFacts, facts_of, layout_of
 from configdb_sync.inventory.nodes import Node
 from configdb_sync.jsonvalues import EMPTY_DIGEST, Json
 from configdb_sync.masking import Masker
@@ -169,24 +169,7 @@ class Examiner:
         node = _Node(read, base, guard, records, remote, plan)
         wanted = tuple(dict.fromkeys([*mapped.sources, *(move.data_source for move in plan.moves)]))
         run.remote.want(wanted)
-        source_paths = self._paths(node, mapped)
-        readable = self._try_each(node, source_paths, partial(self._read_source, node))
-        own_base = {source.examined.path: source.meant.values for source in readable.values() if source}
-        with suppress(NodeError):
-            # Roles come from Fuel's values, so that a rule cannot change which rules apply.
-            facts = facts_of(layout, values | own_base)
-        plan.details = Node.from_facts(facts, levels)
-        rule_set, rendering = self._render(node, plan.details, {**mapped.sources, **source_paths}, readable)
-        decided = self._try_each(
-            node,
-            {name: source_paths[name] for name in readable},
-            lambda name, _: None if (source := readable[name]) is None else self._decide(node, source, rendering),
-        )
-        documents = tuple(document for document in decided.values() if document)
-        # An override is only moved together with its file.
-        plan.moves = tuple(move for move in plan.moves if move.data_source in decided)
-        if rendering is not None and run.source is None:
-            plan.warnings += self._check_overrides(rendering, rule_set, documents)
+        rule_set, rendering, documents = self._plan_documents(node, mapped, facts)
         fresh = records.unknown and not node.unrecorded
         return NodeWork(
             plan.build(),
@@ -202,6 +185,31 @@ class Examiner:
             rule_set,
             rendering,
         )
+
+    def _plan_documents(
+        self, node: _Node, mapped: NodeMap, facts: NodeFacts
+    ) -> tuple[RuleSet, Rendering | None, tuple[DocumentWork, ...]]:
+        """Find the node's own values in all documents, render the rules on them, and decide on each document."""
+        plan = node.plan
+        source_paths = self._paths(node, mapped)
+        readable = self._try_each(node, source_paths, partial(self._read_source, node))
+        own_base = {source.examined.path: source.meant.values for source in readable.values() if source}
+        with suppress(NodeError):
+            # Roles come from Fuel's values, so that a rule cannot change which rules apply.
+            facts = facts_of(node.guard.layout, {**node.guard.base, **own_base})
+        plan.details = Node.from_facts(facts, node.remote.levels)
+        rule_set, rendering = self._render(node, plan.details, {**mapped.sources, **source_paths}, readable)
+        decided = self._try_each(
+            node,
+            {name: source_paths[name] for name in readable},
+            lambda name, _: None if (source := readable[name]) is None else self._decide(node, source, rendering),
+        )
+        documents = tuple(document for document in decided.values() if document)
+        # An override is only moved together with its file.
+        plan.moves = tuple(move for move in plan.moves if move.data_source in decided)
+        if rendering is not None and self._run.source is None:
+            plan.warnings += self._check_overrides(rendering, rule_set, documents)
+        return rule_set, rendering, documents
 
     def _try_each(self, node: _Node, paths: Mapping[str, str], step: Callable[[str, str], T]) -> dict[str, T]:
         """Call ``step`` with each data source and its path. Failures go to the plan and are left out of the result."""

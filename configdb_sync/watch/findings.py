@@ -6,10 +6,10 @@ from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from datetime import datetime, timedelta
 
-from configdb_sync.configdb.edits import shown_key
 from configdb_sync.configdb.model import OverrideNote
 from configdb_sync.errors import BusError, ConfigDBError, NailgunError, ProductError, UnsafeError
 from configdb_sync.exits import Exit, exit_of
+from configdb_sync.hiera.keys import format_key
 from configdb_sync.names import levels_of, natural_key, one_line, place_of
 from configdb_sync.store.findings import READ_ELSEWHERE, Finding, FindingKind
 from configdb_sync.store.runs import AT_WORK, PastRun
@@ -142,9 +142,9 @@ def _changed(change: DocumentChange) -> tuple[str, int]:
         return "ConfigDB holds nothing of it yet", count
     texts = []
     if on_node:
-        texts.append(f"changed on the node: {named(map(shown_key, sorted(on_node)))}")
+        texts.append(f"changed on the node: {named(map(format_key, sorted(on_node)))}")
     if written - on_node:
-        texts.append(f"to be written to the node: {named(map(shown_key, sorted(written - on_node)))}")
+        texts.append(f"to be written to the node: {named(map(format_key, sorted(written - on_node)))}")
     return "; ".join(texts) or "the file is to be written anew", count
 
 
@@ -180,7 +180,7 @@ def _ended(plan: Plan) -> Iterator[Finding]:
             text,
             data_source=one.data_source,
             level=_innermost(one.level),
-            key=shown_key(one.key),
+            key=format_key(one.key),
         )
 
 
@@ -207,7 +207,7 @@ def _without_effect(plan: Plan, depth: int, listed: Iterable[OverrideNote]) -> I
     for (data_source, level, key), why in sorted(found.items()):
         text = f"the override has no effect: {why}"
         kind = FindingKind.OVERRIDE_WITHOUT_EFFECT
-        yield Finding(plan.environment, kind, text, data_source=data_source, level=level, key=shown_key((key,)))
+        yield Finding(plan.environment, kind, text, data_source=data_source, level=level, key=format_key((key,)))
     for orphan in plan.orphans:
         text = f"overrides of a node that is gone: {named(orphan.data_sources)}"
         yield Finding(

@@ -12,6 +12,8 @@ from hypothesis import strategies as st
 from configdb_sync.configdb import edits, level_merge
 from configdb_sync.configdb.edits import NoSuchKeyError, NotOverriddenError
 from configdb_sync.errors import SettingsError
+from configdb_sync.hiera.keys import format_key
+from configdb_sync.inventory.keys import parse_key
 from configdb_sync.jsonvalues import same
 
 KEYS = st.sampled_from(["a", "b", "c", "a.b", "0", ""])
@@ -30,17 +32,17 @@ def seen(values: dict[str, Any], overrides: dict[str, Any]) -> dict[str, Any]:
 
 @given(PATHS)
 def test_a_path_is_read_as_it_is_shown(path: tuple[str, ...]) -> None:
-    assert edits.parse_key(edits.shown_key(path)) == path
+    assert parse_key(format_key(path)) == path
 
 
 @given(st.text(max_size=12))
 def test_a_key_is_read_or_refused(text: str) -> None:
     try:
-        path = edits.parse_key(text)
+        path = parse_key(text)
     except SettingsError:
         return
     assert path
-    assert edits.parse_key(edits.shown_key(path)) == path
+    assert parse_key(format_key(path)) == path
 
 
 @pytest.mark.parametrize(
@@ -48,13 +50,13 @@ def test_a_key_is_read_or_refused(text: str) -> None:
     [("a", ("a",)), ("a.b.0", ("a", "b", "0")), ('["DEFAULT/x", "a.b"]', ("DEFAULT/x", "a.b")), ('[""]', ("",))],
 )
 def test_keys(text: str, path: tuple[str, ...]) -> None:
-    assert edits.parse_key(text) == path
+    assert parse_key(text) == path
 
 
 @pytest.mark.parametrize("text", ["", ".", "a.", "a..b", "[", "[]", "[1]", '["a", null]', "[" * 5000])
 def test_keys_that_are_none(text: str) -> None:
     with pytest.raises(SettingsError, match="key"):
-        edits.parse_key(text)
+        parse_key(text)
 
 
 @given(DOCUMENTS, DOCUMENTS, PATHS, VALUES)

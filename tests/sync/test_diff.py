@@ -7,12 +7,12 @@ from dataclasses import replace
 from datetime import UTC, datetime
 from typing import Any
 
+from configdb_sync.overrides.notes import Note
 from hypothesis import given
 from hypothesis import strategies as st
 
 from configdb_sync.jsonvalues import same, value_digest
 from configdb_sync.masking import Masker
-from configdb_sync.overrides.notes import Note
 from configdb_sync.sync.diff import LONGEST_SHOWN, changes, new_keys, noted, shown_value
 from configdb_sync.sync.render.wording import change_text
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from datetime import UTC, datetime
 
+from configdb_sync.sync.ineffective_overrides import IneffectiveOverride, IneffectiveReason
 from hypothesis import given
 from hypothesis import strategies as st
 from markdown_it import MarkdownIt
@@ -13,7 +14,6 @@ from configdb_sync import errors
 from configdb_sync.names import one_line
 from configdb_sync.sync.decide import Write
 from configdb_sync.sync.diff import LeafChange
-from configdb_sync.sync.ineffective_overrides import IneffectiveOverride, IneffectiveReason
 from configdb_sync.sync.plan import Digests, DocumentChange, EnvironmentChange, NodePlan, Plan
 from configdb_sync.sync.render.forms import lines
 from configdb_sync.sync.render.markdown import code, plan_markdown, report_markdown

@@ -12,9 +12,9 @@ from typing import Any
 import pytest
 import yaml
 
-from configdb_sync.configdb.edits import shown_key
 from configdb_sync.exits import Exit
 from configdb_sync.failpoints import TAKEOVER_NAMES, VARIABLE
+from configdb_sync.hiera.keys import format_key
 from tests.support import lcm, processes
 from tests.support.product import Product, contents
 from tests.support.taken_over import FILES, FOLDERS, FQDN, ROWS, Cloud, level, make
@@ -62,7 +62,7 @@ def test_an_override_of_a_file_in_a_folders_document_reaches_the_file(
     before, paths = contents(cloud.trees), cloud.paths()
     plan = cloud.plan()
     assert plan.code == Exit.OK
-    assert f"{shown_key((folder, stem))} at /nodes/1/ -> {data_source}" in plan.out
+    assert f"{format_key((folder, stem))} at /nodes/1/ -> {data_source}" in plan.out
     assert "taking over from fuel-plugin-lcm" in plan.out
     assert cloud.overrides(folder) == {stem: content}
     assert cloud.sync().code == Exit.OK

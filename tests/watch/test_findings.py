@@ -8,6 +8,8 @@ from datetime import UTC, datetime, timedelta
 from typing import Any
 
 import pytest
+from configdb_sync.sync.expiry import EndedOverride
+from configdb_sync.sync.ineffective_overrides import IneffectiveOverride, IneffectiveReason, Orphan
 
 from configdb_sync.configdb.model import KeyEffect, OverrideNote
 from configdb_sync.errors import AmbiguousError, BusError, NodeError, ProductError, UnavailableError, UnsafeError
@@ -17,8 +19,6 @@ from configdb_sync.store.findings import Finding, FindingKind
 from configdb_sync.store.runs import PastRun
 from configdb_sync.sync.decide import Write
 from configdb_sync.sync.diff import LeafChange
-from configdb_sync.sync.expiry import EndedOverride
-from configdb_sync.sync.ineffective_overrides import IneffectiveOverride, IneffectiveReason, Orphan
 from configdb_sync.sync.plan import Digests, DocumentChange, EnvironmentChange, NodePlan, Plan
 from configdb_sync.watch.findings import exit_of_findings, of_error, of_plan, of_runs, settles
 

@@ -11,7 +11,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from configdb_sync.errors import ProductError
-from configdb_sync.names import one_line
+from configdb_sync.names import format_names, one_line
 from configdb_sync.sync.decide import Write
 from configdb_sync.sync.diff import LeafChange
 from configdb_sync.sync.plan import DocumentChange, EnvironmentChange, NodePlan, Plan
@@ -24,7 +24,6 @@ from configdb_sync.sync.render.wording import (
     notes_of,
     on_nodes,
     shared_notes,
-    shortened,
     takeover_lines,
 )
 from configdb_sync.sync.report import Report
@@ -116,11 +115,11 @@ def _groups(nodes: Sequence[NodePlan]) -> Iterator[str]:
         yield ""
         yield f"### {code(group.name)}: {group.action}"
         yield ""
-        yield f"Nodes {code(shortened(group.nodes))}"
+        yield f"Nodes {code(format_names(group.nodes))}"
         yield ""
         changes = group.most_frequent
         for text, names in changes[:SHOWN_CHANGES]:
-            yield f"- {code(text)}{f', nodes {code(shortened(names))}' if names else ''}"
+            yield f"- {code(text)}{f', nodes {code(format_names(names))}' if names else ''}"
         if len(changes) > SHOWN_CHANGES:
             yield f"- ... and {len(changes) - SHOWN_CHANGES} more"
 

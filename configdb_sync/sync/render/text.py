@@ -10,7 +10,7 @@ from dataclasses import replace
 from typing import Any
 
 from configdb_sync.errors import ProductError
-from configdb_sync.names import one_line
+from configdb_sync.names import format_names, one_line
 from configdb_sync.store.runs import PastRun, RunNode
 from configdb_sync.sync.decide import Write
 from configdb_sync.sync.diff import LeafChange
@@ -25,7 +25,6 @@ from configdb_sync.sync.render.wording import (
     notes_of,
     on_nodes,
     shared_notes,
-    shortened,
     takeover_lines,
 )
 from configdb_sync.sync.report import Report
@@ -89,7 +88,7 @@ def report_lines(report: Report) -> Iterator[str]:
     yield from _listed("Warnings:", format_warnings(done))
     yield from _listed(f"Problems ({len(report.problems)}):", list(map(str, report.problems)))
     if report.not_attempted:
-        yield f"Not worked on: {shortened(report.not_attempted)}"
+        yield f"Not worked on: {format_names(report.not_attempted)}"
     if report.unsafe_digest:
         yield _withheld(report.unsafe_digest)
     yield ""
@@ -103,7 +102,7 @@ def summary(report: Report) -> str:
         return "all in step."
     if report.stopped is not None:
         return f"stopped before its end: {one_line(report.stopped.what)}. It is safe to run it again."
-    nodes = f"{count(len(failed), 'node')} with problems ({shortened(failed)})"
+    nodes = f"{count(len(failed), 'node')} with problems ({format_names(failed)})"
     return f"{nodes}, the others are in step. It is safe to run it again."
 
 
@@ -176,7 +175,7 @@ def group_lines(groups: Iterable[ChangeGroup]) -> Iterator[str]:
 def _unchanged(nodes: Sequence[NodePlan]) -> Iterator[str]:
     if nodes:
         yield ""
-        yield f"Nothing to do on {count(len(nodes), 'node')}: {shortened([node.node for node in nodes])}"
+        yield f"Nothing to do on {count(len(nodes), 'node')}: {format_names([node.node for node in nodes])}"
 
 
 def _listed(title: str, lines: Sequence[str]) -> Iterator[str]:

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 
-from configdb_sync.configdb.edits import shown_key
-from configdb_sync.names import one_line
+from configdb_sync.hiera.keys import format_key
+from configdb_sync.names import format_names, one_line
 from configdb_sync.overrides.warnings import OverrideWarning
 from configdb_sync.sync.diff import LeafChange
 from configdb_sync.sync.folder_documents import OverrideMove
@@ -20,15 +20,9 @@ def count(number: int, noun: str) -> str:
     return f"{number} {noun}" if number == 1 else f"{number} {noun}s"
 
 
-def shortened(names: Iterable[str]) -> str:
-    """Return names in a row, the first ten of them where they are more."""
-    listed = list(names)
-    return ", ".join(listed) if len(listed) <= 10 else f"{', '.join(listed[:10])}, ... ({len(listed)})"
-
-
 def key_text(path: Sequence[str]) -> str:
     """Return the name of a key, as ``--key`` takes it, on one line: ``rabbit.user``, or a JSON list of its parts."""
-    return one_line(shown_key(path))
+    return one_line(format_key(path))
 
 
 def change_text(change: LeafChange) -> str:
@@ -55,7 +49,7 @@ def shared_notes(nodes: Iterable[NodePlan], least: int = 2) -> dict[str, list[st
 
 def nodes_text(names: Sequence[str]) -> str:
     """Return ``node 7``, or ``nodes 1, 2, ... (12)``."""
-    return f"node{'' if len(names) == 1 else 's'} {shortened(names)}"
+    return f"node{'' if len(names) == 1 else 's'} {format_names(names)}"
 
 
 def on_nodes(lines: Mapping[str, Sequence[str]]) -> list[str]:

@@ -1,0 +1,33 @@
+"""Argument types that mean the same in every method of the API."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from typing import TypeAlias
+
+from configdb_sync.errors import SettingsError
+from configdb_sync.names import NAME_LIMIT
+
+Key: TypeAlias = str | Sequence[str]
+"""A key in Puppet's syntax (``a."b.c".d``), or its segments."""
+
+Names: TypeAlias = str | int | Iterable[str | int]
+"""One or more roles, or nodes by ID, ``node-<ID>``, FQDN, host name or name in the Fuel UI."""
+
+
+def parse_names(names: Names | None, kind: str) -> tuple[str, ...]:
+    """Return the distinct names, or none for None. ``kind`` is ``node`` or ``role``.
+
+    Raises ``SettingsError`` for an invalid name, and for an empty list, which must never mean all nodes.
+    """
+    if names is None:
+        return ()
+    distinct = tuple(dict.fromkeys(map(str, [names] if isinstance(names, (str, int)) else names)))
+    if not distinct:
+        raise SettingsError(f"the list of {kind}s is empty", way_out=f"name at least one {kind}")
+    for name in distinct:
+        if not name.strip() or not name.isprintable():
+            raise SettingsError(
+                f"{name[:NAME_LIMIT]!a} is not the name of a {kind}", way_out="see `configdb-sync node list`"
+            )
+    return distinct

@@ -1,0 +1,68 @@
+"""Connect an ``OverrideManager`` to a session's ConfigDB, lock and tenant registry."""
+
+from __future__ import annotations
+
+import socket
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, closing, contextmanager
+
+from configdb_sync.api.session import Session
+from configdb_sync.clock import new_run_id
+from configdb_sync.errors import ProductError
+from configdb_sync.overrides.manager import OverrideManager
+from configdb_sync.overrides.storage import OverrideStorage
+from configdb_sync.store.lease import lock_environment
+
+
+@contextmanager
+def open_manager(session: Session, environment_id: int, *, lock: bool = False) -> Iterator[OverrideManager]:
+    """Yield the manager of an environment's overrides.
+
+    Changes need ``lock``, which waits for the environment like a sync does. Raises ``BusyError`` if that takes too
+    long, and ``UnknownNameError`` if the environment does not exist.
+    """
+    with ExitStack() as stack:
+        client = stack.enter_context(session.client())
+        check_writable = stack.enter_context(_lock(session, environment_id)) if lock else lambda _: None
+        yield OverrideManager(
+            OverrideStorage.open(client, environment_id),
+            session.load_inventory(client, environment_id),
+            session.masker,
+            session.author,
+            session.clock.now(),
+            session.settings.keep_versions,
+            check_writable,
+        )
+
+
+@contextmanager
+def _lock(session: Session, environment_id: int) -> Iterator[Callable[[str], None]]:
+    """Lock an environment, and yield a function that raises if a data source must not be written."""
+    # Imported here because read-only commands do not need the tenant registry.
+    from configdb_sync.tenants.task import TaskOwners
+
+    settings = session.settings
+    with (
+        closing(session.records()) as database,
+        closing(session.registry()) as registry,
+        lock_environment(
+            database,
+            session.state.folder,
+            environment_id,
+            holder=new_run_id(),
+            host=socket.gethostname(),
+            wait=settings.wait,
+            clock=session.clock,
+        ) as lease,
+    ):
+        owners = TaskOwners(registry, session.clock, session.author)
+        tenant = owners.home(environment_id, None, settings.tenant)
+
+        def check_writable(data_source: str) -> None:
+            lease.check()
+            try:
+                owners.check(environment_id, data_source, tenant)
+            except ProductError as error:
+                raise error.located(data_source=data_source) from None
+
+        yield check_writable

@@ -1,0 +1,175 @@
+"""``Environment.overrides``: list and change override rules (U32, U35)."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from datetime import date, datetime, timedelta
+from typing import TypedDict, Unpack
+
+from configdb_sync.api.arguments import Key, Names, parse_names
+from configdb_sync.api.override_manager import open_manager
+from configdb_sync.api.session import Session
+from configdb_sync.errors import SettingsError
+from configdb_sync.inventory.keys import parse_key
+from configdb_sync.inventory.nodes import Inventory
+from configdb_sync.jsonvalues import ABSENT, Json
+from configdb_sync.overrides import edits
+from configdb_sync.overrides.expiry import format_time, parse_duration, parse_expiry
+from configdb_sync.overrides.manager import ChangeRequest
+from configdb_sync.overrides.results import ChangeResult, OverrideStatus
+from configdb_sync.overrides.rules import ALL_NODES, Rule, Scope
+from configdb_sync.overrides.validation import Proposal, Secret, unwrap_value
+
+REMOVE = ABSENT
+"""The value of a rule that removes its key."""
+
+
+class SetOptions(TypedDict, total=False):
+    """The keyword arguments of ``Overrides.set``."""
+
+    node: Names | None
+    role: Names | None
+    all_nodes: bool
+    reason: str | None
+    until: str | date | None
+    duration: str | timedelta | None
+    data_source: str | None
+    new_key: bool
+    new_node: bool
+    change_type: bool
+    dry_run: bool
+
+
+@dataclass(frozen=True)
+class Overrides:
+    """The overrides of one environment.
+
+    A method that changes rules makes one history entry, and renders the rules into ConfigDB at once. The nodes' files
+    change at the next sync. It raises ``SettingsError`` for invalid arguments, in which case nothing has changed,
+    ``BusyError`` if a sync keeps the environment locked, and ``ConfigDBError``.
+    """
+
+    environment_id: int
+    session: Session = field(repr=False)
+
+    def set(self, key: Key, value: Json, **options: Unpack[SetOptions]) -> ChangeResult:
+        """Override one key. See ``set_many`` for the options."""
+        return self.set_many([(key, value)], **options)
+
+    def set_many(
+        self,
+        values: Mapping[str, Json] | Sequence[tuple[Key, Json]],
+        *,
+        node: Names | None = None,
+        role: Names | None = None,
+        all_nodes: bool = False,
+        reason: str | None = None,
+        until: str | date | None = None,
+        duration: str | timedelta | None = None,
+        data_source: str | None = None,
+        new_key: bool = False,
+        new_node: bool = False,
+        change_type: bool = False,
+        dry_run: bool = False,
+    ) -> ChangeResult:
+        """Override several keys in one change (U25, U27).
+
+        Args:
+            values: JSON values by key. ``REMOVE`` removes a nested key, and ``Secret(value)`` is always masked.
+            node, role, all_nodes: The scope. Exactly one is required.
+            until, duration: Make the rules temporary. Times without an offset are in UTC.
+            data_source: Change only this data source, instead of all that Puppet reads the key from.
+            new_key: Accept keys that no node in the scope has.
+            new_node: Accept a node ID or role that has not been synced yet.
+            change_type: Do not convert values to the type of those they replace.
+            dry_run: Validate and return the result, but change nothing.
+        """
+        assignments = values.items() if isinstance(values, Mapping) else values
+        if not assignments:
+            raise SettingsError("no key was given", way_out="give at least one key and its value")
+        with open_manager(self.session, self.environment_id, lock=not dry_run) as manager:
+            expires_at = _compute_expiry(until, duration, manager.now)
+            scopes = _resolve_scopes(manager.inventory, node, role, all_nodes=all_nodes)
+            proposals = []
+            for key, given in assignments:
+                path = parse_key(key)
+                value, text = unwrap_value(path, given)
+                for scope in scopes:
+                    rule = Rule(
+                        scope=scope,
+                        key=path,
+                        value=None if value is REMOVE else value,
+                        remove=value is REMOVE,
+                        data_source=data_source,
+                        reason=reason,
+                        author=manager.author,
+                        created_at=manager.now,
+                        expires_at=expires_at,
+                        sensitive=isinstance(given, Secret),
+                    )
+                    proposals.append(Proposal(rule, text, new_key, new_node, change_type))
+            request = ChangeRequest("set", lambda current: edits.set_rules(current, proposals), reason)
+            return manager.change(request, dry_run=dry_run)
+
+    def unset(
+        self,
+        *keys: Key,
+        node: Names | None = None,
+        role: Names | None = None,
+        all_nodes: bool = False,
+        reason: str | None = None,
+        dry_run: bool = False,
+    ) -> ChangeResult:
+        """Remove the permanent and the temporary rule of each key in a scope.
+
+        Raises ``NoSuchRuleError`` for a key that has no rule in any of the given scopes.
+        """
+        paths = [parse_key(key) for key in keys]
+        if not paths:
+            raise SettingsError("no key was given", way_out="give at least one key")
+        with open_manager(self.session, self.environment_id, lock=not dry_run) as manager:
+            scopes = _resolve_scopes(manager.inventory, node, role, all_nodes=all_nodes)
+            request = ChangeRequest("unset", lambda current: edits.unset_rules(current, scopes, paths), reason)
+            return manager.change(request, dry_run=dry_run)
+
+    def list(
+        self, *, node: Names | None = None, role: Names | None = None, expiring: str | timedelta | None = None
+    ) -> Sequence[OverrideStatus]:
+        """Return the rules, followed by the raw overrides, each with its state on every node.
+
+        Args:
+            node, role: Only the overrides that apply to these nodes.
+            expiring: Only the rules that have expired, or expire within this time.
+        """
+        names, roles = parse_names(node, "node"), parse_names(role, "role")
+        with open_manager(self.session, self.environment_id) as manager:
+            deadline = _compute_expiry(None, expiring, manager.now)
+            statuses = manager.list_overrides(manager.inventory.select(names, roles) if names or roles else None)
+        if deadline is None:
+            return statuses
+        return [
+            status for status in statuses if isinstance(status.override, Rule) and status.override.is_expired(deadline)
+        ]
+
+
+def _resolve_scopes(inventory: Inventory, node: Names | None, role: Names | None, *, all_nodes: bool) -> list[Scope]:
+    if [node is not None, role is not None, bool(all_nodes)].count(True) != 1:
+        raise SettingsError("an override needs exactly one kind of scope", way_out="give --node, --role or --all")
+    scopes = [Scope("node", inventory.resolve_id(name)) for name in parse_names(node, "node")]
+    scopes += [Scope("role", name) for name in parse_names(role, "role")]
+    return [ALL_NODES] if all_nodes else list(dict.fromkeys(scopes))
+
+
+def _compute_expiry(until: str | date | None, duration: str | timedelta | None, now: datetime) -> datetime | None:
+    if until is not None and duration is not None:
+        raise SettingsError("both an expiry time and a duration were given", way_out="give only one of them")
+    if duration is not None:
+        expires_at = now + (parse_duration(duration, "the time span") if isinstance(duration, str) else duration)
+    elif until is not None:
+        expires_at = parse_expiry(until)
+    else:
+        return None
+    if expires_at <= now:
+        raise SettingsError(f"the expiry {format_time(expires_at)} is in the past", way_out="give a later time")
+    return expires_at

@@ -1,0 +1,36 @@
+"""How each operation changes the list of rules. No I/O."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+
+from configdb_sync.errors import SettingsError
+from configdb_sync.hiera.keys import KeyPath, format_key
+from configdb_sync.inventory.keys import is_overlapping
+from configdb_sync.names import did_you_mean, format_names
+from configdb_sync.overrides.rules import Rule, RuleSet, Scope
+from configdb_sync.overrides.validation import Proposal
+
+
+class NoSuchRuleError(SettingsError):
+    """The rule to remove does not exist."""
+
+
+def set_rules(current: RuleSet, proposals: Sequence[Proposal]) -> list[Rule | Proposal]:
+    """Add rules, dropping those that they replace."""
+    kept = [rule for rule in current.rules if not any(proposal.rule.replaces(rule) for proposal in proposals)]
+    return [*kept, *proposals]
+
+
+def unset_rules(current: RuleSet, scopes: Collection[Scope], keys: Collection[KeyPath]) -> list[Rule]:
+    """Remove the rules of these scopes and keys. Raises ``NoSuchRuleError`` for a key that has none."""
+    existing_keys = {rule.key for rule in current.rules if rule.scope in scopes}
+    for key in keys:
+        if key not in existing_keys:
+            related = format_names(str(rule) for rule in current.rules if is_overlapping(rule.key, key))
+            hint = f"there is {related}; " if related else did_you_mean(format_key(key), map(format_key, existing_keys))
+            raise NoSuchRuleError(
+                f"there is no rule on {format_key(key)} for {format_names(map(str, scopes))}",
+                way_out=f"{hint}`configdb-sync override list` shows rules and raw overrides",
+            )
+    return [rule for rule in current.rules if rule.scope not in scopes or rule.key not in keys]
