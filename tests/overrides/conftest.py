@@ -1,0 +1,67 @@
+"""A small cloud on each kind of ConfigDB.
+
+To run a test on one server only, mark it with ``@pytest.mark.parametrize("server", ["sqlite"])``.
+"""
+
+from __future__ import annotations
+
+import sqlite3
+import uuid
+from collections.abc import Iterator
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+
+from tests.peers import tuning_box
+from tests.support.cloud import DEFAULT_SETTINGS, Cloud
+from tests.support.product import Product
+
+
+@pytest.fixture(params=["sqlite", "postgresql", "tuning-box"])
+def server(request: pytest.FixtureRequest) -> str:
+    """The kind of ConfigDB."""
+    return str(request.param)
+
+
+@pytest.fixture(scope="session")
+def tuning_box_server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[str, Path]]:
+    """The URL and database of a tuning-box that tests may empty."""
+    if reason := tuning_box.unavailable():
+        pytest.skip(reason)
+    database = tmp_path_factory.mktemp("tuning-box") / "configdb.sqlite"
+    with tuning_box.running(f"sqlite:///{database}", "/api/v1/config") as url:
+        yield url, database
+
+
+@pytest.fixture
+def server_settings(server: str, request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[dict[str, str]]:
+    """The settings that select an empty ConfigDB outside the state directory."""
+    if server == "sqlite":
+        yield {"configdb_database": f"sqlite:///{tmp_path}/configdb.sqlite"}
+    elif server == "postgresql":
+        cluster, name = request.getfixturevalue("cluster"), f"cloud_{uuid.uuid4().hex}"
+        yield {"configdb_database": cluster.create(name)}
+        cluster.drop(name)
+    else:
+        url, database = request.getfixturevalue("tuning_box_server")
+        with closing(sqlite3.connect(database)) as connection, connection:
+            for (table,) in connection.execute("SELECT name FROM sqlite_master WHERE type = 'table'").fetchall():
+                connection.execute(f"DELETE FROM {table}")
+        yield {"configdb": url}
+
+
+@pytest.fixture
+def empty_cloud(server_settings: dict[str, str], product: Product, tmp_path: Path) -> Iterator[Cloud]:
+    """A cloud that has no nodes and was never synced."""
+    with closing(Cloud(tmp_path / "nodes", product, {**DEFAULT_SETTINGS, **server_settings})) as cloud:
+        yield cloud
+
+
+@pytest.fixture
+def cloud(empty_cloud: Cloud) -> Cloud:
+    """Environment 5 after its first sync. Node 1 is the primary controller, and node 2 is a compute."""
+    empty_cloud.add_node(1, "primary-controller")
+    empty_cloud.add_node(2, "compute")
+    empty_cloud.sync()
+    return empty_cloud

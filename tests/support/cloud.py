@@ -1,0 +1,167 @@
+"""A small Fuel environment with a master, for tests of overrides."""
+
+from __future__ import annotations
+
+import shutil
+from collections.abc import Iterator, Sequence
+from contextlib import ExitStack, contextmanager
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+from typing import Any
+
+import pytest
+import yaml
+
+from configdb_sync.api import Environment, Workspace, session
+from configdb_sync.configdb.client import ConfigDBClient
+from configdb_sync.hiera.data_source_config import DEFAULT
+from configdb_sync.hiera.layouts import Layout
+from configdb_sync.names import LevelPath
+from configdb_sync.overrides.storage import OverrideStorage
+from configdb_sync.sync.report import Report
+from tests.support.clocks import ManualClock
+from tests.support.product import Product, Result
+
+ENVIRONMENT_ID = 5
+DATA_SOURCES = ("override/node", "globals", "astute")
+"""The data sources that a cloud keeps, besides families such as ``plugins/*``. Each one costs requests."""
+
+DEFAULT_SETTINGS = {
+    "parallel": 1,
+    "data_sources": [
+        f"-{source.name}"
+        for source in DEFAULT[Layout.FUEL9]
+        if not source.is_family and source.name not in DATA_SOURCES
+    ],
+}
+
+
+@dataclass
+class Cloud:
+    """Node trees in Fuel 9's layout, a ConfigDB, and a master's state directory.
+
+    Attributes:
+        root: The directory of node trees.
+        product: Holds the state directory, and records the requests to an embedded ConfigDB.
+        settings: The settings of both ``env`` and ``cli``. A test may change them at any time.
+        clock: The clock of both. It starts on 2026-01-01 UTC.
+    """
+
+    root: Path
+    product: Product
+    settings: dict[str, Any]
+    clock: ManualClock = field(default_factory=ManualClock)
+    environment_id: int = ENVIRONMENT_ID
+    _workspaces: ExitStack = field(default_factory=ExitStack)
+
+    def close(self) -> None:
+        """Close the workspaces of all masters."""
+        self._workspaces.close()
+
+    @property
+    def is_tuning_box(self) -> bool:
+        """Whether ConfigDB is tuning-box, which has no versions and no conditional writes."""
+        return "configdb" in self.settings
+
+    @property
+    def env(self) -> Environment:
+        """The environment in a new workspace, whose author is ``alice``."""
+        workspace = Workspace(self.product.state, author="alice", clock=self.clock, **self.settings)
+        return self._workspaces.enter_context(workspace).environment(self.environment_id, self.root)
+
+    def cli(self, *arguments: object, stdin: str = "") -> Result:
+        """Run a command. It needs neither ``--env`` nor, after the first sync, a source."""
+        settings_file = self.product.state.with_suffix(".yaml")
+        settings_file.touch(0o600)
+        settings_file.write_text(yaml.safe_dump({"env": self.environment_id, **self.settings}))
+        with pytest.MonkeyPatch.context() as patch:
+            patch.setenv("CONFIGDB_SYNC_SETTINGS", str(settings_file))
+            patch.setattr(session, "SystemClock", lambda: self.clock)
+            return self.product(*arguments, stdin=stdin)
+
+    def sync(self, **options: Any) -> Report:
+        """Run a sync, which must succeed."""
+        report = self.env.sync(**options)
+        assert report.exit == 0, str(report)
+        return report
+
+    def add_master(self, name: str = "second-master") -> Cloud:
+        """Return this cloud as seen by a master that shares only ConfigDB and the nodes."""
+        return replace(self, product=Product(self.product.state.with_name(name)), settings=dict(self.settings))
+
+    def add_node(self, node_id: int, *roles: str, **values: Any) -> None:
+        """Create a node, by default a compute. ``values`` are added to its ``astute``."""
+        roles = roles or ("compute",)
+        astute = {
+            "uid": str(node_id),
+            "fqdn": f"node-{node_id}.example.com",
+            "user_node_name": f"Server {node_id}",
+            "deployment_id": self.environment_id,
+            "role": roles[0],
+            "roles": list(roles),
+            "workers": 2,
+            "nova": {"db_password": "old", "port": 1},
+        }
+        self.write(node_id, "astute", astute | values)
+
+    def remove_node(self, node_id: int) -> None:
+        """Delete a node's tree."""
+        shutil.rmtree(self.root / f"node-{node_id}")
+
+    def path(self, node_id: int, source: str = "astute") -> Path:
+        """Return the path of a data source's file."""
+        name = f"{source}/node-{node_id}.example.com" if source == "override/node" else source
+        return self.root / f"node-{node_id}/etc/hiera/{name}.yaml"
+
+    def read(self, node_id: int, source: str = "astute") -> dict[str, Any]:
+        """Return the contents of a file, or ``{}`` if it does not exist."""
+        path = self.path(node_id, source)
+        return (yaml.safe_load(path.read_text()) or {}) if path.exists() else {}
+
+    def read_key(self, key: str, node_ids: Sequence[int] = (1, 2)) -> list[Any]:
+        """Return a top-level key of ``astute`` on several nodes."""
+        return [self.read(node_id).get(key) for node_id in node_ids]
+
+    def write(self, node_id: int, source: str, document: dict[str, Any]) -> bytes:
+        """Write a whole file as Fuel does, and return its bytes."""
+        content = yaml.safe_dump(document, explicit_start=True, sort_keys=False).encode()
+        for path in (self.path(node_id, source), self._get_original_path(node_id, source)):
+            path.parent.mkdir(parents=True, exist_ok=True)
+            path.write_bytes(content)
+        return content
+
+    def rewrite(self, node_id: int, source: str = "astute", **values: Any) -> bytes:
+        """Write Fuel's last version of a file again, without overrides and with these top-level keys changed."""
+        return self.write(node_id, source, (yaml.safe_load(self.read_original(node_id, source)) or {}) | values)
+
+    def read_original(self, node_id: int, source: str = "astute") -> bytes:
+        """Return what Fuel last wrote to a file, if anything."""
+        path = self._get_original_path(node_id, source)
+        return path.read_bytes() if path.exists() else b""
+
+    def read_effective(self, node_id: int, source: str = "astute") -> dict[str, Any]:
+        """Return ConfigDB's ``values?effective``."""
+        with self._open_document(node_id, source) as (client, levels, definition):
+            return client.effective(self.environment_id, levels, definition)
+
+    def read_overrides(self, node_id: int | None, source: str = "astute") -> dict[str, Any]:
+        """Return the override document of a node, or of the environment for None."""
+        with self._open_document(node_id, source) as (client, levels, definition):
+            return client.overrides(self.environment_id, levels, definition)
+
+    def put_overrides(self, node_id: int | None, source: str, document: dict[str, Any]) -> None:
+        """Replace an override document through the ConfigDB API, as another tool would."""
+        with self._open_document(node_id, source) as (client, levels, definition):
+            client.put_overrides(self.environment_id, levels, definition, document)
+
+    @contextmanager
+    def _open_document(self, node_id: int | None, source: str) -> Iterator[tuple[ConfigDBClient, LevelPath, int]]:
+        current = self.env.session
+        with current.client() as client:
+            levels: LevelPath = ()
+            if node_id is not None:
+                levels = current.load_inventory(client, self.environment_id).resolve(str(node_id)).levels
+            yield client, levels, OverrideStorage.open(client, self.environment_id).definitions[source]
+
+    def _get_original_path(self, node_id: int, source: str) -> Path:
+        return self.root / f"node-{node_id}/fuel-originals/{source}"
