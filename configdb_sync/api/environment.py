@@ -38,6 +38,12 @@ class Environment:
         """The environment's override rules."""
         return Overrides(self.id, self.session)
 
+    def check_source(self) -> None:
+        """Raise ``ProductError`` unless a sync could reach the nodes' files. Nothing is changed."""
+        from configdb_sync.api import runs
+
+        runs.check_source(self.session, self.source, runs.build_options(self.session.settings, self.id))
+
     def plan(
         self,
         *,

@@ -10,7 +10,7 @@ from contextlib import closing, contextmanager, suppress
 from pathlib import Path
 
 from configdb_sync.api.session import Session
-from configdb_sync.api.sources import find_last_source, open_source
+from configdb_sync.api.sources import NAILGUN, find_last_source, open_source
 from configdb_sync.errors import ProductError, SettingsError
 from configdb_sync.plugin.dashboard_link import settle_link
 from configdb_sync.settings import Settings
@@ -71,6 +71,16 @@ def build_options(
     )
     options.check()
     return options
+
+
+def check_source(session: Session, source: str | Path | None, options: RunOptions) -> None:
+    """Raise ``ProductError`` if a source has no files to write, or if its nodes cannot be listed."""
+    if source is None:
+        source = find_last_source(session, options.environment)
+    if source == NAILGUN:
+        raise SettingsError("a sync from Nailgun writes to no node", way_out="give --from mcollective or --from DIR")
+    with open_source(session, source, options) as node_source:
+        node_source.nodes.identities()
 
 
 @contextmanager

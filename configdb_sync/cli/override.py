@@ -1,10 +1,190 @@
-"""``configdb-sync override``."""
+"""``configdb-sync override``: set, remove and list override rules (U25, U27, U32).
+
+What a command needs to run is imported inside it, to keep ``--help`` fast.
+"""
+
+from __future__ import annotations
+
+import functools
+from collections.abc import Callable, Sequence
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
 
 import click
 
+from configdb_sync.cli import completion
 from configdb_sync.cli.help import CommandGroup
+from configdb_sync.cli.listing import ListOutput, list_options
+from configdb_sync.cli.options import BUS, CONNECTION, NAILGUN, node_names, read_text, what_option, with_environment
+from configdb_sync.errors import SettingsError
+from configdb_sync.exits import Exit
+from configdb_sync.hiera.keys import KeyPath, format_key
+from configdb_sync.inventory.keys import parse_assignment
+from configdb_sync.jsonvalues import ABSENT
+from configdb_sync.masking import is_secret_path
+
+if TYPE_CHECKING:
+    from configdb_sync.api import Environment, Secret
+    from configdb_sync.overrides.results import ChangeResult
+    from configdb_sync.overrides.validation import Untyped
+
+_READ_SETTINGS = (*CONNECTION, "levels", "data_sources")
+_CHANGE_SETTINGS = (*_READ_SETTINGS, "tenant", "wait")
+_SYNC_SETTINGS = ("writable", "parallel", "unsafe_share", "time_limit", "keep_runs", *NAILGUN, *BUS)
+
+_node_option = what_option(
+    "--node",
+    multiple=True,
+    metavar="LIST",
+    callback=lambda _context, _option, lists: node_names(lists) or None,
+    help="These nodes: IDs, host names, FQDNs or UI names, separated by commas.",
+)
+_role_option = what_option(
+    "--role",
+    multiple=True,
+    metavar="ROLE",
+    callback=lambda _context, _option, roles: roles or None,
+    help="The nodes with this role; may be repeated.",
+)
+_reason_option = click.option("--reason", metavar="TEXT", help="Why the change is made.")
+_dry_run_option = click.option("--dry-run", is_flag=True, help="Show what would change, and change nothing.")
 
 
 @click.group("override", cls=CommandGroup)
 def override() -> None:
     """Override keys for a node, a role or all nodes."""
+
+
+def _with_change_options(change_rules: Callable[..., ChangeResult]) -> Callable[..., Exit]:
+    """Add the options that ``set`` and ``unset`` share, print the command's result, and carry out ``--sync``."""
+
+    @with_environment(*_CHANGE_SETTINGS, *_SYNC_SETTINGS, source=True)
+    @_node_option
+    @_role_option
+    @what_option("--all", "all_nodes", is_flag=True, help="All nodes, including those that are added later.")
+    @_reason_option
+    @_dry_run_option
+    @click.option("--sync", is_flag=True, help="Then sync the whole environment.")
+    @functools.wraps(change_rules)
+    def run(env: Environment, *, dry_run: bool, sync: bool, **options: Any) -> Exit:
+        from configdb_sync.cli.override_output import show_result
+
+        if not sync:
+            _refuse_sync_options()
+            return show_result(change_rules(env, dry_run=dry_run, **options), dry_run=dry_run)
+        if dry_run:
+            raise SettingsError("--sync cannot be combined with --dry-run", way_out="give only one of them")
+        from configdb_sync.cli import execution
+
+        env.check_source()
+        exit_code = show_result(change_rules(env, **options), syncing=True)
+        click.echo()
+        return execution.sync(env, execution.ResultWriter("text", None, brief=True)) or exit_code
+
+    return run
+
+
+def _refuse_sync_options() -> None:
+    context = click.get_current_context()
+    for option in context.command.params:
+        if option.name in {"source", *_SYNC_SETTINGS} and context.params[option.name] is not None:
+            raise SettingsError(f"{option.opts[0]} has no effect without --sync", way_out="add --sync, or omit it")
+
+
+@override.command("set", example="configdb-sync override set debug=true --role compute --for 8h")
+@_with_change_options
+@click.argument("assignments", nargs=-1, metavar="[KEY=VALUE]...", shell_complete=completion.keys)
+@click.option(
+    "--from-file",
+    "files",
+    multiple=True,
+    metavar="KEY=FILE",
+    help="Set a key to the text in a file, and always mask it; - is standard input.",
+)
+@click.option("--remove", "removals", multiple=True, metavar="KEY", help="Remove this nested key from the nodes.")
+@click.option("--for", "duration", metavar="DURATION", help="Expire after this time, such as 30m, 8h, 7d or 2w.")
+@click.option("--until", metavar="TIME", help="Expire at this time, or at the end of this date. UTC by default.")
+@what_option("--data-source", "-r", metavar="NAME", help="Change only this data source.  [default: all with the key]")
+@click.option("--new-key", is_flag=True, help="Accept a key that none of the nodes has.")
+@click.option("--new-node", is_flag=True, help="Accept a node ID or role that has not been synced yet.")
+@click.option("--change-type", is_flag=True, help="Do not convert a value to the type of the one it replaces.")
+def set_overrides(
+    env: Environment, *, assignments: Sequence[str], files: Sequence[str], removals: Sequence[str], **options: Any
+) -> ChangeResult:
+    """Override keys.
+
+    Give one of --node, --role and --all. Only the named keys change; the rest of their blocks keeps following Fuel.
+    A value takes the type of the one it replaces. Write lists and mappings in YAML, such as [a, b]. Give secrets with
+    --from-file.
+    """
+    values = [*map(_parse_value, assignments), *_read_secrets(files), *((key, ABSENT) for key in removals)]
+    return env.overrides.set_many(values, **options)
+
+
+def _parse_value(assignment: str) -> tuple[KeyPath, Untyped]:
+    """Parse ``KEY=VALUE``. Raises ``SettingsError``, also if the value holds a secret (Y20)."""
+    from configdb_sync.configdb import typed
+    from configdb_sync.overrides.validation import Untyped, unwrap_value
+
+    key, text = parse_assignment(assignment)
+    value, _ = unwrap_value(key, Untyped(text))
+    for path, leaf in typed.leaves(value, key):
+        if is_secret_path(path) and not isinstance(leaf, bool | None):
+            raise SettingsError(
+                f"{format_key(path)} is a secret, and other users can see a command line",
+                way_out="use --from-file KEY=FILE, or --from-file KEY=- for standard input",
+            )
+    return key, Untyped(text)
+
+
+def _read_secrets(assignments: Sequence[str]) -> list[tuple[KeyPath, Secret]]:
+    """Read the file of each ``KEY=FILE``, without its final line break."""
+    from configdb_sync.api import Secret
+
+    if not all(assignment.partition("=")[2] for assignment in assignments):
+        raise SettingsError("--from-file needs KEY=FILE", way_out="for example: --from-file nova.db_password=-")
+    files = [(key, Path(name)) for key, name in map(parse_assignment, assignments)]
+    if sum(str(path) == "-" for _, path in files) > 1:
+        raise SettingsError("standard input can be read for only one key", way_out="put the other values in files")
+    return [
+        (key, Secret(read_text(path, "the file", "check --from-file").removesuffix("\n").removesuffix("\r")))
+        for key, path in files
+    ]
+
+
+@override.command("unset", example="configdb-sync override unset debug --role compute")
+@_with_change_options
+@click.argument("keys", nargs=-1, required=True, metavar="KEY...", shell_complete=completion.keys)
+def unset_overrides(env: Environment, *, keys: Sequence[str], **options: Any) -> ChangeResult:
+    """Remove override rules.
+
+    Give the scope that the rules were set for: --node, --role or --all. Both the permanent and the temporary rule of a
+    key are removed. Raw overrides are removed with `configdb-sync config rm-override`.
+    """
+    return env.overrides.unset(*keys, **options)
+
+
+@override.command("list", example="configdb-sync override list --node 2")
+@with_environment(*_READ_SETTINGS, lowest=0)
+@_node_option
+@_role_option
+@click.option("--expiring", metavar="DURATION", help="Only rules that have expired, or expire within this time.")
+@list_options(
+    "overrides",
+    *("kind", "key", "value", "remove", "applies_to", "data_source", "state"),
+    *("reason", "author", "created_at", "expires_at", "manager"),
+)
+def list_overrides(env: Environment, *, output: ListOutput, **filters: Any) -> None:
+    """List rules and raw overrides, with their state.
+
+    On each node an override is pending (the file does not have it yet), synced, shadowed or blocked.
+    """
+    from configdb_sync.cli.override_output import format_status, show_wrapped
+
+    statuses = env.overrides.list(**filters)
+    if not output.is_own:
+        output.show((status.to_json() for status in statuses), {"environment": env.id})
+    elif statuses:
+        show_wrapped(line for status in statuses for line in format_status(status))
+    else:
+        click.echo("No override matches." if any(filters.values()) else f"Environment {env.id} has no overrides.")

@@ -235,7 +235,13 @@ class OverrideManager:
             for warning in check_globals_inputs(before, after, data.ledger.copied):
                 warnings[warning].append(data.node.id)
         statuses = tuple(self._build_status(rule, nodes, masker) for rule, nodes in states.items())
-        return ChangeResult(None, statuses, tuple(value_changes.values()), dict(warnings), masker)
+        permanent = {(rule.scope, rule.key): rule for rule in rule_set.rules if rule.expires_at is None}
+        covered = {
+            rule: permanent[rule.scope, rule.key]
+            for rule in states
+            if rule.expires_at and not rule.is_expired(self.now) and (rule.scope, rule.key) in permanent
+        }
+        return ChangeResult(None, statuses, tuple(value_changes.values()), dict(warnings), masker, covered=covered)
 
     def _build_status(self, rule: Rule, nodes: dict[str, NodeState], masker: Masker) -> OverrideStatus:
         return OverrideStatus(rule, _mask(masker, rule.key, rule.target), nodes, rule.is_expired(self.now))

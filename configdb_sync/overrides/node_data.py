@@ -8,7 +8,7 @@ from typing import NamedTuple, TypeAlias
 
 from configdb_sync.inventory.nodes import Node
 from configdb_sync.jsonvalues import Document, Json
-from configdb_sync.names import LevelPath
+from configdb_sync.names import LevelPath, place_of
 from configdb_sync.overrides.ledger import Ledger
 
 Documents: TypeAlias = Mapping[str, Document]
@@ -24,6 +24,11 @@ class RawAddress(NamedTuple):
     data_source: str
     levels: LevelPath
     key: str
+
+    @property
+    def location(self) -> str:
+        """The document, for messages: ``in astute at /nodes/2/``."""
+        return f"in {self.data_source} at {place_of(self.levels)}"
 
 
 @dataclass(frozen=True)

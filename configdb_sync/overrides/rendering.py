@@ -20,7 +20,6 @@ from configdb_sync.hiera.arrangement import is_caller_specific
 from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.inventory.keys import NotAMappingError, get_value, is_prefix, replace_value
 from configdb_sync.jsonvalues import ABSENT, Document, Json, Slot, same
-from configdb_sync.names import place_of
 from configdb_sync.overrides.node_data import Documents, NodeData
 from configdb_sync.overrides.rules import Rule, select_rules
 
@@ -83,8 +82,7 @@ def render(data: NodeData, rules: Iterable[Rule], now: datetime) -> Rendering:
     blocked: dict[Rule, str] = {}
     for key, block_rules in _group_by_block(in_force).items():
         if address := raw_addresses.get(key):
-            location = f"{address.data_source} at {place_of(address.levels)}"
-            blocked |= dict.fromkeys(block_rules, f"the raw override of {format_key([key])} in {location}")
+            blocked |= dict.fromkeys(block_rules, f"the raw override of {format_key([key])} {address.location}")
             continue
         suspended = set()
         for first, second in find_conflicts(block_rules):

@@ -7,8 +7,9 @@ from dataclasses import dataclass, field
 
 from configdb_sync.errors import ProductError
 from configdb_sync.hiera.keys import KeyPath
-from configdb_sync.jsonvalues import Slot
+from configdb_sync.jsonvalues import ABSENT, Json, Slot
 from configdb_sync.masking import Masker
+from configdb_sync.names import format_names, place_of
 from configdb_sync.overrides.node_data import RawOverride
 from configdb_sync.overrides.rules import Change, Rule
 from configdb_sync.overrides.states import NodeState
@@ -46,6 +47,35 @@ class OverrideStatus:
             groups.setdefault(state, []).append(node_id)
         return groups
 
+    def to_json(self) -> dict[str, Json]:
+        """Return the masked JSON form, which ``cli/outputs.schema.json`` describes under ``override list``."""
+        rule = self.override if isinstance(self.override, Rule) else None
+        address = self.override.address if isinstance(self.override, RawOverride) else None
+        level = place_of(address.levels) if address else None
+        groups = self.group_nodes()
+        summary = "; ".join(f"{state} ({format_names(node_ids)})" for state, node_ids in groups.items())
+        return {
+            "kind": "rule" if rule else "raw",
+            "key": list(self.key),
+            "value": None if self.value is ABSENT else self.value,
+            "remove": self.value is ABSENT,
+            "scope": rule and {"kind": rule.scope.kind, "name": rule.scope.name},
+            "level": level,
+            "applies_to": str(rule.scope) if rule else level,
+            "data_source": address.data_source if address else rule and rule.data_source,
+            "state": summary or ("expired" if self.is_expired else "no node"),
+            "states": [
+                {"state": state.state.value, "cause": state.cause, "nodes": node_ids}
+                for state, node_ids in groups.items()
+            ],
+            "reason": rule and rule.reason,
+            "author": rule and rule.author,
+            "created_at": rule and rule.created_at.isoformat(timespec="seconds"),
+            "expires_at": rule and rule.expires_at and rule.expires_at.isoformat(timespec="seconds"),
+            "expired": self.is_expired,
+            "manager": rule and rule.manager,
+        }
+
 
 @dataclass(frozen=True)
 class ValueChange:
@@ -69,6 +99,7 @@ class ChangeResult:
         warnings: The node IDs for each warning.
         masker: Masks the values of the rules in ``change``.
         errors: Failures to render after the rules were stored. The next sync repairs them.
+        covered: The permanent rule that each temporary rule in ``statuses`` covers, if any.
     """
 
     change: Change | None
@@ -77,3 +108,4 @@ class ChangeResult:
     warnings: Mapping[OverrideWarning, list[str]]
     masker: Masker = field(repr=False)
     errors: tuple[ProductError, ...] = ()
+    covered: Mapping[Rule, Rule] = field(default_factory=dict)

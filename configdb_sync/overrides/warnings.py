@@ -11,7 +11,6 @@ from configdb_sync.hiera.arrangement import BASE_SOURCES
 from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.inventory.keys import find_changed_paths, get_value
 from configdb_sync.jsonvalues import ABSENT, Document, same
-from configdb_sync.names import place_of
 from configdb_sync.overrides.derived_values import DERIVED_KEYS, GLOBALS, find_stale_copies
 from configdb_sync.overrides.expiry import format_time
 from configdb_sync.overrides.ledger import CopiedValue, HeldBackValue, compute_digest
@@ -53,8 +52,8 @@ def check_states(rendering: Rendering) -> Iterator[OverrideWarning]:
         if isinstance(override, Rule):
             yield OverrideWarning(kind, override.key, f"{override} is {node_state}")
         else:
-            source, levels, key = override.address
-            subject = f"the raw override of {format_key([key])} in {source} at {place_of(levels)}"
+            key = override.address.key
+            subject = f"the raw override of {format_key([key])} {override.address.location}"
             yield OverrideWarning(kind, (key,), f"{subject} is {node_state}")
 
 

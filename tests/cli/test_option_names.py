@@ -20,7 +20,7 @@ KINDS = {
 }
 """Options that take different things, with why."""
 THINGS = {
-    "KEY": {"--key"},
+    "KEY": {"--key", "--remove"},
     "NAME=VALUE": {"--level"},
     "VERSION": {"--old", "--new", "--to"},
     "DURATION": {"--for", "--expiring", "--interval", "--jitter", "--run-age", "--since"},

@@ -33,8 +33,6 @@ def command_of(arguments: Sequence[str]) -> str:
             break
         command = found
         words.append(word)
-    if words == ["overrides"]:
-        words.append("list")
     if words == ["lookup"] and "--explain" in arguments:
         words.append("--explain")
     return " ".join(words)

@@ -1,0 +1,133 @@
+"""Print overrides and the results of changing them (U25, U27). Commands import this module when they run."""
+
+from __future__ import annotations
+
+import textwrap
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Sequence
+
+import click
+
+from configdb_sync.cli.output import show_lines
+from configdb_sync.exits import Exit
+from configdb_sync.hiera.keys import format_key
+from configdb_sync.jsonvalues import ABSENT, Slot, dumps
+from configdb_sync.masking import Masker
+from configdb_sync.names import one_line
+from configdb_sync.overrides.expiry import format_time
+from configdb_sync.overrides.results import ChangeResult, OverrideStatus, ValueChange
+from configdb_sync.overrides.rules import Rule
+from configdb_sync.overrides.states import State
+from configdb_sync.sync.render.wording import count, nodes_text
+
+_WIDTH = 80
+_MAX_VALUE_LENGTH = 200
+_MAX_VALUE_CHANGES = 20
+
+
+def show_result(result: ChangeResult, *, dry_run: bool = False, syncing: bool = False) -> Exit:
+    """Print a change of rules and what happens next. Return ``Exit.PARTIAL`` if it could not be rendered.
+
+    ``syncing`` means that a sync follows, so the user is not told to run one.
+    """
+    show_wrapped(format_result(result))
+    return show_outcome(result, dry_run=dry_run, syncing=syncing)
+
+
+def show_outcome(result: ChangeResult, *, dry_run: bool = False, syncing: bool = False) -> Exit:
+    """Print only the end of ``show_result``, for a change whose details have already been shown."""
+    if result.errors:
+        for error in result.errors:
+            click.echo(f"configdb-sync: {one_line(str(error))}", err=True)
+        click.echo("The rules are stored, but not rendered for all nodes. The next sync retries.")
+        return Exit.PARTIAL
+    is_pending = any(node.state is State.PENDING for status in result.statuses for node in status.nodes.values())
+    if dry_run:
+        click.echo("Dry run: nothing was changed.")
+    elif not result.value_changes and not is_pending:
+        click.echo("No effective value changes." if result.change else "Nothing changed.")
+    elif not syncing:
+        click.echo("Run `configdb-sync sync` to update the nodes.")
+    return Exit.OK
+
+
+def show_wrapped(lines: Iterable[str]) -> None:
+    """Print lines with control characters escaped, wrapped between words at 80 columns."""
+    for line in map(one_line, lines):
+        indent = " " * (len(line) - len(line.lstrip()) + 4)
+        show_lines(
+            textwrap.wrap(line, _WIDTH, subsequent_indent=indent, break_long_words=False, break_on_hyphens=False)
+        )
+
+
+def format_result(result: ChangeResult) -> Iterator[str]:
+    """Yield lines about the rules that change, the values that change with them, and the warnings."""
+    added = set(result.change.added if result.change else ())
+    removed = list(result.change.removed if result.change else ())
+    for status in result.statuses:
+        rule = status.override
+        assert isinstance(rule, Rule)
+        yield f"{'Set' if rule in added else 'Unchanged:'} {_format_rule(rule, result.masker)}"
+        for old_rule in list(filter(rule.replaces, removed)) if rule in added else ():
+            removed.remove(old_rule)
+            yield f"  replaces {_format_rule(old_rule, result.masker)}"
+            if old_rule.manager != rule.manager:
+                origin = f"the file {old_rule.manager}" if old_rule.manager else "the command line"
+                yield f"  taken over from {origin}"
+        if rule in result.covered:
+            yield f"  temporarily covers {_format_rule(result.covered[rule], result.masker)}"
+        yield from (f"  {state}" for state in _format_states(status))
+    for rule in removed:
+        origin = f" (from the file {rule.manager})" if rule.manager else ""
+        yield f"Unset {_format_rule(rule, result.masker)}{origin}"
+    yield from _format_value_changes(result.value_changes)
+    for warning, node_ids in result.warnings.items():
+        yield f"Warning: {warning.message} ({nodes_text(node_ids)})"
+
+
+def format_status(status: OverrideStatus) -> Iterator[str]:
+    """Yield the entry of ``override list`` for a rule or raw override."""
+    override = status.override
+    if isinstance(override, Rule):
+        yield _format_assignment(override, status.value)
+        origin = f" in the file {override.manager}" if override.manager else ""
+        reason = f": {override.reason}" if override.reason else ""
+        yield f"  by {override.author}{origin}, {format_time(override.created_at)}{reason}"
+    else:
+        yield f"{format_key(status.key)} = {_format_value(status.value)} {override.address.location} (raw)"
+    yield from (f"  {state}" for state in _format_states(status))
+
+
+def _format_rule(rule: Rule, masker: Masker) -> str:
+    return _format_assignment(rule, masker.shown(rule.key, rule.value))
+
+
+def _format_assignment(rule: Rule, masked_value: Slot) -> str:
+    value = "(removed)" if rule.remove else _format_value(masked_value)
+    source = f" in {rule.data_source}" if rule.data_source else ""
+    expiry = f" until {format_time(rule.expires_at)}" if rule.expires_at else ""
+    return f"{format_key(rule.key)} = {value}{source} for {rule.scope}{expiry}"
+
+
+def _format_value(masked_value: Slot) -> str:
+    return "(absent)" if masked_value is ABSENT else one_line(dumps(masked_value), _MAX_VALUE_LENGTH)
+
+
+def _format_states(status: OverrideStatus) -> list[str]:
+    if not status.nodes:
+        return ["expired" if status.is_expired else "applies to no known node"]
+    return [f"{nodes_text(node_ids)}: {state}" for state, node_ids in status.group_nodes().items()]
+
+
+def _format_value_changes(changes: Sequence[ValueChange]) -> Iterator[str]:
+    groups = defaultdict(list)
+    for change in changes[:_MAX_VALUE_CHANGES]:
+        groups[change.data_source, tuple(change.node_ids)].append(change)
+    for (source, node_ids), group in groups.items():
+        yield f"Changes in {source} on {nodes_text(node_ids)}:"
+        for change in group:
+            sign = "+" if change.before is ABSENT else "-" if change.after is ABSENT else "~"
+            before, after = _format_value(change.before), _format_value(change.after)
+            yield f"    {sign} {format_key(change.key)}: {before} -> {after}"
+    if len(changes) > _MAX_VALUE_CHANGES:
+        yield f"... and {count(len(changes) - _MAX_VALUE_CHANGES, 'more change')}"
