@@ -33,8 +33,8 @@ def least_cpu(folder: Path, rounds: int) -> dict[str, float]:
         for title, command in {
             "--version": (*COMMAND, "--version"),
             "libraries": (sys.executable, "-c", LIBRARIES),
-            "get": (*COMMAND, "get", *VALUE, *where),
-            "override": (*COMMAND, "override", *VALUE, "-t", "bool", "-v", "true" if number % 2 else "false", *where),
+            "get": (*COMMAND, "config", "get", *VALUE, *where),
+            "override": (*COMMAND, "config", "override", *VALUE, "-t", "bool", "-v", "true" if number % 2 else "false", *where),
             "lookup": (*COMMAND, "lookup", "use_syslog", "--node", "1", *where),
             "--help": slowest,
             "sync": idle,

@@ -1,0 +1,28 @@
+"""The floor of ``override set debug=true --all``: for each node, read its values and rewrite one override document.
+
+It validates nothing and keeps no ledger. Arguments: the state directory and the environment's ID.
+"""
+
+from __future__ import annotations
+
+import sys
+
+from configdb_sync.api.embedded import connect_embedded
+from configdb_sync.configdb.changes import existing
+from configdb_sync.jsonvalues import ObjectReader
+
+
+def main(state: str, environment_id: int) -> None:
+    """Override ``debug`` on every node."""
+    values_reader, overrides_reader = ObjectReader(), ObjectReader()
+    with connect_embedded(f"sqlite:///{state}/configdb.sqlite") as client:
+        definition = client.definitions(existing(client, environment_id))["astute"].id
+        for node_id in client.level_values(environment_id, "nodes"):
+            address = environment_id, (("nodes", node_id),), definition
+            client.tagged(*address, "values", values_reader.loads)
+            overrides, etag = client.tagged(*address, "overrides", overrides_reader.loads)
+            client.put_overrides(*address, {**overrides, "debug": True}, if_match=etag)
+
+
+if __name__ == "__main__":
+    main(sys.argv[1], int(sys.argv[2]))
