@@ -19,7 +19,7 @@ from configdb_sync.configdb.model import (
 )
 from configdb_sync.errors import ConflictError, PreconditionError, ProductError, SettingsError, UnknownNameError
 from configdb_sync.hiera.keys import KeyPath
-from configdb_sync.jsonvalues import Json, same
+from configdb_sync.jsonvalues import Json, Loads, loads, same
 from configdb_sync.names import LevelPath, did_you_mean
 
 _ATTEMPTS = 60
@@ -165,13 +165,14 @@ def rewrite(
     *,
     kind: str = VALUES,
     reason: str | None = None,
+    parse: Loads = loads,
 ) -> DocumentEdit:
     """Read a document, change it by ``make`` and write it; from the start again while others write in between, where
     the server can tell (ETag). ``reason`` is for the history, where the user gave no comment."""
     put = client.put_values if kind == VALUES else client.put_overrides
     sent: DocumentEdit | None = None
     for _ in range(_ATTEMPTS):
-        before, etag = client.tagged(place.env, place.levels, place.definition, kind)
+        before, etag = client.tagged(place.env, place.levels, place.definition, kind, parse)
         if sent is not None and same(before, sent.after):
             return sent  # the first attempt was carried out, its answer was lost, and the second was refused
         change = DocumentEdit(place, kind, before, make(before), reason)

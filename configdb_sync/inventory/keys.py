@@ -89,12 +89,12 @@ def replace_value(data: Slot, path: KeyPath, value: Slot) -> Slot:
 
 def find_changed_paths(before: Slot, after: Slot, path: KeyPath = ()) -> Iterator[KeyPath]:
     """Yield the deepest paths at which two values differ. Lists are compared whole."""
-    if before is after:
+    if same(before, after):
         return
     if isinstance(before, dict) and isinstance(after, dict):
         for key in {**before, **after}:
             yield from find_changed_paths(before.get(key, ABSENT), after.get(key, ABSENT), (*path, key))
-    elif not same(before, after):
+    else:
         yield path
 
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from functools import cache, partial
 
 from configdb_sync import failpoints
@@ -21,7 +21,7 @@ from configdb_sync.errors import NodeError, PreconditionError, SettingsError, Un
 from configdb_sync.hiera import hierarchy
 from configdb_sync.hiera.arrangement import Arrangement
 from configdb_sync.inventory.nodes import Node
-from configdb_sync.jsonvalues import Document, same
+from configdb_sync.jsonvalues import Document, ObjectReader, same
 from configdb_sync.names import HIERARCHY, RECORDS, LevelPath
 from configdb_sync.overrides.ledger import BlockDigest, Ledger, compute_digest
 from configdb_sync.overrides.node_data import NodeData, RawAddress, RawOverride
@@ -48,6 +48,7 @@ class OverrideStorage:
     client: ConfigDBClient
     environment_id: int
     definitions: Mapping[str, int]
+    _readers: dict[str, ObjectReader] = field(default_factory=dict, init=False, repr=False)
 
     @classmethod
     def open(cls, client: ConfigDBClient, environment_id: int) -> OverrideStorage:
@@ -96,10 +97,7 @@ class OverrideStorage:
 
     def update_ledger(self, levels: LevelPath, update: Callable[[Ledger], Ledger]) -> None:
         """Change a node's ledger. ``update`` is called again if another writer intervenes."""
-        address = self._locate(levels, RECORDS)
-        changes.rewrite(
-            self.client, address, lambda document: update(Ledger.from_document(document)).to_document(), kind=OVERRIDES
-        )
+        self._rewrite(levels, RECORDS, lambda document: update(Ledger.from_document(document)).to_document())
 
     def write_rendering(self, rendering: Rendering, revision: int, sources: Collection[str]) -> bool:
         """Store a node's rendered blocks in the given data sources, and return whether anything was written.
@@ -122,8 +120,7 @@ class OverrideStorage:
             failpoints.here("render-announced")
         changed_sources = [source for source in sources if rendering.is_changed(source)]
         for source in changed_sources:
-            update = partial(rendering.update_document, source)
-            changes.rewrite(self.client, self._locate(levels, source), update, kind=OVERRIDES, reason=RENDER_COMMENT)
+            self._rewrite(levels, source, partial(rendering.update_document, source))
             failpoints.here("render-written")
         if obsolete or settled:
             # Apply only the difference: another master may have added entries in the meantime.
@@ -185,6 +182,10 @@ class OverrideStorage:
             for source, key, block in blocks
             if not ledger.owns(source, key, block)
         ]
+
+    def _rewrite(self, levels: LevelPath, source: str, update: changes.Make) -> None:
+        address, reader = self._locate(levels, source), self._readers.setdefault(source, ObjectReader())
+        changes.rewrite(self.client, address, update, kind=OVERRIDES, reason=RENDER_COMMENT, parse=reader.loads)
 
     def _locate(self, levels: LevelPath, source: str) -> DocumentAddress:
         if source not in self.definitions:

@@ -96,13 +96,21 @@ def _leaves(value: Slot, path: Path = ()) -> Iterator[tuple[Path, Json]]:
 
 def leaves_of_ours(hidden: HiddenKey) -> dict[Path, list[Json]]:
     """Return the leaves that show our writing in a hidden key: those of ``ours`` that ``values`` doesn't have."""
-    theirs = dict(_leaves(hidden.values))
-    found: dict[Path, list[Json]] = {}
-    for own in hidden.ours:
-        for path, leaf in _leaves(own):
-            if path not in theirs or not same(theirs[path], leaf):
-                found.setdefault(path, []).append(leaf)
-    return found
+    leaves: dict[Path, list[Json]] = {}
+    for written in hidden.ours:
+        for path, leaf in _find_new_leaves(hidden.values, written):
+            leaves.setdefault(path, []).append(leaf)
+    return leaves
+
+
+def _find_new_leaves(before: Slot, after: Slot, path: Path = ()) -> Iterator[tuple[Path, Json]]:
+    if equal(before, after):
+        return
+    if isinstance(before, dict) and isinstance(after, dict) and after:
+        for key, child in after.items():
+            yield from _find_new_leaves(before.get(key, ABSENT), child, (*path, key))
+    else:
+        yield from _leaves(after, path)
 
 
 def overlaid(values: Slot, content: Slot, is_ours: Callable[[Path, Json], bool]) -> Slot | None:
