@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from typing import TypeAlias
+from typing import NamedTuple, TypeAlias
 
 from configdb_sync.errors import SettingsError
 from configdb_sync.names import NAME_LIMIT
@@ -31,3 +31,20 @@ def parse_names(names: Names | None, kind: str) -> tuple[str, ...]:
                 f"{name[:NAME_LIMIT]!a} is not the name of a {kind}", way_out="see `configdb-sync node list`"
             )
     return distinct
+
+
+class Selection(NamedTuple):
+    """The named nodes, plus the nodes that have any of the roles."""
+
+    names: tuple[str, ...] = ()
+    roles: tuple[str, ...] = ()
+
+    @property
+    def is_all(self) -> bool:
+        """Whether neither is given, which selects all nodes."""
+        return not self.names and not self.roles
+
+
+def parse_selection(node: Names | None, role: Names | None) -> Selection:
+    """Validate the ``node`` and ``role`` arguments of a method; see ``parse_names``."""
+    return Selection(parse_names(node, "node"), parse_names(role, "role"))

@@ -11,9 +11,15 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Literal
 
+from configdb_sync.api.arguments import Key, Names, parse_selection
 from configdb_sync.api.overrides import Overrides
+from configdb_sync.api.queries import Queries
 from configdb_sync.api.session import Session
 from configdb_sync.clock import new_run_id
+from configdb_sync.hiera.arrangement import Asker
+from configdb_sync.inventory.keys import parse_key
+from configdb_sync.queries.results import Comparison, LookupResult, SearchResult
+from configdb_sync.queries.search import parse_pattern
 
 if TYPE_CHECKING:
     from configdb_sync.api.runs import SyncJob
@@ -103,3 +109,73 @@ class Environment:
             report = job.execute(run)
         job.update_dashboard_link()
         return runs.PrintableReport(**vars(report))
+
+    def lookup(
+        self,
+        key: Key,
+        *,
+        node: Names | None = None,
+        role: Names | None = None,
+        merge: str = "first",
+        explain: bool = False,
+        files: str | Path | None = None,
+        hiera_yaml: str | Path | None = None,
+        calling_class: str | None = None,
+        calling_module: str | None = None,
+    ) -> LookupResult:
+        """Return what Puppet reads for a key, according to the effective data in ConfigDB (U24).
+
+        Args:
+            key: A number in it selects an item of a list.
+            node, role: The nodes to ask. At least one is required, and all must read the same value.
+            merge: Hiera's merge behaviour: ``first``, ``unique``, ``hash`` or ``deep``.
+            explain: Also list the documents that have the key.
+            files: Read this directory of node trees instead of ConfigDB.
+            hiera_yaml: Use the hierarchy in this file instead of the node's own.
+            calling_class, calling_module: The Puppet code that makes the lookup.
+
+        Raises ``SettingsError`` for invalid arguments or if the nodes disagree, and ``ConfigDBError``.
+        """
+        return Queries(self.session, self.id, parse_selection(node, role)).lookup(
+            parse_key(key),
+            merge=merge,
+            explain=explain,
+            files=None if files is None else Path(files),
+            hiera_yaml=None if hiera_yaml is None else Path(hiera_yaml),
+            asker=Asker(calling_class, calling_module),
+        )
+
+    def find(
+        self,
+        pattern: Key,
+        *,
+        value: str | None = None,
+        exact: bool = False,
+        node: Names | None = None,
+        role: Names | None = None,
+    ) -> SearchResult:
+        """Return the keys that end in ``pattern``, whose segments are globs, on all or the selected nodes (U26).
+
+        ``value`` is a glob too, unless ``exact`` is set. It matches a secret only if it equals it.
+        Raises ``SettingsError`` and ``ConfigDBError``.
+        """
+        queries = Queries(self.session, self.id, parse_selection(node, role))
+        return queries.find(parse_pattern(pattern, value, exact=exact))
+
+    def compare(
+        self,
+        other: Environment | None = None,
+        *,
+        key: Key | None = None,
+        node: Names | None = None,
+        role: Names | None = None,
+    ) -> Comparison:
+        """Compare all or the selected nodes with each other, or with those of an ``other`` environment (U26).
+
+        Raises ``MissingKeyError`` if no node has ``key``, ``SettingsError`` and ``ConfigDBError``.
+        """
+        selection, path = parse_selection(node, role), None if key is None else parse_key(key)
+        queries = Queries(self.session, self.id, selection)
+        if other is None:
+            return queries.compare_nodes(path)
+        return queries.compare_environments(Queries(other.session, other.id, selection), path)

@@ -267,3 +267,19 @@ def node_names(given: Iterable[str]) -> tuple[str, ...]:
     if lists and not names:
         raise SettingsError("--node names no node", way_out="give IDs or FQDNs, or omit it for all nodes")
     return tuple(names)
+
+
+def selection_options(function: F) -> F:
+    """Add ``--node`` and ``--role``. The command gets them as the API's ``node`` and ``role`` arguments."""
+    texts = {
+        "--role": "The nodes with these roles, separated by commas.",
+        "--node": "These nodes, by ID, host name, FQDN or name in the Fuel UI, separated by commas.",
+    }
+    for flag, text in texts.items():
+        function = what_option(flag, multiple=True, metavar="LIST", callback=_split_names, help=text)(function)
+    return function
+
+
+def _split_names(_context: click.Context, _option: click.Parameter, lists: tuple[str, ...]) -> tuple[str, ...] | None:
+    # An empty list stays distinct from an omitted option, so that the API can refuse it.
+    return tuple(name.strip() for names in lists for name in names.split(",") if name.strip()) if lists else None

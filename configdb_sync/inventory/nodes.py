@@ -77,6 +77,25 @@ def resolve_node(name: str, nodes: Sequence[Node]) -> Node:
     return matches[0]
 
 
+def select_nodes(nodes: Sequence[Node], names: Iterable[str] = (), roles: Iterable[str] = ()) -> list[Node]:
+    """Return the named nodes and those with any of the roles, or all nodes if neither is given.
+
+    Raises ``UnknownNodeError`` for a name or role that no node has, and ``AmbiguousNodeError``.
+    """
+    selected = [resolve_node(name, nodes) for name in names]
+    selected += [node for role in roles for node in _find_by_role(role, nodes)]
+    return list(dict.fromkeys(selected) or nodes)
+
+
+def _find_by_role(role: str, nodes: Sequence[Node]) -> list[Node]:
+    matches = [node for node in nodes if node.has_role(role)]
+    if not matches:
+        roles = sorted({name.removeprefix("primary-") for node in nodes for name in node.roles})
+        hint = did_you_mean(role, roles).strip() or f"known roles: {', '.join(roles) or 'none'}"
+        raise UnknownNodeError(f"no node has the role {role!r}", way_out=hint)
+    return matches
+
+
 @dataclass(frozen=True)
 class Inventory:
     """The nodes that have been uploaded to ConfigDB.
@@ -108,17 +127,11 @@ class Inventory:
 
     def find_by_role(self, role: str) -> list[Node]:
         """Return the nodes that have a role. Raises ``UnknownNodeError`` with close matches if none has."""
-        matches = [node for node in self.nodes if node.has_role(role)]
-        if not matches:
-            roles = sorted({name.removeprefix("primary-") for node in self.nodes for name in node.roles})
-            hint = did_you_mean(role, roles).strip() or f"known roles: {', '.join(roles) or 'none'}"
-            raise UnknownNodeError(f"no node has the role {role!r}", way_out=hint)
-        return matches
+        return _find_by_role(role, self.nodes)
 
     def select(self, names: Iterable[str] = (), roles: Iterable[str] = ()) -> list[Node]:
-        """Return the named nodes and those with any of the roles, or all nodes if neither is given."""
-        selected = [*map(self.resolve, names), *(node for role in roles for node in self.find_by_role(role))]
-        return list(dict.fromkeys(selected) or self.nodes)
+        """Return the nodes with any of these names or roles; see ``select_nodes``."""
+        return select_nodes(self.nodes, names, roles)
 
     def resolve_levels(self, levels: LevelPath, *, allow_new: bool = False) -> LevelPath:
         """Resolve the node name in a level path such as ``(("nodes", "<FQDN>"),)``, and add omitted outer levels.

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from configdb_sync.configdb import edits
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.model import OVERRIDES, VALUES, Environment
 from configdb_sync.hiera.arrangement import NodeSettings
+from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.hiera.lookup import Answer, Key, Merge, lookup
 from configdb_sync.jsonvalues import ABSENT, OUTPUT_VERSION, Document, Json, Slot
 from configdb_sync.masking import Masker
@@ -44,6 +45,18 @@ class Explanation:
     """The data source that gave the answer, None if none or several did."""
 
 
+def look_up(settings: NodeSettings, path: KeyPath, merge: Merge) -> Answer:
+    """Look a key up on a node. Raises ``HieraLookupError``.
+
+    A number is an index in a list and a key in a mapping, so that every key that ``find`` prints can be looked up.
+    """
+    answer = lookup(path[:1], settings.layers, merge, settings.variables)
+    block = {path[0]: answer.value}
+    if answer.found and edits.has(block, path):
+        return replace(answer, value=edits.get(block, path))
+    return replace(answer, found=False, value=None)
+
+
 def explain(
     client: ConfigDBClient | None, environment: Environment | None, settings: NodeSettings, key: Key, merge: Merge
 ) -> Explanation:
@@ -51,8 +64,8 @@ def explain(
 
     Raises ``HieraLookupError``, ``ConfigDBError``.
     """
-    answer = lookup(key, settings.layers, merge, settings.variables)
     path = tuple(map(str, key))
+    answer = look_up(settings, path, merge)
     definitions = {} if client is None or environment is None else client.definitions(environment)
     found: list[Contribution] = []
     for order, place in enumerate(answer.layers):

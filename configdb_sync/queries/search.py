@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import fnmatch
 import re
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import lru_cache
 
-from configdb_sync.errors import SettingsError
 from configdb_sync.hiera.keys import KeyPath
+from configdb_sync.inventory.keys import parse_key
 from configdb_sync.jsonvalues import ABSENT, Json, Slot, canonical, loads, same
 from configdb_sync.masking import Masker
 
@@ -60,15 +60,12 @@ class Hit:
     nodes: tuple[str, ...]
 
 
-def parse_pattern(text: str, value: str | None = None, *, exact: bool = False) -> Pattern:
-    """Return the pattern of a dotted text, whose parts may hold ``*``, ``?`` and ``[...]``.
+def parse_pattern(key: str | Sequence[str], value: str | None = None, *, exact: bool = False) -> Pattern:
+    """Return the pattern for a key whose segments may contain ``*``, ``?`` and ``[...]``.
 
-    ``exact``: these are none in the value. Raises ``SettingsError`` for an empty part.
+    With ``exact``, these characters are literal in ``value``. Raises ``SettingsError`` for a malformed key.
     """
-    parts = tuple(text.split("."))
-    if "" in parts:
-        raise SettingsError(f"the pattern {text!r} has an empty part", way_out="like debug, rabbit.user or *_password")
-    return Pattern(parts, value, ABSENT if value is None else _typed(value), exact)
+    return Pattern(parse_key(key), value, ABSENT if value is None else _typed(value), exact)
 
 
 class Search:

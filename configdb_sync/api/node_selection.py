@@ -1,0 +1,48 @@
+"""Apply the resolver for node names and roles to the nodes of a source, which need not have been synced (U25)."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Iterable, Sequence
+from dataclasses import replace
+
+from configdb_sync.errors import DocumentError, NodeError
+from configdb_sync.hiera.documents import Reader
+from configdb_sync.hiera.layouts import facts_of, layout_of
+from configdb_sync.inventory.nodes import Node, select_nodes
+from configdb_sync.names import format_names, natural_key
+from configdb_sync.nodes.node_files import NodeRead, Nodes
+
+_LOG = logging.getLogger(__name__)
+
+
+def select_in_source(
+    source: Nodes, names: Sequence[str], roles: Sequence[str], known: Iterable[Node] = ()
+) -> tuple[str, ...]:
+    """Return the IDs of the nodes that have any of the names or roles, according to their own files.
+
+    ``known`` describes the nodes whose files cannot be read now. Raises ``UnknownNodeError`` or ``AmbiguousNodeError``.
+    """
+    node_ids = source.identities()
+    if not roles and set(names) <= set(node_ids):
+        return tuple(names or node_ids)
+    nodes = {node.id: node for node in known}
+    reader = Reader()
+    for result in source.read(node_ids):
+        if isinstance(result, NodeRead) and (node := _identify(result, reader)):
+            # Level values are names too, and the files do not contain them.
+            nodes[node.id] = replace(node, levels=nodes.get(node.id, node).levels)
+    if roles and (unidentified := set(node_ids) - nodes.keys()):
+        _LOG.warning("skipping nodes whose roles are unknown: %s", format_names(sorted(unidentified, key=natural_key)))
+    candidates = [nodes.get(node_id) or Node(node_id) for node_id in node_ids]
+    return tuple(node.id for node in select_nodes(candidates, names, roles))
+
+
+def _identify(result: NodeRead, reader: Reader) -> Node | None:
+    try:
+        layout = layout_of(result.files)
+        paths = [path for path in layout.base_files if path in result.files]
+        facts = facts_of(layout, {path: reader.read(result.files[path].content).values for path in paths})
+    except (NodeError, DocumentError):
+        return None
+    return replace(Node.from_facts(facts), id=result.identity)
