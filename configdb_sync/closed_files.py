@@ -12,6 +12,7 @@ from typing import IO
 from configdb_sync.errors import SettingsError
 
 _MOST_LINKS = 40
+_MAX_TEXT_BYTES = 64 << 20  # The largest request body that the embedded server accepts.
 
 
 def is_trusted(found: os.stat_result) -> bool:
@@ -51,6 +52,33 @@ def read_closed(path: Path, what: str, *, limit: int = -1, way_out: str) -> byte
             return file.read(limit)
         except OSError as error:
             raise _unreadable(path, what, error, way_out) from error
+
+
+def read_text_file(
+    path: Path, what: str, way_out: str, *, closed: bool = False, stream: IO[bytes] | None = None
+) -> str:
+    """Return the text of a UTF-8 file that a user named. Raises ``SettingsError``, which calls the file ``what``.
+
+    Args:
+        closed: Require a file that ``open_closed`` accepts.
+        stream: Read this instead of opening ``path``.
+    """
+    try:
+        with contextlib.ExitStack() as stack:
+            file = stream or stack.enter_context(
+                open_closed(path, what, way_out=way_out) if closed else path.open("rb")
+            )
+            content = file.read(_MAX_TEXT_BYTES + 1)
+    except OSError as error:
+        raise _unreadable(path, what, error, way_out) from error
+    if len(content) > _MAX_TEXT_BYTES:
+        raise SettingsError(
+            f"{what} {path} is larger than {_MAX_TEXT_BYTES >> 20} MiB", way_out="ConfigDB takes no more"
+        )
+    try:
+        return content.decode("utf-8-sig")
+    except UnicodeDecodeError:
+        raise SettingsError(f"{what} {path} is not UTF-8 text", way_out="save it as UTF-8") from None
 
 
 @contextlib.contextmanager

@@ -6,7 +6,9 @@ from collections.abc import Iterable, Sequence
 from typing import NamedTuple, TypeAlias
 
 from configdb_sync.errors import SettingsError
+from configdb_sync.inventory.nodes import Inventory
 from configdb_sync.names import NAME_LIMIT
+from configdb_sync.overrides.rules import ALL_NODES, Scope
 
 Key: TypeAlias = str | Sequence[str]
 """A key in Puppet's syntax (``a."b.c".d``), or its segments."""
@@ -48,3 +50,12 @@ class Selection(NamedTuple):
 def parse_selection(node: Names | None, role: Names | None) -> Selection:
     """Validate the ``node`` and ``role`` arguments of a method; see ``parse_names``."""
     return Selection(parse_names(node, "node"), parse_names(role, "role"))
+
+
+def resolve_scopes(inventory: Inventory, node: Names | None, role: Names | None, *, all_nodes: bool) -> list[Scope]:
+    """Return the distinct scopes. Raises ``SettingsError`` unless exactly one kind is given."""
+    if [node is not None, role is not None, bool(all_nodes)].count(True) != 1:
+        raise SettingsError("an override needs exactly one kind of scope", way_out="give --node, --role or --all")
+    scopes = [Scope("node", inventory.resolve_id(name)) for name in parse_names(node, "node")]
+    scopes += [Scope("role", name) for name in parse_names(role, "role")]
+    return [ALL_NODES] if all_nodes else list(dict.fromkeys(scopes))

@@ -5,20 +5,22 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import date, datetime, timedelta
+from pathlib import Path
 from typing import TypedDict, Unpack
 
-from configdb_sync.api.arguments import Key, Names, parse_names
+from configdb_sync.api.arguments import Key, Names, parse_names, resolve_scopes
+from configdb_sync.api.override_file import ApplyOptions, apply_file, export_file, read_file
 from configdb_sync.api.override_manager import open_manager
 from configdb_sync.api.session import Session
 from configdb_sync.errors import SettingsError
 from configdb_sync.inventory.keys import parse_key
-from configdb_sync.inventory.nodes import Inventory
 from configdb_sync.jsonvalues import ABSENT, Json
 from configdb_sync.overrides import edits
 from configdb_sync.overrides.expiry import format_time, parse_duration, parse_expiry
+from configdb_sync.overrides.file import OverridesFile
 from configdb_sync.overrides.manager import ChangeRequest
-from configdb_sync.overrides.results import ChangeResult, OverrideStatus
-from configdb_sync.overrides.rules import ALL_NODES, Rule, Scope
+from configdb_sync.overrides.results import ApplyResult, ChangeResult, ExportResult, OverrideStatus
+from configdb_sync.overrides.rules import Rule
 from configdb_sync.overrides.validation import Proposal, Secret, unwrap_value
 
 REMOVE = ABSENT
@@ -90,7 +92,7 @@ class Overrides:
             raise SettingsError("no key was given", way_out="give at least one key and its value")
         with open_manager(self.session, self.environment_id, lock=not dry_run) as manager:
             expires_at = _compute_expiry(until, duration, manager.now)
-            scopes = _resolve_scopes(manager.inventory, node, role, all_nodes=all_nodes)
+            scopes = resolve_scopes(manager.inventory, node, role, all_nodes=all_nodes)
             proposals = []
             for key, given in assignments:
                 path = parse_key(key)
@@ -129,9 +131,55 @@ class Overrides:
         if not paths:
             raise SettingsError("no key was given", way_out="give at least one key")
         with open_manager(self.session, self.environment_id, lock=not dry_run) as manager:
-            scopes = _resolve_scopes(manager.inventory, node, role, all_nodes=all_nodes)
+            scopes = resolve_scopes(manager.inventory, node, role, all_nodes=all_nodes)
             request = ChangeRequest("unset", lambda current: edits.unset_rules(current, scopes, paths), reason)
             return manager.change(request, dry_run=dry_run)
+
+    def export(self, *, name: str | None = None, with_secrets: bool = False) -> ExportResult:
+        """Return all rules as the text of an overrides file (U28). Raw overrides are left out.
+
+        Args:
+            name: The file's ``name``. The default is random, so that two exports never prune each other's rules.
+            with_secrets: Write secrets in clear text, instead of references to environment variables.
+        """
+        with open_manager(self.session, self.environment_id) as manager:
+            return export_file(manager, name, with_secrets=with_secrets)
+
+    def apply(
+        self,
+        file: str | Path | OverridesFile,
+        *,
+        prune: bool = False,
+        force: bool = False,
+        reason: str | None = None,
+        new_key: bool = False,
+        new_node: bool = False,
+        change_type: bool = False,
+        dry_run: bool = False,
+    ) -> ApplyResult:
+        """Set the rules that an overrides file declares, and make the file their manager (U28).
+
+        Args:
+            file: A path, or the result of ``overrides.file.parse_file``.
+            prune: Remove the rules that the file manages but no longer declares.
+            force: Take over rules that have a different value instead of raising ``TakeoverError``, and replace a
+                damaged rules document instead of raising ``DamagedRulesError``.
+            reason: For the history entry. Each rule's own reason is in the file.
+            new_key, new_node, change_type, dry_run: As for ``set_many``.
+        """
+        parsed = file if isinstance(file, OverridesFile) else read_file(Path(file))
+        parsed.check_environment(self.environment_id)
+        options = ApplyOptions(
+            prune=prune,
+            force=force,
+            reason=reason,
+            new_key=new_key,
+            new_node=new_node,
+            change_type=change_type,
+            dry_run=dry_run,
+        )
+        with open_manager(self.session, self.environment_id, lock=not dry_run) as manager:
+            return apply_file(manager, parsed, options)
 
     def list(
         self, *, node: Names | None = None, role: Names | None = None, expiring: str | timedelta | None = None
@@ -151,14 +199,6 @@ class Overrides:
         return [
             status for status in statuses if isinstance(status.override, Rule) and status.override.is_expired(deadline)
         ]
-
-
-def _resolve_scopes(inventory: Inventory, node: Names | None, role: Names | None, *, all_nodes: bool) -> list[Scope]:
-    if [node is not None, role is not None, bool(all_nodes)].count(True) != 1:
-        raise SettingsError("an override needs exactly one kind of scope", way_out="give --node, --role or --all")
-    scopes = [Scope("node", inventory.resolve_id(name)) for name in parse_names(node, "node")]
-    scopes += [Scope("role", name) for name in parse_names(role, "role")]
-    return [ALL_NODES] if all_nodes else list(dict.fromkeys(scopes))
 
 
 def _compute_expiry(until: str | date | None, duration: str | timedelta | None, now: datetime) -> datetime | None:

@@ -5,17 +5,16 @@ from __future__ import annotations
 import functools
 import sys
 from collections.abc import Callable, Iterable, Mapping
-from contextlib import ExitStack
 from dataclasses import dataclass
 from pathlib import Path
-from typing import IO, TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any, TypeVar
 
 import click
 
 from configdb_sync.cli import completion
 from configdb_sync.cli.help import GENERAL, WHAT, HeadedOption
 from configdb_sync.cli.output import sign_log_lines
-from configdb_sync.closed_files import open_closed
+from configdb_sync.closed_files import read_text_file
 from configdb_sync.errors import SettingsError
 from configdb_sync.settings import FAILURES, MAX_ENVIRONMENT_ID, Settings
 
@@ -110,8 +109,6 @@ BUS = ("mco_config", "mco_timeout", "mco_connect_limit", "mco_attempts")
 STATE = ("database", "configdb_database", "state")
 RUN = (*CONNECTION, "tenant", "levels", "data_sources", "writable", "parallel", "unsafe_share", *NAILGUN, *BUS)
 SYNC = (*RUN, "wait", "time_limit", "failure_policy", "keep_runs", "page_url")
-
-_LONGEST_TEXT = 64 << 20  # What the embedded server takes as a body.
 
 
 def with_session(*names: str) -> Callable[[F], F]:
@@ -226,22 +223,7 @@ def read_text(path: Path, what: str, way_out: str, *, closed: bool = False) -> s
 
     ``closed``: it must be this user's or root's, of mode 0600. ``what`` names the file in a ``SettingsError``.
     """
-    try:
-        with ExitStack() as stack:
-            if str(path) == "-":
-                file: IO[bytes] = sys.stdin.buffer
-            else:
-                opened = open_closed(path, what, way_out=way_out) if closed else path.open("rb")
-                file = stack.enter_context(opened)
-            content = file.read(_LONGEST_TEXT + 1)
-    except OSError as error:
-        raise SettingsError(f"{what} {path} can't be read: {error.strerror}", way_out=way_out) from error
-    if len(content) > _LONGEST_TEXT:
-        raise SettingsError(f"{what} {path} is larger than {_LONGEST_TEXT >> 20} MiB", way_out="ConfigDB takes no more")
-    try:
-        return content.decode("utf-8-sig")
-    except UnicodeDecodeError:
-        raise SettingsError(f"{what} {path} is not UTF-8 text", way_out="save it as UTF-8") from None
+    return read_text_file(path, what, way_out, closed=closed, stream=sys.stdin.buffer if str(path) == "-" else None)
 
 
 _source_option = what_option(

@@ -16,6 +16,7 @@ from configdb_sync.cli import completion
 from configdb_sync.cli.help import CommandGroup
 from configdb_sync.cli.listing import ListOutput, list_options
 from configdb_sync.cli.options import BUS, CONNECTION, NAILGUN, node_names, read_text, what_option, with_environment
+from configdb_sync.cli.override_file import apply_overrides, export_overrides
 from configdb_sync.errors import SettingsError
 from configdb_sync.exits import Exit
 from configdb_sync.hiera.keys import KeyPath, format_key
@@ -53,6 +54,10 @@ _dry_run_option = click.option("--dry-run", is_flag=True, help="Show what would 
 @click.group("override", cls=CommandGroup)
 def override() -> None:
     """Override keys for a node, a role or all nodes."""
+
+
+override.add_command(export_overrides)
+override.add_command(apply_overrides)
 
 
 def _with_change_options(change_rules: Callable[..., ChangeResult]) -> Callable[..., Exit]:

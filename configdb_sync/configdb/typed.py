@@ -52,6 +52,13 @@ def _null(text: str) -> None:
 class _Once(yaml.CSafeLoader):
     """Refuses a key that a mapping has twice: of what a person wrote, one of both would be lost."""
 
+    def construct_object(self, node: yaml.Node, deep: bool = False) -> Any:
+        try:
+            return super().construct_object(node, deep=deep)
+        except (ValueError, LookupError, AttributeError):
+            # PyYAML's own error for a scalar such as `!!int x` quotes it, and it may be a secret.
+            raise ValueError(f"an invalid value, line {node.start_mark.line + 1}") from None
+
     def construct_mapping(self, node: yaml.MappingNode, deep: bool = False) -> dict[Hashable, Any]:
         seen = set()
         for key, _ in node.value:
@@ -184,6 +191,10 @@ def leaves(value: Json, path: tuple[str, ...] = ()) -> Iterator[tuple[tuple[str,
 
 class _Dumper(yaml.SafeDumper):
     """Writes a repeated value in full each time, without anchors."""
+
+    def represent_scalar(self, tag: str, value: str, style: str | None = None) -> yaml.ScalarNode:
+        """Escape U+0085, which would otherwise be read back as a space."""
+        return super().represent_scalar(tag, value, '"' if "\x85" in value else style)
 
     def ignore_aliases(self, data: object) -> bool:
         """Return True."""

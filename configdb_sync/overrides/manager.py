@@ -125,7 +125,7 @@ class OverrideManager:
             updated = current.apply(change, self.max_history) if is_changed else current
             requested = [rule for rule, entry in zip(rules, entries, strict=True) if isinstance(entry, Proposal)]
             result = self._preview(request, updated, {*requested, *change.added}, node_data)
-            result = replace(result, change=change if is_changed else None)
+            result = replace(result, change=change if is_changed else None, replaced_damaged=is_damaged)
             if dry_run:
                 return result
             if not is_changed or self.storage.write_rules(updated, document, etag):
@@ -190,7 +190,9 @@ class OverrideManager:
         rule = _get_rule(entry)
         if isinstance(entry, Proposal) and rule in pending:
             in_scope = [data for data in node_data if rule.scope.matches(data.node)]
-            rule = validation.fit_to_nodes(entry, in_scope, current.rules, self.now, self._read_samples(rule.scope))
+            # One change may set both a mapping and a key in it.
+            rules = [*current.rules, *validation.find_parents(rule, pending)]
+            rule = validation.fit_to_nodes(entry, in_scope, rules, self.now, self._read_samples(rule.scope))
         return replace(rule, sensitive=True) if is_secret_path(rule.key) and not rule.sensitive else rule
 
     def _read_samples(self, scope: Scope) -> Iterator[Document]:

@@ -10,7 +10,7 @@ from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.jsonvalues import ABSENT, Json, Slot
 from configdb_sync.masking import Masker
 from configdb_sync.names import format_names, place_of
-from configdb_sync.overrides.node_data import RawOverride
+from configdb_sync.overrides.node_data import RawAddress, RawOverride
 from configdb_sync.overrides.rules import Change, Rule
 from configdb_sync.overrides.states import NodeState
 from configdb_sync.overrides.warnings import OverrideWarning
@@ -99,6 +99,7 @@ class ChangeResult:
         warnings: The node IDs for each warning.
         masker: Masks the values of the rules in ``change``.
         errors: Failures to render after the rules were stored. The next sync repairs them.
+        replaced_damaged: Whether the change replaces a rules document that was unreadable or missing.
         covered: The permanent rule that each temporary rule in ``statuses`` covers, if any.
     """
 
@@ -108,4 +109,57 @@ class ChangeResult:
     warnings: Mapping[OverrideWarning, list[str]]
     masker: Masker = field(repr=False)
     errors: tuple[ProductError, ...] = ()
+    replaced_damaged: bool = False
     covered: Mapping[Rule, Rule] = field(default_factory=dict)
+
+
+@dataclass(frozen=True, kw_only=True)
+class ApplyResult(ChangeResult):
+    """The outcome of applying an overrides file.
+
+    Attributes:
+        taken_over: The rules, as they were, that had been set by another file or on the command line.
+        undeclared: The rules that the file manages but no longer declares, and that were not pruned.
+        expired_keys: The keys of the entries that were skipped because they have expired.
+    """
+
+    taken_over: tuple[Rule, ...]
+    undeclared: tuple[Rule, ...]
+    expired_keys: tuple[KeyPath, ...]
+
+    def to_json(self) -> dict[str, Json]:
+        """Return the masked JSON form, which ``cli/outputs.schema.json`` describes under ``override apply``."""
+        rule_lists = {
+            "added": self.change.added if self.change else (),
+            "removed": self.change.removed if self.change else (),
+            "taken_over": self.taken_over,
+            "undeclared": self.undeclared,
+        }
+        return {
+            **{name: [self._describe(rule) for rule in rules] for name, rules in rule_lists.items()},
+            "overrides": [status.to_json() for status in self.statuses],
+            "expired_keys": [list(key) for key in self.expired_keys],
+            "replaced_damaged": self.replaced_damaged,
+            "warnings": [f"{warning.message} ({format_names(nodes)})" for warning, nodes in self.warnings.items()],
+            "errors": [str(error) for error in self.errors],
+        }
+
+    def _describe(self, rule: Rule) -> dict[str, Json]:
+        fields = OverrideStatus(rule, ABSENT if rule.remove else self.masker.shown(rule.key, rule.value), {}).to_json()
+        names = ("key", "value", "remove", "scope", "data_source", "reason", "expires_at", "manager")
+        return {name: fields[name] for name in names}
+
+
+@dataclass(frozen=True)
+class ExportResult:
+    """An exported overrides file.
+
+    Attributes:
+        variables: The environment variables that applying the file needs, each with the rule whose value it must hold.
+        omitted: The raw overrides, which a file cannot express.
+    """
+
+    text: str = field(repr=False)
+    rules: tuple[Rule, ...]
+    variables: Mapping[str, Rule]
+    omitted: tuple[RawAddress, ...]

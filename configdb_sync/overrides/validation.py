@@ -12,7 +12,7 @@ from configdb_sync.errors import SettingsError
 from configdb_sync.hiera import path_template
 from configdb_sync.hiera.data_source_config import PLUGIN_ENTRIES_KEY
 from configdb_sync.hiera.keys import KeyPath, format_key
-from configdb_sync.inventory.keys import get_value, is_overlapping, suggest_keys
+from configdb_sync.inventory.keys import get_value, is_overlapping, is_prefix, suggest_keys
 from configdb_sync.inventory.nodes import Inventory, Node, UnknownNodeError
 from configdb_sync.jsonvalues import ABSENT, Document, Json, Slot, dumps
 from configdb_sync.masking import contains_mask, is_secret_path
@@ -153,6 +153,11 @@ def check_proposal(proposal: Proposal, inventory: Inventory, data_sources: Colle
             find(rule.scope.name)
         except UnknownNodeError as error:
             raise replace(error, way_out=f"{error.way_out}; use --new-node if it will be added later") from None
+
+
+def find_parents(rule: Rule, rules: Iterable[Rule]) -> list[Rule]:
+    """Return the rules on the keys that contain the key of ``rule``."""
+    return [other for other in rules if is_prefix(other.key, rule.key[:-1])]
 
 
 def fit_to_nodes(

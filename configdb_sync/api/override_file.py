@@ -1,0 +1,167 @@
+"""Export and apply overrides files: the I/O behind ``Overrides.export`` and ``Overrides.apply`` (U28)."""
+
+from __future__ import annotations
+
+import os
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+from configdb_sync.api.arguments import resolve_scopes
+from configdb_sync.clock import new_run_id
+from configdb_sync.closed_files import read_text_file
+from configdb_sync.configdb import typed
+from configdb_sync.errors import SettingsError
+from configdb_sync.hiera.keys import KeyPath
+from configdb_sync.inventory.keys import parse_key
+from configdb_sync.inventory.nodes import AmbiguousNodeError, UnknownNodeError
+from configdb_sync.jsonvalues import Json
+from configdb_sync.masking import is_secret_path
+from configdb_sync.overrides import export
+from configdb_sync.overrides.expiry import parse_expiry
+from configdb_sync.overrides.file import (
+    Entry,
+    FileContent,
+    OverridesFile,
+    Reference,
+    check_name,
+    decode_value,
+    format_file,
+    locate_errors,
+    parse_file,
+)
+from configdb_sync.overrides.file_edit import FileEdit
+from configdb_sync.overrides.manager import ChangeRequest, OverrideManager
+from configdb_sync.overrides.node_data import RawOverride
+from configdb_sync.overrides.results import ApplyResult, ExportResult
+from configdb_sync.overrides.rules import Rule, RuleSet, Scope
+from configdb_sync.overrides.validation import InvalidRuleError, Proposal, check_value
+
+
+@dataclass(frozen=True, kw_only=True)
+class ApplyOptions:
+    """The keyword arguments of ``Overrides.apply``."""
+
+    prune: bool
+    force: bool
+    reason: str | None
+    new_key: bool
+    new_node: bool
+    change_type: bool
+    dry_run: bool
+
+
+def read_file(path: Path) -> OverridesFile:
+    """Read and parse an overrides file. Raises ``SettingsError``."""
+    return parse_file(read_text_file(path, "the overrides file", "check the path"), path)
+
+
+def export_file(manager: OverrideManager, name: str | None, *, with_secrets: bool) -> ExportResult:
+    """Return all rules as an overrides file; see ``Overrides.export``."""
+    name = f"export-{new_run_id()[-12:]}" if name is None else name
+    check_name(name)
+    rule_set = manager.read_rules()
+    rules = rule_set.rules
+    nodes = list(manager.read_nodes(manager.inventory.nodes, {rule.key[0] for rule in rules}))
+    variables = {} if with_secrets else export.assign_variables(rules, rule_set.extend_masker(manager.masker))
+    proposals = [export.propose_unchanged(rule, rules, nodes, manager.now) for rule in rules]
+    entries = tuple(export.build_entry(proposal, variables.get(proposal.rule)) for proposal in proposals)
+    content = FileContent(version=2, name=name, environment=manager.storage.environment_id, overrides=entries)
+    overrides = [status.override for status in manager.list_overrides()]
+    return ExportResult(
+        text=format_file(content),
+        rules=rules,
+        variables={variable: rule for rule, variable in variables.items() if not rule.is_expired(manager.now)},
+        omitted=tuple(override.address for override in overrides if isinstance(override, RawOverride)),
+    )
+
+
+def apply_file(manager: OverrideManager, file: OverridesFile, options: ApplyOptions) -> ApplyResult:
+    """Set the rules of a file in one change; see ``Overrides.apply``."""
+    file_edit, expired_keys = _resolve_entries(manager, file, options)
+    undeclared: tuple[Rule, ...] = ()
+
+    def edit(current: RuleSet) -> list[Rule | Proposal]:
+        nonlocal undeclared
+        undeclared = () if options.prune else file_edit.find_undeclared(current)
+        return file_edit.apply(current, prune=options.prune)
+
+    request = ChangeRequest("apply", edit, options.reason, replace_damaged=options.force)
+    if not options.force:
+        request = replace(request, check=file_edit.check_takeovers)
+    result = manager.change(request, dry_run=options.dry_run)
+    taken_over = file_edit.find_taken_over(result.change) if result.change else ()
+    return ApplyResult(**vars(result), taken_over=taken_over, undeclared=undeclared, expired_keys=expired_keys)
+
+
+def _resolve_entries(
+    manager: OverrideManager, file: OverridesFile, options: ApplyOptions
+) -> tuple[FileEdit, tuple[KeyPath, ...]]:
+    """Resolve node names and references. Return the edit, and the keys of the entries that have expired."""
+    proposals, expired, expired_keys = [], {}, []
+    for index, entry in enumerate(file.content.overrides):
+        with locate_errors(file.path, index):
+            key = parse_key(entry.key)
+            expires_at = None if entry.until is None else parse_expiry(entry.until)
+            if expires_at and expires_at <= manager.now:
+                expired_keys.append(key)
+                # The node and the secret of an expired entry may be long gone.
+                with suppress(UnknownNodeError, AmbiguousNodeError):
+                    expired[_resolve_scope(manager, entry), key, True] = expires_at
+                continue
+            value, sensitive = _resolve_value(entry, key, file.path.parent if file.path else Path())
+            rule = Rule(
+                scope=_resolve_scope(manager, entry),
+                key=key,
+                value=value,
+                remove=entry.remove,
+                data_source=entry.data_source,
+                reason=entry.reason,
+                author=manager.author,
+                created_at=manager.now,
+                expires_at=expires_at,
+                manager=file.content.name,
+                sensitive=sensitive,
+            )
+        proposals.append(
+            Proposal(
+                rule,
+                file.spellings.get(index),
+                new_key=entry.new_key or options.new_key,
+                new_node=entry.new_node or options.new_node,
+                change_type=entry.change_type or options.change_type,
+            )
+        )
+    return FileEdit(file.content.name, proposals, expired, manager.now), tuple(expired_keys)
+
+
+def _resolve_scope(manager: OverrideManager, entry: Entry) -> Scope:
+    (scope,) = resolve_scopes(manager.inventory, entry.node, entry.role, all_nodes=entry.all)
+    return scope
+
+
+def _resolve_value(entry: Entry, key: KeyPath, directory: Path) -> tuple[Json, bool]:
+    """Return an entry's checked value, and whether it is sensitive."""
+    value, sensitive = None if entry.remove else decode_value(entry.value), entry.sensitive
+    if isinstance(value, Reference):
+        value, sensitive = _read_reference(value, directory, private=sensitive or is_secret_path(key)), True
+    check_value(key, value, sensitive=sensitive)
+    return value, sensitive
+
+
+def _read_reference(reference: Reference, directory: Path, *, private: bool) -> Json:
+    typed.check_texts([reference.file, reference.env])
+    if reference.file:
+        hint = "a relative path starts at the overrides file"
+        text = read_text_file(directory / reference.file, "the value file", hint, closed=private)
+        text = text.removesuffix("\n").removesuffix("\r")
+    elif reference.env in os.environ:
+        text = os.environ[reference.env]
+    else:
+        raise InvalidRuleError(f"{reference} is not set", way_out="set it to the value")
+    if not text.strip():
+        raise InvalidRuleError(f"{reference} is empty", way_out="put the value in it")
+    try:
+        return typed.parse(text, reference.type, str(reference))
+    except SettingsError as error:
+        raise InvalidRuleError(error.what, way_out="correct it, or the `type` of the reference") from None

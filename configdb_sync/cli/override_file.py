@@ -1,0 +1,130 @@
+"""``configdb-sync override export`` and ``apply``: rules as a file under version control (U28).
+
+What a command needs to run is imported inside it, to keep ``--help`` fast.
+"""
+
+from __future__ import annotations
+
+import functools
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+import click
+
+from configdb_sync.cli.help import HelpfulCommand
+from configdb_sync.cli.options import file_option, format_option, read_text, with_environment
+from configdb_sync.cli.output import show_json, write_private
+from configdb_sync.cli.override_options import (
+    CHANGE_SETTINGS,
+    READ_SETTINGS,
+    change_type_option,
+    dry_run_option,
+    new_key_option,
+    new_node_option,
+    reason_option,
+)
+from configdb_sync.errors import SettingsError
+from configdb_sync.exits import Exit
+from configdb_sync.hiera.keys import format_key
+from configdb_sync.names import format_names, one_line
+
+if TYPE_CHECKING:
+    from configdb_sync.api import Environment
+    from configdb_sync.overrides.file import OverridesFile
+    from configdb_sync.overrides.results import ApplyResult
+
+
+@click.command("export", cls=HelpfulCommand, example="configdb-sync override export --name cloud -o cloud.yaml")
+@with_environment(*READ_SETTINGS)
+@file_option("--output", "-o", "output", text="Write this file, with mode 0600.  [default: standard output]")
+@click.option("--name", metavar="NAME", help="The name that identifies the file's rules.  [default: a random name]")
+@click.option("--with-secrets", is_flag=True, help="Write secrets in clear text.")
+def export_overrides(env: Environment, *, output: Path | None, name: str | None, with_secrets: bool) -> None:
+    """Write all rules as an overrides file.
+
+    Each secret becomes a reference to an environment variable, which must be set when the file is applied.
+    """
+    from configdb_sync.sync.render.wording import count
+
+    result = env.overrides.export(name=name, with_secrets=with_secrets)
+    if output is None or str(output) == "-":
+        click.echo(result.text, nl=False)
+    else:
+        try:
+            write_private(output.absolute(), result.text)
+        except OSError as error:
+            raise SettingsError(f"{output} cannot be written: {error.strerror}", way_out="check --output") from error
+        click.echo(f"Wrote {count(len(result.rules), 'rule')} to {output}.")
+    if result.variables:
+        _warn("Secrets are left out. Set these variables before you apply the file:")
+        for variable in result.variables:
+            _warn(f"  {variable}")
+    if result.omitted:
+        names = format_names(f"{address.key} {address.location}" for address in result.omitted)
+        _warn(f"Raw overrides are left out: {names}")
+        _warn("`configdb-sync override adopt` turns them into rules.")
+
+
+def _with_file(command: Callable[..., Exit]) -> Callable[..., Exit]:
+    """Parse FILE before the settings are loaded, because they depend on the environment that it names."""
+
+    @click.argument("path", metavar="FILE", type=click.Path(allow_dash=True, path_type=Path))
+    @functools.wraps(command)
+    def run(*, path: Path, environment: int | None, **options: Any) -> Exit:
+        from configdb_sync.overrides.file import parse_file
+
+        file = parse_file(read_text(path, "the overrides file", "check the path"), None if str(path) == "-" else path)
+        return command(file=file, environment=environment or file.content.environment, **options)
+
+    return run
+
+
+@click.command("apply", cls=HelpfulCommand, example="configdb-sync override apply cloud.yaml --prune --dry-run")
+@_with_file
+@with_environment(*CHANGE_SETTINGS)
+@click.option("--prune", is_flag=True, help="Remove the rules that the file manages but no longer declares.")
+@click.option(
+    "--force", is_flag=True, help="Take over rules that have a different value, and replace a damaged rules document."
+)
+@dry_run_option
+@click.option("--exit-code", is_flag=True, help="Exit with 10 if there was something to change.")
+@reason_option
+@new_key_option
+@new_node_option
+@change_type_option
+@format_option("text", "json", short=False)
+def apply_overrides(
+    env: Environment, *, file: OverridesFile, dry_run: bool, exit_code: bool, form: str, **options: Any
+) -> Exit:
+    """Set the rules of an overrides file.
+
+    All entries are applied in one change, or none. The file takes over the rules that it declares, also from another
+    file or the command line. If the file names an environment, that is the default for --env. FILE may be - for
+    standard input.
+    """
+    from configdb_sync.cli.override_output import show_result
+
+    result = env.overrides.apply(file, dry_run=dry_run, **options)
+    if form == "json":
+        show_json({"name": file.content.name, "environment": env.id, "dry_run": dry_run, **result.to_json()})
+    else:
+        show_result(result, dry_run=dry_run)
+    for note in _format_notes(result):
+        _warn(note)
+    if result.errors:
+        return Exit.PARTIAL
+    return Exit.DRIFT if exit_code and result.change else Exit.OK
+
+
+def _format_notes(result: ApplyResult) -> Iterator[str]:
+    if result.replaced_damaged:
+        yield "The rules document was damaged or missing. --force replaces it with only this file's rules."
+    for key in result.expired_keys:
+        yield f"The entry for {format_key(key)} has expired."
+    for rule in result.undeclared:
+        yield f"The file no longer declares {rule}; --prune removes it."
+
+
+def _warn(message: str) -> None:
+    click.echo(one_line(message), err=True)

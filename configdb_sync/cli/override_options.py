@@ -1,0 +1,18 @@
+"""The options that several ``override`` commands share."""
+
+import click
+
+from configdb_sync.cli.options import CONNECTION
+
+READ_SETTINGS = (*CONNECTION, "levels", "data_sources")
+CHANGE_SETTINGS = (*READ_SETTINGS, "tenant", "wait")
+
+reason_option = click.option("--reason", metavar="TEXT", help="Why the change is made.")
+dry_run_option = click.option("--dry-run", is_flag=True, help="Show what would change, and change nothing.")
+new_key_option = click.option("--new-key", is_flag=True, help="Accept a key that none of the nodes has.")
+new_node_option = click.option(
+    "--new-node", is_flag=True, help="Accept a node ID or role that has not been synced yet."
+)
+change_type_option = click.option(
+    "--change-type", is_flag=True, help="Do not convert a value to the type of the one it replaces."
+)

@@ -1,0 +1,81 @@
+"""Turn rules into the entries of an overrides file (U28). No I/O."""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from collections.abc import Iterable, Sequence
+from contextlib import suppress
+from dataclasses import replace
+from datetime import datetime
+
+from msgspec import UNSET
+
+from configdb_sync.errors import SettingsError
+from configdb_sync.hiera.keys import KeyPath, format_key
+from configdb_sync.inventory.keys import parse_key
+from configdb_sync.jsonvalues import same, value_digest
+from configdb_sync.masking import Masker
+from configdb_sync.overrides.file import Entry, Reference, encode_value
+from configdb_sync.overrides.node_data import NodeData
+from configdb_sync.overrides.rules import Rule
+from configdb_sync.overrides.validation import InvalidRuleError, Proposal, find_parents, fit_to_nodes
+
+
+def propose_unchanged(rule: Rule, rules: Sequence[Rule], nodes: Iterable[NodeData], now: datetime) -> Proposal:
+    """Return a proposal that recreates one of ``rules`` on these nodes if they have no overrides yet.
+
+    It waives only the checks that it must, so that mistakes in later edits of the file are still caught.
+    """
+    in_scope = [replace(data, raw=()) for data in nodes if rule.scope.matches(data.node)]
+    if in_scope:
+        for new_key, change_type in ((False, False), (True, False), (False, True)):
+            proposal = Proposal(rule, new_key=new_key, change_type=change_type)
+            with suppress(InvalidRuleError):
+                if fit_to_nodes(proposal, in_scope, find_parents(rule, rules), now, ()) == rule:
+                    return proposal
+    return Proposal(rule, new_key=True, new_node=not in_scope, change_type=True)
+
+
+def assign_variables(rules: Iterable[Rule], masker: Masker) -> dict[Rule, str]:
+    """Return the name of an environment variable for each rule whose value contains a secret."""
+    names = {rule: _name_variable(rule) for rule in rules if not same(masker.shown(rule.key, rule.value), rule.value)}
+    counts = Counter(names.values())
+    # A serial number could come to stand for another rule's secret in the next export.
+    return {
+        rule: name if counts[name] == 1 else f"{name}_{value_digest([str(rule.scope), *rule.key])[-8:].upper()}"
+        for rule, name in names.items()
+    }
+
+
+def build_entry(proposal: Proposal, variable: str | None = None) -> Entry:
+    """Return the entry for a proposal, with a reference to ``variable`` instead of the value if one is given."""
+    rule, scope = proposal.rule, proposal.rule.scope
+    value = Reference(env=variable, type="str" if isinstance(rule.value, str) else "json") if variable else rule.value
+    return Entry(
+        key=_encode_key(rule.key),
+        value=UNSET if rule.remove else encode_value(value),
+        remove=rule.remove,
+        all=scope.kind == "all",
+        role=scope.name if scope.kind == "role" else None,
+        node=scope.name if scope.kind == "node" else None,
+        data_source=rule.data_source,
+        reason=rule.reason,
+        until=rule.expires_at.isoformat() if rule.expires_at else None,
+        sensitive=rule.sensitive and not variable,
+        new_key=proposal.new_key,
+        new_node=proposal.new_node,
+        change_type=proposal.change_type,
+    )
+
+
+def _name_variable(rule: Rule) -> str:
+    words = ("override", "temporary" if rule.expires_at else "", rule.scope.kind, rule.scope.name, *rule.key)
+    return re.sub("[^A-Z0-9]+", "_", "_".join(words).upper()).strip("_")
+
+
+def _encode_key(key: KeyPath) -> str | KeyPath:
+    with suppress(SettingsError):
+        if parse_key(text := format_key(key)) == key:
+            return text
+    return key

@@ -1,0 +1,215 @@
+"""Parse and format the overrides file (U28, docs/overrides-file.md). No I/O."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
+from dataclasses import dataclass, field, replace
+from datetime import date
+from pathlib import Path
+from typing import Annotated, Literal
+
+import msgspec
+import yaml
+from msgspec import UNSET, Meta
+
+from configdb_sync.configdb import typed
+from configdb_sync.errors import SettingsError
+from configdb_sync.jsonvalues import Json
+from configdb_sync.settings import MAX_ENVIRONMENT_ID
+
+_MAX_NAME_LENGTH = 200
+_MAX_ALIASED_VALUES = 100_000
+
+
+@dataclass(eq=False)
+class InvalidFileError(SettingsError):
+    """The text is not a valid overrides file."""
+
+    way_out: str = "docs/overrides-file.md describes the format"
+
+
+class Reference(msgspec.Struct, frozen=True, omit_defaults=True):
+    """A value that is kept in either a file or an environment variable. ``type`` says how to parse its text."""
+
+    file: Annotated[str, Meta(min_length=1)] = ""
+    env: Annotated[str, Meta(min_length=1)] = ""
+    type: Literal["str", "int", "float", "bool", "json", "yaml"] = "str"
+
+    def __str__(self) -> str:
+        return f"the file {self.file}" if self.file else f"the variable {self.env}"
+
+
+class Entry(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, forbid_unknown_fields=True):
+    """One rule. It needs exactly one of all, role and node, and exactly one of value and remove."""
+
+    key: Annotated[str | tuple[str, ...], Meta(description='a."b.c".d, or a list of segments.')]
+    value: Annotated[Json, Meta(description="Any JSON value, {env: NAME}, {file: PATH} or {literal: VALUE}.")] = UNSET
+    remove: Annotated[bool, Meta(description="Remove the key.")] = False
+    all: Annotated[bool, Meta(description="Apply to all nodes.")] = False
+    role: Annotated[str | None, Meta(description="Apply to the nodes with this role.")] = None
+    node: Annotated[int | str | None, Meta(description="Apply to the node with this ID or name.")] = None
+    data_source: Annotated[str | None, Meta(description="Change only this data source.")] = None
+    reason: Annotated[str | None, Meta(description="Why the rule exists.")] = None
+    until: Annotated[str | None, Meta(description="A date or time, in UTC unless it has an offset.")] = None
+    sensitive: Annotated[bool, Meta(description="Always mask the value.")] = False
+    new_key: Annotated[bool, Meta(description="Accept a key that no node in the scope has.")] = False
+    new_node: Annotated[bool, Meta(description="Accept a node ID or role that has not been synced yet.")] = False
+    change_type: Annotated[bool, Meta(description="Do not convert the value to the type it replaces.")] = False
+
+    def __post_init__(self) -> None:
+        if [self.all, self.role is not None, self.node is not None].count(True) != 1:
+            raise ValueError("Expected exactly one of `all: true`, `role` and `node`")
+        if self.remove == (self.value is not UNSET):
+            raise ValueError("Expected exactly one of `value` and `remove: true`")
+
+
+class FileContent(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, forbid_unknown_fields=True):
+    """The override rules of one environment, for `configdb-sync override apply`."""
+
+    version: Literal[2]
+    # There is no default: two files called overrides.yaml would prune each other's rules.
+    name: Annotated[str, Meta(description="Identifies the rules that this file manages. Unique to the file.")]
+    environment: Annotated[int, Meta(ge=1, le=MAX_ENVIRONMENT_ID)] | None = None
+    overrides: tuple[Entry, ...]
+
+
+@dataclass(frozen=True)
+class OverridesFile:
+    """A parsed overrides file.
+
+    Attributes:
+        path: Where it was read from. ``{file: ...}`` is relative to it, or to the working directory if it is None.
+        spellings: Each scalar value as written, by entry index, so that ``1.10`` can replace a string unchanged.
+    """
+
+    content: FileContent = field(repr=False)
+    path: Path | None
+    spellings: Mapping[int, str] = field(repr=False)
+
+    def check_environment(self, environment_id: int) -> None:
+        """Raise ``SettingsError`` if the file is for another environment."""
+        if self.content.environment not in {None, environment_id}:
+            raise SettingsError(
+                f"the overrides file is for environment {self.content.environment}, not {environment_id}",
+                way_out="omit --env, or change `environment` in the file",
+            )
+
+
+@contextmanager
+def locate_errors(path: Path | None, index: int | None = None) -> Iterator[None]:
+    """Add the file, and the entry with this index, to a ``SettingsError``."""
+    try:
+        yield
+    except SettingsError as error:
+        prefix = "" if index is None else f"entry {index + 1}: "
+        raise replace(error, what=prefix + error.what, file=str(path) if path else None) from None
+
+
+def parse_file(text: str, path: Path | None = None) -> OverridesFile:
+    """Parse an overrides file. Raises ``InvalidFileError``, which never shows a rule's value."""
+    with locate_errors(path):
+        try:
+            document = typed.load_yaml(text)
+            _check_size(document, len(text) + _MAX_ALIASED_VALUES)
+            if isinstance(document, dict):
+                _reject_old_format(document)
+                _convert_dates(document.get("overrides"))
+            content = msgspec.convert(document, FileContent)
+        except (ValueError, msgspec.ValidationError) as error:
+            raise InvalidFileError(f"the overrides file is invalid: {error}") from None
+        check_name(content.name)
+    return OverridesFile(content, path, dict(_iter_spellings(text)))
+
+
+def format_file(content: FileContent) -> str:
+    """Return the YAML text that ``parse_file`` reads back."""
+    return typed.text(msgspec.to_builtins(content), "yaml") + "\n"
+
+
+def check_name(name: str) -> None:
+    """Raise ``InvalidFileError`` unless ``name`` can identify an overrides file."""
+    if not name.strip() or not name.isprintable() or len(name) > _MAX_NAME_LENGTH:
+        raise InvalidFileError(
+            f"{name[:_MAX_NAME_LENGTH]!a} is not a valid name for an overrides file",
+            way_out=f"use 1 to {_MAX_NAME_LENGTH} printable characters",
+        )
+
+
+def decode_value(written: Json) -> Json | Reference:
+    """Return what an entry's ``value`` stands for. Raises ``InvalidFileError`` for a malformed reference."""
+    if _is_reference(written):
+        try:
+            return msgspec.convert(written, Reference)
+        except msgspec.ValidationError as error:
+            raise InvalidFileError(
+                f"the reference is invalid: {error}",
+                way_out="write {env: NAME} or {file: PATH}, or {literal: ...} for an ordinary mapping",
+            ) from None
+    return written["literal"] if _is_escaped(written) else written
+
+
+def encode_value(value: Json | Reference) -> Json:
+    """Return an entry's ``value``; the inverse of ``decode_value``."""
+    if isinstance(value, Reference):
+        return msgspec.to_builtins(value)
+    return {"literal": value} if _is_reference(value) or _is_escaped(value) else value
+
+
+def build_schema() -> dict[str, Json]:
+    """Return the content of ``overrides.schema.json``, which is provided for editors."""
+
+    def require(name: str, constraint: Json) -> Json:
+        return {"required": [name], "properties": {name: constraint}}
+
+    schema = msgspec.json.schema(FileContent)
+    is_true, not_null = {"const": True}, {"not": {"type": "null"}}
+    schema["$defs"]["Entry"]["allOf"] = [
+        {"oneOf": [require("all", is_true), require("role", not_null), require("node", not_null)]},
+        {"oneOf": [{"required": ["value"]}, require("remove", is_true)]},
+    ]
+    return {"$schema": "https://json-schema.org/draft/2020-12/schema", **schema}
+
+
+def _is_reference(value: Json) -> bool:
+    return isinstance(value, dict) and value.keys() - {"type"} in ({"file"}, {"env"})
+
+
+def _is_escaped(value: Json) -> bool:
+    return isinstance(value, dict) and value.keys() == {"literal"}
+
+
+def _check_size(document: Json, max_values: int) -> None:
+    """Raise ``ValueError`` if YAML aliases make the document endless or huge."""
+    values = [document]
+    for value in values:
+        if isinstance(value, (dict, list)):
+            values.extend(value.values() if isinstance(value, dict) else value)
+        if len(values) > max_values:
+            raise ValueError("its aliases expand to too many values")
+
+
+def _reject_old_format(document: Mapping[str, Json]) -> None:
+    if document.get("version") == 1:
+        raise InvalidFileError(
+            "the overrides file has the old format, version 1",
+            way_out="turn the overrides that it set into rules with `configdb-sync override adopt`,"
+            " then write a new file with `configdb-sync override export`",
+        )
+
+
+def _convert_dates(entries: Json) -> None:
+    """Turn each unquoted ``until`` back into text."""
+    for entry in entries if isinstance(entries, list) else ():
+        if isinstance(entry, dict) and isinstance(entry.get("until"), date):
+            entry["until"] = entry["until"].isoformat()
+
+
+def _iter_spellings(text: str) -> Iterator[tuple[int, str]]:
+    def get_child(mapping: yaml.MappingNode, name: str) -> Json:
+        yaml.constructor.SafeConstructor().flatten_mapping(mapping)  # Resolves `<<`.
+        return {key.value: child for key, child in mapping.value}.get(name)
+
+    for index, entry in enumerate(get_child(yaml.compose(text, yaml.CSafeLoader), "overrides").value):
+        if isinstance(value := get_child(entry, "value"), yaml.ScalarNode):
+            yield index, value.value

@@ -1,0 +1,78 @@
+"""How applying an overrides file changes the list of rules (U28). No I/O."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
+from datetime import datetime
+
+from configdb_sync.errors import SettingsError
+from configdb_sync.jsonvalues import same
+from configdb_sync.names import format_names
+from configdb_sync.overrides.rules import Change, Rule, RuleID, RuleSet
+from configdb_sync.overrides.validation import Proposal
+
+
+class TakeoverError(SettingsError):
+    """The file would change the value of a rule that it does not manage."""
+
+
+def describe_manager(rule: Rule) -> str:
+    """Return who manages a rule, as a noun phrase."""
+    return f"the file {rule.manager!r}" if rule.manager else rule.author
+
+
+@dataclass(frozen=True)
+class FileEdit:
+    """What one overrides file declares.
+
+    Attributes:
+        name: The file's name, which is the manager of its rules.
+        proposals: The entries that have not expired.
+        expired: The expiry times of the other entries.
+    """
+
+    name: str
+    proposals: Sequence[Proposal]
+    expired: Mapping[RuleID, datetime]
+    now: datetime
+
+    def apply(self, current: RuleSet, *, prune: bool) -> list[Rule | Proposal]:
+        """Return the rules that should exist.
+
+        Unlike ``override set``, a permanent entry leaves a temporary rule on its key in place: a pipeline that applies
+        the file every night must not end someone's emergency override.
+        """
+        dropped = {proposal.rule.id for proposal in self.proposals}
+        if prune:
+            dropped |= {rule.id for rule in self.find_undeclared(current)}
+        return [*(self._update_expiry(rule) for rule in current.rules if rule.id not in dropped), *self.proposals]
+
+    def find_undeclared(self, current: RuleSet) -> tuple[Rule, ...]:
+        """Return the rules that the file manages but no longer has an entry for."""
+        declared = {*self.expired, *(proposal.rule.id for proposal in self.proposals)}
+        return tuple(rule for rule in current.rules if rule.manager == self.name and rule.id not in declared)
+
+    def find_taken_over(self, change: Change) -> tuple[Rule, ...]:
+        """Return the rules, as they were, that a change takes from another file or from the command line."""
+        return tuple(rule for rule in change.removed if rule.manager != self.name)
+
+    def check_takeovers(self, change: Change) -> None:
+        """Raise ``TakeoverError`` if a rule that is taken over gets another value or data source."""
+        added = {rule.id: rule for rule in change.added}
+        conflicts = [
+            f"{rule} (set by {describe_manager(rule)})"
+            for rule in self.find_taken_over(change)
+            if not same(rule.target, added[rule.id].target) or rule.data_source != added[rule.id].data_source
+        ]
+        if conflicts:
+            raise TakeoverError(
+                f"the file has a different value or data source for {format_names(conflicts)}",
+                way_out="--force replaces what was set; add --dry-run to see the difference first",
+            )
+
+    def _update_expiry(self, rule: Rule) -> Rule:
+        """End one of the file's rules if its ``until`` was moved into the past."""
+        if rule.manager == self.name and rule.id in self.expired and not rule.is_expired(self.now):
+            return replace(rule, expires_at=self.expired[rule.id])
+        return rule

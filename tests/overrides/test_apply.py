@@ -1,0 +1,277 @@
+"""Export and apply overrides files, through the API and the command line (U28)."""
+
+from __future__ import annotations
+
+import json
+import stat
+import time
+from contextlib import closing
+from dataclasses import replace
+from datetime import UTC, datetime
+from pathlib import Path
+from typing import Any
+
+import pytest
+import yaml
+
+from configdb_sync.api import REMOVE, Secret
+from configdb_sync.exits import Exit
+from configdb_sync.overrides.file_edit import TakeoverError
+from configdb_sync.overrides.rules import DamagedRulesError, Rule, RuleSet
+from tests.support.cloud import DEFAULT_SETTINGS, Cloud
+from tests.support.product import Product
+
+sqlite_only = pytest.mark.parametrize("server", ["sqlite"])
+WORKERS = "key: workers, value: 4, all: true"
+PORT = "key: nova.port, value: 9, role: compute"
+DAY = 86400
+
+
+def write_file(cloud: Cloud, *entries: str, name: str = "a") -> Path:
+    path = cloud.root.with_name(f"{name}.overrides.yaml")
+    mappings = ", ".join(f"{{{entry}}}" for entry in entries)
+    path.write_text(f"version: 2\nname: {name}\nenvironment: 5\noverrides: [{mappings}]\n")
+    return path
+
+
+def read_rules(cloud: Cloud) -> tuple[Rule, ...]:
+    return RuleSet.from_document(cloud.read_overrides(None, "records")).rules
+
+
+def sync_workers(cloud: Cloud) -> list[int]:
+    cloud.sync()
+    return cloud.read_key("workers")
+
+
+def test_an_entry_that_moved_to_another_file_is_not_pruned(cloud: Cloud) -> None:
+    cloud.env.overrides.apply(write_file(cloud, WORKERS))
+    assert sync_workers(cloud) == [4, 4]
+    assert "taken over from the file a" in cloud.cli("override", "apply", write_file(cloud, WORKERS, name="b")).out
+    assert sync_workers(cloud) == [4, 4]
+    assert cloud.env.overrides.apply(write_file(cloud), prune=True).change is None
+    assert sync_workers(cloud) == [4, 4]
+
+
+def test_an_entry_that_is_deleted_from_an_export_is_pruned(cloud: Cloud, tmp_path: Path) -> None:
+    overrides, path = cloud.env.overrides, tmp_path / "export.yaml"
+    overrides.set("workers", 4, all_nodes=True)
+    cloud.sync()
+    path.write_text(overrides.export().text)
+    result = overrides.apply(path)
+    assert (len(result.taken_over), result.value_changes) == (1, ())
+    overrides.set("workers", 7, node=2)
+    path.write_text(yaml.safe_dump(yaml.safe_load(path.read_text()) | {"overrides": []}))
+    assert "--prune" in cloud.cli("override", "apply", path).err
+    assert sync_workers(cloud) == [4, 7]
+    overrides.apply(path, prune=True)
+    assert sync_workers(cloud) == [2, 7]
+    assert cloud.path(1).read_bytes() == cloud.read_original(1)
+
+
+def test_an_empty_variable_or_a_mask_is_not_a_password(cloud: Cloud, monkeypatch: pytest.MonkeyPatch) -> None:
+    mask = cloud.env.session.masker.token("old")
+    monkeypatch.setenv("V", "")
+    monkeypatch.setenv("PASTED", mask)
+    problems = {
+        "{env: V}": "V is empty",
+        "{env: V, type: yaml}": "V is empty",
+        "{env: PASTED}": "a mask",
+        mask: "a mask",
+    }
+    for value, problem in problems.items():
+        result = cloud.cli(
+            "override", "apply", write_file(cloud, WORKERS, f"key: nova.db_password, value: {value}, all: true")
+        )
+        assert (result.code, problem in result.err) == (Exit.USAGE, True), result.err
+    cloud.sync()
+    assert cloud.path(1).read_bytes() == cloud.read_original(1)
+
+
+def test_a_date_means_the_same_in_every_time_zone(cloud: Cloud) -> None:
+    path = write_file(cloud, f"{WORKERS}, until: 2027-03-01")
+    try:
+        with pytest.MonkeyPatch.context() as patch:
+            for zone, expected in (("EAST-12", Exit.DRIFT), ("WEST+8", Exit.OK)):
+                patch.setenv("TZ", zone)
+                time.tzset()
+                assert cloud.cli("override", "apply", path, "--exit-code").code == expected
+                assert sync_workers(cloud) == [4, 4]
+    finally:
+        time.tzset()
+    assert read_rules(cloud)[0].expires_at == datetime(2027, 3, 2, tzinfo=UTC)
+
+
+@sqlite_only
+@pytest.mark.parametrize("with_secrets", [False, True])
+def test_an_export_recreates_every_kind_of_rule(
+    cloud: Cloud, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, with_secrets: bool
+) -> None:
+    overrides = cloud.env.overrides
+    overrides.set("nova.db_password", "hunter2-expired", node=1, duration="1m")
+    cloud.clock.advance(DAY)
+    overrides.set_many({"workers": 4, "nova.db_password": "hunter2\n"}, all_nodes=True, reason="why")
+    overrides.set("workers", "8", all_nodes=True, duration="1h", change_type=True)
+    overrides.set("workers", {"api": 1}, node=1, change_type=True)
+    overrides.set("workers.api", "2", node=1, change_type=True)
+    overrides.set("workers", 3, node=9, new_node=True)
+    overrides.set("nova.port", REMOVE, role="compute")
+    overrides.set("nova.port", None, node="Server 1", data_source="astute")
+    new_values: list[Any] = [
+        (["nova", "'\""], {"env": "HOME"}),
+        ("pin", Secret(["hunter2"])),
+        ("db", {"password": "hunter2"}),
+    ]
+    overrides.set_many(new_values, all_nodes=True, new_key=True)
+
+    exported, path = overrides.export(with_secrets=with_secrets), tmp_path / "export.yaml"
+    assert ("hunter2" in exported.text) is with_secrets
+    assert yaml.safe_load(exported.text)["name"] != yaml.safe_load(overrides.export().text)["name"]
+    assert {"key": "workers", "value": 4, "all": True, "reason": "why"} in yaml.safe_load(exported.text)["overrides"]
+    path.write_text(exported.text)
+    for variable, rule in exported.variables.items():
+        monkeypatch.setenv(variable, rule.value if isinstance(rule.value, str) else json.dumps(rule.value))
+    assert overrides.apply(path, prune=True).value_changes == ()
+    assert overrides.apply(path, prune=True).change is None
+
+    with closing(Cloud(cloud.root, Product(tmp_path / "fresh"), dict(DEFAULT_SETTINGS), cloud.clock)) as fresh:
+        fresh.sync()
+        fresh.env.overrides.apply(path)
+        assert [replace(rule, manager=None) for rule in read_rules(fresh)] == [
+            replace(rule, sensitive=rule.sensitive or rule in exported.variables.values())
+            for rule in exported.rules
+            if not rule.is_expired(cloud.clock.now())
+        ]
+
+
+@sqlite_only
+def test_export_writes_a_private_file_and_says_what_it_leaves_out(cloud: Cloud, tmp_path: Path) -> None:
+    cloud.env.overrides.set("nova.db_password", "hunter2", node=1)
+    cloud.put_overrides(2, "astute", {"workers": 9})
+    path = tmp_path / "export.yaml"
+    path.touch(0o644)
+    result = cloud.cli("override", "export", "--name", "cloud", "-o", path)
+    assert stat.S_IMODE(path.stat().st_mode) == 0o600
+    assert "OVERRIDE_NODE_1_NOVA_DB_PASSWORD" in result.err
+    assert "workers in astute" in result.err
+    assert cloud.cli("override", "export", "--name", "cloud").out == path.read_text()
+    assert cloud.cli("override", "export", "-o", tmp_path / "missing/file").code == Exit.USAGE
+    assert cloud.cli("override", "export", "--name", "").code == Exit.USAGE
+
+
+@sqlite_only
+def test_apply_is_one_change_and_a_dry_run_is_none(cloud: Cloud) -> None:
+    path = write_file(cloud, WORKERS, PORT)
+    cloud.product.changing()
+    result = cloud.cli("override", "apply", path, "--dry-run", "--exit-code", "--format", "json")
+    assert (result.code, [rule["value"] for rule in result.json["added"]]) == (Exit.DRIFT, [4, 9])
+    assert cloud.cli("override", "apply", path, "--env", 6).code == Exit.USAGE
+    assert cloud.product.changing() == []
+    for _ in range(2):
+        assert cloud.cli("override", "apply", "-", "--reason", "commit", stdin=path.read_text()).code == Exit.OK
+    (change,) = RuleSet.from_document(cloud.read_overrides(None, "records")).history
+    assert (change.action, change.reason, len(change.added)) == ("apply", "commit", 2)
+
+
+@sqlite_only
+def test_only_a_takeover_with_a_different_value_needs_force(cloud: Cloud) -> None:
+    overrides = cloud.env.overrides
+    overrides.set("workers", 5, all_nodes=True)
+    for entry in (WORKERS, "key: workers, value: 5, all: true, data_source: astute"):
+        with pytest.raises(TakeoverError):
+            overrides.apply(write_file(cloud, entry))
+    assert overrides.apply(write_file(cloud, "key: workers, value: '5', all: true")).taken_over
+    assert overrides.apply(write_file(cloud, "key: workers, value: 6, all: true")).change
+    result = overrides.apply(write_file(cloud, WORKERS, name="b"), force=True)
+    assert ([rule.value for rule in result.taken_over], result.replaced_damaged) == ([6], False)
+    assert sync_workers(cloud) == [4, 4]
+
+
+@sqlite_only
+def test_apply_keeps_a_temporary_rule_of_someone_else(cloud: Cloud) -> None:
+    cloud.env.overrides.set("workers", 8, all_nodes=True, duration="1h")
+    cloud.env.overrides.apply(write_file(cloud, WORKERS, f"{WORKERS}, until: 2020-01-01"), prune=True, force=True)
+    assert sync_workers(cloud) == [8, 8]
+    cloud.clock.advance(DAY)
+    assert sync_workers(cloud) == [4, 4]
+
+
+@sqlite_only
+def test_an_expired_entry_is_neither_an_error_nor_drift(cloud: Cloud) -> None:
+    path = write_file(
+        cloud, f"{WORKERS}, until: 2026-01-02", "key: a, value: {env: GONE}, node: gone, until: 2020-01-01"
+    )
+    cloud.env.overrides.apply(path)
+    cloud.clock.advance(31 * DAY)
+    result = cloud.cli("override", "apply", path, "--prune", "--exit-code", "--format", "json")
+    assert (result.code, result.json["expired_keys"]) == (Exit.OK, [["workers"], ["a"]])
+    assert len(read_rules(cloud)) == 1
+
+
+@sqlite_only
+def test_moving_until_into_the_past_ends_the_rule(cloud: Cloud) -> None:
+    for until, expected in (("2027-01-01", 4), ("2025-01-01", 2)):
+        cloud.env.overrides.apply(write_file(cloud, f"{WORKERS}, until: {until}"))
+        assert sync_workers(cloud) == [expected, expected]
+
+
+@sqlite_only
+@pytest.mark.parametrize("document", [{}, {"version": 1, "rules": "garbage"}])
+def test_force_replaces_damaged_rules_and_says_so(cloud: Cloud, document: dict[str, Any]) -> None:
+    cloud.env.overrides.set("nova.port", 9, all_nodes=True)
+    cloud.put_overrides(None, "records", document)
+    path = write_file(cloud, WORKERS)
+    with pytest.raises(DamagedRulesError):
+        cloud.env.overrides.export()
+    with pytest.raises(DamagedRulesError):
+        cloud.env.overrides.apply(path)
+    result = cloud.cli("override", "apply", path, "--force")
+    assert (result.code, "damaged" in result.err) == (Exit.OK, True)
+    assert (sync_workers(cloud), cloud.read(1)["nova"]["port"]) == ([4, 4], 1)
+
+
+@sqlite_only
+def test_one_invalid_entry_changes_nothing(cloud: Cloud) -> None:
+    problems = {
+        "key: workers, value: 4, node: node-2.example.com": "twice",
+        "key: workers, value: 4, node: 9": "--new-node",
+        "key: wrokers, value: 4, node: 1": "--new-key",
+        "key: workers, value: many, node: 1": "--change-type",
+        "key: workers, value: 2027-03-01, node: 1": "entry 2",
+        "key: workers, value: {env: NOT_SET}, node: 1": "NOT_SET",
+        "key: workers, value: {env: PATH, type: int}, node: 1": "PATH",
+        "key: workers, value: {env: 1}, node: 1": "literal",
+        "key: workers, value: {file: absent}, node: 1": "absent",
+        f"{WORKERS}, data_source: records": "records",
+        f"{WORKERS}, until: soon": "soon",
+    }
+    for entry, named in problems.items():
+        path = write_file(cloud, "key: workers, value: 4, node: 2", entry)
+        result = cloud.cli("override", "apply", path)
+        assert (result.code, named in result.err) == (Exit.USAGE, True), result.err
+        if named.startswith("--"):
+            assert cloud.cli("override", "apply", path, named, "--dry-run").code == Exit.OK
+    assert read_rules(cloud) == ()
+
+
+@sqlite_only
+def test_referenced_values_are_private_and_masked(cloud: Cloud) -> None:
+    path = write_file(cloud, "key: motd, value: {file: value}, all: true, new_key: true")
+    value_file = path.with_name("value")
+    value_file.write_text("hunter2\n")
+    value_file.chmod(0o644)
+    for options in (["--dry-run"], ["--format", "json"]):
+        assert "hunter2" not in repr(cloud.cli("override", "apply", path, *options))
+    assert read_rules(cloud)[0].value == "hunter2"
+    write_file(cloud, "key: nova.db_password, value: {file: value}, all: true")
+    assert "chmod 0600" in cloud.cli("override", "apply", path).err
+    value_file.chmod(0o600)
+    assert cloud.cli("override", "apply", path).code == Exit.OK
+
+
+@sqlite_only
+def test_a_scalar_replaces_a_string_as_it_was_written(cloud: Cloud) -> None:
+    for text in ("1.10", "0644", "no"):
+        path = write_file(cloud, f"key: nova.db_password, value: {text}, node: 1")
+        cloud.env.overrides.apply(path)
+        assert read_rules(cloud)[0].value == text
+        assert cloud.env.overrides.apply(path).change is None

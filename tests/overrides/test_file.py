@@ -1,0 +1,129 @@
+"""The format of the overrides file (U28)."""
+
+from __future__ import annotations
+
+import json
+from datetime import UTC, datetime
+from importlib import resources
+from typing import Any
+
+import pytest
+import yaml
+from hypothesis import example, given
+from hypothesis import strategies as st
+from jsonschema import Draft202012Validator  # type: ignore[import-untyped]
+
+from configdb_sync.inventory.keys import parse_key
+from configdb_sync.jsonvalues import same
+from configdb_sync.masking import Masker
+from configdb_sync.overrides.expiry import parse_expiry
+from configdb_sync.overrides.export import assign_variables, build_entry
+from configdb_sync.overrides.file import (
+    FileContent,
+    InvalidFileError,
+    build_schema,
+    decode_value,
+    format_file,
+    parse_file,
+)
+from configdb_sync.overrides.rules import ALL_NODES, Rule, Scope
+from configdb_sync.overrides.validation import Proposal
+
+SCHEMA = Draft202012Validator(build_schema())
+ENTRY = {"key": "a", "value": "hunter2", "all": True}
+DOCUMENT = {"version": 2, "name": "a", "overrides": [ENTRY]}
+
+
+def make_rule(**fields: Any) -> Rule:
+    defaults: dict[str, Any] = {"scope": ALL_NODES, "key": ("a",), "value": "x"}
+    return Rule(author="alice", created_at=datetime(2026, 1, 1, tzinfo=UTC), **defaults | fields)
+
+
+texts = st.sampled_from(
+    ["env", "file", "type", "literal", "<<", "=", "no", "1.10", "2027-03-01", "a.b", "'\""]
+) | st.text(st.characters(codec="utf-8", exclude_characters="\0"))
+values = st.recursive(
+    st.none() | st.booleans() | st.integers() | st.floats(allow_nan=False, allow_infinity=False) | texts,
+    lambda children: st.lists(children) | st.dictionaries(texts, children),
+    max_leaves=6,
+)
+rules = st.builds(
+    make_rule,
+    scope=st.just(ALL_NODES) | st.builds(Scope, st.sampled_from(["role", "node"]), texts),
+    key=st.lists(texts, min_size=1, max_size=3).map(tuple),
+    value=values,
+    remove=st.booleans(),
+    data_source=st.none() | texts,
+    reason=st.none() | texts,
+    expires_at=st.none() | st.datetimes(timezones=st.just(UTC)),
+    sensitive=st.booleans(),
+)
+
+
+@given(rules)
+@example(make_rule(value="a\x85b"))
+@example(make_rule(value={"literal": {"env": "A"}}))
+def test_every_rule_survives_a_round_trip(rule: Rule) -> None:
+    text = format_file(FileContent(version=2, name="a", overrides=(build_entry(Proposal(rule)),)))
+    SCHEMA.validate(yaml.safe_load(text))
+    (entry,) = parse_file(text).content.overrides
+    assert parse_key(entry.key) == rule.key
+    assert rule.remove or same(decode_value(entry.value), rule.value)
+    assert entry.all if rule.scope == ALL_NODES else getattr(entry, rule.scope.kind) == rule.scope.name
+    assert (entry.until and parse_expiry(entry.until)) == rule.expires_at
+    for name in ("remove", "data_source", "reason", "sensitive"):
+        assert getattr(entry, name) == getattr(rule, name)
+
+
+def test_the_shipped_schema_is_the_output_of_build_schema() -> None:
+    shipped = resources.files("configdb_sync.overrides").joinpath("overrides.schema.json").read_text("utf-8")
+    assert json.loads(shipped) == build_schema()
+
+
+@pytest.mark.parametrize(
+    ("document", "named"),
+    [
+        ([], "object"),
+        ({"version": 2, "overrides": []}, "name"),
+        (DOCUMENT | {"version": 3}, "version"),
+        (DOCUMENT | {"version": 1}, "override adopt.*override export"),
+        (DOCUMENT | {"environment": 0}, "environment"),
+        (DOCUMENT | {"overrides": None}, "overrides"),
+        (DOCUMENT | {"overrides": [ENTRY | {"untill": "x"}]}, "untill"),
+        (DOCUMENT | {"overrides": [ENTRY | {"all": False}]}, "role"),
+        (DOCUMENT | {"overrides": [ENTRY | {"node": 1}]}, "role"),
+        (DOCUMENT | {"overrides": [ENTRY | {"remove": True}]}, "remove"),
+        (DOCUMENT | {"overrides": [{"key": "a", "all": True}]}, "value"),
+    ],
+)
+def test_the_parser_and_the_schema_refuse_mistakes(document: object, named: str) -> None:
+    with pytest.raises(InvalidFileError, match=named) as caught:
+        parse_file(json.dumps(document))
+    assert "hunter2" not in str(caught.value)
+    assert not SCHEMA.is_valid(document)
+
+
+@pytest.mark.parametrize(
+    ("value", "named"),
+    [
+        ("1, value: 2", "twice"),
+        ("[", "line 1"),
+        ("&a [*a]", "aliases"),
+        ("[&a0 [x]" + "".join(f", &a{n + 1} [*a{n}, *a{n}]" for n in range(50)) + "]", "aliases"),
+        ("1, until: 2027-02-30", "line 1"),
+        ("!!int hunter2", "line 1"),
+        ("!!bool hunter2", "line 1"),
+    ],
+    ids=lambda text: text[:15],
+)
+def test_bad_yaml_is_refused(value: str, named: str) -> None:
+    with pytest.raises(InvalidFileError, match=named) as caught:
+        parse_file(f"{{version: 2, name: a, overrides: [{{key: a, all: true, value: {value}}}]}}")
+    assert "hunter2" not in str(caught.value)
+
+
+def test_similar_keys_get_distinct_and_stable_variables() -> None:
+    similar = [make_rule(key=("db", "password")), make_rule(key=("db_password",))]
+    variables = assign_variables(similar, Masker(b"key"))
+    assert len(set(variables.values())) == 2
+    assert assign_variables(reversed(similar), Masker(b"key")) == variables
