@@ -5,13 +5,17 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple, TypeAlias
 
+from configdb_sync.configdb.changes import parse_levels
 from configdb_sync.errors import SettingsError
 from configdb_sync.inventory.nodes import Inventory
-from configdb_sync.names import NAME_LIMIT
+from configdb_sync.names import NAME_LIMIT, LevelPath
 from configdb_sync.overrides.rules import ALL_NODES, Scope
 
 Key: TypeAlias = str | Sequence[str]
 """A key in Puppet's syntax (``a."b.c".d``), or its segments."""
+
+Level: TypeAlias = str | None
+"""A level of ConfigDB's hierarchy, such as ``nodes=node-2`` or ``role=compute,nodes=2``. ``/`` is the environment's."""
 
 Names: TypeAlias = str | int | Iterable[str | int]
 """One or more roles, or nodes by ID, ``node-<ID>``, FQDN, host name or name in the Fuel UI."""
@@ -59,3 +63,8 @@ def resolve_scopes(inventory: Inventory, node: Names | None, role: Names | None,
     scopes = [Scope("node", inventory.resolve_id(name)) for name in parse_names(node, "node")]
     scopes += [Scope("role", name) for name in parse_names(role, "role")]
     return [ALL_NODES] if all_nodes else list(dict.fromkeys(scopes))
+
+
+def parse_level(level: Level) -> LevelPath:
+    """Return the names and values of a level, with node names unresolved. Raises ``SettingsError``."""
+    return () if level is None or level == "/" else parse_levels([level])

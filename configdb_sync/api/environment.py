@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Literal
 
 from configdb_sync.api.arguments import Key, Names, parse_selection
+from configdb_sync.api.config import Config
 from configdb_sync.api.overrides import Overrides
 from configdb_sync.api.queries import Queries
 from configdb_sync.api.session import Session
@@ -49,6 +50,11 @@ class Environment:
         from configdb_sync.api import runs
 
         runs.check_source(self.session, self.source, runs.build_options(self.session.settings, self.id))
+
+    @property
+    def config(self) -> Config:
+        """The environment's raw ConfigDB documents."""
+        return Config(self.id, self.session)
 
     def plan(
         self,

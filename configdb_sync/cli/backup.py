@@ -85,13 +85,13 @@ def dump(session: Session, *, environment: int, levels: tuple[str, ...], encrypt
     Writes all values and overrides into FOLDER, which must be new or empty. The files are readable only by their owner.
     Without --encrypt they contain passwords in clear text.
     """
-    from configdb_sync.cli.targets import level_path
+    from configdb_sync.api.config import Config
     from configdb_sync.configdb import dump as dumps
 
     if encrypt and session.keyring is None:
         raise SettingsError("--encrypt needs a key file", way_out="`configdb-sync keys make` makes one; set key_file")
     with session.client() as client:
-        places = [level_path(session, client, environment, (text,)) for text in levels]
+        places = [Config(environment, session).resolve_level(text) for text in levels]
         source = dumps.EnvironmentExport(client, environment, places)
         writer = dumps.DumpWriter(folder, session.keyring if encrypt else None)
         count = 0

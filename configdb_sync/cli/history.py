@@ -4,22 +4,19 @@ from __future__ import annotations
 
 import dataclasses
 from collections.abc import Sequence
-from functools import partial
 from typing import TYPE_CHECKING, Any
 
 import click
 
 from configdb_sync.cli.help import command
 from configdb_sync.cli.listing import ListOutput, list_options
-from configdb_sync.cli.options import CONNECTION, comment_option, env_option, with_session
-from configdb_sync.cli.output import show_note
+from configdb_sync.cli.options import comment_option
 from configdb_sync.cli.targets import ValueTarget, dry_run_option, report, target_options, warn_of_node
 from configdb_sync.configdb import typed
 from configdb_sync.errors import SettingsError
 
 if TYPE_CHECKING:
-    from configdb_sync.api.session import Session
-    from configdb_sync.configdb.model import DocumentAddress, DocumentVersion, OverrideNote
+    from configdb_sync.configdb.model import DocumentAddress, DocumentVersion
 
 _kind_option = click.option(
     "--values", "kind", flag_value="values", default="overrides", help="The values, not the overrides."
@@ -117,46 +114,6 @@ def revert(target: ValueTarget, *, kind: str, number: int | None, comment: str |
         warn_of_node(place)
 
 
-@command("list", example="configdb-sync overrides list --env 1 --expiring 7d")
-@with_session(*CONNECTION)
-@env_option(lowest=0)
-@click.option("--expiring", metavar="DURATION", help="Only overrides that end within this time, like 12h or 7d.")
-@list_options(
-    "overrides",
-    *("level", "data_source", "key", "value", "effect", "until", "reason", "author", "time", "run", "comment"),
-)
-def overrides(session: Session, *, environment: int, expiring: str | None, output: ListOutput) -> None:
-    """List all overrides of an environment.
-
-    Shows where each is, who set it, when, why and until when, and whether it has any effect. Secrets are masked.
-    """
-    from configdb_sync.cli.override_notes import ending_before
-    from configdb_sync.cli.queries import settings_of
-    from configdb_sync.queries.override_list import listed_overrides, with_unread
-
-    before = None if expiring is None else ending_before(expiring)
-    with session.client() as client, session.notes(client) as notes:
-        listed = listed_overrides(notes, environment, before, session.masker)
-        found = with_unread(client, environment, listed, partial(settings_of, session, client, environment))
-        whole = client.keeps_versions
-    if not whole:
-        show_note("Note: this server lists no overrides; these are those that configdb-sync set.")
-    if not output.is_own:
-        rows = [row for one in found for row in one.rows]
-        output.show([one.json for one in found], {"environment": environment}, rows=rows)
-        return
-    if not found:
-        what = "no overrides" if before is None else f"no overrides that end within {expiring}"
-        click.echo(f"environment {environment} has {what}.")
-    for one in found:
-        note = one.document
-        click.echo(_row(f"{note.data_source} at {note.place}", note.time, note.author, note.run, note.comment))
-        for key, line in _effects(note):
-            click.echo(line)
-            for text in one.lines(key):
-                click.echo(_row(f"        {text}"))
-
-
 def _about(place: DocumentAddress, kind: str) -> dict[str, Any]:
     return {
         "environment": place.env,
@@ -164,15 +121,6 @@ def _about(place: DocumentAddress, kind: str) -> dict[str, Any]:
         "data_source": place.data_source,
         "kind": kind,
     }
-
-
-def _effects(note: OverrideNote) -> list[tuple[str, str]]:
-    from configdb_sync.queries.override_list import effect_text
-
-    return [
-        (key.key, f"    {typed.shown_path((key.key,))}{f'  ({why})' if (why := effect_text(key)) else ''}")
-        for key in note.keys
-    ]
 
 
 def _chosen(

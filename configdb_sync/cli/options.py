@@ -212,6 +212,11 @@ def format_option(*forms: str, short: bool = True) -> Callable[[F], F]:
     return click.option(*names, type=click.Choice(forms), default=forms[0], show_default=True, help="Output format.")
 
 
+def data_source_option(text: str = "The data source.", *, required: bool = False) -> Callable[[F], F]:
+    """Return the option that names the data source of a raw document."""
+    return what_option("--data-source", "--resource", "-r", required=required, metavar="NAME", help=text)
+
+
 def file_option(*names: str, text: str, stdin: bool = False, required: bool = False) -> Callable[[F], F]:
     """Return an option that takes a file's path; with ``stdin`` also ``-`` for standard input."""
     kind = click.Path(dir_okay=False, allow_dash=True, path_type=Path) if stdin else click.Path(path_type=Path)
@@ -235,6 +240,13 @@ _source_option = what_option(
 )
 node_option = what_option(
     "--node", "nodes", multiple=True, metavar="LIST", help="Only these nodes: IDs or FQDNs, separated by commas."
+)
+level_option = what_option(
+    "--level",
+    multiple=True,
+    callback=lambda _context, _parameter, levels: ",".join(levels) if levels else None,
+    metavar="NAME=VALUE",
+    help="Level in the hierarchy: nodes=46 or nodes=<FQDN>. Repeat it, or use commas.  [default: the root]",
 )
 comment_option = click.option("--comment", metavar="TEXT", help="Reason for the change, for the history.")
 

@@ -39,7 +39,7 @@ def show_outcome(result: ChangeResult, *, dry_run: bool = False, syncing: bool =
     if result.errors:
         for error in result.errors:
             click.echo(f"configdb-sync: {one_line(str(error))}", err=True)
-        click.echo("The rules are stored, but not rendered for all nodes. The next sync retries.")
+        click.echo("The change is stored, but not rendered for all nodes. The next sync retries.")
         return Exit.PARTIAL
     is_pending = any(node.state is State.PENDING for status in result.statuses for node in status.nodes.values())
     if dry_run:
@@ -66,20 +66,22 @@ def format_result(result: ChangeResult) -> Iterator[str]:
     removed = list(result.change.removed if result.change else ())
     for status in result.statuses:
         rule = status.override
-        assert isinstance(rule, Rule)
-        yield f"{'Set' if rule in added else 'Unchanged:'} {_format_rule(rule, result.masker)}"
+        if not isinstance(rule, Rule):
+            yield from format_status(status)
+            continue
+        yield f"{'Set' if rule in added else 'Unchanged:'} {format_rule(rule, result.masker)}"
         for old_rule in list(filter(rule.replaces, removed)) if rule in added else ():
             removed.remove(old_rule)
-            yield f"  replaces {_format_rule(old_rule, result.masker)}"
+            yield f"  replaces {format_rule(old_rule, result.masker)}"
             if old_rule.manager != rule.manager:
                 origin = f"the file {old_rule.manager}" if old_rule.manager else "the command line"
                 yield f"  taken over from {origin}"
         if rule in result.covered:
-            yield f"  temporarily covers {_format_rule(result.covered[rule], result.masker)}"
+            yield f"  temporarily covers {format_rule(result.covered[rule], result.masker)}"
         yield from (f"  {state}" for state in _format_states(status))
     for rule in removed:
         origin = f" (from the file {rule.manager})" if rule.manager else ""
-        yield f"Unset {_format_rule(rule, result.masker)}{origin}"
+        yield f"Unset {format_rule(rule, result.masker)}{origin}"
     yield from _format_value_changes(result.value_changes)
     for warning, node_ids in result.warnings.items():
         yield f"Warning: {warning.message} ({nodes_text(node_ids)})"
@@ -94,22 +96,24 @@ def format_status(status: OverrideStatus) -> Iterator[str]:
         reason = f": {override.reason}" if override.reason else ""
         yield f"  by {override.author}{origin}, {format_time(override.created_at)}{reason}"
     else:
-        yield f"{format_key(status.key)} = {_format_value(status.value)} {override.address.location} (raw)"
+        yield f"{format_key(status.key)} = {format_value(status.value)} {override.address.location} (raw)"
     yield from (f"  {state}" for state in _format_states(status))
 
 
-def _format_rule(rule: Rule, masker: Masker) -> str:
+def format_rule(rule: Rule, masker: Masker) -> str:
+    """Return a rule's key, masked value, scope and expiry."""
     return _format_assignment(rule, masker.shown(rule.key, rule.value))
 
 
 def _format_assignment(rule: Rule, masked_value: Slot) -> str:
-    value = "(removed)" if rule.remove else _format_value(masked_value)
+    value = "(removed)" if rule.remove else format_value(masked_value)
     source = f" in {rule.data_source}" if rule.data_source else ""
     expiry = f" until {format_time(rule.expires_at)}" if rule.expires_at else ""
     return f"{format_key(rule.key)} = {value}{source} for {rule.scope}{expiry}"
 
 
-def _format_value(masked_value: Slot) -> str:
+def format_value(masked_value: Slot) -> str:
+    """Return a value as one short line of JSON."""
     return "(absent)" if masked_value is ABSENT else one_line(dumps(masked_value), _MAX_VALUE_LENGTH)
 
 
@@ -127,7 +131,7 @@ def _format_value_changes(changes: Sequence[ValueChange]) -> Iterator[str]:
         yield f"Changes in {source} on {nodes_text(node_ids)}:"
         for change in group:
             sign = "+" if change.before is ABSENT else "-" if change.after is ABSENT else "~"
-            before, after = _format_value(change.before), _format_value(change.after)
+            before, after = format_value(change.before), format_value(change.after)
             yield f"    {sign} {format_key(change.key)}: {before} -> {after}"
     if len(changes) > _MAX_VALUE_CHANGES:
         yield f"... and {count(len(changes) - _MAX_VALUE_CHANGES, 'more change')}"

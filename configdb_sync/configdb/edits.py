@@ -11,7 +11,7 @@ from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.jsonvalues import Document, Json, same
 from configdb_sync.names import did_you_mean
 
-ALL_OVERRIDES = "`configdb-sync overrides` lists the overrides of an environment"
+ALL_OVERRIDES = "`configdb-sync override list` lists the overrides of an environment"
 """The way out for whoever looks for an override in the wrong place."""
 
 
@@ -87,7 +87,7 @@ def free(overrides: Document, beneath: Document, path: KeyPath) -> dict[str, Jso
         except NoSuchKeyError:
             raise NotOverriddenError(
                 f"{top} is overridden as a whole, by something that holds no {format_key(path)}",
-                way_out=f"rm-override --key {format_key((top,))} takes that override",
+                way_out=f"config rm-override --key {format_key((top,))} takes that override",
             ) from None
     elif has(beneath, path):
         if same(get(overrides, path), get(beneath, path)):
@@ -179,4 +179,6 @@ def _overridden(overrides: Document) -> str:
 
 def _leaves(block: Json, beneath: Json, top: str) -> str:
     leaves = [format_key((top, *leaf)) for leaf in changed_leaves(beneath, block)]
-    return f"overridden there: {', '.join(leaves[:12])}" if leaves else f"rm-override --key {top} takes the block"
+    return (
+        f"overridden there: {', '.join(leaves[:12])}" if leaves else f"config rm-override --key {top} takes the block"
+    )

@@ -2,39 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
+from collections.abc import Mapping
 
 from configdb_sync import jsonvalues
-from configdb_sync.configdb import changes
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.level_merge import effective
 from configdb_sync.configdb.model import OVERRIDES, VALUES, DocumentAddress, Etags
 from configdb_sync.jsonvalues import Json, Loads
 from configdb_sync.names import LevelPath
-
-
-@dataclass(frozen=True)
-class PendingEdit:
-    """A change of a document (``kind``: ``values`` or ``overrides``) that is to be made."""
-
-    place: DocumentAddress
-    kind: str
-    make: changes.Make
-
-
-def previewed(client: ConfigDBClient, pending: Iterable[PendingEdit]) -> PreviewClient:
-    """Return a client that reads as if these changes had been made, one after another; nothing is changed.
-
-    Raises what a ``make`` raises, and ``ConfigDBError``.
-    """
-    found: dict[str, dict[DocumentAddress, dict[str, Json]]] = {OVERRIDES: {}, VALUES: {}}
-    for one in pending:
-        documents = found[one.kind]
-        if one.place not in documents:
-            documents[one.place] = changes.read(client, one.place, one.kind)
-        documents[one.place] = one.make(documents[one.place])
-    return PreviewClient(client, found[OVERRIDES], found[VALUES])
 
 
 class PreviewClient(ConfigDBClient):

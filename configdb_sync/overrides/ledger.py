@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import sys
-from dataclasses import dataclass
+from collections.abc import Collection
+from dataclasses import dataclass, replace
 from typing import NamedTuple
 
 import msgspec
@@ -93,6 +94,11 @@ class Ledger:
     def blocks(self) -> frozenset[BlockDigest]:
         """All blocks that count as rendered."""
         return self.rendered | self.pending
+
+    def release(self, data_source: str, keys: Collection[str]) -> Ledger:
+        """Return the ledger without these blocks, which then count as raw overrides whatever they hold."""
+        released = {entry for entry in self.blocks if entry.data_source == data_source and entry.key in keys}
+        return replace(self, rendered=self.rendered - released, pending=self.pending - released)
 
     def owns(self, data_source: str, key: str, block: Json) -> bool:
         """Return whether a block at the node's level was rendered from rules."""

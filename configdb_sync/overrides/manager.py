@@ -9,6 +9,7 @@ from datetime import datetime
 from typing import TypeAlias
 
 from configdb_sync import failpoints
+from configdb_sync.configdb.model import OVERRIDES
 from configdb_sync.errors import ConflictError, ProductError
 from configdb_sync.hiera.arrangement import Arrangement
 from configdb_sync.hiera.keys import KeyPath
@@ -21,7 +22,7 @@ from configdb_sync.overrides.ledger import compute_digest
 from configdb_sync.overrides.node_data import NodeData, RawAddress, RawOverride
 from configdb_sync.overrides.rendering import Rendering, render
 from configdb_sync.overrides.results import ChangeResult, OverrideStatus, ValueChange
-from configdb_sync.overrides.rules import NO_RULES, Change, DamagedRulesError, Rule, RuleSet, Scope
+from configdb_sync.overrides.rules import NO_RULES, BlockChange, Change, DamagedRulesError, Rule, RuleSet, Scope
 from configdb_sync.overrides.states import NodeState, compute_state
 from configdb_sync.overrides.storage import OverrideStorage, check_rules_exist
 from configdb_sync.overrides.validation import InvalidRuleError, Proposal
@@ -43,6 +44,8 @@ class ChangeRequest:
         adopted: Raw overrides that the new rules supersede. Rendering replaces those at a node's level; the caller
             removes the others.
         replace_damaged: Start from no rules if the rules document is unreadable or missing.
+        blocks: Changes of raw documents to record for undo. ``RawDocuments.write`` makes and records such changes.
+            The removal of the ``adopted`` overrides is recorded without being listed here.
     """
 
     action: str
@@ -51,6 +54,7 @@ class ChangeRequest:
     check: Callable[[Change], None] = lambda _: None
     adopted: frozenset[RawAddress] = frozenset()
     replace_damaged: bool = False
+    blocks: tuple[BlockChange, ...] = ()
 
 
 @dataclass(frozen=True)
@@ -121,16 +125,16 @@ class OverrideManager:
             node_data = list(self.read_nodes(nodes, keys))
             rules = [self._finalise(entry, pending, node_data, current) for entry in entries]
             change = self._build_change(request, current, rules)
-            is_changed = bool(change.added or change.removed or is_damaged)
+            is_changed = bool(change.added or change.removed or change.blocks or is_damaged)
             updated = current.apply(change, self.max_history) if is_changed else current
             requested = [rule for rule, entry in zip(rules, entries, strict=True) if isinstance(entry, Proposal)]
-            result = self._preview(request, updated, {*requested, *change.added}, node_data)
+            adopted_data = [data.adopt(request.adopted) for data in node_data]
+            result = self.preview(updated, {*requested, *change.added}, zip(node_data, adopted_data, strict=True))
             result = replace(result, change=change if is_changed else None, replaced_damaged=is_damaged)
             if dry_run:
                 return result
             if not is_changed or self.storage.write_rules(updated, document, etag):
                 failpoints.here("rules-written")
-                adopted_data = [data.adopt(request.adopted) for data in node_data]
                 return replace(result, errors=self._write_nodes(adopted_data, updated, keys))
         raise ConflictError("others keep changing the override rules; nothing was stored", way_out="try again")
 
@@ -210,21 +214,43 @@ class OverrideManager:
             reason=request.reason,
             removed=tuple(rule for rule in current.rules if rule not in new_rules),
             added=tuple(rule for rule in rules if rule not in old_rules),
+            blocks=(*request.blocks, *self._describe_adopted(request.adopted)),
         )
         validation.check_conflicts(rules, new_rules - old_rules, self.inventory.nodes, self.now)
         request.check(change)
         return change
 
-    def _preview(
-        self, request: ChangeRequest, rule_set: RuleSet, reported: set[Rule], node_data: Iterable[NodeData]
+    def _describe_adopted(self, addresses: Collection[RawAddress]) -> Iterator[BlockChange]:
+        for levels in sorted({address.levels for address in addresses}):
+            for override in self.storage.read_raw_overrides(levels):
+                if override.address in addresses:
+                    source, _, key = override.address
+                    before, after = compute_digest(override.value), compute_digest(ABSENT)
+                    yield BlockChange(source, levels, OVERRIDES, key, before, after)
+
+    def preview(
+        self,
+        rule_set: RuleSet,
+        reported: set[Rule],
+        node_data: Iterable[tuple[NodeData, NodeData]],
+        reported_raw: Iterable[RawOverride] = (),
     ) -> ChangeResult:
+        """Return the effect of rendering ``rule_set``, with the states of the reported overrides.
+
+        ``node_data`` holds each node's data as it is stored, and as it will be before rendering.
+        """
+        raw = {override.address: override for override in reported_raw}
+        raw_states: dict[RawAddress, dict[str, NodeState]] = defaultdict(dict)
         masker = rule_set.extend_masker(self.masker)
         states: dict[Rule, dict[str, NodeState]] = {rule: {} for rule in rule_set.rules if rule in reported}
         value_changes: dict[tuple[object, ...], ValueChange] = {}
         warnings: dict[OverrideWarning, list[str]] = defaultdict(list)
-        for data in node_data:
-            rendering = render(data.adopt(request.adopted), rule_set.rules, self.now)
+        for data, new_data in node_data:
+            rendering = render(new_data, rule_set.rules, self.now)
             self._check_writable(rendering)
+            for override in new_data.raw:
+                if override.address in raw:
+                    raw_states[override.address][data.node.id] = compute_state(rendering, override)
             for rule in reported.intersection(rendering.rules):
                 states[rule][data.node.id] = compute_state(rendering, rule)
             before, after = data.merge(data.rendered), rendering.effective
@@ -237,6 +263,10 @@ class OverrideManager:
             for warning in check_globals_inputs(before, after, data.ledger.copied):
                 warnings[warning].append(data.node.id)
         statuses = tuple(self._build_status(rule, nodes, masker) for rule, nodes in states.items())
+        statuses += tuple(
+            OverrideStatus(override, masker.shown((address.key,), override.value), raw_states[address])
+            for address, override in raw.items()
+        )
         permanent = {(rule.scope, rule.key): rule for rule in rule_set.rules if rule.expires_at is None}
         covered = {
             rule: permanent[rule.scope, rule.key]

@@ -16,7 +16,7 @@ from configdb_sync.inventory.keys import iter_leaves
 from configdb_sync.inventory.nodes import Node
 from configdb_sync.jsonvalues import ABSENT, Document, Json, Slot, dumps, loads, value_digest
 from configdb_sync.masking import Masker
-from configdb_sync.names import natural_key
+from configdb_sync.names import LevelPath, natural_key, place_of
 from configdb_sync.overrides.expiry import format_time
 
 ScopeKind: TypeAlias = Literal["all", "role", "node"]
@@ -149,6 +149,30 @@ def select_rules(rules: Iterable[Rule], node: Node, now: datetime) -> list[Rule]
     return sorted(in_force, key=lambda rule: rule.precedence)
 
 
+@dataclass(frozen=True)
+class BlockChange:
+    """A change of one top-level key of a raw document. ``kind`` is ``values`` or ``overrides``.
+
+    ``before`` and ``after`` are digests from ``compute_digest``, by which the blocks are found in the document's
+    versions. A rendered block counts as absent.
+    """
+
+    data_source: str
+    levels: LevelPath
+    kind: str
+    key: str
+    before: str = field(repr=False)
+    after: str = field(repr=False)
+
+    def __str__(self) -> str:
+        return f"{format_key([self.key])} in the {self.kind} of {self.data_source} at {place_of(self.levels)}"
+
+    @property
+    def id(self) -> tuple[str, LevelPath, str, str]:
+        """The block's identity."""
+        return self.data_source, self.levels, self.kind, self.key
+
+
 @dataclass(frozen=True, kw_only=True)
 class Change:
     """One history entry: what one command did to the rules (U17). A replaced rule is in both lists.
@@ -156,6 +180,7 @@ class Change:
     Attributes:
         revision: The revision of the rules that the change created.
         action: The operation, such as ``set`` or ``apply``.
+        blocks: What the command did to raw documents.
     """
 
     revision: int
@@ -165,6 +190,7 @@ class Change:
     reason: str | None = None
     removed: tuple[Rule, ...] = ()
     added: tuple[Rule, ...] = ()
+    blocks: tuple[BlockChange, ...] = ()
 
 
 @dataclass(frozen=True)
@@ -220,3 +246,25 @@ class RuleSet:
 
 
 NO_RULES = RuleSet(0, (), (), ())
+
+
+def mask_records(data: Json, masker: Masker) -> Json:
+    """Return a document of the ``records`` data source without secrets. The document may be damaged.
+
+    Values are not stored under their own keys there, so each is masked whole if its top-level key has a secret.
+    """
+    secret_blocks = {key[0] for key in masker.secret_keys}
+
+    def mask(item: Json) -> Json:
+        if isinstance(item, list):
+            return [mask(child) for child in item]
+        if not isinstance(item, dict):
+            return item
+        key = item.get("key")
+        is_secret_rule = item.get("sensitive") or (isinstance(key, list) and key and str(key[0]) in secret_blocks)
+        return {
+            name: masker.token(child) if name in secret_blocks or (name == "value" and is_secret_rule) else mask(child)
+            for name, child in item.items()
+        }
+
+    return masker.shown((), mask(data))

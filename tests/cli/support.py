@@ -30,7 +30,7 @@ class Run:
 
     def bare(self, command: str, *arguments: str, stdin: str = "") -> Result:
         """Run any command."""
-        line = [command, *self.configdb, "--state", str(self.state), *arguments]
+        line = [*command.split(), *self.configdb, "--state", str(self.state), *arguments]
         result = CliRunner().invoke(cli, line, input=stdin)
         if isinstance(result.exception, ProductError):
             raise result.exception

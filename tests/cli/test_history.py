@@ -13,22 +13,22 @@ from tests.cli.support import Run
 @pytest.fixture
 def overridden(run: Run) -> Run:
     """The overrides of the node have three versions."""
-    run("override", "-k", "debug", "-t", "int", "-v", "1", "--comment", "ticket ∑ 5%\nmore")
-    run("override", "-k", "admin.password", "-t", "str", "--value-file", "-", stdin="CANARY-new")
-    run("rm-override", "-k", "debug")
+    run("config override", "-k", "debug", "-t", "int", "-v", "1", "--comment", "ticket ∑ 5%\nmore")
+    run("config override", "-k", "admin.password", "-t", "str", "--value-file", "-", stdin="CANARY-new")
+    run("config rm-override", "-k", "debug")
     return run
 
 
 def test_the_history_knows_who_when_which_run_and_why(overridden: Run) -> None:
-    lines = overridden("history").stdout.splitlines()
+    lines = overridden("history list").stdout.splitlines()
     assert [line.split()[0] for line in lines] == ["3", "2", "1"]
     assert "ticket ∑ 5%" in lines[2]
     assert lines[2].endswith("5%?more")
-    found = json.loads(overridden("history", "-f", "json").stdout)["versions"]
+    found = json.loads(overridden("history list", "-f", "json").stdout)["versions"]
     assert found[2]["comment"].startswith("ticket ∑ 5%")
     assert all(version["run"].startswith("req-") and version["author"] and version["time"] for version in found)
-    assert "has no overrides" in overridden("history", node="47").stdout
-    assert len(overridden("history", "--values").stdout.splitlines()) == 1
+    assert "has no overrides" in overridden("history list", node="47").stdout
+    assert len(overridden("history list", "--values").stdout.splitlines()) == 1
 
 
 def test_a_diff_masks_secrets(overridden: Run) -> None:
@@ -43,40 +43,40 @@ def test_a_diff_masks_secrets(overridden: Run) -> None:
 
 
 def test_going_back(overridden: Run) -> None:
-    result = overridden("revert")
+    result = overridden("history undo", "last")
     assert "reverted: debug." in result.stdout
     assert result.stderr == ""
-    assert json.loads(overridden("get", "--overrides", "--key", "debug").stdout) == 1
-    assert "reverted: admin." in overridden("revert", "--to", "1", "--comment", "too much").stdout
-    assert json.loads(overridden("get", "--overrides").stdout) == {"debug": 1}
-    assert "too much" in overridden("history").stdout.splitlines()[0]
-    assert "nothing to do" in overridden("revert", "--to", "1").stdout
+    assert json.loads(overridden("config get", "--overrides", "--key", "debug").stdout) == 1
+    assert "reverted: admin." in overridden("history undo", "--to", "1", "--comment", "too much").stdout
+    assert json.loads(overridden("config get", "--overrides").stdout) == {"debug": 1}
+    assert "too much" in overridden("history list").stdout.splitlines()[0]
+    assert "nothing to do" in overridden("history undo", "--to", "1").stdout
 
 
 def test_going_back_before_the_first_override(run: Run) -> None:
-    run("override", "-k", "debug", "-t", "int", "-v", "1")
-    run("revert")
-    assert json.loads(run("get", "--overrides").stdout) == {}
+    run("config override", "-k", "debug", "-t", "int", "-v", "1")
+    run("history undo", "last")
+    assert json.loads(run("config get", "--overrides").stdout) == {}
 
 
 def test_values_go_back_only_when_asked_and_with_a_warning(run: Run) -> None:
-    run("set", "-k", "debug", "-t", "int", "-v", "5")
-    assert "next run replaces values" in run("revert", "--values").stderr
-    assert json.loads(run("get", "--values", "--key", "debug").stdout) is False
+    run("config set", "-k", "debug", "-t", "int", "-v", "5")
+    assert "next run replaces values" in run("history undo", "last", "--values").stderr
+    assert json.loads(run("config get", "--values", "--key", "debug").stdout) is False
 
 
 def test_versions_that_are_not_kept(overridden: Run) -> None:
     with pytest.raises(MissingError, match="version 99 of the overrides of globals at /nodes/46/ isn't kept"):
-        overridden("revert", "--to", "99")
+        overridden("history undo", "--to", "99")
     with pytest.raises(SettingsError, match=r"no version 99 \(kept: 3, 2, 1\)"):
         overridden("diff", "--old", "99")
     with pytest.raises(SettingsError, match="no versions"):
-        overridden("revert", node="47")
+        overridden("history undo", "last", node="47")
 
 
 def test_all_overrides_and_their_effect(overridden: Run) -> None:
-    overridden("override", "-k", "debug", "-t", "bool", "-v", "true", node=None)
-    overridden("override", "-k", "region", "-t", "str", "-v", "x", node=None)
+    overridden("config override", "-k", "debug", "-t", "bool", "-v", "true", node=None)
+    overridden("config override", "-k", "region", "-t", "str", "-v", "x", node=None)
     text = overridden.bare("overrides", "--env", "7").stdout
     root, node = text.index("globals at /  "), text.index("globals at /nodes/46/  ")
     assert root < node

@@ -43,7 +43,7 @@ class Elsewhere:
         return result
 
     def history(self, *arguments: str) -> Any:
-        return self.good("history", *arguments, "-f", "json").json["versions"]
+        return self.good("history list", *arguments, "-f", "json").json["versions"]
 
     def overrides(self) -> Any:
         return self.other.overrides(ENV, NODE, self.definition)
@@ -79,14 +79,16 @@ def elsewhere(request: pytest.FixtureRequest, product: Product, tmp_path: Path) 
 @pytest.fixture
 def overridden(elsewhere: Elsewhere) -> Elsewhere:
     """The overrides of the node have three versions."""
-    elsewhere.good("override", *MEANT, "-k", "debug", "-t", "int", "-v", "1", "--comment", "ticket ∑ 5%\nmore")
-    elsewhere.good("override", *MEANT, "-k", "admin.password", "-t", "str", "--value-file", "-", stdin="CANARY-new")
-    elsewhere.good("rm-override", "-k", "debug")
+    elsewhere.good("config override", *MEANT, "-k", "debug", "-t", "int", "-v", "1", "--comment", "ticket ∑ 5%\nmore")
+    elsewhere.good(
+        "config override", *MEANT, "-k", "admin.password", "-t", "str", "--value-file", "-", stdin="CANARY-new"
+    )
+    elsewhere.good("config rm-override", "-k", "debug")
     return elsewhere
 
 
 def test_the_history_knows_who_when_which_run_and_why(overridden: Elsewhere) -> None:
-    lines = overridden.good("history").out.splitlines()
+    lines = overridden.good("history list").out.splitlines()
     assert [line.split()[0] for line in lines] == ["3", "2", "1"]
     assert lines[2].endswith("ticket ∑ 5%?more")
     found = overridden.history()
@@ -107,14 +109,14 @@ def test_a_diff_masks_secrets(overridden: Elsewhere) -> None:
 
 
 def test_going_back(overridden: Elsewhere) -> None:
-    assert "reverted: debug." in overridden.good("revert").out
+    assert "reverted: debug." in overridden.good("history undo", "last").out
     assert overridden.overrides()["debug"] == 1
     assert overridden.history()[0]["comment"] == "revert to version 2"
-    assert "reverted: admin." in overridden.good("revert", "--to", "1", "--comment", "too much").out
+    assert "reverted: admin." in overridden.good("history undo", "--to", "1", "--comment", "too much").out
     assert overridden.overrides() == {"debug": 1}
     assert overridden.history()[0]["comment"] == "too much"
-    assert "nothing to do" in overridden.good("revert", "--to", "1").out
-    overridden.good("revert", "--to", "0")
+    assert "nothing to do" in overridden.good("history undo", "--to", "1").out
+    overridden.good("history undo", "--to", "0")
     assert overridden.overrides() == {}
     assert [version["number"] for version in overridden.history()] == [6, 5, 4, 3, 2, 1]
 
@@ -124,31 +126,31 @@ def test_what_someone_else_changed_is_a_version_too(overridden: Elsewhere) -> No
     overridden.meddle({"theirs": 1})
     newest = overridden.history()[0]
     assert (newest["number"], newest["author"], newest["run"], newest["comment"]) == (4, None, None, BY_OTHERS)
-    assert BY_OTHERS in overridden.good("history").out.splitlines()[0]
+    assert BY_OTHERS in overridden.good("history list").out.splitlines()[0]
     assert "+ theirs: 1" in overridden.good("diff").out
-    assert "nothing to do" in overridden.good("revert", "--to", "4").out
-    overridden.good("revert")
+    assert "nothing to do" in overridden.good("history undo", "--to", "4").out
+    overridden.good("history undo", "last")
     assert overridden.overrides() == ours
     assert [(found["number"], found["comment"]) for found in overridden.history()[:2]] == [
         (5, "revert to version 3"),
         (4, BY_OTHERS),
     ]
-    overridden.good("revert", "--to", "4")
+    overridden.good("history undo", "--to", "4")
     assert overridden.overrides() == {"theirs": 1}
 
 
 def test_what_was_there_before_us_is_someone_elses(elsewhere: Elsewhere) -> None:
-    assert "has no overrides" in elsewhere.good("history").out
+    assert "has no overrides" in elsewhere.good("history list").out
     assert [found["comment"] for found in elsewhere.history("--values")] == [BY_OTHERS]
-    elsewhere.good("set", "-k", "debug", "-t", "bool", "-v", "true")
+    elsewhere.good("config set", "-k", "debug", "-t", "bool", "-v", "true")
     assert [found["comment"] for found in elsewhere.history("--values")] == [None, BY_OTHERS]
-    back = elsewhere.good("revert", "--values")
+    back = elsewhere.good("history undo", "last", "--values")
     assert "next run replaces values" in back.err
     assert elsewhere.other.values(ENV, NODE, elsewhere.definition) == VALUES
 
 
 def test_versions_that_are_not_kept(overridden: Elsewhere) -> None:
-    missing = overridden("revert", "--to", "99")
+    missing = overridden("history undo", "--to", "99")
     assert missing.code != Exit.OK
     assert "version 99 of the overrides of globals at /nodes/46/ isn't kept" in missing.err
     wrong = overridden("diff", "--old", "99")
@@ -158,7 +160,7 @@ def test_versions_that_are_not_kept(overridden: Elsewhere) -> None:
 
 def test_only_so_many_are_kept(elsewhere: Elsewhere) -> None:
     for number in range(5):
-        elsewhere.good("override", *MEANT, "-k", "debug", "-t", "int", "-v", str(number), "--keep-versions", "3")
+        elsewhere.good("config override", *MEANT, "-k", "debug", "-t", "int", "-v", str(number), "--keep-versions", "3")
     assert [version["number"] for version in elsewhere.history()] == [5, 4, 3]
     assert len(elsewhere.history("--keep-versions", "2")) == 2
 
@@ -174,7 +176,9 @@ def past(product: Product) -> Callable[..., Any]:
     product.plain = True
 
     def history(node: str, data_source: str, *more: str) -> Any:
-        result = product("history", "--env", 5, "-r", data_source, "--level", f"nodes={node}", *more, "-f", "json")
+        result = product(
+            "history", "list", "--env", 5, "-r", data_source, "--level", f"nodes={node}", *more, "-f", "json"
+        )
         assert result.code == Exit.OK, result.err
         return result.json["versions"]
 
@@ -209,14 +213,14 @@ def test_a_standing_order_is_the_runs_that_carried_it_out(
     assert product(*sync).code == Exit.OK
     key = ("--env", 5, "-r", "globals", "--key", "use_syslog")
     assert (
-        product("override", *MEANT, *key, "--all-nodes", "-t", "bool", "-v", "false", "--comment", "all").code
+        product("config", "override", *MEANT, *key, "--all-nodes", "-t", "bool", "-v", "false", "--comment", "all").code
         == Exit.OK
     )
     assert [one["comment"] for one in past("1", "globals")] == ["all"]
     make_trees(trees, "3")
     assert product(*sync).code == Exit.OK
     assert [one["run"] for one in past("3", "globals")] == [run_of(product)]
-    product("rm-override", *key, "--all-nodes", "--comment", "over")
+    product("config", "rm-override", *key, "--all-nodes", "--comment", "over")
     assert [one["comment"] for one in past("3", "globals")] == ["over", None]
 
 
@@ -225,7 +229,7 @@ def test_the_removal_of_a_node_is_kept(product: Product, past: Callable[..., Any
     (trees / "node-2").rename(trees.parent / "gone")
     assert product("gc", "--env", 5, "--from", trees, "--remove").code == Exit.OK
     assert past("2", "globals", "--values")[0]["comment"] == "gc: the node is no more"
-    back = ("revert", "--env", 5, "-r", "globals", "--level", "nodes=2", "--values")
+    back = ("history", "undo", "last", "--env", 5, "-r", "globals", "--level", "nodes=2", "--values")
     assert "reverted: use_syslog, glance." in product(*back).out
 
 
@@ -233,7 +237,7 @@ def test_a_load_is_in_the_history(elsewhere: Elsewhere, product: Product, tmp_pa
     nodes = ("--level", "nodes=46") if "0.1.0" in elsewhere.other.server().value else ()
     dump = product("dump", *elsewhere.where, "--env", ENV, *nodes, tmp_path / "dump")
     assert dump.code == Exit.OK, dump.err
-    elsewhere.good("set", "-k", "debug", "-t", "int", "-v", "5")
+    elsewhere.good("config set", "-k", "debug", "-t", "int", "-v", "5")
     load = product("load", *elsewhere.where, "--replace", "--comment", "back", tmp_path / "dump")
     assert load.code == Exit.OK, load.err
     assert [found["comment"] for found in elsewhere.history("--values")] == ["back", None, BY_OTHERS]
@@ -242,7 +246,7 @@ def test_a_load_is_in_the_history(elsewhere: Elsewhere, product: Product, tmp_pa
 def test_the_products_own_bookkeeping_has_none(product: Product, trees: Path) -> None:
     product.plain = True
     assert product("sync", "--env", 5, "--from", trees).code == Exit.OK
-    result = product("history", "--env", 5, "-r", "records")
+    result = product("history", "list", "--env", 5, "-r", "records")
     assert result.code != Exit.OK
     assert "no versions are kept of them here" in result.err
 
@@ -250,7 +254,7 @@ def test_the_products_own_bookkeeping_has_none(product: Product, trees: Path) ->
 def test_an_embedded_server_keeps_them_itself(product: Product, trees: Path) -> None:
     assert product("sync", "--env", 5, "--from", trees).code == Exit.OK
     place = ("--env", 5, "-r", "globals", "--level", "nodes=1")
-    assert product("override", *MEANT, *place, "--key", "use_syslog", "-t", "int", "-v", "1").code == Exit.OK
+    assert product("config", "override", *MEANT, *place, "--key", "use_syslog", "-t", "int", "-v", "1").code == Exit.OK
     with closing(sqlite3.connect(product.state / "configdb-sync.sqlite")) as connection:
         assert connection.execute("SELECT COUNT(*) FROM document_versions").fetchone() == (0,)
-    assert len(product("history", *place).out.splitlines()) == 1
+    assert len(product("history", "list", *place).out.splitlines()) == 1

@@ -1,0 +1,315 @@
+"""``Environment.config``: read and write raw ConfigDB documents (U16, U25)."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass, field, replace
+
+from configdb_sync.api.arguments import Key, Level, Names, parse_level, parse_names
+from configdb_sync.api.override_manager import open_manager
+from configdb_sync.api.session import Session
+from configdb_sync.configdb import changes, edits
+from configdb_sync.configdb.model import OVERRIDES, VALUES, Definition
+from configdb_sync.errors import SettingsError
+from configdb_sync.hiera.keys import format_key
+from configdb_sync.inventory.keys import parse_key
+from configdb_sync.inventory.nodes import UnknownNodeError
+from configdb_sync.jsonvalues import ABSENT, Document, Json
+from configdb_sync.names import RECORDS, LevelPath
+from configdb_sync.overrides import raw_edits
+from configdb_sync.overrides.raw_documents import RawDocuments, RawResult
+from configdb_sync.overrides.rules import DamagedRulesError, mask_records
+from configdb_sync.overrides.validation import Secret, check_value, unwrap_value
+from configdb_sync.queries.key_places import KINDS, PlacedKey, find_places
+
+
+@dataclass(frozen=True)
+class Config:
+    """The raw documents of one environment, with ConfigDB's meaning: a top-level key is replaced whole.
+
+    ``level`` defaults to the environment's own. A method that writes makes one history entry, with ``comment`` as its
+    reason, and renders the rules again. It raises ``SettingsError`` or ``UnknownNameError`` for invalid arguments, in
+    which case nothing has changed, ``BusyError`` if a sync keeps the environment locked, and ``ConfigDBError``.
+    """
+
+    environment_id: int
+    session: Session = field(repr=False)
+
+    def get(self, data_source: str, key: Key | None = None, *, level: Level = None, kind: str | None = None) -> Json:
+        """Return a level's effective data, or with ``kind`` only its own ``values`` or ``overrides``.
+
+        Secrets are masked only in the ``records`` data source. Raises ``NoSuchKeyError``.
+        """
+        path = () if key is None else parse_key(key)
+        _check_kind(kind)
+        with self._open() as documents:
+            client = documents.manager.storage.client
+            address = documents.locate(documents.resolve_levels(parse_level(level), allow_new=True), data_source)
+            document = (
+                changes.read(client, address, kind)
+                if kind
+                else client.effective(address.env, address.levels, address.definition)
+            )
+            try:
+                return edits.get(_mask_if_records(documents, data_source, document), path)
+            except edits.NoSuchKeyError as error:
+                documents.resolve_levels(parse_level(level))  # A mistyped node is the better explanation.
+                raise changes.located(error, address) from None
+
+    def get_with_levels(
+        self, data_source: str, key: Key | None = None, *, level: Level = None
+    ) -> dict[str, tuple[Json, str]]:
+        """Return the effective value of ``key``, or of each top-level key, and the level that it comes from."""
+        with self._open() as documents:
+            address = documents.locate(documents.resolve_levels(parse_level(level), allow_new=True), data_source)
+            lookup = documents.manager.storage.client.lookup(address.env, address.levels, address.definition)
+            values = _mask_if_records(documents, data_source, {name: value for name, (value, _) in lookup.items()})
+        if key is None:
+            return {name: (values[name], origin) for name, (_, origin) in lookup.items()}
+        path = parse_key(key)
+        return {format_key(path): (edits.get(values, path), lookup[path[0]][1])}
+
+    def find(
+        self, key: Key, *, data_source: str | None = None, level: Level = None, kind: str | None = None
+    ) -> list[PlacedKey]:
+        """Return the documents that have a key, with masked values. Raises ``NoSuchKeyError`` if there are none.
+
+        All levels are searched, or those from the environment's down to ``level``.
+        """
+        path = parse_key(key)
+        _check_kind(kind)
+        if data_source == RECORDS:
+            raise SettingsError(f"{RECORDS} cannot be searched", way_out="name a level with --level; / is the root")
+        with self._open() as documents:
+            storage, inventory = documents.manager.storage, documents.manager.inventory
+            sources = storage.data_sources if data_source is None else [data_source]
+            definitions = [Definition(documents.locate((), name).definition, name, None) for name in sources]
+            ends = [(), *(node.levels for node in inventory.nodes), *inventory.vacant_levels]
+            if level is not None:
+                ends = [documents.resolve_levels(parse_level(level), allow_new=True)]
+            levels = dict.fromkeys(end[:depth] for end in ends for depth in range(len(end) + 1))
+            masker = storage.read_rules().extend_masker(self.session.masker)
+            kinds = (kind,) if kind else KINDS
+            matches = list(
+                find_places(
+                    storage.client,
+                    self.environment_id,
+                    definitions,
+                    levels,
+                    path,
+                    kinds=kinds,
+                    parallel=self.session.readers,
+                )
+            )
+        if not matches:
+            location = f"{data_source or 'any data source'} at {'any' if level is None else 'that'} level"
+            raise edits.NoSuchKeyError(
+                f"there is no key {format_key(path)} in {location}",
+                way_out=f"`configdb-sync find {format_key(path)} --env {self.environment_id}` shows similar keys",
+            )
+        return [replace(match, value=masker.shown(path, match.value)) for match in matches]
+
+    def resolve_level(self, level: Level) -> LevelPath:
+        """Return the complete path of a level, which need not exist yet."""
+        with self._open() as documents:
+            return documents.resolve_levels(parse_level(level), allow_new=True)
+
+    def set(
+        self,
+        data_source: str,
+        key: Key | None,
+        value: Json,
+        *,
+        level: Level = None,
+        comment: str | None = None,
+        new_key: bool = False,
+        new_node: bool = False,
+        change_type: bool = False,
+        dry_run: bool = False,
+    ) -> RawResult:
+        """Set one of a level's values, or all of them if ``key`` is None. See ``override`` for the options."""
+        with self._open(lock=not dry_run) as documents, _suggest_new_node():
+            levels = _resolve_targets(documents, level, new_node=new_node)
+            return _assign(
+                documents,
+                levels,
+                data_source,
+                VALUES,
+                [(key, value)],
+                comment=comment,
+                new_key=new_key,
+                change_type=change_type,
+                dry_run=dry_run,
+            )
+
+    def delete(
+        self,
+        data_source: str,
+        key: Key | None = None,
+        *,
+        all_keys: bool = False,
+        level: Level = None,
+        comment: str | None = None,
+        dry_run: bool = False,
+    ) -> RawResult:
+        """Delete one of a level's values, or all of them."""
+        _check_selection(VALUES, has_key=key is not None, all_keys=all_keys)
+        path = None if key is None else parse_key(key)
+        with self._open(lock=not dry_run) as documents:
+            (levels,) = _resolve_targets(documents, level, new_node=not documents.can_list_levels)
+            return raw_edits.delete_value(
+                documents, documents.locate(levels, data_source), path, reason=comment, dry_run=dry_run
+            )
+
+    def override(
+        self,
+        values: Mapping[str, Json] | Sequence[tuple[Key | None, Json]],
+        *,
+        data_source: str | None = None,
+        level: Level = None,
+        node: Names | None = None,
+        role: Names | None = None,
+        comment: str | None = None,
+        new_key: bool = False,
+        new_node: bool = False,
+        change_type: bool = False,
+        dry_run: bool = False,
+    ) -> RawResult:
+        """Write raw overrides. They block the rules on the same top-level keys.
+
+        Args:
+            values: JSON values by key. The key None stands for all raw overrides of the data source.
+            data_source: By default, the one that Puppet reads each key from.
+            node, role: Instead of ``level``, the levels of these nodes and of those that have the role now.
+            new_key: Accept keys that no node of the level has.
+            new_node: Accept a node that has not been synced yet.
+            change_type: Accept values of another type than those they replace.
+            dry_run: Validate and return the result, but change nothing.
+        """
+        pairs = list(values.items()) if isinstance(values, Mapping) else values
+        with self._open(lock=not dry_run) as documents, _suggest_new_node():
+            levels = _resolve_targets(documents, level, node, role, new_node=new_node)
+            return _assign(
+                documents,
+                levels,
+                data_source,
+                OVERRIDES,
+                pairs,
+                comment=comment,
+                new_key=new_key,
+                change_type=change_type,
+                dry_run=dry_run,
+            )
+
+    def remove_override(
+        self,
+        *keys: Key,
+        all_keys: bool = False,
+        data_source: str | None = None,
+        level: Level = None,
+        node: Names | None = None,
+        role: Names | None = None,
+        comment: str | None = None,
+        dry_run: bool = False,
+    ) -> RawResult:
+        """Remove raw overrides, never what a rule rendered. Raises ``NotOverriddenError`` for a key that has none."""
+        _check_selection(OVERRIDES, has_key=bool(keys), all_keys=all_keys)
+        if all_keys:
+            _require_data_source(data_source)
+        paths = [parse_key(key) for key in keys] or [()]
+        with self._open(lock=not dry_run) as documents:
+            levels = _resolve_targets(documents, level, node, role, new_node=not documents.can_list_levels)
+            return raw_edits.remove_overrides(documents, levels, data_source, paths, reason=comment, dry_run=dry_run)
+
+    @contextmanager
+    def _open(self, *, lock: bool = False) -> Iterator[RawDocuments]:
+        with open_manager(self.session, self.environment_id, lock=lock) as manager:
+            yield RawDocuments(manager)
+
+
+def _require_data_source(data_source: str | None) -> str:
+    """Return the data source of an operation that cannot infer it. Raises ``SettingsError`` for None."""
+    if data_source is None:
+        raise SettingsError("the data source is not named", way_out="name it with --data-source")
+    return data_source
+
+
+@contextmanager
+def _suggest_new_node() -> Iterator[None]:
+    try:
+        yield
+    except UnknownNodeError as error:
+        raise replace(error, way_out=f"{error.way_out}; for a future node, give its ID and --new-node") from None
+
+
+def _check_kind(kind: str | None) -> None:
+    if kind not in {None, *KINDS}:
+        raise SettingsError(f"{kind!r} is not a kind of document", way_out=f"use {' or '.join(KINDS)}")
+
+
+def _check_selection(kind: str, *, has_key: bool, all_keys: bool) -> None:
+    if has_key == all_keys:
+        raise SettingsError("give either --key or --all-keys", way_out=f"--all-keys selects all {kind} of this level")
+
+
+def _mask_if_records(documents: RawDocuments, data_source: str, document: Document) -> Json:
+    if data_source != RECORDS:
+        return document
+    masker = documents.manager.masker
+    with suppress(DamagedRulesError):  # Damaged rules must stay readable, so that they can be repaired.
+        masker = documents.manager.storage.read_rules().extend_masker(masker)
+    return mask_records(document, masker)
+
+
+def _resolve_targets(
+    documents: RawDocuments, level: Level, node: Names | None = None, role: Names | None = None, *, new_node: bool
+) -> list[LevelPath]:
+    inventory = documents.manager.inventory
+    names, roles = parse_names(node, "node"), parse_names(role, "role")
+    if not names and not roles:
+        return [documents.resolve_levels(parse_level(level), allow_new=new_node)]
+    if level is not None:
+        raise SettingsError("--level excludes --node and --role", way_out="name the nodes with --node or --role")
+    paths = [documents.resolve_levels(((inventory.addresses.node_level, name),), allow_new=new_node) for name in names]
+    paths += [member.levels for name in roles for member in inventory.find_by_role(name)]
+    return list(dict.fromkeys(paths))
+
+
+def _assign(
+    documents: RawDocuments,
+    levels: Sequence[LevelPath],
+    data_source: str | None,
+    kind: str,
+    pairs: Sequence[tuple[Key | None, Json]],
+    *,
+    comment: str | None,
+    new_key: bool,
+    change_type: bool,
+    dry_run: bool,
+) -> RawResult:
+    if not pairs:
+        raise SettingsError("no key was given", way_out="give at least one key and its value")
+    assignments = []
+    for key, value in pairs:
+        if isinstance(value, Secret) or value is ABSENT:
+            raise SettingsError("a raw document holds only JSON values", way_out="use Secret and REMOVE in rules")
+        if key is None:
+            if len(pairs) > 1:
+                raise SettingsError("both a whole data source and keys are given", way_out="keep one of them")
+            source = _require_data_source(data_source)
+            check_value((source,), value)
+            return raw_edits.replace_documents(documents, levels, source, kind, value, reason=comment, dry_run=dry_run)
+        path = parse_key(key)
+        assignments.append(raw_edits.Assignment(path, *unwrap_value(path, value)))
+    return raw_edits.set_keys(
+        documents,
+        levels,
+        data_source,
+        kind,
+        assignments,
+        new_key=new_key,
+        change_type=change_type,
+        reason=comment,
+        dry_run=dry_run,
+    )

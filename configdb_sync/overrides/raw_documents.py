@@ -1,0 +1,287 @@
+"""The one flow for every change of raw documents: preview, write, record in the history, render (U16, U17)."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterable, Sequence
+from dataclasses import dataclass, field, replace
+from functools import cached_property
+
+from configdb_sync.configdb import changes
+from configdb_sync.configdb.model import (
+    OVERRIDES,
+    VALUES,
+    Definition,
+    DocumentAddress,
+    DocumentEdit,
+    Environment,
+    ServerKind,
+)
+from configdb_sync.configdb.preview import PreviewClient
+from configdb_sync.errors import ProductError, SettingsError
+from configdb_sync.inventory.nodes import Node, UnknownNodeError
+from configdb_sync.jsonvalues import ABSENT, Json, same
+from configdb_sync.names import RECORDS, LevelPath
+from configdb_sync.overrides import validation
+from configdb_sync.overrides.ledger import Ledger, compute_digest
+from configdb_sync.overrides.manager import ChangeRequest, OverrideManager
+from configdb_sync.overrides.node_data import RawAddress, RawOverride
+from configdb_sync.overrides.results import ChangeResult
+from configdb_sync.overrides.rules import BlockChange
+from configdb_sync.overrides.states import State
+
+
+@dataclass(frozen=True)
+class RawEdit:
+    """A change to make to one document. ``kind`` is ``values`` or ``overrides``.
+
+    Attributes:
+        update: Returns the new document, given the current one without its rendered blocks. It is called repeatedly.
+        keys: Top-level keys whose state is reported even if they do not change.
+    """
+
+    address: DocumentAddress
+    kind: str
+    update: Callable[[dict[str, Json]], dict[str, Json]]
+    keys: Collection[str] = ()
+
+
+@dataclass(frozen=True)
+class RawResult(ChangeResult):
+    """The outcome of changing raw documents. ``statuses`` has the raw overrides and the rules that they block.
+
+    ``change`` is also None in an environment that has no ``records`` data source to hold the history.
+
+    Attributes:
+        documents: Each document before and after, without its rendered blocks. The values are not masked.
+        notes: Sentences about the change that its author should read.
+    """
+
+    documents: tuple[DocumentEdit, ...] = field(default=(), repr=False)
+    notes: tuple[str, ...] = ()
+
+
+@dataclass(frozen=True)
+class RawDocuments:
+    """The raw documents of one environment. Every method may raise ``ConfigDBError``."""
+
+    manager: OverrideManager
+
+    @cached_property
+    def _environment(self) -> Environment:
+        return changes.existing(self.manager.storage.client, self.manager.storage.environment_id)
+
+    @cached_property
+    def _definitions(self) -> dict[str, Definition]:
+        return self.manager.storage.client.definitions(self._environment)
+
+    @property
+    def can_list_levels(self) -> bool:
+        """Whether the inventory has the levels that no sync wrote to. tuning-box 0.1.0 cannot list them."""
+        return self.manager.storage.client.server() is not ServerKind.LEGACY
+
+    def resolve_levels(self, levels: LevelPath, *, allow_new: bool = False) -> LevelPath:
+        """Like ``Inventory.resolve_levels``, but also accept the levels that other tools have created."""
+        inventory, client = self.manager.inventory, self.manager.storage.client
+        try:
+            resolved = inventory.resolve_levels(levels)
+        except UnknownNodeError:
+            node_level = inventory.addresses.node_level
+            vacant = {path[-1] for path in inventory.vacant_levels}
+            is_complete = len(levels) == len(self._environment.levels)
+            is_foreign = RECORDS not in self._definitions
+            name = dict(levels)[node_level]
+            if is_complete and ((node_level, name) in vacant or inventory.addresses.is_node_value(name)):
+                resolved = levels
+            else:
+                resolved = inventory.resolve_levels(levels, allow_new=True)
+            is_unverifiable = is_foreign and not self.can_list_levels
+            if not (allow_new or is_unverifiable or (node_level, dict(resolved)[node_level]) in vacant):
+                raise
+        return changes.order_levels(client, self._environment, resolved)
+
+    def locate(self, levels: LevelPath, data_source: str) -> DocumentAddress:
+        """Return a document's address. Raises ``UnknownNameError`` or ``SettingsError``, listing what exists."""
+        return changes.find_in(self.manager.storage.client, self._environment, self._definitions, levels, data_source)
+
+    def find_nodes(self, level_paths: Iterable[LevelPath]) -> list[Node]:
+        """Return the nodes at and below these levels."""
+        paths = set(level_paths)
+        return [
+            node
+            for node in self.manager.inventory.nodes
+            if any(node.levels[:depth] in paths for depth in range(len(node.levels) + 1))
+        ]
+
+    def read(self, address: DocumentAddress, kind: str) -> tuple[dict[str, Json], dict[str, Json]]:
+        """Return the raw blocks and the rendered blocks of a document."""
+        return self._split(address, kind, changes.read(self.manager.storage.client, address, kind))
+
+    def write(self, edits: Sequence[RawEdit], request: ChangeRequest, *, dry_run: bool = False) -> RawResult:
+        """Change documents, at most one edit each, and the rules as ``request`` says, in one history entry.
+
+        Everything is checked first: after ``SettingsError`` or ``DamagedRulesError`` nothing has changed. If a write
+        fails, the documents already written are recorded, the rules stay as they are, and the error is raised.
+        """
+        manager = self.manager
+        validation.check_reason(request.reason)
+        for edit in edits:
+            if edit.kind == OVERRIDES:
+                check_not_records(edit.address.data_source)
+            if edit.address.data_source != RECORDS:
+                manager.check_writable(edit.address.data_source)
+        result = self._preview(edits, request)
+        if dry_run:
+            return result
+        written: list[DocumentEdit] = []
+        try:
+            for edit in edits:
+                written.append(self._write_document(edit, request.reason))  # noqa: PERF401  # needed after a failure
+        except ProductError:
+            if written:
+                self._record(written, build_request(f"{request.action} (incomplete)", request.reason))
+            raise
+        recorded = self._record(written, request)
+        nodes = self.find_nodes(edit.address.levels for edit in edits)
+        errors = manager.render_nodes(nodes, _collect_keys(edits, written))
+        return replace(result, change=recorded.change, documents=tuple(written), errors=(*recorded.errors, *errors))
+
+    def _split(
+        self, address: DocumentAddress, kind: str, document: dict[str, Json]
+    ) -> tuple[dict[str, Json], dict[str, Json]]:
+        ledger = self._read_ledger(address, kind) if document else Ledger()
+        rendered = {key: block for key, block in document.items() if ledger.owns(address.data_source, key, block)}
+        return {key: block for key, block in document.items() if key not in rendered}, rendered
+
+    def _read_ledger(self, address: DocumentAddress, kind: str) -> Ledger:
+        return self.manager.storage.read_ledger(address.levels) if kind == OVERRIDES else Ledger()
+
+    def _write_document(self, edit: RawEdit, reason: str | None) -> DocumentEdit:
+        storage, address = self.manager.storage, edit.address
+        attempts = []
+
+        def update(document: dict[str, Json]) -> dict[str, Json]:
+            raw, rendered = self._split(address, edit.kind, document)
+            attempts.append(_apply(edit, raw))
+            return rendered | attempts[-1].after
+
+        changes.rewrite(storage.client, address, update, kind=edit.kind, reason=reason)
+        # A raw block may equal the rendered one that it replaces, and must not be taken for it.
+        ledger, keys = self._read_ledger(address, edit.kind), attempts[-1].after
+        if ledger.release(address.data_source, keys) != ledger:
+            storage.update_ledger(address.levels, lambda old: old.release(address.data_source, keys))
+        return attempts[-1]
+
+    def _record(
+        self, documents: Iterable[DocumentEdit], request: ChangeRequest, *, dry_run: bool = False
+    ) -> ChangeResult:
+        if RECORDS not in self._definitions:
+            return ChangeResult(None, (), (), {}, self.manager.masker)
+        blocks = [
+            block for document in documents for block in describe_blocks(document) if block.data_source != RECORDS
+        ]
+        return self.manager.change(replace(request, blocks=(*request.blocks, *blocks)), dry_run=dry_run)
+
+    def _simulate(self, edits: Iterable[RawEdit]) -> tuple[list[DocumentEdit], OverrideManager]:
+        """Return what the edits would do, and a manager that reads as if they had been made."""
+        documents = []
+        stored: dict[str, dict[DocumentAddress, dict[str, Json]]] = {VALUES: {}, OVERRIDES: {}}
+        ledgers: dict[LevelPath, Ledger] = {}
+        for edit in edits:
+            address = edit.address
+            raw, rendered = self.read(address, edit.kind)
+            document = _apply(edit, raw)
+            documents.append(document)
+            stored[edit.kind][address] = rendered | document.after
+            if rendered:
+                ledger = ledgers.get(address.levels) or self._read_ledger(address, edit.kind)
+                ledgers[address.levels] = ledger.release(address.data_source, document.after)
+        stored[OVERRIDES] |= {self.locate(levels, RECORDS): ledger.to_document() for levels, ledger in ledgers.items()}
+        client = PreviewClient(self.manager.storage.client, stored[OVERRIDES], stored[VALUES])
+        return documents, replace(self.manager, storage=replace(self.manager.storage, client=client))
+
+    def _preview(self, edits: Sequence[RawEdit], request: ChangeRequest) -> RawResult:
+        manager = self.manager
+        documents, simulated = self._simulate(edits)
+        change = self._record(documents, request, dry_run=True).change
+        rule_set = manager.storage.read_rules()
+        keys, nodes = _collect_keys(edits, documents), self.find_nodes(edit.address.levels for edit in edits)
+        added = set(change.added if change else ())
+        if change:
+            rule_set = rule_set.apply(change, manager.max_history)
+            rules = added.union(change.removed)
+            keys |= {rule.key[0] for rule in rules}
+            scopes, edited = {rule.scope for rule in rules}, set(nodes)
+            nodes = [
+                node
+                for node in manager.inventory.nodes
+                if node in edited or any(scope.matches(node) for scope in scopes)
+            ]
+        overrides = [
+            RawOverride(RawAddress(edit.address.data_source, edit.address.levels, key), document.after[key])
+            for edit, document in zip(edits, documents, strict=True)
+            for key in sorted(_collect_keys([edit], [document]))
+            if edit.kind == OVERRIDES and key in document.after
+        ]
+        # A node drops out of either side if the edit removes or restores its identity.
+        before = {data.node.levels: data for data in manager.read_nodes(nodes, keys)}
+        pairs = ((before.get(data.node.levels, data), data) for data in simulated.read_nodes(nodes, keys))
+        result = manager.preview(rule_set, {rule for rule in rule_set.rules if rule.key[0] in keys}, pairs, overrides)
+        statuses = tuple(
+            status
+            for status in result.statuses
+            if isinstance(status.override, RawOverride)
+            or status.override in added
+            or any(node_state.state is State.BLOCKED for node_state in status.nodes.values())
+        )
+        notes = []
+        if overrides and not nodes and not all(edit.address.innermost for edit in edits):
+            notes.append("A value or override of the same key at a deeper level takes precedence.")
+        if any(edit.kind == VALUES and edit.address.innermost for edit in edits):
+            notes.append("The node's next run replaces values at its own level; `configdb-sync override set` lasts.")
+        return RawResult(
+            change,
+            statuses,
+            result.value_changes,
+            result.warnings,
+            result.masker,
+            covered=result.covered,
+            documents=tuple(documents),
+            notes=tuple(notes),
+        )
+
+
+def build_request(action: str, reason: str | None) -> ChangeRequest:
+    """Return the request for a history entry that changes no rule."""
+    return ChangeRequest(action, lambda current: current.rules, reason)
+
+
+def check_not_records(data_source: str | None) -> None:
+    """Raise ``SettingsError`` for the data source that holds the rules, the ledgers and the runs' records."""
+    if data_source == RECORDS:
+        raise SettingsError(
+            f"{RECORDS} holds the override rules and the runs' records; it is not a data source of the nodes",
+            way_out="`configdb-sync override` changes the rules, and `configdb-sync history list` shows their changes",
+        )
+
+
+def describe_blocks(edit: DocumentEdit) -> list[BlockChange]:
+    """Return the history records of the top-level keys that an edit changes."""
+    source, levels = edit.place.data_source, edit.place.levels
+    return [
+        BlockChange(source, levels, edit.kind, key, compute_digest(before), compute_digest(after))
+        for key in edit.before | edit.after
+        if not same(before := edit.before.get(key, ABSENT), after := edit.after.get(key, ABSENT))
+    ]
+
+
+def _apply(edit: RawEdit, document: dict[str, Json]) -> DocumentEdit:
+    try:
+        return DocumentEdit(edit.address, edit.kind, document, edit.update(document))
+    except SettingsError as error:
+        raise changes.located(error, edit.address) from None
+
+
+def _collect_keys(edits: Iterable[RawEdit], documents: Iterable[DocumentEdit]) -> set[str]:
+    return {key for edit in edits for key in edit.keys} | {
+        leaf[0] for document in documents for leaf in document.leaves
+    }

@@ -1,0 +1,279 @@
+"""Set and remove keys of raw documents, refusing what looks like a mistake (U16, U25).
+
+The functions take resolved levels, and raise what ``RawDocuments.write`` raises.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from functools import partial
+from itertools import combinations
+
+from configdb_sync.configdb import changes, edits
+from configdb_sync.configdb.model import OVERRIDES, VALUES, DocumentAddress
+from configdb_sync.errors import SettingsError
+from configdb_sync.hiera.keys import KeyPath, format_key
+from configdb_sync.inventory.keys import is_overlapping, suggest_keys
+from configdb_sync.jsonvalues import ABSENT, Document, Json, same
+from configdb_sync.names import LevelPath, format_names, place_of
+from configdb_sync.overrides.node_data import NodeData
+from configdb_sync.overrides.raw_documents import RawDocuments, RawEdit, RawResult, build_request, check_not_records
+from configdb_sync.overrides.rendering import find_hidden_block, get_blocks
+from configdb_sync.overrides.validation import TypeMismatchError, UnknownKeyError, convert_value
+
+_SET_ACTIONS = {VALUES: "config set", OVERRIDES: "config override"}
+
+
+@dataclass(frozen=True)
+class Assignment:
+    """A key and its new value, as ``unwrap_value`` returns it. Only a value with ``text`` is converted."""
+
+    key: KeyPath
+    value: Json = field(repr=False)
+    text: str | None = field(default=None, repr=False)
+
+
+def replace_documents(
+    documents: RawDocuments,
+    level_paths: Iterable[LevelPath],
+    data_source: str,
+    kind: str,
+    content: Json,
+    *,
+    reason: str | None = None,
+    dry_run: bool = False,
+) -> RawResult:
+    """Replace the values, or all raw overrides, of a data source.
+
+    A block that repeats a rendered one stays rendered, so that reading a document and writing it back freezes nothing.
+    """
+    check_not_records(data_source)
+    if not isinstance(content, dict):
+        raise SettingsError(
+            "a whole data source must be a mapping", way_out="name a key with --key, or use --type json|yaml"
+        )
+
+    def update(address: DocumentAddress, _: Document) -> dict[str, Json]:
+        rendered = documents.read(address, kind)[1] if kind == OVERRIDES else {}
+        return {key: block for key, block in content.items() if not same(block, rendered.get(key, ABSENT))}
+
+    addresses = [documents.locate(levels, data_source) for levels in level_paths]
+    raw_edits = [RawEdit(address, kind, partial(update, address), tuple(content)) for address in addresses]
+    result = documents.write(raw_edits, build_request(_SET_ACTIONS[kind], reason), dry_run=dry_run)
+    skipped = [key for key in content if any(key not in document.after for document in result.documents)]
+    notes = [f"{format_key([key])} repeats what a rule rendered, and keeps following that rule." for key in skipped]
+    return replace(result, notes=(*result.notes, *notes))
+
+
+def set_keys(
+    documents: RawDocuments,
+    level_paths: Sequence[LevelPath],
+    data_source: str | None,
+    kind: str,
+    assignments: Sequence[Assignment],
+    *,
+    new_key: bool = False,
+    change_type: bool = False,
+    reason: str | None = None,
+    dry_run: bool = False,
+) -> RawResult:
+    """Set keys in values or raw overrides. The default data source is the one that Puppet reads each key from.
+
+    Raises ``UnknownKeyError`` unless ``new_key``, and ``TypeMismatchError`` unless ``change_type``.
+    """
+    check_not_records(data_source)
+    keys = [assignment.key for assignment in assignments]
+    _check_distinct(keys)
+    node_data = list(documents.manager.read_nodes(documents.find_nodes(level_paths), {key[0] for key in keys}))
+    values: dict[DocumentAddress, dict[KeyPath, Json]] = defaultdict(dict)
+    notes = []
+    for assignment in assignments:
+        key = assignment.key
+        source = _choose_source(documents, node_data, key) if data_source is None else data_source
+        if data_source is None:
+            notes.append(f"Puppet reads {format_key(key)} from {source}.")
+        if kind == OVERRIDES and len(key) > 1:
+            notes.append(
+                f"The whole block {format_key(key[:1])} keeps its present content, because ConfigDB merges whole"
+                " top-level keys. `configdb-sync override set` changes only the key."
+            )
+        for levels in level_paths:
+            address = documents.locate(levels, source)
+            below = [data for data in node_data if data.node.levels[: len(levels)] == levels]
+            replaced_values = list(_iter_replaced_values(below, source, key))
+            if below and not replaced_values and not new_key:
+                raise UnknownKeyError(
+                    f"no node at {place_of(levels)} has the key {format_key(key)} in {source}",
+                    way_out=f"{_suggest(documents, below, key)}--new-key adds it",
+                )
+            values[address][key] = assignment.value if change_type else _fit_type(assignment, replaced_values)
+
+    def update(address: DocumentAddress, document: dict[str, Json]) -> dict[str, Json]:
+        for key, value in values[address].items():
+            document = edits.put(document, _read_base(documents, address, key), key, value)
+        return document
+
+    raw_edits = [
+        RawEdit(address, kind, partial(update, address), {key[0] for key in values[address]}) for address in values
+    ]
+    result = documents.write(raw_edits, build_request(_SET_ACTIONS[kind], reason), dry_run=dry_run)
+    return replace(result, notes=(*dict.fromkeys(notes), *result.notes))
+
+
+def delete_value(
+    documents: RawDocuments,
+    address: DocumentAddress,
+    key: KeyPath | None,
+    *,
+    reason: str | None = None,
+    dry_run: bool = False,
+) -> RawResult:
+    """Delete a key from a level's values, or all of them for None. Raises ``NoSuchKeyError``."""
+    edit = RawEdit(address, VALUES, lambda document: {} if key is None else edits.drop(document, key))
+    return documents.write([edit], build_request("config del", reason), dry_run=dry_run)
+
+
+def remove_overrides(
+    documents: RawDocuments,
+    level_paths: Sequence[LevelPath],
+    data_source: str | None,
+    keys: Sequence[KeyPath],
+    *,
+    reason: str | None = None,
+    dry_run: bool = False,
+) -> RawResult:
+    """Remove raw overrides from the levels that have them. The empty key path stands for all of a data source.
+
+    Raises ``NotOverriddenError`` for a key that none has, and ``SettingsError`` if the data source is ambiguous.
+    """
+    check_not_records(data_source)
+    _check_distinct(keys)
+    sources = sorted(documents.manager.storage.data_sources) if data_source is None else [data_source]
+    addresses = [documents.locate(levels, source) for source in sources for levels in level_paths]
+    stored = {address: documents.read(address, OVERRIDES) for address in addresses}
+    removals: dict[DocumentAddress, list[KeyPath]] = defaultdict(list)
+    for key in keys:
+        for address in _find_overridden(documents, stored, key):
+            removals[address].append(key)
+
+    def update(address: DocumentAddress, document: dict[str, Json]) -> dict[str, Json]:
+        for key in removals[address]:
+            document = _remove_override(documents, address, document, key)
+        return document
+
+    raw_edits = [RawEdit(address, OVERRIDES, partial(update, address)) for address in removals]
+    return documents.write(raw_edits, build_request("config rm-override", reason), dry_run=dry_run)
+
+
+def _find_overridden(
+    documents: RawDocuments, stored: Mapping[DocumentAddress, tuple[Document, Document]], key: KeyPath
+) -> list[DocumentAddress]:
+    addresses, errors = [], []
+    for address, (raw, _) in stored.items():
+        try:
+            _remove_override(documents, address, raw, key)
+            addresses.append(address)
+        except edits.NotOverriddenError as error:
+            errors.append(changes.located(error, address))
+    name, sources = format_key(key), sorted({address.data_source for address in addresses})
+    if len(sources) > 1:
+        raise SettingsError(f"{name} is overridden in {' and '.join(sources)}", way_out="name one with --data-source")
+    if addresses:
+        return addresses
+    if any(rendered and edits.has(rendered, key[:1]) for _, rendered in stored.values()):
+        raise edits.NotOverriddenError(
+            f"{format_key(key[:1]) or 'the data source'} is overridden by a rule, not by a raw override",
+            way_out="remove the rule with `configdb-sync override unset`",
+        )
+    if len({address.data_source for address in stored}) == 1:
+        raise errors[0]
+    raise edits.NotOverriddenError(f"{name} has no raw override at that level", way_out=edits.ALL_OVERRIDES)
+
+
+def _remove_override(documents: RawDocuments, address: DocumentAddress, raw: Document, key: KeyPath) -> dict[str, Json]:
+    if key:
+        return edits.free(raw, _read_base(documents, address, key) if key[0] in raw else {}, key)
+    if not raw:
+        raise edits.NotOverriddenError("nothing is overridden there", way_out=edits.ALL_OVERRIDES)
+    return {}
+
+
+def _read_base(documents: RawDocuments, address: DocumentAddress, key: KeyPath) -> Document:
+    """Return the data that supplies the rest of a nested key's block. It includes nothing that a rule rendered."""
+    if len(key) == 1:
+        return {}
+    base = changes.beneath(documents.manager.storage.client, address)
+    if key[0] not in base and address.innermost:
+        # A partial mapping must not hide the complete one of another data source.
+        for data in documents.manager.read_nodes(documents.find_nodes([address.levels]), key[:1]):
+            block = find_hidden_block(data, get_blocks(data.merge({}), key[0]), address.data_source)
+            if block is not ABSENT:
+                return {key[0]: block}
+    return base
+
+
+def _check_distinct(keys: Iterable[KeyPath]) -> None:
+    for first, second in combinations(keys, 2):
+        if is_overlapping(first, second):
+            raise SettingsError(
+                f"{format_key(second)} is given twice, or once within another key", way_out="keep one of them"
+            )
+
+
+def _find_values(data: NodeData, key: KeyPath) -> dict[str, Json]:
+    """Return a node's values for a key by data source, in lookup order. Fuel's values precede overridden ones."""
+    values: dict[str, Json] = {}
+    layers = (data.values, data.merge(data.rendered))
+    for source in (*data.hierarchy, *data.values):
+        for layer in layers:
+            if edits.has(layer.get(source, {}), key):
+                values.setdefault(source, edits.get(layer[source], key))
+    return values
+
+
+def _iter_replaced_values(node_data: Iterable[NodeData], source: str, key: KeyPath) -> Iterator[Json]:
+    for data in node_data:
+        values = _find_values(data, key)
+        if source in values:
+            yield values[source]
+        elif values and source.startswith("override/"):  # These exist to cover the keys of other data sources.
+            yield next(iter(values.values()))
+
+
+def _choose_source(documents: RawDocuments, node_data: Sequence[NodeData], key: KeyPath) -> str:
+    node_ids = defaultdict(list)
+    for data in node_data:
+        if sources := [source for source in _find_values(data, key) if source in data.hierarchy]:
+            node_ids[sources[0]].append(data.node.id)
+    if not node_ids:
+        raise UnknownKeyError(
+            f"no node of that level has the key {format_key(key)}",
+            way_out=f"{_suggest(documents, node_data, key)}name the data source of a new key with --data-source",
+        )
+    if len(node_ids) > 1:
+        listing = "; ".join(f"{source} on {format_names(ids)}" for source, ids in node_ids.items())
+        raise SettingsError(
+            f"the nodes read {format_key(key)} from different data sources: {listing}",
+            way_out="name one with --data-source",
+        )
+    return next(iter(node_ids))
+
+
+def _suggest(documents: RawDocuments, node_data: Sequence[NodeData], key: KeyPath) -> str:
+    if source := next((source for data in node_data for source in _find_values(data, key)), None):
+        return f"{source} has it; "
+    samples = documents.manager.read_nodes({data.node.roles: data.node for data in node_data}.values())
+    suggestions = suggest_keys((document for data in samples for document in data.values.values()), key)
+    return f"did you mean {' or '.join(suggestions)}? " if suggestions else ""
+
+
+def _fit_type(assignment: Assignment, replaced_values: Sequence[Json]) -> Json:
+    value = convert_value(assignment.key, assignment.value, replaced_values, assignment.text)
+    if assignment.text is None and not same(value, assignment.value):
+        raise TypeMismatchError(
+            f"the new value of {format_key(assignment.key)} has another type than the one it replaces",
+            way_out="check --type, or use --change-type",
+        )
+    return value
