@@ -1,0 +1,140 @@
+"""Precedence, placement and conflicts of rules, and the states that follow (U25, U32)."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from itertools import permutations
+from typing import Any
+
+import pytest
+
+from configdb_sync.errors import ConflictError
+from configdb_sync.overrides.ledger import Ledger
+from configdb_sync.overrides.node_data import NodeData, RawAddress, RawOverride
+from configdb_sync.overrides.rendering import render
+from configdb_sync.overrides.rules import Rule
+from configdb_sync.overrides.states import State, compute_state, digest_files
+from tests.overrides.builders import CINDER, CONTROLLER, HIERARCHY, LATER, NODE, NODE_1, NOW, build_data, build_rule
+
+NOVA = {"port": 1, "hosts": ["a"]}
+DATA = build_data({"astute": {"nova": NOVA}})
+BOTH = build_data({"globals": {"nova": NOVA}, "astute": {"nova": NOVA}})
+
+
+def list_states(data: NodeData, *rules: Rule) -> list[str]:
+    rendering = render(data, rules, NOW)
+    return [compute_state(rendering, rule).state for rule in rules]
+
+
+def test_each_rule_beats_the_ones_before_it_whatever_the_order_of_creation() -> None:
+    ascending = [
+        build_rule("nova", {"port": 2}, expires_at=LATER),
+        build_rule("nova.port", 3),
+        build_rule("nova.port", 4, expires_at=LATER),
+        build_rule("nova.port", 5, CONTROLLER),
+        build_rule("nova", {"port": 6}, NODE_1),
+    ]
+    for count in range(1, 6):
+        for rules in permutations(ascending[:count]):
+            rendering = render(DATA, rules, NOW)
+            assert rendering.overrides["astute"]["nova"]["port"] == count + 1
+            assert all(compute_state(rendering, rule).winner is ascending[count - 1] for rule in ascending[: count - 1])
+
+
+@pytest.mark.parametrize(
+    ("values", "sources"),
+    [
+        ({"globals": {"a": {"b": 1}}, "astute": {"a": {"b": 1}}}, {"globals", "astute"}),
+        ({"globals": {"a": {"c": 1}}, "astute": {"a": {"b": 1}}}, {"globals", "astute"}),
+        ({"globals": {"a": {"c": 1}}, "astute": {"a": {"c": 1}}}, {"globals"}),
+        ({"class/nova": {"a": {"c": 1}}, "astute": {"a": {"c": 1}}}, {"class/nova", "astute"}),
+        ({"astute": {"a": None}}, {"astute"}),
+        ({"astute": {"a": {"b": 2}}}, set()),
+        ({}, {"override/node"}),
+    ],
+)
+def test_placement(values: dict[str, Any], sources: set[str]) -> None:
+    assert render(build_data(values), [build_rule("a.b", 2)], NOW).overrides.keys() == sources
+
+
+def test_a_new_key_goes_to_the_base_file_if_hiera_does_not_read_override_node() -> None:
+    assert render(replace(DATA, hierarchy=HIERARCHY[1:]), [build_rule("a", 1)], NOW).overrides == {"astute": {"a": 1}}
+
+
+def test_removing_an_absent_key_creates_nothing() -> None:
+    assert render(DATA, [build_rule("a.b", remove=True), build_rule("nova.a.b", remove=True)], NOW).overrides == {}
+
+
+def test_a_rule_that_cannot_apply_does_not_stop_the_others() -> None:
+    rules = build_rule("nova.hosts.0", "b"), build_rule("nova.a", 1, data_source="gone"), build_rule("nova.port", 2)
+    assert list_states(DATA, *rules) == ["blocked", "blocked", "pending"]
+    assert render(DATA, rules, NOW).overrides == {"astute": {"nova": NOVA | {"port": 2}}}
+
+
+@pytest.mark.parametrize("current", [1, 2, 3])
+def test_a_conflict_leaves_the_key_unchanged_while_its_neighbours_follow_fuel(current: int) -> None:
+    data = replace(DATA, rendered={"astute": {"nova": {"port": current, "hosts": ["stale"]}}})
+    rules = build_rule("nova.port", 2, CONTROLLER), build_rule("nova.port", 3, CINDER)
+    assert render(data, rules, NOW).effective["astute"]["nova"] == NOVA | {"port": current}
+    assert list_states(data, *rules) == ["blocked", "blocked"]
+
+
+@pytest.mark.parametrize(
+    ("others", "is_conflict"),
+    [
+        ([build_rule("nova.port", 2, CINDER)], False),
+        ([build_rule("nova.port", 2.0, CINDER)], True),
+        ([build_rule("nova", {"port": 2}, CINDER)], False),
+        ([build_rule("nova", {}, CINDER)], True),
+        ([build_rule("nova.port", 3, CINDER), build_rule("nova.port", 2, CINDER, expires_at=LATER)], False),
+        ([build_rule("nova.port", 3, CINDER), build_rule("nova.port", 4, NODE_1)], False),
+    ],
+)
+def test_roles_conflict_only_if_they_disagree(others: list[Rule], is_conflict: bool) -> None:
+    assert bool(render(DATA, [build_rule("nova.port", 2, CONTROLLER), *others], NOW).blocked) is is_conflict
+
+
+@pytest.mark.parametrize(
+    ("rule", "cause"),
+    [
+        (build_rule("nova.port", 2, data_source="globals"), None),
+        (build_rule("nova.port", 2, data_source="astute"), "globals"),
+        (build_rule("nova.new", 2, data_source="astute"), "globals in first-match lookups"),
+        (build_rule("nova.hosts", ["b"], data_source="globals"), "astute in merging lookups"),
+        (build_rule("nova.port", remove=True, data_source="globals"), "astute in merging lookups"),
+    ],
+)
+def test_an_explicit_data_source_names_the_one_that_wins(rule: Rule, cause: str | None) -> None:
+    assert compute_state(render(BOTH, [rule], NOW), rule).cause == cause
+
+
+def test_rules_on_one_block_are_synced_separately() -> None:
+    port, hosts = build_rule("nova.port", 2), build_rule("nova.hosts", [])
+    rendering = render(DATA, [port], NOW)
+    synced = replace(DATA, ledger=Ledger(synced=digest_files(rendering, rendering.effective)))
+    assert list_states(synced, port, hosts) == ["synced", "pending"]
+    assert list_states(synced, build_rule("nova.port", 1)) == ["pending"]
+    assert list_states(DATA, build_rule("nova.port", 1)) == ["synced"]
+
+
+def test_a_raw_override_in_any_data_source_blocks_the_rules_on_its_key() -> None:
+    raw = RawOverride(RawAddress("astute", NODE.levels, "nova"), NOVA | {"port": 7})
+    rule = build_rule("nova.hosts", [])
+    rendering = render(replace(BOTH, raw=(raw,)), [rule], NOW)
+    assert rendering.overrides == {}
+    assert compute_state(rendering, rule).state is State.BLOCKED
+    assert compute_state(rendering, raw).cause == "globals"
+
+
+def test_an_environment_override_that_the_node_hides_blocks_nothing() -> None:
+    stack: Any = [({}, {"a": 1, "b": 1}), ({"a": 2}, {})]
+    data = NodeData.from_documents(NODE, ["astute"], {"astute": stack}, Ledger())
+    assert list_states(data, build_rule("a", 3), build_rule("b", 3)) == ["pending", "blocked"]
+    assert [compute_state(render(data, [], NOW), raw).state.value for raw in data.raw] == ["shadowed", "pending"]
+
+
+def test_a_raw_override_written_after_reading_is_never_replaced() -> None:
+    rendering = render(DATA, [build_rule("a", 1)], NOW)
+    assert rendering.update_document("override/node", {"b": 2}) == {"a": 1, "b": 2}
+    with pytest.raises(ConflictError):
+        rendering.update_document("override/node", {"a": 2})

@@ -1,0 +1,99 @@
+"""Rules survive damage and moves, hide sensitive values, and cost an idle sync almost nothing (U32)."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from configdb_sync.api import Secret
+from configdb_sync.overrides.rules import DamagedRulesError
+from tests.support.cloud import Cloud
+
+on_sqlite = pytest.mark.parametrize("server", ["sqlite"])
+
+
+@pytest.mark.parametrize("server", ["sqlite", "tuning-box"])
+def test_damaged_rules_never_count_as_no_rules(cloud: Cloud) -> None:
+    cloud.env.overrides.set("workers", 4, node=1)
+    cloud.sync()
+    cloud.sync()
+    intact = cloud.read_overrides(None, "records")
+    damages: list[dict[str, Any]] = [{}, {"version": 1}, intact | {"version": 99}, intact | {"rules": [{"key": []}]}]
+    for damaged in damages:
+        cloud.put_overrides(None, "records", damaged)
+        with suppress(DamagedRulesError):
+            assert isinstance(cloud.env.sync().problems[0], DamagedRulesError)
+        with pytest.raises(DamagedRulesError):
+            cloud.env.overrides.set("workers", 5, node=2)
+        with pytest.raises(DamagedRulesError):
+            cloud.env.overrides.list()
+        assert cloud.read(1)["workers"] == cloud.read_effective(1)["workers"] == 4
+
+
+@on_sqlite
+def test_without_a_ledger_blocks_stay_and_their_rules_are_blocked(cloud: Cloud) -> None:
+    cloud.env.overrides.set("workers", 4, node=1)
+    cloud.put_overrides(1, "records", {"version": 1, "rendered": "damaged"})
+    assert [warning.kind.value for warning in cloud.sync().nodes[0].plan.warnings] == ["blocked"]
+    assert cloud.read(1)["workers"] == 4
+
+
+@on_sqlite
+def test_an_unreadable_file_keeps_its_rendered_blocks(cloud: Cloud) -> None:
+    cloud.write(1, "globals", {"net": {"mtu": 1, "gateway": "g"}})
+    cloud.sync()
+    cloud.env.overrides.set("net.mtu", 2, node=1)
+    cloud.path(1, "globals").write_text("net: [")
+    assert cloud.env.sync().problems
+    assert cloud.read_effective(1, "globals") == {"net": {"mtu": 2, "gateway": "g"}}
+    assert not cloud.path(1, "override/node").exists()
+    assert str(cloud.env.overrides.list()[0].nodes["1"]) == "pending"
+
+
+@on_sqlite
+def test_a_dump_carries_the_rules(cloud: Cloud, tmp_path: Path) -> None:
+    cloud.env.overrides.set("nova.port", 2, role="compute")
+    cloud.sync()
+    assert cloud.cli("dump", "--env", 5, tmp_path / "dump").code == 0
+    moved = cloud.add_master()
+    del moved.settings["configdb_database"]
+    assert moved.cli("load", tmp_path / "dump").code == 0
+    moved.env.overrides.unset("nova.port", role="compute")
+    moved.sync()
+    assert cloud.read(2)["nova"]["port"] == 1
+
+
+@on_sqlite
+def test_a_sensitive_value_is_masked_when_set_copied_and_removed(cloud: Cloud) -> None:
+    env = cloud.env
+    outputs: list[object] = [env.overrides.set("nova.motd", Secret("CANARY"), node=1, new_key=True), cloud.sync()]
+    cloud.write(1, "globals", {"copy": "CANARY", "url": "http://host/CANARY"})
+    outputs += [cloud.sync(), env.overrides.list(), env.overrides.unset("nova.motd", node=1), env.plan(), cloud.sync()]
+    assert not [output for output in outputs if "CANARY" in f"{output} {output!r}"]
+
+
+@on_sqlite
+def test_rules_add_no_requests_to_an_idle_sync(cloud: Cloud) -> None:
+    def count_requests() -> int:
+        cloud.sync()
+        cloud.sync()
+        cloud.product.requests.clear()
+        cloud.sync()
+        return len(cloud.product.requests)
+
+    baseline = count_requests()
+    cloud.env.overrides.set_many({"workers": 4, "nova.port": 2}, all_nodes=True)
+    assert count_requests() == baseline
+
+
+@on_sqlite
+def test_repeating_a_rule_writes_nothing(cloud: Cloud) -> None:
+    cloud.env.overrides.set("workers", 1, all_nodes=True)
+    cloud.clock.advance(60)
+    cloud.product.changing()
+    assert cloud.env.overrides.set("workers", "1", all_nodes=True).change is None
+    assert cloud.product.changing() == []
+    assert cloud.env.overrides.set("workers", True, all_nodes=True, change_type=True).change is not None

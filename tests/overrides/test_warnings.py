@@ -1,0 +1,79 @@
+"""No outdated value stays on a node without a warning (U18, U27, U32)."""
+
+from __future__ import annotations
+
+import shutil
+
+import pytest
+
+from configdb_sync.overrides.warnings import WarningKind
+from configdb_sync.sync.run_options import Stage
+from tests.support.cloud import Cloud
+
+pytestmark = pytest.mark.parametrize("server", ["sqlite", "tuning-box"])
+
+
+def sync_and_list(cloud: Cloud, kind: WarningKind) -> set[str]:
+    """Return the keys that a sync warns about. The plan before it must agree."""
+    planned = {warning for node in cloud.env.plan().nodes for warning in node.warnings}
+    assert planned == {warning for node in cloud.sync().nodes for warning in node.plan.warnings}
+    return {".".join(warning.key) for warning in planned if warning.kind is kind}
+
+
+def run_globals(cloud: Cloud) -> None:
+    astute = cloud.read(1)
+    cloud.write(1, "globals", {"workers": astute["workers"], "neutron_config": astute["quantum_settings"]})
+
+
+@pytest.mark.parametrize("is_first_deployment", [False, True])
+def test_a_value_that_globals_copied_is_reported_until_it_runs_again(cloud: Cloud, is_first_deployment: bool) -> None:
+    cloud.rewrite(1, quantum_settings={"mtu": 1500, "vlan": 9000})
+    if not is_first_deployment:
+        run_globals(cloud)
+    cloud.sync()
+    result = cloud.env.overrides.set_many({"quantum_settings.mtu": 9000, "workers": 4}, node=1)
+    assert [warning.key for warning in result.warnings] == [("quantum_settings",)]
+    cloud.sync(stage=Stage.PRE)
+    run_globals(cloud)
+    assert sync_and_list(cloud, WarningKind.GLOBALS_STALE) == set()
+
+    result = cloud.env.overrides.unset("quantum_settings.mtu", "workers", node=1)
+    # If globals had the key before, its own value is known and comes back by itself.
+    also_stale = {"workers"} if is_first_deployment else set()
+    assert {warning.key[0] for warning in result.warnings} == {"quantum_settings"} | also_stale
+    shutil.rmtree(cloud.product.state)
+    for _ in range(3):
+        assert sync_and_list(cloud, WarningKind.GLOBALS_STALE) == {"neutron_config.mtu"} | also_stale
+    run_globals(cloud)
+    assert sync_and_list(cloud, WarningKind.GLOBALS_STALE) == set()
+
+
+def test_a_raw_block_that_holds_back_a_change_is_reported_until_it_is_fixed(cloud: Cloud) -> None:
+    cloud.put_overrides(1, "astute", {"nova": {"db_password": "old", "port": 2}})
+    assert sync_and_list(cloud, WarningKind.HELD_BACK) == set()
+    cloud.rewrite(1, nova={"db_password": "new", "port": 1, "added": True})
+    for _ in range(3):
+        assert sync_and_list(cloud, WarningKind.HELD_BACK) == {"nova.db_password", "nova.added"}
+    cloud.put_overrides(1, "astute", {"nova": {"db_password": "new", "port": 2}})
+    assert sync_and_list(cloud, WarningKind.HELD_BACK) == {"nova.added"}
+
+
+def test_the_sync_that_removes_an_expired_value_says_so_once(cloud: Cloud) -> None:
+    cloud.write(1, "globals", {"region": "one"})
+    cloud.env.overrides.set("nova.port", 2, node=1, duration="1m")
+    cloud.sync()
+    cloud.sync()
+    cloud.clock.advance(60)
+    assert {warning.kind.value for warning in cloud.env.plan().nodes[0].warnings} == {"expired", "globals-input"}
+    assert sync_and_list(cloud, WarningKind.EXPIRED) == {"nova.port"}
+    assert sync_and_list(cloud, WarningKind.EXPIRED) == set()
+
+
+def test_only_the_own_overrides_of_a_removed_node_are_orphans(cloud: Cloud) -> None:
+    cloud.put_overrides(2, "astute", {"extra": 1})
+    cloud.env.overrides.set("workers", 4, all_nodes=True)
+    cloud.env.overrides.set("nova.port", 2, node=2)
+    cloud.remove_node(2)
+    warnings = cloud.env.plan().warnings
+    assert [warning.key for warning in warnings] == [("nova", "port"), ("extra",)]
+    assert "workers" not in str(warnings)
