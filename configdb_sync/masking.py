@@ -37,6 +37,9 @@ _SECRET_TEXT = re.compile(
     re.IGNORECASE,
 )
 
+_MIN_EMBEDDED_LENGTH = 6
+"""A shorter secret occurs inside other strings by chance."""
+
 Path = tuple[str, ...]
 """Keys (and list indexes as text) from a document's top level down."""
 
@@ -96,6 +99,11 @@ class Masker:
             return [self._mask(path, child, secret=secret) for child in value]
         if value is None or isinstance(value, bool):
             return value
-        if secret or (isinstance(value, str) and (value in self.secret_values or _SECRET_TEXT.search(value))):
+        if secret or (isinstance(value, str) and self._contains_secret(value)):
             return self.token(value) if value != "" else value
         return value
+
+    def _contains_secret(self, text: str) -> bool:
+        if text in self.secret_values or _SECRET_TEXT.search(text):
+            return True
+        return any(len(secret) >= _MIN_EMBEDDED_LENGTH and secret in text for secret in self.secret_values)

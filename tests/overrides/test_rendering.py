@@ -28,7 +28,7 @@ def list_states(data: NodeData, *rules: Rule) -> list[str]:
 
 def test_each_rule_beats_the_ones_before_it_whatever_the_order_of_creation() -> None:
     ascending = [
-        build_rule("nova", {"port": 2}, expires_at=LATER),
+        build_rule("nova", NOVA | {"port": 2}, expires_at=LATER),
         build_rule("nova.port", 3),
         build_rule("nova.port", 4, expires_at=LATER),
         build_rule("nova.port", 5, CONTROLLER),
