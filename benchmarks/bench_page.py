@@ -13,14 +13,12 @@ from typing import Any
 
 from benchmarks.bench_tenants import SERVE, listening
 from benchmarks.measure import Measure, run
+from configdb_sync.api.session import open_session
 from configdb_sync.clock import SystemClock
-from configdb_sync.masking import Masker
 from configdb_sync.state import StateFolder
 from configdb_sync.status_page.api import StatusApi
 from configdb_sync.status_page.pages import Pages
 from configdb_sync.status_page.queries import History
-from configdb_sync.store.runs import PastRuns
-from configdb_sync.store.versions import VersionStore
 from configdb_sync.tenants.app import TenantsApplication
 from configdb_sync.tenants.policy import Policy
 from configdb_sync.tenants.registry import Registry, open_registry
@@ -70,12 +68,12 @@ def anew(state: Path, rounds: int) -> Measure:
     """Return the same where nothing was worked out before: as after each run."""
     url = StateFolder(state).database_url
     registry = Registry(open_registry(url, connections=2))
+    session = open_session({"state": state})
 
     def ask(number: int) -> None:
         clock = SystemClock()
-        versions = VersionStore(lambda: registry.database, 1, clock)
         context = Context(registry)
-        history = History(registry.database, PastRuns(registry.database, clock), versions, Masker(b"k" * 32), LEVELS)
+        history = History(session, registry.database)
         pages = Pages(StatusApi(context, history), OpenAccess(), None, clock)
         application = TenantsApplication(context, OpenAccess(), clock, Policy(clock), pages=pages)
         environ: Any = {"REQUEST_METHOD": "GET", "RAW_URI": page(number), "HTTP_HOST": "localhost"}

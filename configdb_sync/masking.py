@@ -88,6 +88,14 @@ class Masker:
         """
         return self._mask(tuple(path), value, secret=self.is_secret(path))
 
+    def mask_sensitive(self, path: Path, value: Json) -> Json:
+        """Like ``shown``, but mask only ``secret_keys`` and ``secret_values``, not what merely looks secret."""
+        if path in self.secret_keys or (isinstance(value, str) and value in self.secret_values):
+            return self._mask(path, value, secret=True)
+        if isinstance(value, dict):
+            return {key: self.mask_sensitive((*path, key), child) for key, child in value.items()}
+        return [self.mask_sensitive(path, child) for child in value] if isinstance(value, list) else value
+
     def _mask(self, path: Path, value: Json, *, secret: bool) -> Json:
         secret = secret or path in self.secret_keys
         if isinstance(value, dict):

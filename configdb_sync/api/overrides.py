@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import date, datetime, timedelta
 from pathlib import Path
@@ -182,18 +182,25 @@ class Overrides:
             return apply_file(manager, parsed, options)
 
     def list(
-        self, *, node: Names | None = None, role: Names | None = None, expiring: str | timedelta | None = None
+        self,
+        *,
+        node: Names | None = None,
+        role: Names | None = None,
+        expiring: str | timedelta | None = None,
+        data_sources: Collection[str] | None = None,
     ) -> Sequence[OverrideStatus]:
         """Return the rules, followed by the raw overrides, each with its state on every node.
 
         Args:
             node, role: Only the overrides that apply to these nodes.
             expiring: Only the rules that have expired, or expire within this time.
+            data_sources: Only the overrides that apply to these data sources.
         """
         names, roles = parse_names(node, "node"), parse_names(role, "role")
         with open_manager(self.session, self.environment_id) as manager:
             deadline = _compute_expiry(None, expiring, manager.now)
-            statuses = manager.list_overrides(manager.inventory.select(names, roles) if names or roles else None)
+            nodes = manager.inventory.select(names, roles) if names or roles else None
+            statuses = manager.list_overrides(nodes, data_sources)
         if deadline is None:
             return statuses
         return [

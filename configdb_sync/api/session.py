@@ -58,6 +58,7 @@ class Session:
 
     ``run`` and ``author`` are recorded with every change. ``environment_id`` is the environment whose plugin settings
     are included in ``settings``, if any. ``load_settings`` reads the settings for another environment.
+    ``shared_client`` is used instead of a new connection, and is left open.
     """
 
     settings: Settings
@@ -66,6 +67,7 @@ class Session:
     clock: Clock = field(default_factory=SystemClock)
     environment_id: int | None = None
     load_settings: Callable[[int], Settings] | None = field(default=None, repr=False)
+    shared_client: ConfigDBClient | None = field(default=None, repr=False)
 
     def for_environment(self, environment_id: int) -> Session:
         """Return a session that includes an environment's plugin settings. Raises ``SettingsError``."""
@@ -178,6 +180,9 @@ class Session:
         """
         from configdb_sync.sync.history import recorder
 
+        if self.shared_client is not None:
+            yield self.shared_client
+            return
         author = ChangeAuthor(run=self.run, author=self.author, comment=comment)
         with closing(self.versions) as versions, self._connect(author, policy) as client:
             client.observe(recorder(versions, client.base, author))

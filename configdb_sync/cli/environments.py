@@ -72,9 +72,9 @@ def status(
     reach = parse_duration(since or "7d", "--since")
     session.records().close()
     with closing(session.registry()) as registry, session.client() as client:
-        history = History.from_session(session, registry.database)
+        history = History(session, registry.database)
         api = StatusApi(Context(registry, ApiLimits(longest=_ALL), client=lambda: client), history)
-        with closing(history.versions):
+        with closing(session.versions):
             found = _listed(api, environment)
             if file is not None:
                 # Late: only this needs templates.

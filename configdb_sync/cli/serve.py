@@ -206,6 +206,7 @@ def serve_tenants(
     `services.tenants` in the settings file sets what no option sets. With --auth keystone, the service logs in with
     OS_* variables or `login` in the settings file to validate the callers' tokens.
     """
+    from configdb_sync.api.service import ServiceApi
     from configdb_sync.http.session import RetryPolicy
     from configdb_sync.status_page.pages import StatusPage
     from configdb_sync.status_page.queries import History
@@ -262,8 +263,9 @@ def serve_tenants(
         limits=ApiLimits(retention=int(given["retention"] * DAY)),
         connect=lambda: session.client(policy=policy_of_requests),
         drivers=chain,
+        documents=lambda client: ServiceApi(session, client),
         site=lambda registry: StatusPage(
-            history=History.from_session(session, registry.database),
+            history=History(session, registry.database),
             sessions=accesses.sessions,
             public_sessions=accesses.public_sessions if public_page else None,
             secure=transport.certificate is not None or transport.behind_proxy,

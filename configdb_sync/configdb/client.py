@@ -360,7 +360,7 @@ class ConfigDBClient:
         self._connection.call(ApiCall("POST", path, b"{}", repeatable=True))
 
     def overrides_of(self, env: int) -> list[OverrideNote]:
-        """Return all overrides of an environment: their place, author and time, and the effect of each key."""
+        """Return the level, author and time of every non-empty override document of an environment."""
         self._connection.require_versions()
         try:
             return self._connection.get(f"{api_paths.environment_path(env)}/overrides", model.override_notes)

@@ -93,21 +93,6 @@ class DocumentVersion:
 
 
 @dataclass(frozen=True)
-class KeyEffect:
-    """Whether an override of a key does anything: ``full``, ``partial``, ``none``; and why (``equal``, ``hidden``).
-
-    ``hidden_by``: how many deeper levels have the key. ``data_source``: the one from which Puppet reads the key
-    instead, which no server tells; then the reason is ``other data source``.
-    """
-
-    key: str
-    effect: str
-    reason: str | None
-    hidden_by: int
-    data_source: str | None = None
-
-
-@dataclass(frozen=True)
 class OverrideNote:
     """The overrides of one data source at one place (``/`` or ``/nodes/46/``), by whom and when."""
 
@@ -118,7 +103,6 @@ class OverrideNote:
     author: str | None
     run: str | None
     comment: str | None
-    keys: tuple[KeyEffect, ...]
 
 
 @dataclass(frozen=True)
@@ -269,13 +253,8 @@ def override_notes(value: Json) -> list[OverrideNote]:
 def _override_note(value: dict[str, Json]) -> OverrideNote:
     data_source = _text(an_object(value.get("resource_definition"), "a resource definition"), "name")
     time, author, run, comment = (_maybe_text(value, name) for name in ("time", "author", "run", "comment"))
-    keys = [
-        KeyEffect(key, _text(effect, "effect"), _maybe_text(effect, "reason"), _id(effect, "hidden_by"))
-        for key, item in an_object(value.get("keys"), "the keys of an override").items()
-        for effect in [an_object(item, "an effect")]
-    ]
     place, number = _text(value, "place"), _id(value, "version")
-    return OverrideNote(data_source, place, number, time, author, run, comment, tuple(keys))
+    return OverrideNote(data_source, place, number, time, author, run, comment)
 
 
 def _is_id(value: Any) -> bool:

@@ -19,7 +19,7 @@ from configdb_sync.configdb_server.documents import time_text
 from configdb_sync.configdb_server.environments import level_names
 from configdb_sync.configdb_server.messages import ConfigDBRequest
 from configdb_sync.jsonvalues import EMPTY_DIGEST
-from configdb_sync.names import place_of
+from configdb_sync.names import RECORDS, place_of, records_component
 from configdb_sync.web.responses import ApiResponse, json_response
 
 _DOCUMENTS = schema.documents
@@ -96,6 +96,9 @@ def _of_definition(connection: Connection, documents: Sequence[_Stored]) -> list
 def _rows(connection: Connection, environment: int) -> Sequence[Any]:
     here = _DOCUMENTS.c.environment_id == environment
     overridden = select(_DOCUMENTS.c.definition_id).where(here, _DOCUMENTS.c.overrides_version > 0)
+    # Our own records hold rules and ledgers, which override nothing.
+    own_component = select(schema.components.c.id).where(schema.components.c.name == records_component(environment))
+    is_records = (_DEFINITIONS.c.name == RECORDS) & _DEFINITIONS.c.component_id.in_(own_component)
     newest = (
         (_VERSIONS.c.document_id == _DOCUMENTS.c.id)
         & (_VERSIONS.c.kind == "overrides")
@@ -116,7 +119,7 @@ def _rows(connection: Connection, environment: int) -> Sequence[Any]:
             )
             .outerjoin(_VERSIONS, newest)
         )
-        .where(here, _DOCUMENTS.c.definition_id.in_(overridden))
+        .where(here, _DOCUMENTS.c.definition_id.in_(overridden), ~is_records)
         .order_by(_DOCUMENTS.c.definition_id)
     )
     return connection.execute(statement).all()

@@ -66,6 +66,13 @@ def load_inventory(
     )
 
 
+def load_addresses(client: ConfigDBClient, environment_id: int, levels: Levels) -> Addresses:
+    """Return only the ``addresses`` of ``load_inventory``, without looking for nodes."""
+    definitions = client.definitions(changes.existing(client, environment_id))
+    records = client.values(environment_id, (), definitions[RECORDS].id) if RECORDS in definitions else {}
+    return Addresses(environment_id, from_records(records) or levels)
+
+
 def add_to_index(records: Document, nodes: Collection[Node], data_sources: Sequence[Json]) -> dict[str, Json]:
     """Return an environment's records with these nodes added to the index, or updated in it."""
     node_ids, node_levels = {node.id for node in nodes}, {node.levels[-1:] for node in nodes}

@@ -20,7 +20,7 @@ from configdb_sync.masking import Masker, is_secret_path
 from configdb_sync.overrides import validation
 from configdb_sync.overrides.ledger import compute_digest
 from configdb_sync.overrides.node_data import NodeData, RawAddress, RawOverride
-from configdb_sync.overrides.rendering import Rendering, render
+from configdb_sync.overrides.rendering import Rendering, find_target_sources, render
 from configdb_sync.overrides.results import ChangeResult, OverrideStatus, ValueChange
 from configdb_sync.overrides.rules import NO_RULES, BlockChange, Change, DamagedRulesError, Rule, RuleSet, Scope
 from configdb_sync.overrides.states import NodeState, compute_state
@@ -82,8 +82,10 @@ class OverrideManager:
         """Yield the stored data of nodes, restricted to the top-level ``keys`` if given."""
         return self.storage.read_nodes(nodes, Arrangement(self.inventory.data_sources), keys)
 
-    def list_overrides(self, nodes: Sequence[Node] | None = None) -> list[OverrideStatus]:
-        """Return all rules and then all raw overrides, or only those that apply to ``nodes``."""
+    def list_overrides(
+        self, nodes: Sequence[Node] | None = None, sources: Collection[str] | None = None
+    ) -> list[OverrideStatus]:
+        """Return all rules and then all raw overrides, or only those that apply to ``nodes`` and ``sources``."""
         rule_set = self.storage.read_rules()
         masker = rule_set.extend_masker(self.masker)
         states: dict[Rule | RawAddress, dict[str, NodeState]] = defaultdict(dict)
@@ -92,7 +94,8 @@ class OverrideManager:
             check_rules_exist(rule_set, data.ledger)
             rendering = render(data, rule_set.rules, self.now)
             for rule in rendering.rules:
-                states[rule][data.node.id] = compute_state(rendering, rule)
+                if sources is None or any(source in sources for source in find_target_sources(data, rule)):
+                    states[rule][data.node.id] = compute_state(rendering, rule)
             for override in data.raw:
                 raw[override.address] = replace(override, hidden_by=None)
                 states[override.address][data.node.id] = compute_state(rendering, override)
@@ -100,6 +103,9 @@ class OverrideManager:
             for levels in ((), *self.inventory.vacant_levels):
                 raw |= {override.address: override for override in self.storage.read_raw_overrides(levels)}
         rules = [rule for rule in rule_set.rules if nodes is None or any(map(rule.scope.matches, nodes))]
+        if sources is not None:
+            rules = [rule for rule in rules if states[rule] or rule.data_source in sources]
+            raw = {address: override for address, override in raw.items() if address.data_source in sources}
         return [self._build_status(rule, states[rule], masker) for rule in rules] + [
             OverrideStatus(override, masker.shown((address.key,), override.value), states[address])
             for address, override in raw.items()

@@ -128,6 +128,11 @@ def _apply_rule(data: NodeData, blocks: Blocks, rule: Rule) -> Iterator[tuple[st
             yield source, replace_value(block, rule.key[1:], rule.target)
 
 
+def find_target_sources(data: NodeData, rule: Rule) -> list[str]:
+    """Return the data sources of a node that a rule applies to, regardless of other overrides."""
+    return _choose_sources(data, get_blocks(data.values, rule.key[0]), rule)
+
+
 def _choose_sources(data: NodeData, blocks: Blocks, rule: Rule) -> list[str]:
     """Return the data sources to change, so that first-match and merging lookups all give the rule's value."""
     if rule.data_source is not None:

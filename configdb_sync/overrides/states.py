@@ -17,6 +17,9 @@ from configdb_sync.overrides.node_data import Documents, NodeData, RawOverride
 from configdb_sync.overrides.rendering import Blocks, Rendering, apply_rules, get_blocks
 from configdb_sync.overrides.rules import Rule
 
+OWN_LEVEL = "the node's own level"
+"""What shadows a raw override above a node that has the key itself."""
+
 
 class State(StrEnum):
     """How far an override has come on a node."""
@@ -113,7 +116,7 @@ def _check_raw(rendering: Rendering, override: RawOverride) -> NodeState | None:
     data, (source, _, top_key) = rendering.data, override.address
     if override.hidden_by is not None:
         is_node_level = override.hidden_by == data.node.levels
-        return NodeState(State.SHADOWED, "the node's own level" if is_node_level else place_of(override.hidden_by))
+        return NodeState(State.SHADOWED, OWN_LEVEL if is_node_level else place_of(override.hidden_by))
     blocks = get_blocks(rendering.effective, top_key)
     keys = find_changed_paths(data.values[source].get(top_key, {}), override.value, (top_key,))
     winners = [_find_winning_sources(data, blocks, source, key) for key in keys]

@@ -20,9 +20,9 @@ from configdb_sync.configdb.model import OVERRIDES, DocumentAddress
 from configdb_sync.errors import NodeError, PreconditionError, SettingsError, UnknownNameError
 from configdb_sync.hiera import hierarchy
 from configdb_sync.hiera.arrangement import Arrangement
-from configdb_sync.inventory.nodes import Node
+from configdb_sync.inventory.nodes import Inventory, Node
 from configdb_sync.jsonvalues import Document, ObjectReader, same
-from configdb_sync.names import HIERARCHY, RECORDS, LevelPath
+from configdb_sync.names import HIERARCHY, RECORDS, LevelPath, levels_of
 from configdb_sync.overrides.ledger import BlockDigest, Ledger, compute_digest
 from configdb_sync.overrides.node_data import NodeData, RawAddress, RawOverride
 from configdb_sync.overrides.rendering import Rendering
@@ -186,6 +186,16 @@ class OverrideStorage:
     def _rewrite(self, levels: LevelPath, source: str, update: changes.Make) -> None:
         address, reader = self._locate(levels, source), self._readers.setdefault(source, ObjectReader())
         changes.rewrite(self.client, address, update, kind=OVERRIDES, reason=RENDER_COMMENT, parse=reader.loads)
+
+    def list_raw_addresses(self, inventory: Inventory) -> list[RawAddress]:
+        """Return the addresses of all raw overrides, without reading any node's values."""
+        paths = [(), *inventory.vacant_levels, *(node.levels for node in inventory.nodes)]
+        # A document belongs to its innermost level.
+        by_level = {path[:depth][-1:]: path[:depth] for path in paths for depth in range(len(path) + 1)}
+        if self.client.keeps_versions:
+            used = {levels_of(document.place)[-1:] for document in self.client.overrides_of(self.environment_id)}
+            by_level = {level: path for level, path in by_level.items() if level in used}
+        return [override.address for path in by_level.values() for override in self.read_raw_overrides(path)]
 
     def _locate(self, levels: LevelPath, source: str) -> DocumentAddress:
         if source not in self.definitions:

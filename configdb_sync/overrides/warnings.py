@@ -10,13 +10,14 @@ from enum import StrEnum
 from configdb_sync.hiera.arrangement import BASE_SOURCES
 from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.inventory.keys import find_changed_paths, get_value
-from configdb_sync.jsonvalues import ABSENT, Document, same
+from configdb_sync.jsonvalues import ABSENT, Document, Json, same
+from configdb_sync.names import LevelPath
 from configdb_sync.overrides.derived_values import DERIVED_KEYS, GLOBALS, find_stale_copies
 from configdb_sync.overrides.expiry import format_time
 from configdb_sync.overrides.ledger import CopiedValue, HeldBackValue, compute_digest
 from configdb_sync.overrides.node_data import Documents, NodeData, RawOverride
 from configdb_sync.overrides.rendering import Rendering
-from configdb_sync.overrides.rules import Rule
+from configdb_sync.overrides.rules import Rule, Scope
 from configdb_sync.overrides.states import State, compute_state
 
 
@@ -34,11 +35,22 @@ class WarningKind(StrEnum):
 
 @dataclass(frozen=True)
 class OverrideWarning:
-    """Something about an override that its author should know. The message names keys, never values."""
+    """Something about an override that its author should know. The message names keys, never values.
+
+    Attributes:
+        scope: The rule's scope or the raw override's levels, if the warning is about the state of an override.
+        data_source: The only data source that the warning concerns, if any.
+    """
 
     kind: WarningKind
     key: KeyPath
     message: str
+    scope: Scope | LevelPath = ()
+    data_source: str | None = None
+
+    def to_json(self) -> dict[str, Json]:
+        """Return the warning as it appears in JSON output."""
+        return {"kind": self.kind.value, "key": list(self.key), "message": self.message}
 
 
 def check_states(rendering: Rendering) -> Iterator[OverrideWarning]:
@@ -50,11 +62,12 @@ def check_states(rendering: Rendering) -> Iterator[OverrideWarning]:
             continue
         kind = WarningKind.BLOCKED if node_state.state is State.BLOCKED else WarningKind.SHADOWED
         if isinstance(override, Rule):
-            yield OverrideWarning(kind, override.key, f"{override} is {node_state}")
+            message = f"{override} is {node_state}"
+            yield OverrideWarning(kind, override.key, message, override.scope, override.data_source)
         else:
-            key = override.address.key
+            source, levels, key = override.address
             subject = f"the raw override of {format_key([key])} {override.address.location}"
-            yield OverrideWarning(kind, (key,), f"{subject} is {node_state}")
+            yield OverrideWarning(kind, (key,), f"{subject} is {node_state}", levels, source)
 
 
 def check_expiry(
@@ -71,7 +84,7 @@ def check_expiry(
             is_from_rule = isinstance(rule.value, dict) or same(value, rule.target)
             if is_from_rule and not same(value, get_value(rendering.effective, (source, *rule.key))):
                 message = f"{rule} expired at {format_time(rule.expires_at or now)}"
-                yield OverrideWarning(WarningKind.EXPIRED, rule.key, message)
+                yield OverrideWarning(WarningKind.EXPIRED, rule.key, message, rule.scope, rule.data_source)
                 break
 
 
@@ -97,7 +110,7 @@ def check_stale_values(rendering: Rendering) -> Iterator[OverrideWarning]:
             f"a raw override in {source} holds back Fuel's change to {format_key(key)};"
             " `configdb-sync override adopt` turns it into rules"
         )
-        yield OverrideWarning(WarningKind.HELD_BACK, key, message)
+        yield OverrideWarning(WarningKind.HELD_BACK, key, message, data_source=source)
     for copy in find_stale_copies(ledger.copied, rendering.effective):
         message = (
             f"Fuel's globals task must run: {format_key(copy.key)} in {GLOBALS} still comes from an earlier override"

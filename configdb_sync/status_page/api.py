@@ -8,31 +8,37 @@ from __future__ import annotations
 
 import contextlib
 import json
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
 from typing import Any
 
 from configdb_sync.addresses import Addresses
+from configdb_sync.api.service import ServiceApi
 from configdb_sync.clock import Clock, SystemClock
-from configdb_sync.configdb import changes
 from configdb_sync.configdb.model import OVERRIDES, VALUES
 from configdb_sync.configdb.model import DocumentAddress as Document
-from configdb_sync.errors import MissingError, NodeError, ProductError, SettingsError
-from configdb_sync.hiera.lookup import HieraLookupError, Merge, parse_key
-from configdb_sync.overrides.expiry import parse_duration
-from configdb_sync.queries import explanation
-from configdb_sync.queries.node_settings import read_settings
-from configdb_sync.queries.override_list import ListedOverride
+from configdb_sync.errors import MissingError, ProductError, SettingsError
+from configdb_sync.hiera.keys import format_key
+from configdb_sync.hiera.lookup import Merge
+from configdb_sync.overrides.results import OverrideStatus
 from configdb_sync.status_page import environment_lists, queries, representations
 from configdb_sync.status_page.queries import EnvironmentRuns, History, SourceOwner
 from configdb_sync.store.findings import Findings
 from configdb_sync.store.records import names_seen
 from configdb_sync.store.runs import PastRun
-from configdb_sync.store.states import NodeRow, SyncState, stamp_of
-from configdb_sync.sync.effective_leaves import Leaf, Mark, leaves, read_levels
+from configdb_sync.store.states import NodeRow, SyncState
+from configdb_sync.sync.effective_leaves import Leaf, leaves, read_levels
 from configdb_sync.tenants import representations as registry_views
-from configdb_sync.tenants.api_calls import levels_of, limit_of, located, number_of, read_answer
+from configdb_sync.tenants.api_calls import (
+    build_address,
+    levels_of,
+    limit_of,
+    located,
+    number_of,
+    read_answer,
+    translate_errors,
+)
 from configdb_sync.tenants.paths import ResourcePath, RouteKind
 from configdb_sync.tenants.queries import page_of
 from configdb_sync.tenants.requests import Context, TenantRequest
@@ -199,27 +205,23 @@ class StatusApi:
         return StatusView(representations.run_view(*own, report, failed=failed, names=names, scope=scope))
 
     def overrides(self, scope: str | None, environment: int, query: Mapping[str, str]) -> StatusView:
-        """Return a page of an environment's overrides with value, reason, author, end and effect (U25, U27)."""
+        """Return a page of an environment's rules and raw overrides with their states (U25, U27). Reads every node."""
         only = query.get("only", "")
         if only and only not in ONLY:
             raise refuse(400, f"only must be one of {', '.join(ONLY)}")
-        before = None
-        if query.get("expiring"):
-            try:
-                before = self.clock.now() + parse_duration(query["expiring"], "expiring")
-            except SettingsError as error:
-                raise refuse(400, str(error)) from error
         limit = limit_of(self.context, query)
         owners = self.owners(environment, scope)
         if scope is None and not owners:
             self._check_environment(environment)
-        found: Sequence[ListedOverride] = ()
+        statuses: Sequence[OverrideStatus] = ()
         if self.context.client is not None:
-            with _asking_configdb(), contextlib.suppress(MissingError):
-                found = environment_lists.overrides_there(self.history, self.context.client(), environment)
-        findings = self._findings.open(environment)
-        items = environment_lists.override_items(found, findings, owners, own=scope is not None)
-        items = environment_lists.chosen_overrides(items, query.get("text", ""), only, before)
+            with translate_errors(), contextlib.suppress(MissingError):
+                statuses = self.service.environment(environment).overrides.list(
+                    expiring=query.get("expiring") or None, data_sources=None if scope is None else owners
+                )
+        is_tenant = scope is not None
+        items = [environment_lists.build_override_item(status, owners, is_tenant=is_tenant) for status in statuses]
+        items = environment_lists.filter_overrides(items, query.get("text", ""), only)
         start = _place_after([environment_lists.override_marker(one) for one in items], query.get("marker"))
         page = page_of(items[start:], limit, environment_lists.override_marker)
         return StatusView(
@@ -256,33 +258,18 @@ class StatusApi:
             raise refuse(400, "the query must name a node and a key: ?node=<id or FQDN>&key=nova.state_path")
         if merge not in MERGES:
             raise refuse(400, f"merge must be one of {', '.join(MERGES)}")
-        if self.context.client is None:
-            raise refuse(404, f"there is no environment {environment}")
-        client, history = self.context.client(), self.history
-        with _asking_configdb():
-            try:
-                key = parse_key(text)
-                found = changes.existing(client, environment)
-                stamp = stamp_of(history.database, history.past, environment)
-                addresses = history.addresses(environment, self.context.client, stamp)
-                levels = addresses.named(
-                    ((addresses.node_level, node),), lambda: names_seen(history.database, environment)
-                )
-                ((_, settings),) = read_settings(
-                    client, found, {levels[-1][1]: levels}, history.arrangement, parallel=1
-                )
-                if isinstance(settings, NodeError):
-                    raise refuse(404, f"node {node}: {settings.what}")
-                said = explanation.explain(client, found, settings, key, Merge(merge))
-            except HieraLookupError as error:
-                raise refuse(400, str(error)) from None
-            except SettingsError as error:
-                raise refuse(400, error.what) from None
-            except MissingError:
-                raise refuse(404, f"ConfigDB has no settings of node {node} of environment {environment}") from None
-        view = explanation.to_json(said, key, history.masker)
-        del view["version"]
+        with translate_errors():
+            result = self.service.environment(environment).lookup(text, node=node, merge=merge, explain=True)
+        assert result.explanation is not None
+        view = {name: value for name, value in result.explanation.items() if name != "version"}
         return StatusView({"environment": environment, "merge": merge, **view})
+
+    @property
+    def service(self) -> ServiceApi:
+        """The Python API on the service's client."""
+        if self.context.client is None:
+            raise refuse(404, "this service has no ConfigDB")
+        return ServiceApi(self.history.session, self.context.client)
 
     @property
     def _findings(self) -> Findings:
@@ -319,15 +306,10 @@ class StatusApi:
         levels = levels_of(query)
         if levels is None:
             raise refuse(400, "the query must name the level: ?level=nodes=<id>, or ?level= for the root")
-        if resource.definition is None or self.context.client is None:
-            raise refuse(404, "ConfigDB has no such data source yet")
-        item = {**registry_views.resource_item(place.tenant, resource), "level": dict(levels)}
-        document = Document(resource.environment, levels, resource.name, resource.definition, innermost=bool(levels))
-        with _asking_configdb():
-            try:
-                return StatusView((self._layers if shown == "layers" else self._versions)(document, item, query))
-            except MissingError as error:
-                raise refuse(404, "ConfigDB has no such level or data source") from error
+        with translate_errors():
+            document = self.service.resolve(build_address(resource, levels))
+            item = {**registry_views.resource_item(place.tenant, resource), "level": dict(document.levels)}
+            return StatusView((self._layers if shown == "layers" else self._versions)(document, item, query))
 
     def owners(self, environment: int, scope: str | None) -> dict[str, SourceOwner]:
         """Return an environment's owned data sources by name."""
@@ -365,12 +347,13 @@ class StatusApi:
         limit = self._limit(query, self.context.limits.longest)
         client = self.context.client()
         found = leaves(*read_levels(client, document.env, document.levels, document.definition))
-        counts = {mark.value: sum(leaf.mark is mark for leaf in found) for mark in Mark}
+        overridden = sum(leaf.is_overridden for leaf in found)
+        counts = {"overridden": overridden, "plain": len(found) - overridden}
         if "key" in query:
             part = query["key"].casefold()
-            found = [leaf for leaf in found if part in ".".join(leaf.path).casefold()]
+            found = [leaf for leaf in found if part in format_key(leaf.path).casefold()]
         page = page_of(found[_place_after(list(map(_key, found)), query.get("marker")) :], limit, _key)
-        masker = self.history.masker
+        masker = self.service.load_masker(document.env, document.levels)
         return representations.layers_view(item, page, limit, counts=counts, query=query, masker=masker)
 
     def _versions(self, document: Document, item: Mapping[str, Any], query: Mapping[str, str]) -> dict[str, Any]:
@@ -380,18 +363,11 @@ class StatusApi:
             raise refuse(400, f"kind must be {VALUES} or {OVERRIDES}")
         limit, before = self._limit(query, _VERSIONS), number_of(query)
         client = self.context.client()
-        found, marker = queries.version_changes(self.history, client, document, kind, before=before, limit=limit)
+        masker = self.service.load_masker(document.env, document.levels)
+        found, marker = queries.version_changes(
+            self.history, client, document, kind, masker=masker, before=before, limit=limit
+        )
         return representations.history_view(item, kind, found, marker, limit, query=query)
-
-
-@contextlib.contextmanager
-def _asking_configdb() -> Iterator[None]:
-    try:
-        yield
-    except ProductError as error:
-        if hasattr(error, "status"):
-            raise
-        raise refuse(503, "ConfigDB can't be asked now", ("Retry-After", "5")) from error
 
 
 def _rank(row: NodeRow, marks: Mapping[str, Collection[str]]) -> int:

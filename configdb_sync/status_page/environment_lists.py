@@ -6,124 +6,66 @@ Owners see what is about their own data sources alone (T12): ``owned`` are their
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from datetime import datetime
+from dataclasses import replace
 from typing import Any
 
 from configdb_sync.addresses import Addresses
-from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.model import OverrideNote
-from configdb_sync.errors import UnsupportedError
 from configdb_sync.hiera.keys import format_key
-from configdb_sync.names import levels_of, natural_key, place_of
-from configdb_sync.overrides.note_store import NoteStore
-from configdb_sync.queries.override_list import ListedOverride, effect_text, listed_overrides
-from configdb_sync.status_page.queries import History, SourceOwner
+from configdb_sync.names import levels_of, place_of
+from configdb_sync.overrides.results import OverrideStatus
+from configdb_sync.overrides.rules import Rule
+from configdb_sync.overrides.states import OWN_LEVEL, NodeState
+from configdb_sync.status_page.queries import SourceOwner
 from configdb_sync.status_page.representations import moment_text
-from configdb_sync.store.findings import READ_ELSEWHERE, FindingKind, KeptFinding
+from configdb_sync.store.findings import FindingKind, KeptFinding
 from configdb_sync.store.states import NodeRow
 
 INEFFECTIVE, ENDING = "ineffective", "ending"
 _DRIFTED = frozenset({FindingKind.DRIFT, FindingKind.WITHHELD})
+_CAUSE = re.compile(r"( is (?:blocked|shadowed) by )(.*)", re.DOTALL)
 Item = dict[str, Any]
 
 
-def overrides_there(history: History, client: ConfigDBClient, environment: int) -> Sequence[ListedOverride]:
-    """Return an environment's overrides; of a server that lists none those with notes.
-
-    The documents of noted overrides are read, one request each, only if the list or a note changed since.
-    Raises ``ConfigDBError``, ``StateError``.
-    """
-    notes = NoteStore(client, history.database)
-    try:
-        listed = tuple(client.overrides_of(environment))
-    except UnsupportedError:
-        listed = ()
-    stamp = (listed, notes.read(environment))
-    if not any(stamp):
-        return []
-    return history.cache(
-        ("overrides", environment), stamp, lambda: listed_overrides(notes, environment, None, history.masker)
-    )
-
-
-def override_items(
-    found: Iterable[ListedOverride],
-    findings: Iterable[KeptFinding],
-    owners: Mapping[str, SourceOwner],
-    *,
-    own: bool,
-) -> list[Item]:
-    """Return a representation of each overridden key, by level and data source. ``own``: only of those with an owner.
-
-    What the server doesn't tell, that Puppet reads a key from another data source, is as the watch's last round found
-    it.
-    """
-    unread = {
-        (one.finding.data_source, one.finding.level, one.finding.key): one.finding.text
-        for one in findings
-        if one.finding.kind is FindingKind.OVERRIDE_WITHOUT_EFFECT
-    }
-    items: list[Item] = []
-    for one in found:
-        document, levels = one.document, levels_of(one.document.place)
-        owner = owners.get(document.data_source)
-        if own and owner is None:
-            continue
-        for key in document.keys:
-            # A document is that of its innermost level.
-            watched = unread.get((document.data_source, place_of(levels[-1:]), format_key((key.key,))), "")
-            shared = {
-                "level": dict(levels),
-                "data_source": document.data_source,
-                "tenant": None if owner is None else owner.tenant,
-                "effect": "none" if watched else key.effect,
-                "why": _text(effect_text(key) or watched, owners if own else None),
-            }
-            noted = [note for note in one.notes if note.path[0] == key.key]
-            items += [
-                {
-                    **shared,
-                    "key": list(note.path),
-                    "value": one.values[note.path],
-                    "author": note.author,
-                    "time": moment_text(note.time),
-                    "reason": note.reason,
-                    "until": moment_text(note.until),
-                }
-                for note in noted
-            ]
-            if not noted:
-                time = None if document.time is None else moment_text(datetime.fromisoformat(document.time))
-                more = {"author": document.author, "time": time, "reason": document.comment, "until": None}
-                items.append({**shared, "key": [key.key], **more})
-    return sorted(items, key=_order)
+def build_override_item(status: OverrideStatus, owners: Mapping[str, SourceOwner], *, is_tenant: bool) -> Item:
+    """Return the JSON form of a rule or raw override. For a tenant, ``owners`` has only its own data sources."""
+    if is_tenant:
+        states = {
+            node_id: NodeState(state.state, state.cause and _redact_cause(state.cause, owners))
+            for node_id, state in status.nodes.items()
+        }
+        status = replace(status, nodes=states)
+    item, override = status.to_json(), status.override
+    if isinstance(override, Rule):
+        item |= {"created_at": moment_text(override.created_at), "expires_at": moment_text(override.expires_at)}
+    owner = owners.get(item["data_source"])
+    return item | {"tenant": owner and owner.tenant, "manager": None if is_tenant else item["manager"]}
 
 
 def override_marker(item: Mapping[str, Any]) -> str:
-    """Return what names an override within its environment, for the next page."""
-    return json.dumps([item["level"], item["data_source"], item["key"]], separators=(",", ":"))
+    """Return what identifies an override within its environment, for the next page."""
+    identity = [item["applies_to"], item["data_source"], item["key"], item["expires_at"] is not None]
+    return json.dumps(identity, separators=(",", ":"))
 
 
-def chosen_overrides(items: Iterable[Item], text: str, only: str, before: datetime | None) -> list[Item]:
-    """Return the items that contain a text, whatever its case.
+def is_ineffective(item: Mapping[str, Any]) -> bool:
+    """Return whether an override in force is blocked or shadowed on some node, or applies to none."""
+    return not item["expired"] and (not item["states"] or any(group["cause"] for group in item["states"]))
 
-    ``only``: those without effect, or with an end; ``before``: those that end until then.
-    """
-    last = moment_text(before)
 
-    def wanted(item: Item) -> bool:
-        if only == INEFFECTIVE and item["effect"] not in {"none", "partial"}:
+def filter_overrides(items: Iterable[Item], text: str, only: str) -> list[Item]:
+    """Return the items that contain ``text``, ignoring case. ``only`` is ``INEFFECTIVE``, ``ENDING`` or empty."""
+
+    def is_match(item: Item) -> bool:
+        if (only == INEFFECTIVE and not is_ineffective(item)) or (only == ENDING and item["expires_at"] is None):
             return False
-        if only == ENDING and item["until"] is None:
-            return False
-        if last is not None and (item["until"] is None or item["until"] > last):
-            return False
-        parts = [*item["level"], *item["level"].values(), item["data_source"], ".".join(item["key"])]
-        parts += [item["author"] or "", item["reason"] or "", json.dumps(item.get("value", ""), ensure_ascii=False)]
+        parts = [item[name] or "" for name in ("applies_to", "data_source", "author", "reason")]
+        parts += [format_key(item["key"]), json.dumps(item["value"], ensure_ascii=False)]
         return any(text.casefold() in part.casefold() for part in parts)
 
-    return [item for item in items if wanted(item)]
+    return list(filter(is_match, items))
 
 
 def finding_items(
@@ -133,7 +75,7 @@ def finding_items(
     return [
         {
             "kind": one.finding.kind.value,
-            "text": _text(one.finding.text, owned),
+            "text": _redact_finding(one.finding.text, owned),
             "node": one.finding.node or None,
             "data_source": one.finding.data_source or None,
             "level": one.finding.level or None,
@@ -196,11 +138,10 @@ def node_marks(
     return marks
 
 
-def _text(text: str, owned: Collection[str] | None) -> str:
-    """Return why an override has no effect without the name of a data source that isn't the owner's (T12)."""
-    before, elsewhere, data_source = text.partition(READ_ELSEWHERE)
-    return text if owned is None or not elsewhere or data_source in owned else f"{before}{elsewhere}another data source"
+def _redact_finding(text: str, owned: Collection[str] | None) -> str:
+    return text if owned is None else _CAUSE.sub(lambda match: match[1] + _redact_cause(match[2], owned), text)
 
 
-def _order(item: Item) -> Any:
-    return [natural_key(part) for part in item["level"].values()], item["data_source"], item["key"]
+def _redact_cause(cause: str, owned: Collection[str]) -> str:
+    """Hide a cause that might name another tenant's data source or rule (T12)."""
+    return cause if cause in owned or cause == OWN_LEVEL else "another data source or override"

@@ -19,7 +19,7 @@ from jinja2 import Environment, FileSystemLoader, StrictUndefined
 from markupsafe import Markup
 
 from configdb_sync import __version__
-from configdb_sync.names import one_line
+from configdb_sync.names import format_names, levels_of, one_line
 from configdb_sync.status_page.page_urls import Links, level_name, level_text
 from configdb_sync.sync.render.wording import key_text
 
@@ -148,6 +148,8 @@ def environment() -> Environment:
         "key": key_text,
         "level": level_name,
         "level_query": level_text,
+        "parse_level": lambda path: dict(levels_of(path)),
+        "names": format_names,
         "broken": broken,
         "duration": duration,
         "size": size,

@@ -10,6 +10,7 @@ import threading
 from collections import Counter, OrderedDict, defaultdict
 from collections.abc import Callable, Collection, Hashable, Sequence
 from dataclasses import dataclass, field, replace
+from functools import cached_property
 from typing import Any, TypeVar
 
 import sqlalchemy as sa
@@ -22,18 +23,15 @@ from configdb_sync.configdb.model import DocumentAddress as Document
 from configdb_sync.configdb.model import DocumentVersion
 from configdb_sync.errors import ProductError
 from configdb_sync.exits import Exit
-from configdb_sync.hiera.arrangement import Arrangement
+from configdb_sync.inventory.storage import load_addresses
 from configdb_sync.masking import Masker
-from configdb_sync.setting_values import DEFAULT_LEVELS, Levels
 from configdb_sync.store import tenant_schema
 from configdb_sync.store.database import Database
 from configdb_sync.store.runs import AT_WORK, DIED, FAILED, INTERRUPTED, PastRun, PastRuns, Problem, RunNode
 from configdb_sync.store.schema import OPEN_PROBLEMS, RECORDS, RUN_NODES
 from configdb_sync.store.states import Matrix, NodeRow, read_matrix, stamp_of
-from configdb_sync.store.versions import VersionStore
 from configdb_sync.sync.diff import LeafChange, changes
 from configdb_sync.sync.history import histories
-from configdb_sync.sync.standing_overrides import addresses_of
 from configdb_sync.tenants.queries import Page, page_of
 from configdb_sync.tenants.rows import LIVE, Holding, Resource, holding_of, resource_of
 from configdb_sync.tenants.status import StatusCounts
@@ -73,26 +71,16 @@ class StampedCache:
 
 @dataclass(frozen=True)
 class History:
-    """The product's own records: runs, versions, and a cache of what was computed from them.
+    """The product's own records in ``database``: runs, versions, and a cache of what was computed from them."""
 
-    ``levels``: the hierarchy's levels with their templates from the settings, for environments that record none.
-    ``arrangement``: which documents Hiera reads, by the settings.
-    """
-
+    session: Session = field(repr=False)
     database: Database
-    past: PastRuns
-    versions: VersionStore
-    masker: Masker = field(repr=False)
-    levels: Levels = DEFAULT_LEVELS
-    arrangement: Arrangement = field(default_factory=Arrangement)
     cache: StampedCache = field(default_factory=StampedCache, repr=False, compare=False)
 
-    @classmethod
-    def from_session(cls, session: Session, database: Database) -> History:
-        """Return the history stored in ``database``, interpreted with the session's settings."""
-        past_runs = PastRuns(database, session.clock)
-        arrangement = Arrangement(session.settings.data_sources)
-        return cls(database, past_runs, session.versions, session.masker, session.settings.levels, arrangement)
+    @cached_property
+    def past(self) -> PastRuns:
+        """The recorded runs."""
+        return PastRuns(self.database, self.session.clock)
 
     def addresses(self, environment: int, client: Callable[[], ConfigDBClient] | None, stamp: object) -> Addresses:
         """Return where an environment's nodes are in ConfigDB: as runs recorded it there, else by the settings.
@@ -100,13 +88,14 @@ class History:
         The settings also decide while ConfigDB is unavailable. ``stamp`` changes when a run may have recorded
         something.
         """
+        levels = self.session.settings.levels
         if client is not None:
             with contextlib.suppress(ProductError):
                 found: Addresses = self.cache(
-                    ("levels", environment), stamp, lambda: addresses_of(client(), environment, self.levels)
+                    ("levels", environment), stamp, lambda: load_addresses(client(), environment, levels)
                 )
                 return found
-        return Addresses(environment, self.levels)
+        return Addresses(environment, levels)
 
 
 @dataclass(frozen=True)
@@ -226,13 +215,20 @@ def chosen_rows(found: Matrix, node: str, status: str) -> tuple[NodeRow, ...]:
 
 
 def version_changes(
-    history: History, client: ConfigDBClient, document: Document, kind: str, *, before: int | None, limit: int
+    history: History,
+    client: ConfigDBClient,
+    document: Document,
+    kind: str,
+    *,
+    masker: Masker,
+    before: int | None,
+    limit: int,
 ) -> tuple[list[VersionChanges], int | None]:
     """Return versions of a document, newest first, each with its changes, and the marker for those that follow.
 
     ``before``: only versions below that number. Raises ``ConfigDBError``, ``StateError``.
     """
-    past = histories(client, history.versions)
+    past = histories(client, history.session.versions)
     listed = [version for version in past.history(document, kind) if before is None or version.number < before]
     chosen = listed[: limit + 1]
     contents = [past.version(document, kind, version.number) for version in chosen]
@@ -240,9 +236,9 @@ def version_changes(
     for index, version in enumerate(chosen[:limit]):
         changed: tuple[LeafChange, ...] | None = None
         if index + 1 < len(chosen):
-            changed = changes(contents[index + 1], contents[index], history.masker)
+            changed = changes(contents[index + 1], contents[index], masker)
         elif version.number == 1:
-            changed = changes({}, contents[index], history.masker)
+            changed = changes({}, contents[index], masker)
         listed_changes = None if changed is None else changed[:MOST_CHANGES]
         found.append(VersionChanges(version, listed_changes, max(0, len(changed or ()) - MOST_CHANGES)))
     return found, chosen[limit - 1].number if len(chosen) > limit else None

@@ -95,10 +95,16 @@ def _documents(api: StatusApi, number: int, matrix: dict[str, Any]) -> tuple[lis
             assert source.resource is not None
             place = ResourcePath(source.tenant, number, source.name)
             query = {"show": "layers", "level": level, "limit": str(MOST_LEAVES)}
-            view = api.document(place, source.resource, query).view
+            try:
+                view = api.document(place, source.resource, query).view
+            except RefusalError as error:
+                if error.status != 404:
+                    raise
+                left += 1  # The node failed before its first upload.
+                continue
             leaves += len(view["leaves"])
             versions: list[dict[str, Any]] = []
-            if view["counts"]["none"] < sum(view["counts"].values()):
+            if any(leaf["override_level"] for leaf in view["leaves"]):
                 versions = api.document(place, source.resource, {"show": "history", "level": level}).view["versions"]
             anchor = f"d-{number}-{encoded(source.name)}-{encoded(level)}"
             found.append({"view": view, "versions": versions, "anchor": anchor, "level": level})

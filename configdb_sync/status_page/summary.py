@@ -7,10 +7,13 @@ from collections.abc import Iterable, Iterator, Mapping
 from datetime import datetime
 from typing import Any
 
-from configdb_sync.errors import UnsupportedError
+from configdb_sync.api.override_manager import open_manager
+from configdb_sync.errors import MissingError, UnsupportedError
 from configdb_sync.hiera.keys import format_key
 from configdb_sync.names import levels_of
+from configdb_sync.overrides.storage import RENDER_COMMENT
 from configdb_sync.status_page.api import StatusApi
+from configdb_sync.status_page.environment_lists import is_ineffective
 from configdb_sync.status_page.html import value_text
 from configdb_sync.status_page.page_urls import level_name
 from configdb_sync.store.runs import AT_WORK
@@ -37,16 +40,22 @@ def summary_lines(
         details = f": {code(one['status_details'])}" if one["status_details"] else ""
         yield f"{one['status'] or 'unknown'}{details}, {count(one['resource_count'], 'data source')}."
         yield from _runs(api, number, since)
-        yield from _listed("Overrides changed", _changes(api, number, since))
+        yield from _listed("Overrides changed", [*_rule_changes(api, number, since), *_raw_changes(api, number, since)])
         overrides = api.overrides(None, number, _all(api)).view["overrides"]
         ending = [
-            item for item in overrides if item["until"] and datetime.fromisoformat(item["until"]) <= now + (now - since)
+            item
+            for item in overrides
+            if item["expires_at"]
+            and not item["expired"]
+            and datetime.fromisoformat(item["expires_at"]) <= now + (now - since)
         ]
         yield from _listed(
-            "Overrides that end soon", (f"{_override(item)}, until {_minute(item['until'])}" for item in ending)
+            "Overrides that end soon", (f"{_override(item)}, until {_minute(item['expires_at'])}" for item in ending)
         )
-        idle = [item for item in overrides if item["effect"] in {"none", "partial"}]
-        yield from _listed("Overrides without effect", (f"{_override(item)}: {item['why']}" for item in idle))
+        ineffective = filter(is_ineffective, overrides)
+        yield from _listed(
+            "Overrides without effect", (f"{_override(item)}: {code(item['state'])}" for item in ineffective)
+        )
         findings = api.findings(None, number, _all(api), since).view
         yield from _listed("Open findings", map(_finding, findings["findings"]))
         yield from _listed("Settled findings", map(_finding, findings["settled"]))
@@ -71,8 +80,31 @@ def _runs(api: StatusApi, number: int, since: datetime) -> Iterator[str]:
     )
 
 
-def _changes(api: StatusApi, number: int, since: datetime) -> Iterator[str]:
-    """Yield what each version of the overrides since then changed, and whose it is."""
+def _rule_changes(api: StatusApi, number: int, since: datetime) -> Iterator[str]:
+    """Yield a line for each rule that was set or removed since then, newest first."""
+    with contextlib.suppress(MissingError), open_manager(api.service.environment(number).session, number) as manager:
+        rule_set = manager.storage.read_rules()
+        masker = rule_set.extend_masker(manager.masker)
+        for change in reversed(rule_set.history):
+            if change.time < since:
+                continue
+            reason = f": {code(change.reason)}" if change.reason else ""
+            origin = f"{_minute(change.time.isoformat())} {code(change.author)}{reason}"
+            before, after = (
+                {
+                    rule.id: "removed" if rule.remove else value_text(masker.shown(rule.key, rule.value))
+                    for rule in rules
+                }
+                for rules in (change.removed, change.added)
+            )
+            for rule_id in before | after:
+                scope, key, _ = rule_id
+                values = f"{before.get(rule_id, 'nothing')} -> {after.get(rule_id, 'nothing')}"
+                yield f"{code(f'{format_key(key)}: {values}')} for {code(str(scope))}, {origin}"
+
+
+def _raw_changes(api: StatusApi, number: int, since: datetime) -> Iterator[str]:
+    """Yield what each version of the raw overrides since then changed, and whose it is."""
     if api.context.client is None:
         return
     documents = []
@@ -82,6 +114,8 @@ def _changes(api: StatusApi, number: int, since: datetime) -> Iterator[str]:
             for one in api.context.client().overrides_of(number)
             if one.time is not None and datetime.fromisoformat(one.time) >= since
         ]
+    # One rule is rendered into many documents, which must not crowd out the others.
+    documents.sort(key=lambda document: document.comment == RENDER_COMMENT)
     owners = api.owners(number, None)
     for document in documents[:MOST]:
         owner = owners.get(document.data_source)
@@ -96,6 +130,8 @@ def _changes(api: StatusApi, number: int, since: datetime) -> Iterator[str]:
             if datetime.fromisoformat(version["time"]) < since:
                 older = False
                 break
+            if version["comment"] == RENDER_COMMENT:
+                continue
             about = f"{_minute(version['time'])} {code(version['author'] or '?')}"
             why = f": {code(version['comment'])}" if version["comment"] else ""
             for change in version["changes"] or ():
@@ -104,8 +140,8 @@ def _changes(api: StatusApi, number: int, since: datetime) -> Iterator[str]:
                 yield f"{code(f'{key}: {values}')} in {code(where)}, {about}{why}"
         if older:
             yield f"and older changes of {code(where)}"
-    if len(documents) > MOST:
-        yield f"and of {len(documents) - MOST} more data sources"
+    if omitted := sum(document.comment != RENDER_COMMENT for document in documents[MOST:]):
+        yield f"and of {omitted} more data sources"
 
 
 def _listed(title: str, lines: Iterable[str]) -> Iterator[str]:
@@ -119,10 +155,11 @@ def _listed(title: str, lines: Iterable[str]) -> Iterator[str]:
 
 
 def _override(item: Mapping[str, Any]) -> str:
-    value = f" = {value_text(item['value'])}" if "value" in item else ""
-    where = f"{item['data_source']} at {level_name(item['level']) or 'the root'}"
+    value = " removed" if item["remove"] else f" = {value_text(item['value'])}"
+    source = f" in {code(item['data_source'])}" if item["data_source"] else ""
+    author = "raw" if item["kind"] == "raw" else code(item["author"])
     reason = f", {code(item['reason'])}" if item["reason"] else ""
-    return f"{code(format_key(tuple(item['key'])) + value)} in {code(where)}, {code(item['author'] or '?')}{reason}"
+    return f"{code(format_key(item['key']) + value)} for {code(item['applies_to'])}{source}, {author}{reason}"
 
 
 def _finding(item: Mapping[str, Any]) -> str:

@@ -23,8 +23,6 @@ from configdb_sync.store.schema import FINDING_CHANGES, FINDINGS, WATCH_ROUNDS
 
 SKIPPED = "SKIPPED"
 """The outcome of a round that left the environment alone, since a run was at work; else an exit code's name."""
-READ_ELSEWHERE = "Puppet reads the key from "
-"""Begins why an override has no effect if another data source, which follows, has its key."""
 _KEPT = timedelta(days=30)
 _AT_ONCE = 500
 
@@ -38,6 +36,8 @@ class FindingKind(StrEnum):
     NODE_WITHOUT_RUN = "node-without-run"
     OVERRIDE_ENDED = "override-ended"
     OVERRIDE_WITHOUT_EFFECT = "override-without-effect"
+    VALUE_HELD_BACK = "value-held-back"
+    GLOBALS_STALE = "globals-stale"
     RUN_FAILED = "run-failed"
     RUN_MISSING = "run-missing"
     CONFIGDB_AWAY = "configdb-away"

@@ -32,10 +32,10 @@ GAUGES = {
     "nodes": "Nodes in the last plan",
     "nodes_failed": "Nodes that could not be worked on",
     "keys_drifted": "Keys that differ between nodes and ConfigDB",
-    "overrides": "Overrides",
-    "overrides_without_effect": "Overrides that no node reads",
-    "overrides_ended": "Overrides whose end has come and that are still there",
-    "overrides_expiring": "Overrides that end soon",
+    "overrides": "Rules in force and raw overrides",
+    "overrides_without_effect": "Rules that fail to reach a node in their scope, and raw overrides that reach none",
+    "overrides_ended": "Expired rules whose value is still on a node",
+    "overrides_expiring": "Rules that expire soon",
 }
 """Every gauge, without the prefix ``configdb_sync_``, and what it says. ``findings`` has the label ``kind`` too."""
 

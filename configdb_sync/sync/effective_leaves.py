@@ -1,14 +1,12 @@
 """A data source at a place, leaf by leaf: what the node meant, what is laid over it, and what it gets (U10, U16).
 
-ConfigDB merges whole top-level keys (``configdb.level_merge``). So an override holds a whole block. Mostly one leaf of
-it differs from the values: that leaf is *overridden*, the others are only *pinned*.
+This only compares documents. Whether an override has an effect is decided in ``overrides.states``.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
-from enum import Enum
 
 from configdb_sync.configdb import level_merge
 from configdb_sync.configdb.client import ConfigDBClient
@@ -16,15 +14,6 @@ from configdb_sync.jsonvalues import ABSENT, Document, Json, Slot
 from configdb_sync.masking import Masker, Path
 from configdb_sync.names import LevelPath, place_of
 from configdb_sync.sync.three_way_merge import equal
-
-
-class Mark(Enum):
-    """How an override stands to a leaf."""
-
-    NONE = "none"
-    OVERRIDDEN = "overridden"
-    PINNED = "pinned"
-    HIDDEN = "hidden"
 
 
 @dataclass(frozen=True)
@@ -45,9 +34,13 @@ class Leaf:
     values: Slot = field(repr=False)
     override: Slot = field(repr=False)
     effective: Slot = field(repr=False)
-    mark: Mark
     place: str | None
     over: str | None
+
+    @property
+    def is_overridden(self) -> bool:
+        """Whether the effective value differs from the node's own."""
+        return not equal(self.values, self.effective)
 
 
 def read_levels(
@@ -66,24 +59,17 @@ def read_levels(
 
 
 def leaves(levels: Sequence[Level], effective: Document) -> list[Leaf]:
-    """Return all leaves: those under an override first, each part in the order of the documents. Pure."""
-    beneath = level_merge.effective((level.values, {}) for level in levels)
-    winners: dict[str, tuple[str, bool]] = {}
-    over: dict[str, Level] = {}
-    for level in levels:
-        winners.update(dict.fromkeys(level.values, (level.place, False)))
-        winners.update(dict.fromkeys(level.overrides, (level.place, True)))
-        over.update(dict.fromkeys(level.overrides, level))
-    found: tuple[list[Leaf], list[Leaf]] = ([], [])
-    for key in dict.fromkeys([*effective, *beneath, *over]):
-        laid = over.get(key)
-        block = ABSENT if laid is None else laid.overrides[key]
-        place, wins = winners.get(key, (None, False))
-        side = found[1] if laid is None else found[0]
-        for path, one, other, last in _walk((key,), beneath.get(key, ABSENT), block, effective.get(key, ABSENT)):
-            mark = _mark(one, other, overridden=laid is not None, wins=wins)
-            side.append(Leaf(path, one, other, last, mark, place, None if laid is None else laid.place))
-    return [*found[0], *found[1]]
+    """Return all leaves in document order, the overridden ones first."""
+    values = level_merge.effective((level.values, {}) for level in levels)
+    origins = level_merge.lookup((level.place, level.values, level.overrides) for level in levels)
+    overrides = level_merge.lookup((level.place, {}, level.overrides) for level in levels)
+    result = []
+    for key in dict.fromkeys([*effective, *values, *overrides]):
+        block, override_level = overrides.get(key, (ABSENT, None))
+        _, effective_level = origins.get(key, (ABSENT, None))
+        rows = _walk((key,), values.get(key, ABSENT), block, effective.get(key, ABSENT))
+        result += [Leaf(*row, effective_level, override_level) for row in rows]
+    return sorted(result, key=lambda leaf: (not leaf.is_overridden, leaf.over is None))
 
 
 def _walk(path: Path, one: Slot, other: Slot, last: Slot) -> Iterator[tuple[Path, Slot, Slot, Slot]]:
@@ -96,16 +82,14 @@ def _walk(path: Path, one: Slot, other: Slot, last: Slot) -> Iterator[tuple[Path
         yield path, one, other, last
 
 
-def _mark(one: Slot, other: Slot, *, overridden: bool, wins: bool) -> Mark:
-    if not overridden:
-        return Mark.NONE
-    if not wins:
-        return Mark.HIDDEN
-    return Mark.PINNED if equal(one, other) else Mark.OVERRIDDEN
-
-
 def leaf_json(leaf: Leaf, masker: Masker) -> dict[str, Json]:
     """Return a leaf as JSON values, secrets masked; a side that has nothing is left out."""
     sides = {"values": leaf.values, "override": leaf.override, "effective": leaf.effective}
     shown = {name: masker.shown(leaf.path, value) for name, value in sides.items() if value is not ABSENT}
-    return {"key": list(leaf.path), **shown, "mark": leaf.mark.value, "level": leaf.place, "override_level": leaf.over}
+    return {
+        "key": list(leaf.path),
+        **shown,
+        "overridden": leaf.is_overridden,
+        "level": leaf.place,
+        "override_level": leaf.over,
+    }

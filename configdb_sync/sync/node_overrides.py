@@ -87,7 +87,8 @@ def find_orphans(
     """
     for rule in rules.rule_set.rules:
         if rule.scope.kind == "node" and rule.scope.name not in node_ids and not rule.is_expired(rules.now):
-            yield OverrideWarning(WarningKind.ORPHANED, rule.key, f"{rule} reaches no node; {_ORPHAN_HINT}")
+            message = f"{rule} reaches no node; {_ORPHAN_HINT}"
+            yield OverrideWarning(WarningKind.ORPHANED, rule.key, message, rule.scope, rule.data_source)
     addresses = inventory.addresses
     values = {node.id: node.levels[-1][1] for node in (*inventory.nodes, *present)}
     occupied = {values.get(node_id) or addresses.value_of(node_id, None) for node_id in node_ids}
@@ -99,4 +100,4 @@ def find_orphans(
             keys = sorted({(override.address.key,) for override in storage.read_raw_overrides(levels)})
             if keys:
                 subject = f"the raw overrides of {format_names(map(format_key, keys))} at {place_of(levels)}"
-                yield OverrideWarning(WarningKind.ORPHANED, keys[0], f"{subject} reach no node; {_ORPHAN_HINT}")
+                yield OverrideWarning(WarningKind.ORPHANED, keys[0], f"{subject} reach no node; {_ORPHAN_HINT}", levels)

@@ -24,7 +24,7 @@ from configdb_sync.nodes.node_files import NodeRead, Nodes
 from configdb_sync.overrides.warnings import OverrideWarning
 from configdb_sync.store.approvals import Approvals, UnsafeChange, unsafe_digest
 from configdb_sync.store.database import Database
-from configdb_sync.store.findings import SETTLED_BY_RUNS, Findings
+from configdb_sync.store.findings import SETTLED_BY_RUNS, FindingKind, Findings
 from configdb_sync.store.lease import lock_environment
 from configdb_sync.store.records import Records, names_seen
 from configdb_sync.store.runs import INTERRUPTED, About, Journal, Problem
@@ -39,7 +39,7 @@ from configdb_sync.sync.plan import ExpectedPlan, NodePlan, Plan, expected_plan,
 from configdb_sync.sync.remote_environment import RemoteEnvironment
 from configdb_sync.sync.render.forms import stored_forms
 from configdb_sync.sync.report import NodeReport, ProgressListener, Report, RunProgress
-from configdb_sync.sync.run_options import RunOptions
+from configdb_sync.sync.run_options import RunOptions, Stage
 
 _GIVE_NODES = "give ids or FQDNs of nodes that are there"
 
@@ -287,8 +287,11 @@ class RunSession:
         approvals.spend(environment, report.run, frozenset(changed - failed))
         approvals.withhold(environment, report.run, report.unsafe)
         whole = {""} if report.exit is Exit.OK else set()
-        in_step = {node.plan.node for node in report.nodes if not node.problems}
-        Findings(self.run.database, self.run.clock).settle(environment, SETTLED_BY_RUNS, whole | in_step)
+        in_sync = {node.plan.node for node in report.nodes if not node.problems and not node.plan.skipped}
+        # The value of an expired rule stays in every file that this run left out.
+        is_complete = self.run.options.stage is not Stage.PRE and in_sync.issuperset(self.run.nodes.identities())
+        kinds = SETTLED_BY_RUNS if is_complete else SETTLED_BY_RUNS - {FindingKind.OVERRIDE_ENDED}
+        Findings(self.run.database, self.run.clock).settle(environment, kinds, whole | in_sync)
 
     def _finish(self, journal: Journal, report: Report) -> None:
         journal.finish(report.exit, report.totals, stored_forms(report), self.run.nodes.identities(), self.keep)

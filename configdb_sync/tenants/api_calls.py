@@ -6,11 +6,14 @@ values of their own tenant only.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager
 from typing import Any
 
 from configdb_sync.configdb import api_paths, changes
+from configdb_sync.configdb.model import DocumentAddress
 from configdb_sync.errors import (
+    BusyError,
     ConflictError,
     MissingError,
     PreconditionError,
@@ -19,8 +22,10 @@ from configdb_sync.errors import (
     SettingsError,
     UnavailableError,
 )
-from configdb_sync.jsonvalues import document_digest
-from configdb_sync.names import LevelPath
+from configdb_sync.inventory.nodes import UnknownNodeError
+from configdb_sync.jsonvalues import Document, document_digest
+from configdb_sync.names import RECORDS, LevelPath
+from configdb_sync.overrides.rules import DamagedRulesError
 from configdb_sync.tenants import paths, queries, representations
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.queries import Located, Moved
@@ -167,7 +172,7 @@ def show_place(context: Context, request: TenantRequest) -> ApiResponse:
     fields, limit, levels = fields_of(parameters), limit_of(context, parameters), levels_of(parameters)
     place, fresh = request.place, True
     found = located(context, request, place)
-    if levels is not None and context.client is not None:
+    if levels is not None and context.documents is not None:
         return _show_effective(context, request, found, levels)
     if _shows_status(context, fields):
         fresh = context.refresh(place)
@@ -255,33 +260,33 @@ def levels_of(parameters: Mapping[str, str]) -> LevelPath | None:
 
 def _show_effective(context: Context, request: TenantRequest, found: Located, levels: LevelPath) -> ApiResponse:
     """Answer with a data source's effective data at a level; 203 without them if ConfigDB is unavailable (T2)."""
-    resource, number = _defined(found)
-    place = request.place
+    assert context.documents is not None
+    resource, place = _get_resource(found), request.place
+    address = build_address(resource, levels)
     view: dict[str, Any] = representations.resource_item(place.tenant, resource)
-    view["level"] = dict(levels)
-    try:
-        assert context.client is not None
-        effective = context.client().effective(resource.environment, levels, number)
-    except UnavailableError:
-        # The last known state. Documents aren't stored here, so that an outdated one is never shown.
-        headers = representations.state_headers(place.tenant, resource, resource.etag(place.tenant))
-        return json_response(view, 203, headers)
-    except ProductError as error:
-        raise _refused(error) from error
-    etag = tag_of_parts(resource.etag(place.tenant), *levels, document_digest(effective))
+    with translate_errors():
+        try:
+            address = context.documents.resolve(address)
+            effective = context.documents.read_effective(address)
+        except UnavailableError:
+            # The last known state. Documents aren't stored here, so that an outdated one is never shown.
+            headers = representations.state_headers(place.tenant, resource, resource.etag(place.tenant))
+            return json_response({**view, "level": dict(levels)}, 203, headers)
+    view["level"] = dict(address.levels)
+    etag = _compute_etag(place.tenant, resource, address, effective)
     headers = representations.state_headers(place.tenant, resource, etag)
     return read_answer(request, etag, headers, lambda: json_response({**view, "effective": effective}, 200, headers))
 
 
 def put_overrides(context: Context, request: TenantRequest) -> ApiResponse:
-    """PUT .../resources/<data source>?level=: replace the overrides at a level by the body; 204.
+    """PUT .../resources/<data source>?level=: replace the raw overrides at a level by the body; 204.
 
     ``If-Match`` takes the ETag of the GET at that level. Raises ``RefusalError``.
     """
     levels = levels_of(request.parameters("level"))
     if levels is None:
         raise refuse(400, "the query must name the level: ?level=nodes=<id>, or ?level= for the root")
-    if request.place.data_source is None or context.client is None:
+    if request.place.data_source is None or context.documents is None:
         raise refuse(405, "only a data source can be overridden", ("Allow", "GET, HEAD"))
     body = read_json(request.environ, context.limits.body)
     if not isinstance(body, dict):
@@ -290,20 +295,15 @@ def put_overrides(context: Context, request: TenantRequest) -> ApiResponse:
     _, found = context.registry.locate(request.place)
     if not isinstance(found, Located):
         raise refuse(301, "it has been moved", ("Location", request.place.under(found.owner.id).url))
-    resource, number = _defined(found)
-    client = context.client()
-    try:
-        tag = None
-        if conditions.match is not None or conditions.none_match is not None:
-            effective = client.effective(resource.environment, levels, number)
-            conditions.check(tag_of_parts(resource.etag(request.place.tenant), *levels, document_digest(effective)))
-            _, tag = client.tagged(resource.environment, levels, number, "overrides")
-        client.put_overrides(resource.environment, levels, number, body, if_match=tag)
-    except RefusalError:
-        raise
-    except ProductError as error:
-        raise _refused(error) from error
-    details = {"level": dict(levels), "keys": sorted(body)[:50]}
+    resource = _get_resource(found)
+    with translate_errors():
+        address = context.documents.resolve(build_address(resource, levels))
+
+        def check(effective: Document) -> None:
+            conditions.check(_compute_etag(request.place.tenant, resource, address, effective))
+
+        context.documents.put_overrides(address, body, author=request.caller.name, run=request.identity, check=check)
+    details = {"level": dict(address.levels), "keys": sorted(body)[:50]}
     context.registry.write(
         change_of(request),
         lambda work: work.audit(request.place.tenant, request.place.path, "override", **details),
@@ -311,26 +311,44 @@ def put_overrides(context: Context, request: TenantRequest) -> ApiResponse:
     return ApiResponse(204)
 
 
-def _defined(found: Located) -> tuple[Resource, int]:
-    """Return a data source and its definition ID. Raises ``RefusalError`` 400, 404."""
-    if found.resource is None:
+def _get_resource(location: Located) -> Resource:
+    if location.resource is None:
         raise refuse(400, "level is of data sources alone")
-    if found.resource.definition is None:
+    return location.resource
+
+
+def _compute_etag(tenant: str, resource: Resource, address: DocumentAddress, effective: Document) -> str:
+    return tag_of_parts(resource.etag(tenant), *address.levels, document_digest(effective))
+
+
+def build_address(resource: Resource, levels: LevelPath) -> DocumentAddress:
+    """Return the address of a data source's documents. Raises ``RefusalError`` 404, also for our own records."""
+    if resource.definition is None or resource.name == RECORDS:
         raise refuse(404, "ConfigDB has no such data source yet")
-    return found.resource, found.resource.definition
+    return DocumentAddress(resource.environment, levels, resource.name, resource.definition, innermost=bool(levels))
 
 
-def _refused(error: ProductError) -> RefusalError:
-    """Return the answer to an error of ConfigDB, whose own text may name what isn't the tenant's."""
-    if isinstance(error, MissingError):
-        return refuse(404, "ConfigDB has no such level or data source")
-    if isinstance(error, PreconditionError):
-        return refuse(412, "it has changed meanwhile")
-    if isinstance(error, RefusedError):
-        return refuse(400, "ConfigDB doesn't take that at this level")
-    if isinstance(error, ConflictError):
-        return refuse(409, "others change it; try again")
-    return refuse(503, "ConfigDB can't be asked now", ("Retry-After", "5"))
+@contextmanager
+def translate_errors() -> Iterator[None]:
+    """Turn errors into ``RefusalError``, without hints or ConfigDB's messages: these may name other tenants' data."""
+    try:
+        yield
+    except RefusalError:
+        raise
+    except SettingsError as error:
+        raise refuse(404 if isinstance(error, UnknownNodeError) else 400, error.what) from error
+    except DamagedRulesError as error:
+        raise refuse(503, f"the override rules document is damaged or missing; {error.way_out}") from error
+    except MissingError as error:
+        raise refuse(404, "ConfigDB has no such environment, level or data source") from error
+    except PreconditionError as error:
+        raise refuse(412, "it has changed meanwhile") from error
+    except RefusedError as error:
+        raise refuse(400, "ConfigDB doesn't take that at this level") from error
+    except (ConflictError, BusyError) as error:
+        raise refuse(409, "a sync or another change is in progress; try again", ("Retry-After", "5")) from error
+    except ProductError as error:
+        raise refuse(503, "ConfigDB can't be asked now", ("Retry-After", "5")) from error
 
 
 _STORED = ("Cache-Control", "no-store, no-transform")

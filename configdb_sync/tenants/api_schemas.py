@@ -144,18 +144,17 @@ _NODE = _object(
 )
 _OVERRIDE = _object(
     {
-        "level": _NAMED,
-        "data_source": _TEXT,
-        "tenant": _maybe(ref("TenantID")),
+        "kind": {"enum": ["rule", "raw"]},
         "key": _list(_TEXT),
-        "author": _MAYBE_TEXT,
-        "time": _MAYBE_TIME,
-        "reason": _MAYBE_TEXT,
-        "until": _MAYBE_TIME,
-        "effect": {"enum": ["full", "partial", "none", "unknown"]},
-        "why": _TEXT,
-    },
-    {"value": {}},
+        "value": {},
+        "scope": _maybe(_object({"kind": {"enum": ["all", "role", "node"]}, "name": _TEXT})),
+        "tenant": _maybe(ref("TenantID")),
+        "states": _list(_object({"state": _TEXT, "cause": _MAYBE_TEXT, "nodes": _list(_TEXT)})),
+        **dict.fromkeys(("applies_to", "state"), _TEXT),
+        **dict.fromkeys(("remove", "expired"), _FLAG),
+        **dict.fromkeys(("level", "data_source", "reason", "author", "manager"), _MAYBE_TEXT),
+        **dict.fromkeys(("created_at", "expires_at"), _MAYBE_TIME),
+    }
 )
 _FINDING = _object(
     {
@@ -171,7 +170,7 @@ _FINDING = _object(
 )
 _ROUND = _object({"started_at": _TIME, "finished_at": _TIME, "outcome": _TEXT, "text": _TEXT})
 _LEAF = _object(
-    {"key": _list(_TEXT), "mark": _TEXT, "level": {}, "override_level": {}},
+    {"key": _list(_TEXT), "overridden": _FLAG, "level": {}, "override_level": {}},
     {"values": {}, "override": {}, "effective": {}},
 )
 _CHANGE = _object({"key": _list(_TEXT), "before": _MAYBE_TEXT, "after": _MAYBE_TEXT})

@@ -98,7 +98,7 @@ class Outbox:
         failure = None
         try:
             if row.kind == PURGE:
-                actions = purge(self.client(), row.environment, json.loads(row.body))
+                actions = purge(self.client(), row.environment, json.loads(row.body), self.clock.now())
             else:
                 actions = self.aligned(row.environment)
         except UnsupportedError as error:

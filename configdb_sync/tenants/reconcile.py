@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass
+from datetime import datetime
 from typing import Any
 
 import sqlalchemy as sa
@@ -21,6 +22,8 @@ from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.model import Component, DocumentAddress
 from configdb_sync.errors import SettingsError, UnsupportedError
 from configdb_sync.names import RECORDS, component_name, records_component
+from configdb_sync.overrides.purge import purge_rules
+from configdb_sync.overrides.storage import OverrideStorage
 from configdb_sync.store import tenant_schema
 from configdb_sync.tenants import ownership
 
@@ -96,15 +99,15 @@ def _record_home(client: ConfigDBClient, desired: DesiredOwners, components: lis
     return [f"noted home tenant {home!r} of environment {desired.environment}"] if change.leaves else []
 
 
-def purge(client: ConfigDBClient, environment: int, body: Mapping[str, Any]) -> list[str]:
-    """Delete the definitions of a purged tenant and its component, if that is empty then; return what was done.
+def purge(client: ConfigDBClient, environment: int, body: Mapping[str, Any], now: datetime) -> list[str]:
+    """Delete a purged tenant's rules and definitions, and its component if that is then empty; return what was done.
 
     A definition is deleted only if its ID has the name that the registry stored and it is in a component like ours:
     servers may reuse an ID.
     """
     name = component_name(body["tenant"], environment)
     place = {definition.id: (one, definition) for one in client.components() for definition in one.definitions}
-    done = []
+    done, purged = [], {}
     for number, source in body["definitions"]:
         component, definition = place.get(number, (None, None))
         if component is None or definition is None:
@@ -114,6 +117,12 @@ def purge(client: ConfigDBClient, environment: int, body: Mapping[str, Any]) -> 
                 f"left definition {number} alone: it is {definition.name!r} in component {component.name!r} now"
             )
             continue
+        purged[number] = source
+    if purged and client.environment(environment) is not None:
+        count = purge_rules(OverrideStorage.open(client, environment), set(purged.values()), now)
+        if count:
+            done.append(f"deleted override rules: {count}")
+    for number, source in purged.items():
         client.delete_definition(number)
         done.append(f"deleted definition {number} ({source})")
         failpoints.here("definition-deleted")

@@ -9,6 +9,8 @@ from typing import Any, Protocol
 from configdb_sync import jsonvalues
 from configdb_sync.clock import Clock
 from configdb_sync.configdb.client import ConfigDBClient
+from configdb_sync.configdb.model import DocumentAddress
+from configdb_sync.jsonvalues import Document
 from configdb_sync.tenants.metrics import Prometheus
 from configdb_sync.tenants.outbox_worker import OutboxWorker
 from configdb_sync.tenants.paths import ResourcePath, Route
@@ -143,6 +145,21 @@ class PageHandler(Protocol):
         """Answer a request for a page; its route is added to ``asked``, and ``admit`` checks the caller."""
 
 
+class Documents(Protocol):
+    """Access to the documents in ConfigDB. ``api.service.ServiceApi`` implements it, and describes the errors."""
+
+    def resolve(self, address: DocumentAddress) -> DocumentAddress:
+        """Resolve the node name in an address."""
+
+    def read_effective(self, address: DocumentAddress) -> Document:
+        """Return effective data, with the values of sensitive rules masked."""
+
+    def put_overrides(
+        self, address: DocumentAddress, overrides: Document, *, author: str, run: str, check: Callable[[Document], None]
+    ) -> None:
+        """Replace the raw overrides, unless ``check`` raises for the current effective data."""
+
+
 @dataclass(frozen=True)
 class Context:
     """All that an application's requests share.
@@ -158,6 +175,7 @@ class Context:
     client: Callable[[], ConfigDBClient] | None = None
     status_calls: StatusCalls | None = None
     meter: Prometheus | None = None
+    documents: Documents | None = None
 
     def wake_worker(self) -> None:
         """Have the outbox handled at once."""

@@ -24,7 +24,7 @@ from configdb_sync.tenants.outbox_worker import Connected, OutboxWorker
 from configdb_sync.tenants.policy import Policy
 from configdb_sync.tenants.proxy_check import probe
 from configdb_sync.tenants.registry import Registry, open_registry
-from configdb_sync.tenants.requests import ApiLimits, Context, PageHandler, StatusCalls
+from configdb_sync.tenants.requests import ApiLimits, Context, Documents, PageHandler, StatusCalls
 from configdb_sync.tenants.status_chain import Chain
 from configdb_sync.web.access import Access, buckets
 from configdb_sync.web.service import Gunicorn, GunicornOptions, Listen, check_bindable, check_reach
@@ -63,6 +63,7 @@ class TenantsService:
     unguarded: bool = False
     connect: Callable[[], AbstractContextManager[ConfigDBClient]] | None = None
     drivers: Callable[[Registry, Connected], Chain | None] = lambda _registry, _client: None
+    documents: Callable[[Connected], Documents | None] = lambda _client: None
     usage_log: Path | None = None
     public: Listen | None = None
     public_access: Callable[[], Access] | None = None
@@ -116,7 +117,7 @@ def _serve(service: TenantsService, announce: Callable[[list[str]], None], numbe
             client = Connected(service.connect)
             drivers = service.drivers(registry, client)
             worker = OutboxWorker(registry, client, SystemClock())
-            context = Context(registry, service.limits, worker, drivers, client)
+            context = Context(registry, service.limits, worker, drivers, client, documents=service.documents(client))
         failures = {} if drivers is None else drivers.failures
         context = replace(context, meter=metrics.Prometheus(numbers, service.metrics_tenants, lambda: failures))
         site = None if service.site is None else service.site(registry)

@@ -6,14 +6,13 @@ from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from datetime import datetime, timedelta
 
-from configdb_sync.configdb.model import OverrideNote
 from configdb_sync.errors import BusError, ConfigDBError, NailgunError, ProductError, UnsafeError
 from configdb_sync.exits import Exit, exit_of
 from configdb_sync.hiera.keys import format_key
-from configdb_sync.names import levels_of, natural_key, one_line, place_of
-from configdb_sync.store.findings import READ_ELSEWHERE, Finding, FindingKind
+from configdb_sync.names import natural_key, one_line
+from configdb_sync.overrides.rules import DamagedRulesError
+from configdb_sync.store.findings import Finding, FindingKind
 from configdb_sync.store.runs import AT_WORK, PastRun
-from configdb_sync.sync.ineffective_overrides import IneffectiveReason
 from configdb_sync.sync.plan import DocumentChange, NodePlan, Plan
 from configdb_sync.sync.render.wording import change_text
 
@@ -22,20 +21,15 @@ FAILURES = frozenset({FindingKind.CONFIGDB_AWAY, FindingKind.NODES_AWAY, Finding
 APPLIED = frozenset({FindingKind.DRIFT, FindingKind.OVERRIDE_ENDED})
 """What a run settles that is carried out then (``--apply``)."""
 _OF_RUNS = frozenset({FindingKind.RUN_FAILED, FindingKind.RUN_MISSING})
-_REASONS = {
-    IneffectiveReason.HIDDEN: "a deeper level has the key",
-    IneffectiveReason.EQUAL: "the value below it is the same",
-}
 _NAMED = 5
 _MOST_LINES = 20
 _LONGEST_LINE = 200
 _LONGEST = 500
 
 
-def of_plan(plan: Plan, depth: int = 1, listed: Iterable[OverrideNote] = ()) -> list[Finding]:
-    """Return what the plan says. ``depth``: how many levels there are; ``listed``: the server's list of overrides, if
-    it has one."""
-    return [*_drift(plan), *_problems(plan), *_ended(plan), *_without_effect(plan, depth, listed)]
+def of_plan(plan: Plan) -> list[Finding]:
+    """Return a plan's drift and failures. ``override_findings`` handles its warnings."""
+    return [*_drift(plan), *_problems(plan)]
 
 
 def of_runs(
@@ -68,7 +62,7 @@ def of_runs(
 def of_error(environment: int, error: ProductError) -> Finding:
     """Return the finding that there could be no plan."""
     kind = FindingKind.NOT_WATCHED
-    if isinstance(error, ConfigDBError):
+    if isinstance(error, ConfigDBError) and not isinstance(error, DamagedRulesError):
         kind = FindingKind.CONFIGDB_AWAY
     elif isinstance(error, (BusError, NailgunError)):
         kind = FindingKind.NODES_AWAY
@@ -92,8 +86,7 @@ def settles(plan: Plan | None) -> Callable[[Finding], bool]:
         if finding.kind in {FindingKind.DRIFT, FindingKind.WITHHELD}:
             was_read = finding.node not in blind and finding.node not in skipped
             return was_read and (finding.node, finding.data_source) not in partly
-        # An override has its effect on nodes, and one that couldn't be read says nothing.
-        return finding.kind is not FindingKind.OVERRIDE_WITHOUT_EFFECT or not blind
+        return True
 
     return settled
 
@@ -169,59 +162,6 @@ def _problems(plan: Plan) -> Iterator[Finding]:
             more = f" (and {len(problems) - 1} more)" if len(problems) > 1 else ""
             text = one_line(str(problems[0]), _LONGEST) + more
             yield Finding(plan.environment, FindingKind.NODE_FAILED, text, node.node, count=len(problems))
-
-
-def _ended(plan: Plan) -> Iterator[Finding]:
-    for one in plan.expired:
-        text = f"the override ended on {one.until[:16].replace('T', ' ')} UTC; the next run removes it"
-        yield Finding(
-            plan.environment,
-            FindingKind.OVERRIDE_ENDED,
-            text,
-            data_source=one.data_source,
-            level=_innermost(one.level),
-            key=format_key(one.key),
-        )
-
-
-def _without_effect(plan: Plan, depth: int, listed: Iterable[OverrideNote]) -> Iterator[Finding]:
-    found: dict[tuple[str, str, str], str] = {}
-    for note in listed:
-        for one in note.keys:
-            if one.effect == "none":
-                hidden = IneffectiveReason.HIDDEN if one.reason == "hidden" else IneffectiveReason.EQUAL
-                found[note.data_source, _innermost(note.place), one.key] = _REASONS[hidden]
-    seen: dict[tuple[str, str, str], set[str]] = defaultdict(set)
-    reasons: dict[tuple[str, str, str], str] = {}
-    for node in plan.nodes:
-        for idle in node.ineffective:
-            place = idle.data_source, _innermost(idle.level), idle.key
-            seen[place].add(node.node)
-            reasons[place] = f"{READ_ELSEWHERE}{idle.by}" if idle.by else _REASONS[idle.why]
-            if len(levels_of(idle.level)) == depth:
-                found.setdefault(place, reasons[place])
-    for place, nodes in seen.items():
-        # Of a level between the root and the nodes' own it isn't known here which nodes read it.
-        if place[1] == "/" and len(nodes) == len(plan.nodes):
-            found.setdefault(place, reasons[place])
-    for (data_source, level, key), why in sorted(found.items()):
-        text = f"the override has no effect: {why}"
-        kind = FindingKind.OVERRIDE_WITHOUT_EFFECT
-        yield Finding(plan.environment, kind, text, data_source=data_source, level=level, key=format_key((key,)))
-    for orphan in plan.orphans:
-        text = f"overrides of a node that is gone: {named(orphan.data_sources)}"
-        yield Finding(
-            plan.environment,
-            FindingKind.OVERRIDE_WITHOUT_EFFECT,
-            text,
-            level=f"/{orphan.level}/{orphan.node}/",
-            count=len(orphan.data_sources),
-        )
-
-
-def _innermost(level: str) -> str:
-    """Return a place by its innermost level alone: a document is that level's."""
-    return place_of(levels_of(level)[-1:])
 
 
 def unread(node: NodePlan) -> bool:

@@ -14,18 +14,19 @@ from datetime import datetime, timedelta
 from typing import Any
 
 from configdb_sync.clock import Clock
-from configdb_sync.configdb.client import ConfigDBClient
-from configdb_sync.configdb.model import OverrideNote
-from configdb_sync.errors import MissingError, ProductError
+from configdb_sync.errors import ProductError
 from configdb_sync.exits import Exit
-from configdb_sync.overrides.note_store import NoteStore, documents_with
+from configdb_sync.inventory.storage import load_inventory
+from configdb_sync.overrides.storage import OverrideStorage
 from configdb_sync.store.database import Database
 from configdb_sync.store.findings import SKIPPED, Finding, Findings, KeptFinding, WatchRound
 from configdb_sync.store.lease import Lease
+from configdb_sync.store.records import names_seen
 from configdb_sync.store.runs import AT_WORK, PastRun, PastRuns
 from configdb_sync.sync.plan import Plan
 from configdb_sync.sync.run import Run
 from configdb_sync.watch.findings import exit_of_findings, of_error, of_plan, of_runs, settles, unread
+from configdb_sync.watch.override_findings import OverrideFindings
 
 LEASE = "the watch"
 _LOG = logging.getLogger(__name__)
@@ -59,6 +60,7 @@ class _Seen:
     plan: Plan | None = None
     counts: Mapping[str, Any] = field(default_factory=dict)
     failure: ProductError | None = None
+    may_still_hold: Callable[[Finding], bool] = lambda _: False
 
 
 @dataclass(frozen=True)
@@ -96,7 +98,8 @@ class Watch:
         last, nodes = runs.last_done(environment), () if seen.plan is None else seen.plan.nodes
         done_at = {node.node: last.get(node.node) for node in nodes if not node.skipped and not unread(node)}
         found = [*seen.findings, *of_runs(environment, newest, done_at, now, self.limits.longest)]
-        findings.keep(environment, found, settles(seen.plan))
+        was_checked = settles(seen.plan)
+        findings.keep(environment, found, lambda finding: was_checked(finding) and not seen.may_still_hold(finding))
         code = exit_of_findings(found, seen.failure)
         done = WatchRound(environment, started, now, code.name, "" if seen.failure is None else found[0].text)
         if seen.plan is not None:
@@ -108,9 +111,9 @@ class Watch:
         try:
             with self.opened(environment) as run:
                 plan = run.plan()
-                listed = _listed(run.client, environment)
-                found = of_plan(plan, len(run.options.levels), listed or ())
-                return _Seen(found, plan, self._counts(run, plan, listed))
+                overrides = _read_overrides(run, plan)
+                findings = [*of_plan(plan), *overrides.collect()]
+                return _Seen(findings, plan, self._count(overrides), may_still_hold=overrides.may_still_hold)
         except ProductError as error:
             failure = error
         except Exception as error:
@@ -130,29 +133,26 @@ class Watch:
         kept = findings.rounds()[done.environment]
         return Watched(kept, tuple(findings.open(done.environment)), code, done.complete is not None)
 
-    def _counts(self, run: Run, plan: Plan, listed: list[OverrideNote] | None) -> dict[str, int]:
-        """Return the counts; without a list of overrides those with notes are counted."""
-        environment, now = run.options.environment, self.clock.now()
-        store = NoteStore(run.client, run.database)
-        notes = [note for note in store.read(environment) if not note.expired(now)]
-        ending = [note for note in notes if note.expired(now + self.limits.soon)]
-        expiring = sum(len(held) for _, _, held in documents_with(store, environment, ending))
-        if listed is None:
-            overrides = sum(len(held) for _, _, held in documents_with(store, environment, notes))
-        else:
-            overrides = sum(len(one.keys) for one in listed)
-        return {"nodes": len(plan.nodes), "overrides": overrides, "expiring": expiring}
+    def _count(self, overrides: OverrideFindings) -> dict[str, int]:
+        now = self.clock.now()
+        in_force = [rule for rule in overrides.rules if not rule.is_expired(now)]
+        return {
+            "nodes": len(overrides.plan.nodes),
+            "overrides": len(in_force) + len(overrides.raw),
+            "expiring": sum(rule.is_expired(now + self.limits.soon) for rule in in_force),
+        }
 
 
 def _newest(runs: PastRuns, environment: int) -> PastRun | None:
     return next(iter(runs.newest(environment, 1)), None)
 
 
-def _listed(client: ConfigDBClient, environment: int) -> list[OverrideNote] | None:
-    """Return the server's list of an environment's overrides, None if it has none."""
-    if not client.keeps_versions:
-        return None
-    try:
-        return client.overrides_of(environment)
-    except MissingError:
-        return []
+def _read_overrides(run: Run, plan: Plan) -> OverrideFindings:
+    if plan.change.creates_environment:
+        return OverrideFindings(plan)
+    options, fqdns = run.options, names_seen(run.database, plan.environment)
+    inventory = load_inventory(
+        run.client, plan.environment, levels=options.levels, data_sources=options.data_sources, fqdns=fqdns
+    )
+    storage = OverrideStorage.open(run.client, plan.environment)
+    return OverrideFindings(plan, storage.read_rules().rules, storage.list_raw_addresses(inventory), inventory.nodes)

@@ -64,19 +64,26 @@ groups:
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} overrides of environment {{ $labels.environment }} have ended and are still there"
-          description: The next `configdb-sync sync` removes them.
+          summary: "{{ $value }} overrides of environment {{ $labels.environment }} have expired and are still on nodes"
+          description: The next `configdb-sync sync` takes their values out of the files.
       - alert: ConfigDBSyncOverridesExpiring
         expr: max by (environment, tenant) (configdb_sync_overrides_expiring) > 0
         for: 1h
         labels: {severity: info}
         annotations:
-          summary: "{{ $value }} overrides of environment {{ $labels.environment }} end soon"
-          description: "`configdb-sync overrides --expiring 7d` lists them."
+          summary: "{{ $value }} overrides of environment {{ $labels.environment }} expire soon"
+          description: "`configdb-sync override list --expiring 7d` lists them."
       - alert: ConfigDBSyncOverridesWithoutEffect
         expr: max by (environment, tenant) (configdb_sync_overrides_without_effect) > 0
         for: 1d
         labels: {severity: info}
         annotations:
           summary: "{{ $value }} overrides of environment {{ $labels.environment }} have no effect"
-          description: "`configdb-sync overrides` says why."
+          description: "`configdb-sync override list` says why."
+      - alert: ConfigDBSyncStaleValues
+        expr: max by (environment, tenant) (configdb_sync_findings{kind=~"value-held-back|globals-stale"}) > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: Overrides keep outdated values on nodes of environment {{ $labels.environment }}
+          description: "`configdb-sync watch --last` names the keys and the fix."

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import shutil
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -11,8 +10,9 @@ from typing import Any
 
 import pytest
 
+from configdb_sync.api import Workspace
 from configdb_sync.exits import Exit
-from tests.support.product import MEANT, Product
+from tests.support.product import Product
 from tests.tenants.support import Api, public_port, serving
 
 CLOUD = Path(__file__).resolve().parents[2] / "examples/small-cloud"
@@ -57,17 +57,13 @@ def filled(state: Path, cloud: Path) -> None:
     (cloud / "node-1/etc/hiera/plugins").mkdir(exist_ok=True, parents=True)
     (cloud / "node-1/etc/hiera" / f"{SOURCE}.yaml").write_text("a: 1\n")
     run = ("sync", "--env", 1, "--from", cloud)
-    where = ("--env", 1, "--level", "nodes=2", "--data-source", "globals")
-    debug = ("--key", "debug", "--value", "true", "--type", "bool", "--reason", SCRIPT, "--for", "8h")
-    hostile = ("--key", "hostile", "--type", "json", "--value-file", "-")
-    for words, stdin in (
-        (run, ""),
-        (("override", *MEANT, *where, *debug), ""),
-        (run, ""),
-        (("override", *MEANT, *where, *hostile), json.dumps(HOSTILE)),
-    ):
-        told = product(*words, stdin=stdin)
-        assert told.code == 0, told.err
+    where = ("--env", 1, "--node", "2", "--data-source", "globals")
+    debug = ("debug=true", "--reason", SCRIPT, "--for", "8h")
+    for arguments in (run, ("override", "set", *where, *debug), run):
+        result = product(*arguments)
+        assert result.code == 0, result.err
+    with Workspace(state) as workspace:
+        workspace.environment(1).overrides.set("hostile", HOSTILE, node=2, data_source="globals", new_key=True)
     assert product("watch", "--env", 1, "--from", cloud, "--no-notify").code == Exit.DRIFT
     product("tenants", "create", TENANT)
     assert product("tenants", "move", "admin", TENANT, "--env", 1, "--data-source", SOURCE).code == 0

@@ -8,6 +8,7 @@ from typing import Any
 
 import pytest
 
+from configdb_sync.overrides.storage import RENDER_COMMENT
 from configdb_sync.tenants.paths import ResourcePath
 from tests.status_page.conftest import HOSTILE, SCRIPT, SOURCE, TENANT, Shown
 from tests.tenants.support import Api
@@ -63,22 +64,19 @@ def test_nodes_are_chosen_and_paged(shown: Shown) -> None:
 def test_overrides_with_value_reason_end_and_effect(shown: Shown) -> None:
     found = shown.admin.get(OVERRIDES).json
     assert (found["environment"], found["count"], found["overrides_next"]) == (1, 2, None)
-    one, hostile = found["overrides"]
-    assert {
-        name: one[name] for name in ("level", "data_source", "tenant", "key", "value", "reason", "effect", "why")
-    } == {
-        "level": {"nodes": "2"},
+    hostile, one = found["overrides"]
+    assert {name: one[name] for name in ("scope", "data_source", "tenant", "key", "value", "reason", "states")} == {
+        "scope": {"kind": "node", "name": "2"},
         "data_source": "globals",
         "tenant": "admin",
         "key": ["debug"],
         "value": True,
         "reason": SCRIPT,
-        "effect": "full",
-        "why": "",
+        "states": [{"state": "synced", "cause": None, "nodes": ["2"]}],
     }
     assert one["author"] == getpass.getuser()
-    assert one["time"] < one["until"]
-    assert (hostile["key"], hostile["until"]) == (["hostile"], None)
+    assert one["created_at"] < one["expires_at"]
+    assert (hostile["key"], hostile["expires_at"]) == (["hostile"], None)
     assert "CANARY" not in json.dumps(found)
 
 
@@ -86,8 +84,8 @@ def test_overrides_with_value_reason_end_and_effect(shown: Shown) -> None:
     ("query", "keys"),
     [
         ("text=DEBUG", ["debug"]),
-        ("text=owned", ["debug", "hostile"]),
-        ("text=nodes&limit=1", ["debug"]),
+        ("text=owned", ["hostile", "debug"]),
+        ("text=node&limit=1", ["hostile"]),
         ("text=never", []),
         ("only=ending", ["debug"]),
         ("only=ineffective", []),
@@ -100,7 +98,7 @@ def test_overrides_are_chosen(shown: Shown, query: str, keys: list[str]) -> None
     found = shown.admin.get(f"{OVERRIDES}?{query}").json
     assert [one["key"][0] for one in found["overrides"]] == keys
     if "limit" in query:
-        assert [one["key"] for one in shown.admin.get(found["overrides_next"]).json["overrides"]] == [["hostile"]]
+        assert [one["key"] for one in shown.admin.get(found["overrides_next"]).json["overrides"]] == [["debug"]]
 
 
 def test_a_lookup_says_which_document_wins(shown: Shown) -> None:
@@ -158,7 +156,7 @@ def test_runs_and_one_run(shown: Shown) -> None:
 def test_a_documents_sides_are_masked_and_paged(shown: Shown) -> None:
     found = shown.admin.get(f"{ASTUTE}&show=layers").json
     by_key = {tuple(leaf["key"]): leaf for leaf in found["leaves"]}
-    assert by_key["debug",]["mark"] == "overridden"
+    assert by_key["debug",]["overridden"] is True
     assert by_key["hostile", "script"]["override"] == HOSTILE["script"]
     assert by_key["hostile", "long"]["effective"] == HOSTILE["long"]
     assert "CANARY" not in json.dumps(found)
@@ -178,7 +176,7 @@ def test_a_documents_history_is_diffs(shown: Shown) -> None:
     found = shown.admin.get(f"{ASTUTE}&show=history").json["versions"]
     assert [version["version"] for version in found] == [2, 1]
     assert [change["key"] for change in found[1]["changes"]] == [["debug"]]
-    assert found[1]["comment"] == "<script>document.title='owned'</script>"
+    assert found[1]["comment"] == RENDER_COMMENT
     page = shown.admin.get(f"{ASTUTE}&show=history&limit=1").json
     assert page["versions"] == found[:1]
     assert shown.admin.get(page["versions_next"]).json["versions"] == found[1:]
@@ -231,7 +229,7 @@ def test_etags_as_everywhere(shown: Shown, target: str) -> None:
         (f"{LOOKUP}?node=2", 400),
         (f"{LOOKUP}?node=2&key=a..b", 400),
         (f"{LOOKUP}?node=2&key=a&merge=x", 400),
-        (f"{LOOKUP}?node=%2F&key=a", 400),
+        (f"{LOOKUP}?node=%2F&key=a", 404),
         (f"{LOOKUP}?node=77&key=a", 404),
         ("/environments/99/lookup?node=1&key=a", 404),
         ("/v1.0/admin/environments/1/lookup?node=1&key=a", 404),

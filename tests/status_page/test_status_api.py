@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import closing
+from dataclasses import replace
 from datetime import timedelta
 from typing import Any
 from urllib.parse import parse_qs, urlsplit
@@ -11,18 +12,15 @@ from urllib.parse import parse_qs, urlsplit
 import pytest
 import sqlalchemy as sa
 
-from configdb_sync.clock import SystemClock
-from configdb_sync.masking import Masker
+from configdb_sync.api.session import open_session
 from configdb_sync.status_page import queries
 from configdb_sync.status_page.api import StatusApi
 from configdb_sync.status_page.queries import History
 from configdb_sync.store.database import Database
-from configdb_sync.store.findings import READ_ELSEWHERE, Finding, FindingKind, Findings
+from configdb_sync.store.findings import Finding, FindingKind, Findings
 from configdb_sync.store.opening import open_store
-from configdb_sync.store.runs import PastRuns
 from configdb_sync.store.schema import NODES, OPEN_PROBLEMS, RECORDS, RUNS
 from configdb_sync.store.states import read_matrix
-from configdb_sync.store.versions import VersionStore
 from configdb_sync.tenants.registry import Registry
 from configdb_sync.tenants.requests import Context
 from tests.status_page.filled_environment import SOURCES, fill_database
@@ -46,9 +44,8 @@ def database(database_url: str) -> Iterator[Database]:
 
 
 def history(database: Database, levels: tuple[tuple[str, str], ...] = LEVELS) -> History:
-    clock = SystemClock()
-    versions = VersionStore(lambda: database, 1, clock)
-    return History(database, PastRuns(database, clock), versions, Masker(b"k" * 32), levels)
+    session = open_session({})
+    return History(replace(session, settings=replace(session.settings, levels=levels)), database)
 
 
 @pytest.fixture
@@ -129,7 +126,7 @@ def test_what_is_kept_is_told_until_something_changes(
     ],
 )
 def test_the_level_of_a_node(levels: tuple[tuple[str, str], ...], found: object) -> None:
-    told = History(None, None, None, Masker(b"k" * 32), levels)  # type: ignore[arg-type]
+    told = history(None, levels)  # type: ignore[arg-type]
     assert told.addresses(5, None, None).of_node("7", "node-7.x") == found
 
 
@@ -151,15 +148,16 @@ def test_findings_settled_since_a_time(api: StatusApi, database: Database) -> No
 def test_a_finding_names_no_data_source_of_another_tenant(api: StatusApi, database: Database) -> None:
     """T12."""
     findings, kind = Findings(database, ManualClock()), FindingKind.OVERRIDE_WITHOUT_EFFECT
+    prefix = "the raw override is shadowed by "
     hiding = {"a": "globals", "b": "plugins/theirs"}
-    found = [Finding(ENV, kind, READ_ELSEWHERE + by, data_source="astute", key=key) for key, by in hiding.items()]
+    found = [Finding(ENV, kind, prefix + by, data_source="astute", key=key) for key, by in hiding.items()]
     findings.keep(ENV, found, lambda _: True)
 
     def named(scope: str | None, **query: str) -> list[str]:
-        return [one["text"].removeprefix(READ_ELSEWHERE) for one in api.findings(scope, ENV, query).view["findings"]]
+        return [one["text"].removeprefix(prefix) for one in api.findings(scope, ENV, query).view["findings"]]
 
     assert named(None) == ["globals", "plugins/theirs"]
-    assert named("admin") == ["globals", "another data source"]
+    assert named("admin") == ["globals", "another data source or override"]
     assert named("admin", text="theirs") == []
     assert named(None, text="None") == []  # a field without a value has no text
     findings.forget(ENV)

@@ -10,7 +10,7 @@ from hypothesis import given
 from configdb_sync.configdb import level_merge
 from configdb_sync.jsonvalues import ABSENT, Json
 from configdb_sync.masking import Masker
-from configdb_sync.sync.effective_leaves import Leaf, Level, Mark, leaf_json, leaves
+from configdb_sync.sync.effective_leaves import Leaf, Level, leaf_json, leaves
 from configdb_sync.sync.three_way_merge import equal
 
 MASKER = Masker(b"k" * 32)
@@ -24,19 +24,19 @@ def made(*pairs: tuple[dict[str, Json], dict[str, Json]]) -> list[Leaf]:
     return leaves(levels, level_merge.effective(pairs))
 
 
-def marks(found: list[Leaf]) -> dict[tuple[str, ...], Mark]:
-    return {leaf.path: leaf.mark for leaf in found}
+def overridden(found: list[Leaf]) -> dict[tuple[str, ...], bool]:
+    return {leaf.path: leaf.is_overridden for leaf in found}
 
 
-def test_of_a_block_the_leaf_that_differs_is_overridden_the_others_are_pinned() -> None:
+def test_only_the_leaves_that_differ_are_overridden() -> None:
     found = made(
         ({}, {}), ({"nova": {"debug": False, "cpu": 4}, "x": 1}, {"nova": {"debug": True, "cpu": 4, "new": 1}})
     )
-    assert marks(found) == {
-        ("nova", "debug"): Mark.OVERRIDDEN,
-        ("nova", "cpu"): Mark.PINNED,
-        ("nova", "new"): Mark.OVERRIDDEN,
-        ("x",): Mark.NONE,
+    assert overridden(found) == {
+        ("nova", "debug"): True,
+        ("nova", "cpu"): False,
+        ("nova", "new"): True,
+        ("x",): False,
     }
     leaf = found[0]
     assert (leaf.values, leaf.override, leaf.effective) == (False, True, True)
@@ -45,14 +45,14 @@ def test_of_a_block_the_leaf_that_differs_is_overridden_the_others_are_pinned() 
 
 def test_an_override_above_the_nodes_own_value_is_hidden() -> None:
     found = made(({}, {"a": 1, "b": 2}), ({"a": 3}, {}))
-    assert marks(found) == {("a",): Mark.HIDDEN, ("b",): Mark.OVERRIDDEN}
-    assert (found[0].effective, found[0].place, found[0].over) == (3, "/nodes/1/", "/")
+    assert overridden(found) == {("a",): False, ("b",): True}
+    assert (found[1].effective, found[1].place, found[1].over) == (3, "/nodes/1/", "/")
 
 
 def test_a_key_that_an_override_takes_out_of_a_block_is_overridden_by_nothing() -> None:
     found = made(({"a": {"x": 1, "y": 2}}, {"a": {"x": 1}}))
     gone = next(leaf for leaf in found if leaf.path == ("a", "y"))
-    assert (gone.values, gone.override, gone.effective, gone.mark) == (2, ABSENT, ABSENT, Mark.OVERRIDDEN)
+    assert (gone.values, gone.override, gone.effective, gone.is_overridden) == (2, ABSENT, ABSENT, True)
 
 
 def test_secrets_are_masked_and_what_a_side_lacks_is_left_out() -> None:
@@ -74,9 +74,7 @@ def test_every_leaf_is_what_the_documents_say(pairs: list[tuple[dict[str, Json],
             for step in leaf.path[:-1]:
                 here = here.setdefault(step, {})
             here[leaf.path[-1]] = leaf.effective
-        if leaf.mark is Mark.NONE:
+        if leaf.over is None:
             assert leaf.override is ABSENT
-            assert equal(leaf.values, leaf.effective)
-        if leaf.mark is Mark.PINNED:
             assert equal(leaf.values, leaf.effective)
     assert equal(rebuilt, level_merge.effective(pairs))

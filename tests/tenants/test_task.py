@@ -17,7 +17,7 @@ from configdb_sync.tenants.registry import Registry, open_registry
 from configdb_sync.tenants.rows import ChangeInfo, change_now
 from configdb_sync.tenants.status import Status
 from tests.support.processes import run
-from tests.support.product import MEANT, Product
+from tests.support.product import Product
 from tests.tenants.support import Api, public_port, serving
 
 EXAMPLE = Path(__file__).parents[2] / "examples/small-cloud"
@@ -53,9 +53,8 @@ def sync(product: Product, cloud: Path, *more: object) -> int:
     return product("sync", "--env", ENV, "--from", cloud, *more).code
 
 
-def override(product: Product, source: str, key: str, value: str, kind: str) -> None:
-    place = ("--env", ENV, "-r", source, "--level", "nodes=2")
-    assert product("override", *MEANT, *place, "-k", key, "-v", value, "-t", kind).code == 0
+def override(product: Product, source: str, assignment: str) -> int:
+    return product("override", "set", "--new-key", "--env", ENV, "-r", source, "--node", 2, assignment).code
 
 
 def test_a_run_registers_what_it_makes(product: Product, cloud: Path, registry: Registry) -> None:
@@ -75,7 +74,7 @@ def test_moved_data_sources_are_synchronised_for_their_new_owner(
     assert sync(product, cloud) == 0
     registry.put(now(), "b", None)
     assert product("tenants", "move", "admin", "b", "--env", ENV, "-r", "astute").code == 0
-    override(product, "astute", "debug", "true", "bool")
+    assert override(product, "astute", "debug=true") == 0
     assert sync(product, cloud) == 0
     assert status(registry, "b", "astute") == (Status.ACTIVE, None)
     assert "\ndebug: true" in (cloud / "node-2/etc/fuel/cluster/1/astute.yaml").read_text()
@@ -87,14 +86,9 @@ def test_what_a_marked_tenant_owns_is_skipped_and_counts_as_failed(
     assert sync(product, cloud) == 0
     registry.put(now(), "b", None)
     registry.move(now(), ResourcePath("admin", ENV, "globals"), "b")
+    assert override(product, "globals", "globals_new=1") == 0
     registry.mark(now(), "b", 10**12)
-    for name in ("globals", "astute"):
-        assert (
-            product(
-                "override", *MEANT, "--env", ENV, "-r", name, "--level", "nodes=2", "-k", "new", "-v", "1", "-t", "int"
-            ).code
-            == 0
-        )
+    assert override(product, "astute", "new=1") == 0
     answer = product("sync", "--env", ENV, "--from", cloud)
     assert answer.code == 3
     assert "tenant 'b', which owns it, is marked for deletion" in answer.out
@@ -107,7 +101,7 @@ def test_what_a_marked_tenant_owns_is_skipped_and_counts_as_failed(
 def test_after_the_purge_the_source_is_made_anew(product: Product, cloud: Path, registry: Registry) -> None:
     """T5: the overrides of the purged source leave the files, and the setting holds again."""
     assert sync(product, cloud, "--tenant", "a") == 0
-    override(product, "astute", "debug", "true", "bool")
+    assert override(product, "astute", "debug=true") == 0
     assert sync(product, cloud) == 0
     file = cloud / "node-2/etc/fuel/cluster/1/astute.yaml"
     assert "\ndebug: true" in file.read_text()

@@ -8,12 +8,11 @@ from datetime import UTC, datetime, timedelta
 from typing import Any
 
 import pytest
-from configdb_sync.sync.expiry import EndedOverride
-from configdb_sync.sync.ineffective_overrides import IneffectiveOverride, IneffectiveReason, Orphan
 
-from configdb_sync.configdb.model import KeyEffect, OverrideNote
 from configdb_sync.errors import AmbiguousError, BusError, NodeError, ProductError, UnavailableError, UnsafeError
 from configdb_sync.exits import Exit
+from configdb_sync.overrides.node_data import RawAddress
+from configdb_sync.overrides.warnings import OverrideWarning, WarningKind
 from configdb_sync.store.approvals import UnsafeChange
 from configdb_sync.store.findings import Finding, FindingKind
 from configdb_sync.store.runs import PastRun
@@ -21,6 +20,7 @@ from configdb_sync.sync.decide import Write
 from configdb_sync.sync.diff import LeafChange
 from configdb_sync.sync.plan import Digests, DocumentChange, EnvironmentChange, NodePlan, Plan
 from configdb_sync.watch.findings import exit_of_findings, of_error, of_plan, of_runs, settles
+from configdb_sync.watch.override_findings import OverrideFindings
 
 NOW = datetime(2026, 11, 30, 12, tzinfo=UTC)
 DAYS = timedelta(days=30)
@@ -83,41 +83,17 @@ def test_problems_of_a_node_are_one_finding_and_withheld_changes_another() -> No
     ]
 
 
-def test_overrides_that_ended_and_of_nodes_that_are_gone() -> None:
-    ended = EndedOverride("globals", "/roles/x/nodes/3/", ("a", "b.c"), "2026-11-29T08:00:00+00:00", "ann", None)
-    found = of_plan(plan(expired=(ended,), orphans=(Orphan("nodes", "9", ("astute", "globals")),)))
-    assert [(one.kind.value, one.level, one.key, one.text) for one in found] == [
-        (
-            "override-ended",
-            "/nodes/3/",
-            '["a", "b.c"]',
-            "the override ended on 2026-11-29 08:00 UTC; the next run removes it",
-        ),
-        ("override-without-effect", "/nodes/9/", "", "overrides of a node that is gone: astute, globals"),
-    ]
-
-
-def idle(level: str, why: IneffectiveReason = IneffectiveReason.HIDDEN, by: str | None = None) -> NodePlan:
-    return NodePlan("1", ineffective=(IneffectiveOverride("globals", level, "a", why, by),))
-
-
-def test_an_override_without_effect_is_found_where_all_its_nodes_say_so() -> None:
-    other = NodePlan("2")
-    own = "/roles/compute/nodes/1/"
-    assert [one.level for one in of_plan(plan(idle(own), other), 2)] == ["/nodes/1/"]
-    assert of_plan(plan(idle("/roles/compute/"), other), 2) == [], "others of the role may read it"
-    assert of_plan(plan(idle("/"), other), 2) == [], "the other node reads it"
-    assert [one.level for one in of_plan(plan(idle("/")), 2)] == ["/"]
-    (found,) = of_plan(plan(idle(own, IneffectiveReason.OTHER_DATA_SOURCE, "astute")), 2)
-    assert found.text == "the override has no effect: Puppet reads the key from astute"
-
-
-def test_a_servers_list_says_it_of_any_level() -> None:
-    keys = (KeyEffect("a", "none", "equal", 0), KeyEffect("b", "partial", "hidden", 1), KeyEffect("c", "full", None, 0))
-    listed = [OverrideNote("globals", "/roles/compute/", 1, None, None, None, None, keys)]
-    (found,) = of_plan(plan(idle("/roles/compute/")), 2, listed)
-    assert (found.level, found.key) == ("/roles/compute/", "a")
-    assert found.text == "the override has no effect: the value below it is the same"
+def test_a_skipped_node_neither_hides_nor_settles_override_findings() -> None:
+    raw = [RawAddress("globals", (), "a")]
+    warnings = (
+        OverrideWarning(WarningKind.SHADOWED, ("a",), "shadowed", (), "globals"),
+        OverrideWarning(WarningKind.GLOBALS_STALE, ("b",), "stale"),
+        OverrideWarning(WarningKind.GLOBALS_INPUT, ("c",), "part of the drift"),
+    )
+    findings = OverrideFindings(plan(NodePlan("1", warnings=warnings), NodePlan("2", skipped=True)), raw=raw).collect()
+    assert [finding.kind for finding in findings] == [FindingKind.OVERRIDE_WITHOUT_EFFECT, FindingKind.GLOBALS_STALE]
+    assert all(map(OverrideFindings(plan(NodePlan("1", skipped=True)), raw=raw).may_still_hold, findings))
+    assert not any(map(OverrideFindings(plan(NodePlan("1")), raw=raw).may_still_hold, findings))
 
 
 def past(outcome: str, days: float = 1) -> PastRun:
@@ -160,18 +136,17 @@ def test_a_peer_that_is_away(error: ProductError, kind: FindingKind, code: Exit)
 def test_what_could_not_be_looked_at_is_not_settled() -> None:
     drift = Finding(5, FindingKind.DRIFT, "", node="3", data_source="globals")
     other = Finding(5, FindingKind.DRIFT, "", node="3", data_source="astute")
-    idle_one = Finding(5, FindingKind.OVERRIDE_WITHOUT_EFFECT, "", key="a")
     away = Finding(5, FindingKind.NODES_AWAY, "")
     failed = Finding(5, FindingKind.RUN_FAILED, "")
 
     def settled(found: Plan | None) -> list[Finding]:
-        return [one for one in (drift, other, idle_one, away, failed) if settles(found)(one)]
+        return [one for one in (drift, other, away, failed) if settles(found)(one)]
 
     assert settled(None) == [away, failed]
     assert settled(plan(NodePlan("3", problems=(NodeError("no answer", node="3"),)))) == [away, failed]
     partly = NodePlan("3", problems=(AmbiguousError("both changed", data_source="globals"),))
-    assert settled(plan(partly)) == [other, idle_one, away, failed]
-    assert settled(plan()) == [drift, other, idle_one, away, failed]
+    assert settled(plan(partly)) == [other, away, failed]
+    assert settled(plan()) == [drift, other, away, failed]
 
 
 def test_the_exit_code_is_that_of_the_gravest() -> None:

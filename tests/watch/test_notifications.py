@@ -101,7 +101,7 @@ def test_the_dashboards_link_says_how_many_there_are(synced: Product, trees: Pat
         ([Finding(5, FindingKind.RUN_FAILED, "the last run died")], "the last run failed: the last run died."),
         (
             [Finding(5, FindingKind.OVERRIDE_ENDED, "it ended", data_source="globals", key="a.b", level="/nodes/3/")],
-            "overrides have ended and are still there: globals a.b.",
+            "expired overrides are still on nodes: globals a.b.",
         ),
     ],
 )

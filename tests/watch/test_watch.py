@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager
-from datetime import timedelta
 from pathlib import Path
 from typing import Any
 
@@ -23,7 +22,7 @@ from configdb_sync.sync.run import Run
 from configdb_sync.watch.round import LEASE
 from tests.nailgun.conftest import make_small
 from tests.support.nailgun import at_work
-from tests.support.product import MEANT, Product, contents
+from tests.support.product import Product, contents
 from tests.support.trees import make_trees
 from tests.watch.conftest import by_hand
 
@@ -92,32 +91,6 @@ def test_status_says_it_with_its_exit_code(synced: Product, trees: Path) -> None
     (trees / "node-1/etc/hiera/globals.yaml").write_text("- no mapping\n")
     assert synced("sync", "--env", 5, "--from", trees).code == Exit.PARTIAL
     assert synced("status", "--exit-code").code == Exit.PARTIAL
-
-
-def test_overrides_that_end_and_that_do_nothing(synced: Product, trees: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    place = ("--env", 5, "-r", "globals", "--level", "nodes=1", "-k")
-    assert synced("override", *MEANT, *place, "debug", "-t", "int", "-v", 1, "--for", "1m").code == Exit.OK
-    assert synced("override", *MEANT, *place, "use_syslog", "-t", "bool", "-v", "true").code == Exit.OK
-    assert synced("sync", "--env", 5, "--from", trees).code == Exit.OK
-    (found,) = look(synced, trees, code=Exit.DRIFT)
-    assert (found["overrides"], found["expiring"]) == (2, 1)
-    assert [(one["kind"], one["key"], one["level"]) for one in found["findings"]] == [
-        ("override-without-effect", "use_syslog", "/nodes/1/")
-    ]
-    later = SystemClock().now() + timedelta(seconds=90)
-    monkeypatch.setattr(SystemClock, "now", lambda _: later)
-    (found,) = look(synced, trees, code=Exit.DRIFT)
-    assert "override-ended" in kinds(found)
-    assert (found["overrides"], found["expiring"]) == (2, 0)
-
-
-def test_a_server_that_lists_no_overrides(product: Product, trees: Path) -> None:
-    product.plain = True
-    assert product("sync", "--env", 5, "--from", trees).code == Exit.OK
-    place = ("--env", 5, "-r", "globals", "--level", "nodes=1", "-k", "debug", "-t", "int", "-v", 1)
-    assert product("override", *MEANT, *place, "--for", "8h").code == Exit.OK
-    (found,) = look(product, trees, code=Exit.DRIFT)
-    assert (found["overrides"], found["expiring"], kinds(found)) == (1, 1, ["drift 1"])
 
 
 def test_an_environments_failure_leaves_the_others(synced: Product, trees: Path, tmp_path: Path) -> None:

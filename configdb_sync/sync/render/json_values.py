@@ -7,8 +7,6 @@ from collections.abc import Mapping, Sequence
 from dataclasses import asdict
 from typing import Any
 
-import msgspec
-
 from configdb_sync.errors import ProductError
 from configdb_sync.jsonvalues import OUTPUT_VERSION
 from configdb_sync.store.approvals import UnsafeChange
@@ -31,7 +29,7 @@ def plan_json(plan: Plan) -> dict[str, Any]:
         "writes": plan.writes,
         "configdb": _environment(plan.change),
         "nodes": [_node(node) for node in plan.nodes],
-        "warnings": msgspec.to_builtins(list(plan.warnings)),
+        "warnings": [warning.to_json() for warning in plan.warnings],
         "exit": int(exit_of_plan(plan)),
     }
 
@@ -96,7 +94,7 @@ def _node(node: NodePlan) -> dict[str, Any]:
         "notes": list(node.notes),
         "problems": [problem_json(problem) for problem in node.problems],
         "unsafe": [_unsafe(change) for change in node.unsafe],
-        "warnings": msgspec.to_builtins(list(node.warnings)),
+        "warnings": [warning.to_json() for warning in node.warnings],
         "moves": [_move(move) for move in node.moves],
         "held": [{"folder": one.folder, "key": one.stem, "level": one.place, "why": one.why} for one in node.held],
     }

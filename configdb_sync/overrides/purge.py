@@ -1,0 +1,80 @@
+"""Erase the rules of data sources that are purged with their tenant (T5).
+
+This bypasses ``OverrideManager.change``, whose history entry would keep the removed values for undo.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Set as AbstractSet
+from dataclasses import replace
+from datetime import datetime
+
+from configdb_sync.errors import ConflictError
+from configdb_sync.hiera.arrangement import Arrangement
+from configdb_sync.inventory.storage import load_inventory
+from configdb_sync.names import RECORDS
+from configdb_sync.overrides.rendering import find_target_sources
+from configdb_sync.overrides.rules import NO_RULES, Change, DamagedRulesError, Rule, RuleSet
+from configdb_sync.overrides.storage import OverrideStorage
+from configdb_sync.setting_values import DEFAULT_LEVELS
+
+_ACTION = "purge"
+
+
+def purge_rules(storage: OverrideStorage, sources: AbstractSet[str], now: datetime) -> int:
+    """Erase the rules that apply only to ``sources``, also from the history, and return their number.
+
+    Call it before the data sources are deleted: their values determine where a rule applies. Raises ``ConfigDBError``,
+    after which it can be repeated.
+    """
+    if RECORDS not in storage.definitions:
+        return 0
+    document, etag = storage.read_rules_document()
+    if not document:
+        return 0
+    is_total = sources >= set(storage.data_sources)
+    try:
+        current = RuleSet.from_document(document)
+    except DamagedRulesError:
+        if not is_total:
+            raise
+        current = NO_RULES
+    # The sensitive keys stay, because the nodes' files hold their values until the next sync.
+    remaining = replace(current, rules=(), history=()) if is_total else _remove_rules(storage, current, sources)
+    if is_total or remaining != current:
+        change = Change(revision=current.revision + 1, action=_ACTION, author="configdb-sync", time=now)
+        remaining = remaining.apply(change, len(remaining.history) + 1)
+        if not storage.write_rules(remaining, document, etag):
+            raise ConflictError("the override rules changed during the purge", way_out="try again")
+    return len(current.rules) - len(remaining.rules)
+
+
+def _remove_rules(storage: OverrideStorage, rule_set: RuleSet, sources: AbstractSet[str]) -> RuleSet:
+    rules = {*rule_set.rules, *(rule for change in rule_set.history for rule in (*change.removed, *change.added))}
+    purged = {rule for rule, targets in _find_targets(storage, rules).items() if targets <= sources}
+
+    def keep(candidates: tuple[Rule, ...]) -> tuple[Rule, ...]:
+        return tuple(rule for rule in candidates if rule not in purged)
+
+    history = []
+    for change in rule_set.history:
+        remainder = replace(change, removed=keep(change.removed), added=keep(change.added))
+        if remainder.removed or remainder.added or remainder == change:
+            history.append(remainder)
+    return replace(rule_set, rules=keep(rule_set.rules), history=tuple(history))
+
+
+def _find_targets(storage: OverrideStorage, rules: set[Rule]) -> dict[Rule, set[str]]:
+    """Return the data sources of each rule. A rule that names none and reaches no node is omitted."""
+    targets = defaultdict(set, {rule: {rule.data_source} for rule in rules if rule.data_source})
+    if unplaced := rules - targets.keys():
+        # Rules exist only after a sync, which has recorded the real settings.
+        inventory = load_inventory(
+            storage.client, storage.environment_id, levels=DEFAULT_LEVELS, data_sources=(), fqdns={}
+        )
+        for data in storage.read_nodes(inventory.nodes, Arrangement(inventory.data_sources)):
+            for rule in unplaced:
+                if rule.scope.matches(data.node):
+                    targets[rule].update(find_target_sources(data, rule))
+    return targets

@@ -1,0 +1,121 @@
+"""Turn a plan's override warnings into findings, and decide when these may be closed (U29). No I/O."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from functools import cached_property
+from typing import NamedTuple
+
+from configdb_sync.hiera.keys import KeyPath, format_key
+from configdb_sync.inventory.nodes import Node
+from configdb_sync.names import LevelPath, format_names, place_of
+from configdb_sync.overrides.node_data import RawAddress
+from configdb_sync.overrides.rules import Rule, Scope
+from configdb_sync.overrides.warnings import WarningKind
+from configdb_sync.store.findings import Finding, FindingKind
+from configdb_sync.sync.plan import NodePlan, Plan
+
+_PER_OVERRIDE = {
+    WarningKind.BLOCKED: FindingKind.OVERRIDE_WITHOUT_EFFECT,
+    WarningKind.SHADOWED: FindingKind.OVERRIDE_WITHOUT_EFFECT,
+    WarningKind.EXPIRED: FindingKind.OVERRIDE_ENDED,
+}
+_PER_NODE = {
+    WarningKind.HELD_BACK: FindingKind.VALUE_HELD_BACK,
+    WarningKind.GLOBALS_STALE: FindingKind.GLOBALS_STALE,
+}
+
+
+class _Subject(NamedTuple):
+    """The override that a finding is about: a rule has a scope, a raw override has levels."""
+
+    data_source: str | None
+    scope: Scope | LevelPath
+    key: KeyPath
+
+    @property
+    def labels(self) -> tuple[str, str, str]:
+        """The finding's ``data_source``, ``level`` and ``key``. A document belongs to its innermost level."""
+        level = str(self.scope) if isinstance(self.scope, Scope) else place_of(self.scope[-1:])
+        return self.data_source or "", level, format_key(self.key)
+
+    def may_reach(self, node: Node | None) -> bool:
+        """Return whether the node is in the scope, or is unknown and might be."""
+        if node is None:
+            return True
+        return self.scope.matches(node) if isinstance(self.scope, Scope) else set(self.scope[-1:]) <= set(node.levels)
+
+
+@dataclass(frozen=True)
+class OverrideFindings:
+    """What a plan says about the stored ``rules`` and ``raw`` overrides. ``nodes`` are those of the inventory."""
+
+    plan: Plan
+    rules: Sequence[Rule] = ()
+    raw: Sequence[RawAddress] = ()
+    nodes: Sequence[Node] = ()
+
+    def collect(self) -> list[Finding]:
+        """Return one finding per override that does not work, and one per outdated value on a node."""
+        return [*self._find_per_override(), *self._find_orphans(), *self._find_per_node()]
+
+    def may_still_hold(self, finding: Finding) -> bool:
+        """Return whether a finding concerns overrides on a node that the plan could not examine."""
+        if finding.kind in _PER_NODE.values():
+            return finding.node in self._unexamined_nodes
+        labels = (finding.data_source, finding.level, finding.key)
+        return finding.kind in _PER_OVERRIDE.values() and labels in self._unverified_overrides
+
+    @cached_property
+    def _unexamined_nodes(self) -> dict[str, Node | None]:
+        known = {node.id: node for node in self.nodes}
+        return {node.node: known.get(node.node) for node in self.plan.nodes if node.skipped or node.problems}
+
+    @cached_property
+    def _unverified_overrides(self) -> set[tuple[str, str, str]]:
+        subjects = [_Subject(rule.data_source, rule.scope, rule.key) for rule in self.rules]
+        subjects += [_Subject(source, levels, (key,)) for source, levels, key in self.raw]
+        return {subject.labels for subject in subjects if any(map(subject.may_reach, self._unexamined_nodes.values()))}
+
+    def _find_per_override(self) -> Iterator[Finding]:
+        groups: dict[tuple[FindingKind, _Subject], dict[str, str]] = defaultdict(dict)
+        for node in self.plan.nodes:
+            for warning in node.warnings:
+                if warning.kind in _PER_OVERRIDE:
+                    subject = _Subject(warning.data_source, warning.scope, warning.key)
+                    groups[_PER_OVERRIDE[warning.kind], subject][node.node] = warning.message
+        for (kind, subject), messages in groups.items():
+            # A rule promises its value to every node in its scope. A raw override above the nodes is only a default.
+            others = (node for node in self.plan.nodes if node.node not in messages)
+            if isinstance(subject.scope, Scope) or not any(_reads(node, subject) for node in others):
+                text = f"node{'s' * (len(messages) > 1)} {format_names(messages)}: {next(iter(messages.values()))}"
+                yield Finding(self.plan.environment, kind, text, "", *subject.labels, count=len(messages))
+
+    def _find_orphans(self) -> Iterator[Finding]:
+        for warning in self.plan.warnings:
+            if isinstance(warning.scope, Scope):
+                texts = {_Subject(warning.data_source, warning.scope, warning.key): warning.message}
+            else:
+                # The warning names the keys of all data sources, which may belong to different tenants (T12).
+                texts = {
+                    _Subject(source, levels, (key,)): "the raw override belongs to a node that is gone"
+                    for source, levels, key in self.raw
+                    if levels[-1:] == warning.scope[-1:]
+                }
+            for subject, text in texts.items():
+                yield Finding(self.plan.environment, FindingKind.OVERRIDE_WITHOUT_EFFECT, text, "", *subject.labels)
+
+    def _find_per_node(self) -> Iterator[Finding]:
+        for node in self.plan.nodes:
+            for warning in node.warnings:
+                if kind := _PER_NODE.get(warning.kind):
+                    source, key = warning.data_source or "", format_key(warning.key)
+                    yield Finding(self.plan.environment, kind, warning.message, node.node, source, key=key)
+
+
+def _reads(node: NodePlan, subject: _Subject) -> bool:
+    """Return whether the plan examined a file of the node that a raw override applies to."""
+    sources = (*node.unchanged, *(change.data_source for change in node.changes))
+    return subject.data_source in sources and subject.may_reach(node.details)

@@ -1,0 +1,89 @@
+"""U29: what the watch reports and counts about rules and raw overrides."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+
+from configdb_sync.clock import SystemClock
+from tests.support.cloud import Cloud
+
+sqlite_only = pytest.mark.parametrize("server", ["sqlite"])
+WITHOUT_EFFECT = "override-without-effect"
+
+
+def watch(cloud: Cloud, *arguments: str) -> Any:
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(SystemClock, "now", lambda _: cloud.clock.now())
+        return cloud.cli("watch", "-f", "json", *(arguments or ("--from", cloud.root))).json["environments"][0]
+
+
+def find(cloud: Cloud, *arguments: str) -> list[tuple[str, str, str]]:
+    findings = watch(cloud, *arguments)["findings"]
+    return [(item["kind"], item["node"] or item["level"], item["key"]) for item in findings if item["key"]]
+
+
+def test_counts_rules_and_raw_overrides_but_not_rendered_blocks(cloud: Cloud) -> None:
+    cloud.put_overrides(2, "astute", {"extra": 1})
+    cloud.env.overrides.set("workers", 4, all_nodes=True, duration="1h")
+    cloud.sync()
+    result = watch(cloud)
+    assert (result["overrides"], result["expiring"], result["findings"]) == (2, 1, [])
+    cloud.clock.sleep(3600)
+    result = watch(cloud)
+    assert (result["overrides"], result["expiring"]) == (1, 0)
+
+
+@sqlite_only
+def test_expired_rule_stays_open_until_every_node_is_synced(cloud: Cloud) -> None:
+    cloud.env.overrides.set("workers", 4, all_nodes=True, duration="1h")
+    cloud.sync()
+    cloud.clock.sleep(3600)
+    expected = [("override-ended", "all nodes", "workers")]
+    assert find(cloud) == expected
+    cloud.sync(nodes="1")
+    assert find(cloud, "--last") == expected
+    cloud.sync()
+    assert find(cloud, "--last") == find(cloud) == []
+
+
+@sqlite_only
+def test_blocked_rule_and_held_back_value_survive_a_sync_and_an_unreadable_node(cloud: Cloud) -> None:
+    cloud.env.overrides.set("nova.port", 2, all_nodes=True)
+    cloud.put_overrides(2, "astute", {"nova": {"db_password": "old", "port": 3}})
+    cloud.sync()
+    cloud.rewrite(2, nova={"db_password": "new", "port": 1})
+    expected = [(WITHOUT_EFFECT, "all nodes", "nova.port"), ("value-held-back", "2", "nova.db_password")]
+    assert find(cloud) == expected
+    cloud.sync()
+    cloud.sync()
+    assert find(cloud, "--last") == find(cloud) == expected
+    cloud.path(2).write_text("- broken\n")
+    assert find(cloud) == expected
+    cloud.env.overrides.unset("nova.port", all_nodes=True)
+    assert find(cloud) == expected[1:]
+
+
+@sqlite_only
+def test_environment_level_raw_override_is_reported_only_if_it_reaches_no_node(cloud: Cloud) -> None:
+    cloud.rewrite(1, extra=0)
+    cloud.add_node(3)
+    cloud.put_overrides(None, "astute", {"extra": 1, "workers": 9})
+    cloud.sync()
+    cloud.path(3).write_text("- broken\n")
+    assert find(cloud) == [(WITHOUT_EFFECT, "/", "workers")]
+
+
+@sqlite_only
+def test_overrides_of_a_removed_node(cloud: Cloud) -> None:
+    cloud.put_overrides(2, "astute", {"extra": 1})
+    cloud.env.overrides.set("workers", 4, node=2)
+    cloud.remove_node(2)
+    assert find(cloud) == [(WITHOUT_EFFECT, "node 2", "workers"), (WITHOUT_EFFECT, "/nodes/2/", "extra")]
+
+
+@sqlite_only
+def test_damaged_rules_are_not_reported_as_an_outage(cloud: Cloud) -> None:
+    cloud.put_overrides(None, "records", {"version": 1})
+    assert [item["kind"] for item in watch(cloud)["findings"]] == ["not-watched"]
