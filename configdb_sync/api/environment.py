@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Literal
 
 from configdb_sync.api.arguments import Key, Names, parse_selection
 from configdb_sync.api.config import Config
+from configdb_sync.api.history import History
 from configdb_sync.api.overrides import Overrides
 from configdb_sync.api.queries import Queries
 from configdb_sync.api.session import Session
@@ -55,6 +56,11 @@ class Environment:
     def config(self) -> Config:
         """The environment's raw ConfigDB documents."""
         return Config(self.id, self.session)
+
+    @property
+    def history(self) -> History:
+        """The environment's runs and changes."""
+        return History(self.id, self.session, lambda: self.id)
 
     def plan(
         self,

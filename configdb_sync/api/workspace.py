@@ -9,6 +9,7 @@ from typing import Self
 
 from configdb_sync import setting_values
 from configdb_sync.api.environment import Environment
+from configdb_sync.api.history import History
 from configdb_sync.api.session import Session, open_session
 from configdb_sync.clock import Clock
 from configdb_sync.errors import SettingsError
@@ -55,6 +56,11 @@ class Workspace:
     def session(self) -> Session:
         """The workspace's settings and clients. Each environment has a session of its own."""
         return self._sessions[0]
+
+    @property
+    def history(self) -> History:
+        """The runs and changes of the ``env`` setting's environment, else of all. Any run can be shown by its ID."""
+        return History(None, self.session, lambda: self.environment().id)
 
     def __enter__(self) -> Self:
         return self

@@ -1,4 +1,4 @@
-"""The commands on whole environments: status, runs, approve, gc (S1-S8, U14, F5)."""
+"""The commands on whole environments: status, approve, gc (S1-S8, U14, F5)."""
 
 from __future__ import annotations
 
@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from configdb_sync.cli import completion
 from configdb_sync.cli.help import command
 from configdb_sync.cli.listing import ListOutput, list_options
 from configdb_sync.cli.options import (
@@ -150,65 +149,6 @@ def _status_line(one: dict[str, Any]) -> str:
     if one["findings"]:
         text += f"; {one['findings']} finding{'s' if one['findings'] > 1 else ''} of the watch"
     return text
-
-
-@command("runs", example="configdb-sync runs last --env 1")
-@with_session("database", "state")
-@_only_env_option
-@click.option(
-    "--limit", type=click.IntRange(1, 100_000), metavar="N", help="List length.  [default: 20; with --since all]"
-)
-@click.option("--since", metavar="DURATION", help="Only runs that began within this time, like 12h or 7d.")
-@list_options(
-    "runs",
-    *("run", "environment", "kind", "stage", "started", "finished", "outcome", "exit", "nodes", "uploads", "writes"),
-    *("problems", "bytes", "author", "host", "place", "digest"),
-    own=("text", "markdown"),
-)
-@click.argument("run", required=False, shell_complete=completion.runs)
-def runs(
-    session: Session,
-    *,
-    environment: int | None,
-    limit: int | None,
-    since: str | None,
-    output: ListOutput,
-    run: str | None,
-) -> None:
-    """List runs, or show one.
-
-    Lists active and past runs, the newest first. RUN is the beginning of a run's ID, or `last`.
-    """
-    from configdb_sync.overrides.expiry import parse_duration
-    from configdb_sync.store.runs import PastRuns
-    from configdb_sync.sync.render.json_values import run_json
-    from configdb_sync.sync.render.text import run_lines, runs_lines
-
-    if run is not None and since is not None:
-        raise SettingsError("--since is for the list of runs", way_out="leave out --since or RUN")
-    began = None if since is None else SystemClock().now() - parse_duration(since, "--since")
-    with closing(session.records()) as database:
-        past = PastRuns(database, SystemClock())
-        if run is None:
-            found = past.newest(environment, limit or (20 if began is None else _ALL), since=began)
-            if output.is_own:
-                show_lines(runs_lines(found, environment))
-            else:
-                output.show(map(run_json, found))
-            return
-        one = past.find(run, environment)
-        nodes, report = past.nodes_of(one.identity), past.report_of(one.identity)
-    if output.is_table:
-        output.show([run_json(one)])
-    elif not output.is_own:
-        listed = [vars(node) for node in nodes]
-        show_json(run_json(one) | {"done": listed, "report": None if report is None else report["json"]}, output.form)
-    elif output.form == "markdown":
-        if report is None:
-            raise SettingsError(f"run {one.identity} left no report", way_out="show it with --format text")
-        click.echo("\n".join(report["markdown"]))
-    else:
-        show_lines(run_lines(one, nodes, report))
 
 
 @command("approve", example="configdb-sync approve 5f3a2c9d41e0")

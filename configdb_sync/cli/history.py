@@ -1,141 +1,190 @@
-"""The commands on versions and overrides of an environment: history, diff, revert, overrides (U17)."""
+"""``configdb-sync history`` and ``diff``: runs, changes, and the versions of raw documents (U14, U17)."""
 
 from __future__ import annotations
 
-import dataclasses
-from collections.abc import Sequence
+import functools
+from collections.abc import Callable
+from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
 import click
 
-from configdb_sync.cli.help import command
+from configdb_sync.cli import completion
+from configdb_sync.cli.help import CommandGroup, command
 from configdb_sync.cli.listing import ListOutput, list_options
-from configdb_sync.cli.options import comment_option
-from configdb_sync.cli.targets import ValueTarget, dry_run_option, report, target_options, warn_of_node
-from configdb_sync.configdb import typed
+from configdb_sync.cli.options import (
+    CONNECTION,
+    F,
+    data_source_option,
+    env_option,
+    level_option,
+    with_environment,
+    with_session,
+)
 from configdb_sync.errors import SettingsError
+from configdb_sync.exits import Exit
 
 if TYPE_CHECKING:
-    from configdb_sync.configdb.model import DocumentAddress, DocumentVersion
+    from configdb_sync.api import Environment
+    from configdb_sync.api.history import DocumentHistory, History
+    from configdb_sync.api.session import Session
 
-_kind_option = click.option(
-    "--values", "kind", flag_value="values", default="overrides", help="The values, not the overrides."
+_ENTRY_COLUMNS = (
+    *("id", "type", "time", "environment", "kind", "author", "reason", "summary", "run", "stage", "started"),
+    *("finished", "outcome", "exit", "nodes", "uploads", "writes", "problems", "bytes", "host", "place", "digest"),
 )
+_VERSION_COLUMNS = ("number", "time", "author", "run", "comment", "digest")
+_DIFF_COLUMNS = ("key", "before", "after")
+
+_values_option = click.option("--values", is_flag=True, help="The data source's values, not its overrides.")
 
 
-@command("history", example="configdb-sync history --env 1 --level nodes=3 --data-source globals")
-@target_options
-@_kind_option
-@list_options("versions", "number", "time", "author", "run", "comment", "digest")
-def history(target: ValueTarget, *, kind: str, output: ListOutput) -> None:
-    """List the versions of overrides or values.
+def _with_history(*setting_names: str) -> Callable[[F], F]:
+    """Pass a ``History``, and a ``DocumentHistory`` or None.
 
-    Shows who changed a data source at a level, when, in which run, and why.
+    Unlike ``with_environment``, this does not ask ConfigDB for the default environment: runs do not need one.
     """
-    from configdb_sync.sync.history import histories
 
-    session = target.session
-    with session.client() as client:
-        place = target.place(client)
-        found = histories(client, session.versions).history(place, kind)
-    if not output.is_own:
-        output.show(map(dataclasses.asdict, found), _about(place, kind))
+    def decorate(function: F) -> F:
+        @with_session(*CONNECTION, *setting_names)
+        @env_option("The environment.  [default: the setting env, else all or the only one]", lowest=0, required=False)
+        @data_source_option("Work on the versions of this data source, which include other tools' writes.")
+        @level_option
+        @_values_option
+        @functools.wraps(function)
+        def wrapped(
+            session: Session,
+            *,
+            environment: int | None,
+            data_source: str | None,
+            level: str | None,
+            values: bool,
+            **options: Any,
+        ) -> Any:
+            from configdb_sync.api import Workspace
+
+            if data_source is None and (level is not None or values):
+                raise SettingsError("--level and --values need a data source", way_out="name it with --data-source")
+            with Workspace.from_session(session) as workspace:
+                log = workspace.history if environment is None else workspace.environment(environment).history
+                document = None if data_source is None else log.document(data_source, level=level, values=values)
+                return function(log, document, **options)
+
+        return wrapped  # type: ignore[no-any-return]
+
+    return decorate
+
+
+@click.group("history", cls=CommandGroup)
+def history() -> None:
+    """List runs and changes, and undo a change."""
+
+
+@history.command("list", example="configdb-sync history list --env 1 --since 7d")
+@_with_history()
+@click.option(
+    "--limit", type=click.IntRange(1, 100_000), metavar="N", help="List length.  [default: 20; with --since all]"
+)
+@click.option("--since", metavar="DURATION", help="Only entries within this time, like 12h or 7d.")
+@list_options("entries", *dict.fromkeys((*_ENTRY_COLUMNS, *_VERSION_COLUMNS)))
+def list_entries(
+    log: History, document: DocumentHistory | None, *, limit: int | None, since: str | None, output: ListOutput
+) -> None:
+    """List runs and changes, the newest first.
+
+    With --data-source, list all versions of that document instead: who wrote each, when, in which run and why.
+    """
+    from configdb_sync.cli import history_output
+
+    if document is None:
+        history_output.show_log(log.list(limit=limit, since=since), _narrow(output, "entries", _ENTRY_COLUMNS))
         return
-    if not found:
-        click.echo(f"{place.data_source} at {place.level_text} has no {kind}.")
-    for version in found:
-        click.echo(_row(f"{version.number:>4}", version.time, version.author, version.run, version.comment))
+    if since is not None:
+        raise SettingsError("--since does not apply to a document's versions", way_out="use --limit")
+    address, versions = document.list()
+    history_output.show_versions(
+        address, document.kind, versions[:limit], _narrow(output, "versions", _VERSION_COLUMNS)
+    )
+
+
+@history.command("show", example="configdb-sync history show last --env 1")
+@_with_history()
+@list_options("entries", *_ENTRY_COLUMNS, *_DIFF_COLUMNS, own=("text", "markdown"))
+@click.argument("entry_id", metavar="ID", shell_complete=completion.runs)
+def show_entry(log: History, document: DocumentHistory | None, *, entry_id: str, output: ListOutput) -> None:
+    """Show a run's report, or what a change did.
+
+    ID is a change's number, the beginning of a run's ID, or `last`. With --data-source, it is a version of that
+    document. Secrets are masked.
+    """
+    from configdb_sync.cli import history_output
+
+    if document is None:
+        history_output.show_details(log.show(entry_id), _narrow(output, "entries", _ENTRY_COLUMNS))
+    else:
+        history_output.show_diff(document.diff(new=entry_id), _narrow(output, "changes", _DIFF_COLUMNS))
+
+
+@history.command("undo", example="configdb-sync history undo last --env 1 --dry-run")
+@_with_history("wait")
+@click.option(
+    "--to",
+    "version",
+    type=click.IntRange(0),
+    metavar="VERSION",
+    help="With --data-source, instead of ID: go back to this version.",
+)
+@click.option("--reason", "--comment", metavar="TEXT", help="Reason for the change, for the history.")
+@click.option("--dry-run", is_flag=True, help="Only show what would change on the nodes.")
+@click.argument("entry_id", metavar="ID", required=False)
+def undo(
+    log: History,
+    document: DocumentHistory | None,
+    *,
+    entry_id: str | None,
+    version: int | None,
+    reason: str | None,
+    dry_run: bool,
+) -> Exit:
+    """Reverse a change.
+
+    ID is a change's number, or `last` for the last change. With --data-source, it is a version of that document. Rules
+    get their reason, author and expiry back. An undo is itself a change, and can be undone.
+    """
+    from configdb_sync.cli.config_output import show_raw_result
+
+    if entry_id is not None and version is None:
+        result = (document or log).undo(entry_id, reason=reason, dry_run=dry_run)
+    elif entry_id is None and version is not None and document is not None:
+        result = document.restore(version, reason=reason, dry_run=dry_run)
+    else:
+        raise SettingsError(
+            "give either an ID, or --to with --data-source", way_out="`configdb-sync history list` shows the IDs"
+        )
+    return show_raw_result(result, "reverted", dry_run=dry_run)
 
 
 @command("diff", example="configdb-sync diff --env 1 --level nodes=3 --data-source globals --old 2")
-@target_options
-@_kind_option
+@with_environment(*CONNECTION, lowest=0)
+@data_source_option(required=True)
+@level_option
+@_values_option
 @click.option("--old", type=int, metavar="VERSION", help="Older version.  [default: the one before --new]")
-@click.option("--new", type=int, metavar="VERSION", help="Newer version.  [default: the newest]")
-@list_options("changes", "key", "before", "after")
-def diff(target: ValueTarget, *, kind: str, old: int | None, new: int | None, output: ListOutput) -> None:
+@click.option("--new", default="last", metavar="VERSION", help="Newer version.  [default: the newest]")
+@list_options("changes", *_DIFF_COLUMNS)
+def diff(env: Environment, *, old: int | None, new: str, output: ListOutput, **document: Any) -> None:
     """Show the changes between two versions.
 
     Secrets are masked.
     """
-    from configdb_sync.sync.diff import change_json, changes
-    from configdb_sync.sync.history import histories
+    from configdb_sync.cli.history_output import show_diff
 
-    session = target.session
-    with session.client() as client:
-        place = target.place(client)
-        past = histories(client, session.versions)
-        versions = past.history(place, kind)
-        to = _chosen(versions, new, place, kind)
-        before = [version for version in versions if version.number < to.number]
-        since = _chosen(before if old is None else versions, old, place, kind) if before or old is not None else None
-        number = since.number if since else 0
-        one = past.version(place, kind, number) if since else {}
-        other = past.version(place, kind, to.number)
-    found = changes(one, other, session.masker)
-    if not output.is_own:
-        output.show(map(change_json, found), _about(place, kind) | {"old": number, "new": to.number})
-        return
-    click.echo(f"{place.data_source} at {place.level_text}, {kind}: version {number} to {to.number}")
-    for change in found:
-        sides = " -> ".join(text for text in (change.before, change.after) if text is not None)
-        click.echo(f"  {change.sign} {typed.shown_path(change.path)}: {sides}")
+    show_diff(env.history.document(**document).diff(old, new), output)
 
 
-@command("revert", example="configdb-sync revert --env 1 --level nodes=3 --data-source globals --to 2")
-@target_options
-@_kind_option
-@click.option("--to", "number", type=click.IntRange(0), metavar="VERSION", help="Default: the one before the newest.")
-@comment_option
-@dry_run_option
-def revert(target: ValueTarget, *, kind: str, number: int | None, comment: str | None, dry_run: bool) -> None:
-    """Go back to an older version.
-
-    Writes the content of that version as a new version.
-    """
-    from configdb_sync.sync.history import histories
-
-    session = target.session
-    with session.client(comment=comment) as client:
-        place = target.place(client)
-        past = histories(client, session.versions)
-        if number is None:
-            versions = past.history(place, kind)
-            newest = _chosen(versions, None, place, kind).number
-            number = next((version.number for version in versions if version.number < newest), 0)
-        if dry_run:
-            from configdb_sync.cli.dry_run import show_edit
-
-            content = past.version(place, kind, number) if number else {}
-            show_edit(session, client, place, kind, lambda _: content)
-        else:
-            report(past.revert(place, kind, number), "reverted")
-    if kind == "values":
-        warn_of_node(place)
-
-
-def _about(place: DocumentAddress, kind: str) -> dict[str, Any]:
-    return {
-        "environment": place.env,
-        "level": place.level_text,
-        "data_source": place.data_source,
-        "kind": kind,
-    }
-
-
-def _chosen(
-    versions: Sequence[DocumentVersion], number: int | None, place: DocumentAddress, kind: str
-) -> DocumentVersion:
-    """Return the version of a number, or the newest. Raises ``SettingsError`` if there is none."""
-    found = next((version for version in versions if number in {None, version.number}), None)
-    if found is None:
-        kept = ", ".join(str(version.number) for version in versions) or "none"
-        what = "no versions" if number is None else f"no version {number}"
-        raise SettingsError(f"{kind} of {place.data_source} at {place.level_text}: {what}", way_out=f"kept: {kept}")
-    return found
-
-
-def _row(*cells: Any) -> str:
-    """Return cells with two spaces between, unprintable characters shown as ``?``, empty ones left out."""
-    text = "  ".join(str(cell) for cell in cells if cell)
-    return "".join(character if character.isprintable() else "?" for character in text)
+def _narrow(output: ListOutput, name: str, columns: tuple[str, ...]) -> ListOutput:
+    """Restrict the output to the columns of one of the lists that a command can show."""
+    for column in output.columns:
+        if column not in columns:
+            raise SettingsError(f"{name} have no column {column!r}", way_out=f"use {', '.join(columns)}")
+    return replace(output, name=name, known=columns)

@@ -91,21 +91,27 @@ def format_status(status: OverrideStatus) -> Iterator[str]:
     """Yield the entry of ``override list`` for a rule or raw override."""
     override = status.override
     if isinstance(override, Rule):
-        yield _format_assignment(override, status.value)
-        origin = f" in the file {override.manager}" if override.manager else ""
-        reason = f": {override.reason}" if override.reason else ""
-        yield f"  by {override.author}{origin}, {format_time(override.created_at)}{reason}"
+        yield format_assignment(override, status.value)
+        yield f"  {format_origin(override)}"
     else:
         yield f"{format_key(status.key)} = {format_value(status.value)} {override.address.location} (raw)"
     yield from (f"  {state}" for state in _format_states(status))
 
 
+def format_origin(rule: Rule) -> str:
+    """Return who set a rule, when and why."""
+    origin = f" in the file {rule.manager}" if rule.manager else ""
+    reason = f": {rule.reason}" if rule.reason else ""
+    return f"by {rule.author}{origin}, {format_time(rule.created_at)}{reason}"
+
+
 def format_rule(rule: Rule, masker: Masker) -> str:
     """Return a rule's key, masked value, scope and expiry."""
-    return _format_assignment(rule, masker.shown(rule.key, rule.value))
+    return format_assignment(rule, masker.shown(rule.key, rule.value))
 
 
-def _format_assignment(rule: Rule, masked_value: Slot) -> str:
+def format_assignment(rule: Rule, masked_value: Slot) -> str:
+    """Like ``format_rule``, for a value that is already masked."""
     value = "(removed)" if rule.remove else format_value(masked_value)
     source = f" in {rule.data_source}" if rule.data_source else ""
     expiry = f" until {format_time(rule.expires_at)}" if rule.expires_at else ""

@@ -330,7 +330,7 @@ class PastRuns:
         if len(found) != 1:
             where = "" if environment is None else f" of environment {environment}"
             what = f"several runs begin with {name[:60]!r}" if found else f"no run {name[:60]!r}{where} is remembered"
-            raise SettingsError(what, way_out="`configdb-sync runs` lists them")
+            raise SettingsError(what, way_out="`configdb-sync history list` lists them")
         return found[0]
 
     def nodes_of(self, run: str) -> list[RunNode]:

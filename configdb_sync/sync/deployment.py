@@ -113,7 +113,7 @@ def stage_lines(report: Report, result: DeploymentResult) -> Iterator[str]:
     for problem in report.problems[:SHOWN_PROBLEMS]:
         yield one_line(str(problem), LONGEST)
     if len(report.problems) > SHOWN_PROBLEMS:
-        yield f"... and {len(report.problems) - SHOWN_PROBLEMS} more: configdb-sync runs {report.run}"
+        yield f"... and {len(report.problems) - SHOWN_PROBLEMS} more: configdb-sync history show {report.run}"
     if report.not_attempted:
         yield f"not worked on: {one_line(format_names(report.not_attempted), LONGEST)}"
     if report.exit is Exit.OK and len(skipped) == len(report.nodes):
@@ -154,4 +154,4 @@ def _what_to_do(report: Report) -> str:
         Exit.OUT_OF_TIME: "the time limit was reached: the next attempt continues with the remaining nodes",
         Exit.CHANGED: "something changed after the plan was made: look at `configdb-sync plan` again",
     }.get(report.exit, f"nodes {failed} have problems: fix what the lines above name, and deploy again")
-    return f"{way} (full report: configdb-sync runs {report.run})"
+    return f"{way} (full report: configdb-sync history show {report.run})"

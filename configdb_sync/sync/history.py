@@ -9,7 +9,7 @@ from typing import Protocol
 from configdb_sync.configdb import changes
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.model import ChangeAuthor, ChangeObserver, DocumentAddress, DocumentEdit, DocumentVersion
-from configdb_sync.errors import MissingError, UnknownNameError, UnsupportedError
+from configdb_sync.errors import UnknownNameError, UnsupportedError
 from configdb_sync.jsonvalues import Json, document_digest
 from configdb_sync.names import RECORDS
 from configdb_sync.store.versions import BY_OTHERS, DocumentKey, VersionStore, is_by_others, time_text
@@ -23,9 +23,6 @@ class Histories(Protocol):
 
     def version(self, place: DocumentAddress, kind: str, number: int) -> dict[str, Json]:
         """Return a document as it was in one version; ``MissingError`` if that isn't kept."""
-
-    def revert(self, place: DocumentAddress, kind: str, number: int) -> DocumentEdit:
-        """Make a document what it was in one version, 0 is ``{}``; ``MissingError`` if that isn't kept."""
 
 
 @dataclass(frozen=True)
@@ -41,17 +38,6 @@ class ServersHistories:
     def version(self, place: DocumentAddress, kind: str, number: int) -> dict[str, Json]:
         """As ``Histories``."""
         return self.client.version(place.env, place.levels, place.definition, kind, number)
-
-    def revert(self, place: DocumentAddress, kind: str, number: int) -> DocumentEdit:
-        """As ``Histories``."""
-        if number == 0:
-            return changes.write(self.client, place, kind, {})
-        before = changes.read(self.client, place, kind)
-        try:
-            self.client.revert(place.env, place.levels, place.definition, kind, number)
-        except MissingError as error:
-            raise _not_kept(place, kind, number, error.request_id) from None
-        return DocumentEdit(place, kind, before, changes.read(self.client, place, kind))
 
 
 @dataclass(frozen=True)
@@ -76,12 +62,6 @@ class OwnHistories:
         kept = self.store.content(document_key(self.client.base, place, kind), number)
         return present if kept is None else kept
 
-    def revert(self, place: DocumentAddress, kind: str, number: int) -> DocumentEdit:
-        """As ``Histories``."""
-        document = self.version(place, kind, number) if number else {}
-        reason = f"revert to version {number}" if number else None
-        return changes.write(self.client, place, kind, document, reason=reason)
-
     def _look(self, place: DocumentAddress, kind: str) -> tuple[list[DocumentVersion], dict[str, Json]]:
         """Return the versions and the present document, which is the newest of them."""
         if place.data_source == RECORDS:
@@ -91,11 +71,10 @@ class OwnHistories:
         return with_present(kept, document_digest(present), self.store.now()), present
 
 
-def _not_kept(place: DocumentAddress, kind: str, number: int, request_id: str | None = None) -> UnknownNameError:
+def _not_kept(place: DocumentAddress, kind: str, number: int) -> UnknownNameError:
     return UnknownNameError(
         f"version {number} of the {kind} of {place.data_source} at {place.level_text} isn't kept",
-        way_out="`configdb-sync history` lists the versions that are",
-        request_id=request_id,
+        way_out="`configdb-sync history list --data-source NAME` lists the versions that are",
     )
 
 

@@ -30,7 +30,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: The last run on environment {{ $labels.environment }} failed
-          description: "`configdb-sync runs last` shows why."
+          description: "`configdb-sync history list` names the run, and `history show ID` shows why."
       - alert: ConfigDBSyncNodesFailed
         expr: max by (environment, tenant) (configdb_sync_nodes_failed) > 0
         for: 30m

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
+from datetime import datetime
 from typing import Any
 
 from configdb_sync.errors import ProductError
@@ -263,26 +264,19 @@ def removal_lines(
         yield from (f"  {problem}" for problem in problems)
 
 
-def runs_lines(runs: Sequence[PastRun], environment: int | None) -> Iterator[str]:
-    """Yield a line for each run, newest first: of an environment, or of all if it is None."""
-    if not runs:
-        yield (
-            "No run is remembered yet."
-            if environment is None
-            else f"No run of environment {environment} is remembered."
-        )
-    for run in runs:
-        yield (
-            f"{run.identity[:12]}  {_time(run)}  env {run.environment}  {_kind(run):<9}  {run.outcome:<11}"
-            f"  {_counts(run)}  {one_line(run.author, 40)}"
-        )
+def format_run(run: PastRun) -> str:
+    """Return a run's line in the history."""
+    return (
+        f"{run.identity[:12]}  {format_log_time(run.started)}  env {run.environment}  {_kind(run):<9}  {run.outcome:<11}"
+        f"  {_counts(run)}  {one_line(run.author, 40)}"
+    )
 
 
 def run_lines(run: PastRun, nodes: Sequence[RunNode], report: Mapping[str, Any] | None) -> Iterator[str]:
     """Yield the lines about one run: who and where, then its report, else the nodes that it was done with."""
     yield f"Run {run.identity}: {run.outcome}"
     yield (
-        f"  {_kind(run)} of environment {run.environment}, {one_line(run.place)}, begun {_time(run)} by"
+        f"  {_kind(run)} of environment {run.environment}, {one_line(run.place)}, begun {format_log_time(run.started)} by"
         f" {one_line(run.author)} on {one_line(run.host)} (process {run.pid})"
     )
     if run.digest:
@@ -296,8 +290,9 @@ def run_lines(run: PastRun, nodes: Sequence[RunNode], report: Mapping[str, Any] 
         yield f"  node {one_line(node.node)}: {node.outcome}, {node.uploads} uploaded, {node.writes} written"
 
 
-def _time(run: PastRun) -> str:
-    return run.started.strftime("%Y-%m-%d %H:%M:%S")
+def format_log_time(time: datetime) -> str:
+    """Return the time of a history entry."""
+    return time.strftime("%Y-%m-%d %H:%M:%S")
 
 
 def _kind(run: PastRun) -> str:

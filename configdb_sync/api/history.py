@@ -1,0 +1,206 @@
+"""``Environment.history`` and ``Workspace.history``: runs and changes in one log, and undo (U14, U17)."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import closing, contextmanager
+from dataclasses import dataclass, field, replace
+from datetime import timedelta
+
+from configdb_sync.api.arguments import Level, parse_level
+from configdb_sync.api.override_manager import open_manager
+from configdb_sync.api.session import Session
+from configdb_sync.configdb.model import OVERRIDES, VALUES, DocumentAddress, DocumentVersion
+from configdb_sync.errors import ProductError, SettingsError
+from configdb_sync.history.entries import (
+    ChangeDetails,
+    ChangeEntry,
+    Log,
+    RunDetails,
+    get_time,
+    merge_entries,
+    read_details,
+)
+from configdb_sync.history.undo import NoSuchEntryError, find_change, undo_change
+from configdb_sync.history.versions import DocumentVersions, VersionDiff
+from configdb_sync.http.session import RetryPolicy
+from configdb_sync.names import NAME_LIMIT
+from configdb_sync.overrides.expiry import parse_duration
+from configdb_sync.overrides.raw_documents import RawDocuments, RawResult, check_not_records
+from configdb_sync.overrides.storage import OverrideStorage
+from configdb_sync.store.runs import PastRuns
+from configdb_sync.sync.history import histories
+
+LAST = "last"
+_DEFAULT_LIMIT = 20
+_NO_LIMIT = 1_000_000
+_NUMBER = re.compile(r"[0-9]{1,7}")  # Run IDs are listed with eight digits.
+_NO_RETRIES = RetryPolicy(attempts=1)
+
+
+@dataclass(frozen=True)
+class History:
+    """The runs and changes of one environment, or of all if ``environment_id`` is None.
+
+    An entry's ID is a change's number, the beginning of a run's ID, or ``"last"``. Changes are numbered per
+    environment: ``get_default_id`` returns the environment that such a number refers to.
+    """
+
+    environment_id: int | None
+    session: Session = field(repr=False)
+    get_default_id: Callable[[], int] = field(repr=False)
+
+    def list(self, *, limit: int | None = None, since: str | timedelta | None = None) -> Log:
+        """Return the newest entries: 20 by default, or all within ``since``. Runs do not need ConfigDB."""
+        if limit is not None and limit < 1:
+            raise SettingsError(f"the limit {limit} is not positive", way_out="give 1 or more")
+        span = parse_duration(since, "--since") if isinstance(since, str) else since
+        start = None if span is None else self.session.clock.now() - span
+        limit = limit or (_DEFAULT_LIMIT if start is None else _NO_LIMIT)
+        selected_id = self.session.settings.env if self.environment_id is None else self.environment_id
+        with self._open_runs() as past_runs:
+            runs = past_runs.newest(selected_id, limit, since=start)
+            # An environment's plugin settings may name another ConfigDB, so those with runs count too.
+            environment_ids = (
+                set(filter(past_runs.last_done, past_runs.environments())) if selected_id is None else {selected_id}
+            )
+        logs, errors = [], []
+        try:
+            if selected_id is None:
+                with self.session.client(policy=_NO_RETRIES) as client:
+                    environment_ids.update(stored.id for stored in client.environments() if stored.id > 0)
+        except ProductError as error:
+            errors.append(error)
+        for environment_id in sorted(environment_ids):
+            try:
+                logs.append(self._read_changes(environment_id))
+            except ProductError as error:
+                errors.append(error)
+        entries = [entry for entry in merge_entries(runs, *logs) if start is None or get_time(entry) >= start]
+        return Log(entries[:limit], errors)
+
+    def show(self, entry_id: str | int = LAST) -> RunDetails | ChangeDetails:
+        """Return one entry. A run does not need ConfigDB. Raises ``SettingsError`` if there is no such entry."""
+        if _NUMBER.fullmatch(str(entry_id)):
+            return self._show_change(self.get_default_id(), int(entry_id))
+        if entry_id != LAST:
+            return self._show_run(str(entry_id))
+        log = self.list(limit=1)
+        if not log.entries:
+            raise (
+                log.errors[0]
+                if log.errors
+                else NoSuchEntryError("the history is empty", way_out="check --env and --state")
+            )
+        entry = log.entries[0]
+        if isinstance(entry, ChangeEntry):
+            return self._show_change(entry.environment_id, entry.change.revision)
+        return replace(self._show_run(entry.identity), errors=log.errors)
+
+    def undo(self, entry_id: str | int = LAST, *, reason: str | None = None, dry_run: bool = False) -> RawResult:
+        """Reverse a change, as a new entry. ``"last"`` skips runs. Rules get their reason, author and expiry back.
+
+        Raises ``UndoConflictError`` if its rules or keys have changed since, another ``SettingsError`` for a run or an
+        unknown ID, ``BusyError`` and ``ConfigDBError``.
+        """
+        hint = "a run cannot be undone: undo the change that it applied, and sync again"
+        revision = _parse_number(entry_id, "change", f"{hint}; see `configdb-sync history list`")
+        environment_id = self.get_default_id()
+        session = self.session.for_environment(environment_id)
+        with open_manager(session, environment_id, lock=not dry_run) as manager:
+            versions = histories(manager.storage.client, session.versions)
+            return undo_change(RawDocuments(manager), versions, revision, reason=reason, dry_run=dry_run)
+
+    def document(self, data_source: str, *, level: Level = None, values: bool = False) -> DocumentHistory:
+        """Return the versions of a data source's overrides, or of its values. They include other tools' writes."""
+        check_not_records(data_source)
+        environment_id = self.get_default_id()
+        session = self.session.for_environment(environment_id)
+        return DocumentHistory(environment_id, session, data_source, level, VALUES if values else OVERRIDES)
+
+    @contextmanager
+    def _open_runs(self) -> Iterator[PastRuns]:
+        with closing(self.session.records()) as database:
+            yield PastRuns(database, self.session.clock)
+
+    def _read_changes(self, environment_id: int) -> Sequence[ChangeEntry]:
+        session = self.session.for_environment(environment_id)
+        with session.client(policy=_NO_RETRIES) as client:
+            rule_set = OverrideStorage.open(client, environment_id).read_rules()
+        masker = rule_set.extend_masker(session.masker)
+        return [ChangeEntry.from_change(environment_id, change, masker) for change in reversed(rule_set.history)]
+
+    def _show_run(self, run_id: str) -> RunDetails:
+        with self._open_runs() as past_runs:
+            run = past_runs.find(run_id)
+            if self.environment_id not in {None, run.environment}:
+                raise NoSuchEntryError(
+                    f"run {run.identity} is of environment {run.environment}, not {self.environment_id}",
+                    way_out="omit --env",
+                )
+            return RunDetails(run, past_runs.nodes_of(run.identity), past_runs.report_of(run.identity))
+
+    def _show_change(self, environment_id: int, revision: int) -> ChangeDetails:
+        session = self.session.for_environment(environment_id)
+        with open_manager(session, environment_id) as manager:
+            rule_set = manager.read_rules()
+            change, masker = find_change(rule_set, revision), rule_set.extend_masker(manager.masker)
+            return read_details(
+                RawDocuments(manager), histories(manager.storage.client, session.versions), change, masker
+            )
+
+
+@dataclass(frozen=True)
+class DocumentHistory:
+    """The versions of one raw document. A version is a number or ``"last"``; version 0 is the empty document.
+
+    The methods raise ``NoSuchEntryError`` for a version that is not kept. Those that write make a history entry, and
+    never turn a block that a rule rendered into a raw override.
+    """
+
+    environment_id: int
+    session: Session = field(repr=False)
+    data_source: str
+    level: Level
+    kind: str
+
+    def list(self) -> tuple[DocumentAddress, Sequence[DocumentVersion]]:
+        """Return the document's resolved address, and its versions, the newest first."""
+        with self._open() as document:
+            return document.address, document.versions
+
+    def diff(self, old: int | None = None, new: str | int = LAST) -> VersionDiff:
+        """Return the masked differences between two versions. ``old`` defaults to the one before ``new``."""
+        with self._open() as document:
+            return document.compare(old, _parse_number(new, "version"))
+
+    def undo(self, version: str | int = LAST, *, reason: str | None = None, dry_run: bool = False) -> RawResult:
+        """Reverse what one version changed. Raises ``UndoConflictError`` if a later one changed the same keys."""
+        with self._open(lock=not dry_run) as document:
+            return document.undo(_parse_number(version, "version"), reason=reason, dry_run=dry_run)
+
+    def restore(self, version: int, *, reason: str | None = None, dry_run: bool = False) -> RawResult:
+        """Go back to a version, discarding all later changes of the document."""
+        with self._open(lock=not dry_run) as document:
+            return document.restore(version, reason=reason, dry_run=dry_run)
+
+    @contextmanager
+    def _open(self, *, lock: bool = False) -> Iterator[DocumentVersions]:
+        with open_manager(self.session, self.environment_id, lock=lock) as manager:
+            documents = RawDocuments(manager)
+            # A node that has been forgotten still has versions.
+            address = documents.locate(
+                documents.resolve_levels(parse_level(self.level), allow_new=True), self.data_source
+            )
+            yield DocumentVersions(
+                documents, histories(manager.storage.client, self.session.versions), address, self.kind
+            )
+
+
+def _parse_number(entry_id: str | int, noun: str, hint: str = "give its number, or `last`") -> int | None:
+    if entry_id == LAST:
+        return None
+    if not _NUMBER.fullmatch(str(entry_id)):
+        raise SettingsError(f"{str(entry_id)[:NAME_LIMIT]!r} is not the number of a {noun}", way_out=hint)
+    return int(entry_id)

@@ -1,0 +1,1 @@
+"""Undo changes, and compare or restore the versions of raw documents (U17)."""

@@ -1,0 +1,96 @@
+"""The entries of the log: runs from the master's database, and changes from ConfigDB (U14, U17)."""
+
+from __future__ import annotations
+
+import heapq
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from datetime import datetime
+from typing import Any, TypeAlias
+
+from configdb_sync.errors import ProductError
+from configdb_sync.history.undo import group_blocks, read_blocks
+from configdb_sync.jsonvalues import ABSENT
+from configdb_sync.masking import Masker
+from configdb_sync.overrides.raw_documents import RawDocuments
+from configdb_sync.overrides.rules import BlockChange, Change, Rule
+from configdb_sync.store.runs import PastRun, RunNode
+from configdb_sync.sync import diff
+from configdb_sync.sync.history import Histories
+
+
+@dataclass(frozen=True)
+class ChangeEntry:
+    """A change of an environment. The values of its rules are masked."""
+
+    environment_id: int
+    change: Change
+
+    @classmethod
+    def from_change(cls, environment_id: int, change: Change, masker: Masker) -> ChangeEntry:
+        """Return the entry for a stored change."""
+
+        def mask(rules: Iterable[Rule]) -> tuple[Rule, ...]:
+            return tuple(replace(rule, value=masker.shown(rule.key, rule.value)) for rule in rules)
+
+        return cls(environment_id, replace(change, added=mask(change.added), removed=mask(change.removed)))
+
+
+Entry: TypeAlias = PastRun | ChangeEntry
+
+
+@dataclass(frozen=True)
+class Log:
+    """Runs and changes, the newest first. ``errors`` says why changes are missing, if any are."""
+
+    entries: Sequence[Entry]
+    errors: Sequence[ProductError] = ()
+
+
+@dataclass(frozen=True)
+class RunDetails:
+    """A run with what it did on each node.
+
+    Attributes:
+        report: Its report as ``json``, ``text`` and ``markdown``, or None if it left none.
+        errors: If the last entry was requested, why a later change may be missing.
+    """
+
+    run: PastRun
+    nodes: Sequence[RunNode]
+    report: Mapping[str, Any] | None = field(repr=False)
+    errors: Sequence[ProductError] = ()
+
+
+@dataclass(frozen=True)
+class ChangeDetails(ChangeEntry):
+    """A change with the masked differences of each raw block, or None where its versions are no longer kept."""
+
+    differences: Mapping[BlockChange, Sequence[diff.LeafChange] | None]
+
+
+def get_time(entry: Entry) -> datetime:
+    """Return when a run started or a change was made."""
+    return entry.started if isinstance(entry, PastRun) else entry.change.time
+
+
+def merge_entries(*logs: Iterable[Entry]) -> list[Entry]:
+    """Merge logs that are ordered newest first. Each keeps its own order, even if a clock was wrong."""
+    return list(heapq.merge(*logs, key=get_time, reverse=True))
+
+
+def read_details(documents: RawDocuments, histories: Histories, change: Change, masker: Masker) -> ChangeDetails:
+    """Look up what a change did to raw documents. Raises ``ConfigDBError``."""
+    storage = documents.manager.storage
+    differences: dict[BlockChange, Sequence[diff.LeafChange] | None] = dict.fromkeys(change.blocks)
+    readable = [block for block in change.blocks if block.data_source in storage.definitions]
+    for (address, kind), blocks in group_blocks(documents, readable).items():
+        before = read_blocks(histories, address, kind, {block.key: block.before for block in blocks})
+        after = read_blocks(histories, address, kind, {block.key: block.after for block in blocks})
+        for block in blocks:
+            key = block.key
+            if key in before and key in after:
+                old, new = ({} if side[key] is ABSENT else {key: side[key]} for side in (before, after))
+                differences[block] = diff.changes(old, new, masker)
+    entry = ChangeEntry.from_change(storage.environment_id, change, masker)
+    return ChangeDetails(entry.environment_id, entry.change, differences)

@@ -1,0 +1,149 @@
+"""Reverse one history entry, as a new entry (U17)."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import replace
+from functools import partial
+
+from configdb_sync.configdb.model import DocumentAddress
+from configdb_sync.errors import SettingsError
+from configdb_sync.inventory.keys import replace_value
+from configdb_sync.jsonvalues import ABSENT, Document, Json, Slot
+from configdb_sync.overrides.expiry import format_time
+from configdb_sync.overrides.ledger import compute_digest
+from configdb_sync.overrides.manager import ChangeRequest
+from configdb_sync.overrides.raw_documents import RawDocuments, RawEdit, RawResult
+from configdb_sync.overrides.rules import BlockChange, Change, Rule, RuleSet
+from configdb_sync.sync.history import Histories
+
+_LIST_HINT = "`configdb-sync history list` shows the history"
+_ABSENT_DIGEST = compute_digest(ABSENT)
+
+
+class NoSuchEntryError(SettingsError):
+    """The history does not have the change or version, or no longer keeps it."""
+
+
+class UndoConflictError(SettingsError):
+    """What an entry changed has been changed again since."""
+
+
+def find_change(rule_set: RuleSet, revision: int | None) -> Change:
+    """Return a change by its number, or the last one for None. Raises ``NoSuchEntryError``."""
+    for change in reversed(rule_set.history):
+        if revision in {None, change.revision}:
+            return change
+    if revision is None:
+        raise NoSuchEntryError(
+            "no change has been recorded", way_out=f"{_LIST_HINT}, with --data-source that of a document"
+        )
+    problem = "is no longer kept" if 0 < revision <= rule_set.revision else "does not exist"
+    raise NoSuchEntryError(f"change {revision} {problem}", way_out=_LIST_HINT)
+
+
+def undo_change(
+    documents: RawDocuments, histories: Histories, revision: int | None, *, reason: str | None, dry_run: bool
+) -> RawResult:
+    """Reverse a change, or the last one for None. Restored rules keep their reason, author and expiry.
+
+    Raises ``NoSuchEntryError``, ``UndoConflictError`` and what ``RawDocuments.write`` raises.
+    """
+    manager = documents.manager
+    rule_set = manager.read_rules()
+    change = find_change(rule_set, revision)
+    request = ChangeRequest(f"undo {change.revision}", partial(_reverse_rules, change), reason)
+    if change.blocks:
+        edits = _reverse_blocks(documents, histories, rule_set, change)
+        result = documents.write(edits, request, dry_run=dry_run)
+        if result.change is None:
+            raise _build_conflict(rule_set, change, change.blocks[0])
+    else:
+        result = RawResult(**vars(manager.change(request, dry_run=dry_run)))
+    notes = [
+        f"Warning: {rule} expired at {format_time(rule.expires_at)}, so restoring it has no effect."
+        for rule in change.removed
+        if rule.expires_at and rule.is_expired(manager.now)
+    ]
+    return replace(result, notes=(*result.notes, *notes))
+
+
+def group_blocks(
+    documents: RawDocuments, blocks: Iterable[BlockChange]
+) -> dict[tuple[DocumentAddress, str], list[BlockChange]]:
+    """Return changed blocks by the address and kind of their document."""
+    groups = defaultdict(list)
+    for block in blocks:
+        groups[documents.locate(block.levels, block.data_source), block.kind].append(block)
+    return groups
+
+
+def read_blocks(histories: Histories, address: DocumentAddress, kind: str, digests: dict[str, str]) -> dict[str, Slot]:
+    """Find blocks in a document's versions, given their digests by key. Those that are no longer kept are omitted."""
+    blocks: dict[str, Slot] = {key: ABSENT for key, digest in digests.items() if digest == _ABSENT_DIGEST}
+    versions = _iter_versions(histories, address, kind)
+    while (missing := digests.keys() - blocks.keys()) and (document := next(versions, None)) is not None:
+        blocks |= {key: document[key] for key in missing if compute_digest(document.get(key, ABSENT)) == digests[key]}
+    return blocks
+
+
+def restore_blocks(
+    changed: Sequence[BlockChange],
+    originals: dict[str, Slot],
+    build_conflict: Callable[[BlockChange], UndoConflictError],
+    document: Json,
+) -> Json:
+    """Return a document with the original blocks instead of the changed ones.
+
+    A block that is already restored is no conflict, so that an interrupted undo can be repeated.
+    """
+    for block in changed:
+        if compute_digest(document.get(block.key, ABSENT)) not in {block.before, block.after}:
+            raise build_conflict(block)
+        document = replace_value(document, (block.key,), originals[block.key])
+    return document
+
+
+def _iter_versions(histories: Histories, address: DocumentAddress, kind: str) -> Iterator[Document]:
+    for version in histories.history(address, kind):
+        yield histories.version(address, kind, version.number)
+
+
+def _reverse_rules(change: Change, current: RuleSet) -> list[Rule]:
+    actual = {rule.id: rule for rule in current.rules}
+    expected = {rule.id: rule for rule in change.added}
+    for rule in (*change.added, *change.removed):
+        if actual.get(rule.id) != expected.get(rule.id):
+            raise _build_conflict(current, change, rule)
+    return [*(rule for rule in current.rules if rule.id not in expected), *change.removed]
+
+
+def _reverse_blocks(documents: RawDocuments, histories: Histories, rule_set: RuleSet, change: Change) -> list[RawEdit]:
+    edits = []
+    for (address, kind), blocks in group_blocks(documents, change.blocks).items():
+        originals = read_blocks(histories, address, kind, {block.key: block.before for block in blocks})
+        for block in blocks:
+            if block.key not in originals:
+                raise NoSuchEntryError(
+                    f"change {change.revision} cannot be undone: the earlier value of {block} is no longer kept",
+                    way_out="set it again; with tuning-box, only the master that made a change has its versions",
+                )
+        update = partial(restore_blocks, blocks, originals, partial(_build_conflict, rule_set, change))
+        edits.append(RawEdit(address, kind, update, tuple(originals)))
+    return edits
+
+
+def _build_conflict(rule_set: RuleSet, change: Change, subject: Rule | BlockChange) -> UndoConflictError:
+    prefix = f"change {change.revision} cannot be undone: {subject} was changed again by"
+    for later in reversed(rule_set.history):
+        ids = {*(rule.id for rule in (*later.added, *later.removed)), *(block.id for block in later.blocks)}
+        if later.revision > change.revision and subject.id in ids:
+            return UndoConflictError(
+                f"{prefix} change {later.revision} ({later.action} by {later.author})",
+                way_out=f"see `configdb-sync history show {later.revision}`, and undo that first",
+            )
+    return UndoConflictError(
+        f"{prefix} a sync or another tool",
+        way_out="`configdb-sync history list --data-source NAME --level LEVEL` shows a document's versions",
+    )

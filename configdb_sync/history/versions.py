@@ -1,0 +1,139 @@
+"""The versions of one raw document, whoever wrote them (U17)."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field, replace
+from functools import cached_property, partial
+
+from configdb_sync.configdb.model import OVERRIDES, DocumentAddress, DocumentEdit, DocumentVersion
+from configdb_sync.errors import SettingsError
+from configdb_sync.hiera.keys import format_key
+from configdb_sync.history.undo import NoSuchEntryError, UndoConflictError, restore_blocks
+from configdb_sync.jsonvalues import ABSENT, Json, same
+from configdb_sync.overrides.raw_documents import RawDocuments, RawEdit, RawResult, build_request, describe_blocks
+from configdb_sync.overrides.rules import BlockChange, RuleSet
+from configdb_sync.overrides.storage import RENDER_COMMENT
+from configdb_sync.sync import diff
+from configdb_sync.sync.history import Histories
+
+
+@dataclass(frozen=True)
+class VersionDiff:
+    """The masked differences between two versions of a document."""
+
+    address: DocumentAddress
+    kind: str
+    old: int
+    new: int
+    changes: tuple[diff.LeafChange, ...]
+
+
+@dataclass(frozen=True)
+class DocumentVersions:
+    """The versions of a document. Version 0 is the empty document, and None stands for the newest.
+
+    The methods raise ``NoSuchEntryError`` for a version that is not kept, and ``ConfigDBError``.
+    """
+
+    documents: RawDocuments
+    histories: Histories
+    address: DocumentAddress
+    kind: str
+    _contents: dict[int, dict[str, Json]] = field(default_factory=lambda: {0: {}}, repr=False)
+
+    @cached_property
+    def versions(self) -> list[DocumentVersion]:
+        """The versions that are kept, the newest first."""
+        return self.histories.history(self.address, self.kind)
+
+    @cached_property
+    def _rule_set(self) -> RuleSet:
+        return self.documents.manager.read_rules()
+
+    def compare(self, old: int | None, new: int | None) -> VersionDiff:
+        """Return the differences between two versions. ``old`` defaults to the one that is kept before ``new``."""
+        new = self._find(new).number
+        if old is None:
+            old = next((version.number for version in self.versions if version.number < new), 0)
+        masker = self._rule_set.extend_masker(self.documents.manager.masker)
+        return VersionDiff(self.address, self.kind, old, new, diff.changes(self._read(old), self._read(new), masker))
+
+    def restore(self, number: int, *, reason: str | None, dry_run: bool) -> RawResult:
+        """Write a version's content as a new version, except for the blocks that rules had rendered in it."""
+        content = self._read_raw(number)
+        request = build_request("restore", reason or f"revert to version {number}")
+        result = self.documents.write([RawEdit(self.address, self.kind, lambda _: content)], request, dry_run=dry_run)
+        notes = [
+            f"{format_key([key])} is not restored: override rules manage it."
+            for key in self._read(number)
+            if key not in content
+        ]
+        return replace(result, notes=(*result.notes, *notes))
+
+    def undo(self, number: int | None, *, reason: str | None, dry_run: bool) -> RawResult:
+        """Reverse what one version changed. Raises ``UndoConflictError`` if a later one changed the same keys."""
+        version = self._find(number)
+        before, after = self._read_raw(version.number - 1), self._read_raw(version.number)
+        blocks = describe_blocks(DocumentEdit(self.address, self.kind, before, after))
+        if version.comment == RENDER_COMMENT or not blocks:
+            raise SettingsError(
+                f"version {version.number} changed only what override rules manage",
+                way_out="undo the change of rules, which `configdb-sync history list` shows, or use --to VERSION",
+            )
+        originals = {block.key: before.get(block.key, ABSENT) for block in blocks}
+        update = partial(restore_blocks, blocks, originals, partial(self._build_conflict, version.number))
+        request = build_request("restore", reason or f"undo version {version.number}")
+        return self.documents.write([RawEdit(self.address, self.kind, update)], request, dry_run=dry_run)
+
+    def _find(self, number: int | None) -> DocumentVersion:
+        for version in self.versions:
+            if number in {None, version.number}:
+                return version
+        problem = "no versions" if number is None else f"no version {number}"
+        raise NoSuchEntryError(
+            f"the {self.kind} of {self.address.data_source} at {self.address.level_text} have {problem}",
+            way_out=f"kept: {', '.join(str(version.number) for version in self.versions) or 'none'}",
+        )
+
+    def _read(self, number: int) -> dict[str, Json]:
+        if number not in self._contents:
+            self._contents[number] = self.histories.version(self.address, self.kind, self._find(number).number)
+        return self._contents[number]
+
+    def _read_raw(self, number: int) -> dict[str, Json]:
+        document = self._read(number)
+        if self.kind != OVERRIDES or not self.address.innermost:
+            return document
+        raw, rendered = self.documents.read(self.address, self.kind)
+        return {
+            key: block
+            for key, block in document.items()
+            if same(block, raw.get(key, ABSENT))
+            or not (same(block, rendered.get(key, ABSENT)) or self._was_rendered(number, key))
+        }
+
+    def _was_rendered(self, number: int, key: str) -> bool:
+        """Return whether a version's block came from rules. The ledger knows only the current blocks."""
+        origin = self._find_origin(number, key)
+        if origin is not None and (origin.run or self.documents.manager.storage.client.keeps_versions):
+            return origin.comment == RENDER_COMMENT
+        # The write is no longer kept, or may be another master's on tuning-box. Err towards not freezing a rule.
+        past_rules = (rule for change in self._rule_set.history for rule in change.removed)
+        return any(rule.key[0] == key for rule in (*self._rule_set.rules, *past_rules))
+
+    def _find_origin(self, number: int, key: str) -> DocumentVersion | None:
+        """Return the version that gave a key the value it has in version ``number``, or None if that is not known."""
+        kept = {0, *(version.number for version in self.versions)}
+        while number - 1 in kept:
+            if not same(self._read(number - 1).get(key, ABSENT), self._read(number).get(key, ABSENT)):
+                return self._find(number)
+            number -= 1
+        return None
+
+    def _build_conflict(self, number: int, block: BlockChange) -> UndoConflictError:
+        origin = self._find_origin(self.versions[0].number, block.key)
+        later = f"version {origin.number}" if origin and origin.number > number else "another writer"
+        return UndoConflictError(
+            f"version {number} cannot be undone: {format_key([block.key])} was changed again by {later}",
+            way_out="undo that first, or restore a whole version with --to",
+        )
