@@ -206,9 +206,9 @@ def env_option(
     return what_option("--env", name, type=kind, required=required, multiple=several, metavar="N", help=text)
 
 
-def format_option(*forms: str, short: bool = True) -> Callable[[F], F]:
-    """Return the option of the output format; the first is the default. ``short``: also as ``-f``."""
-    names = ("--format", *(("-f",) if short else ()), "form")
+def format_option(*forms: str) -> Callable[[F], F]:
+    """Return the option of the output format; the first is the default."""
+    names = ("--format", "-f", "form")
     return click.option(*names, type=click.Choice(forms), default=forms[0], show_default=True, help="Output format.")
 
 

@@ -93,7 +93,7 @@ def _with_file(command: Callable[..., Exit]) -> Callable[..., Exit]:
 @new_key_option
 @new_node_option
 @change_type_option
-@format_option("text", "json", short=False)
+@format_option("text", "json")
 def apply_overrides(
     env: Environment, *, file: OverridesFile, dry_run: bool, exit_code: bool, form: str, **options: Any
 ) -> Exit:

@@ -63,6 +63,7 @@ def show_wrapped(lines: Iterable[str]) -> None:
 def format_result(result: ChangeResult) -> Iterator[str]:
     """Yield lines about the rules that change, the values that change with them, and the warnings."""
     added = set(result.change.added if result.change else ())
+    added_ids = {rule.id for rule in added}
     removed = list(result.change.removed if result.change else ())
     for status in result.statuses:
         rule = status.override
@@ -71,6 +72,8 @@ def format_result(result: ChangeResult) -> Iterator[str]:
             continue
         yield f"{'Set' if rule in added else 'Unchanged:'} {format_rule(rule, result.masker)}"
         for old_rule in list(filter(rule.replaces, removed)) if rule in added else ():
+            if old_rule.id != rule.id and old_rule.id in added_ids:
+                continue  # The same change sets a new temporary rule, and that is what replaces it.
             removed.remove(old_rule)
             yield f"  replaces {format_rule(old_rule, result.masker)}"
             if old_rule.manager != rule.manager:

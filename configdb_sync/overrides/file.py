@@ -206,7 +206,7 @@ def _convert_dates(entries: Json) -> None:
 
 
 def _iter_spellings(text: str) -> Iterator[tuple[int, str]]:
-    def get_child(mapping: yaml.MappingNode, name: str) -> Json:
+    def get_child(mapping: Json, name: str) -> Json:
         yaml.constructor.SafeConstructor().flatten_mapping(mapping)  # Resolves `<<`.
         return {key.value: child for key, child in mapping.value}.get(name)
 

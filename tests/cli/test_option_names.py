@@ -61,4 +61,4 @@ def test_a_short_name_stands_for_one_long_name() -> None:
 
 def test_every_format_has_its_short_name() -> None:
     lacking = [path for path, one in OPTIONS if "--format" in one.opts and "-f" not in one.opts]
-    assert lacking == ["overrides apply"]
+    assert lacking == []

@@ -275,3 +275,11 @@ def test_a_scalar_replaces_a_string_as_it_was_written(cloud: Cloud) -> None:
         cloud.env.overrides.apply(path)
         assert read_rules(cloud)[0].value == text
         assert cloud.env.overrides.apply(path).change is None
+
+
+@sqlite_only
+def test_each_rule_is_shown_with_the_one_it_replaces(cloud: Cloud) -> None:
+    entries = (WORKERS, f"{WORKERS}, until: 2027-03-01")
+    cloud.env.overrides.apply(write_file(cloud, *entries))
+    output = cloud.cli("override", "apply", write_file(cloud, *entries, name="b")).out
+    assert [section.count("replaces") for section in output.split("Set ")[1:]] == [1, 1]
