@@ -15,8 +15,17 @@ import click
 from configdb_sync.cli import completion
 from configdb_sync.cli.help import CommandGroup
 from configdb_sync.cli.listing import ListOutput, list_options
-from configdb_sync.cli.options import BUS, CONNECTION, NAILGUN, node_names, read_text, what_option, with_environment
+from configdb_sync.cli.options import BUS, NAILGUN, node_names, read_text, what_option, with_environment
 from configdb_sync.cli.override_file import apply_overrides, export_overrides
+from configdb_sync.cli.override_options import (
+    CHANGE_SETTINGS,
+    READ_SETTINGS,
+    change_type_option,
+    dry_run_option,
+    new_key_option,
+    new_node_option,
+    reason_option,
+)
 from configdb_sync.errors import SettingsError
 from configdb_sync.exits import Exit
 from configdb_sync.hiera.keys import KeyPath, format_key
@@ -29,8 +38,6 @@ if TYPE_CHECKING:
     from configdb_sync.overrides.results import ChangeResult
     from configdb_sync.overrides.validation import Untyped
 
-_READ_SETTINGS = (*CONNECTION, "levels", "data_sources")
-_CHANGE_SETTINGS = (*_READ_SETTINGS, "tenant", "wait")
 _SYNC_SETTINGS = ("writable", "parallel", "unsafe_share", "time_limit", "keep_runs", *NAILGUN, *BUS)
 
 _node_option = what_option(
@@ -47,8 +54,6 @@ _role_option = what_option(
     callback=lambda _context, _option, roles: roles or None,
     help="The nodes with this role; may be repeated.",
 )
-_reason_option = click.option("--reason", metavar="TEXT", help="Why the change is made.")
-_dry_run_option = click.option("--dry-run", is_flag=True, help="Show what would change, and change nothing.")
 
 
 @click.group("override", cls=CommandGroup)
@@ -63,12 +68,12 @@ override.add_command(apply_overrides)
 def _with_change_options(change_rules: Callable[..., ChangeResult]) -> Callable[..., Exit]:
     """Add the options that ``set`` and ``unset`` share, print the command's result, and carry out ``--sync``."""
 
-    @with_environment(*_CHANGE_SETTINGS, *_SYNC_SETTINGS, source=True)
+    @with_environment(*CHANGE_SETTINGS, *_SYNC_SETTINGS, source=True)
     @_node_option
     @_role_option
     @what_option("--all", "all_nodes", is_flag=True, help="All nodes, including those that are added later.")
-    @_reason_option
-    @_dry_run_option
+    @reason_option
+    @dry_run_option
     @click.option("--sync", is_flag=True, help="Then sync the whole environment.")
     @functools.wraps(change_rules)
     def run(env: Environment, *, dry_run: bool, sync: bool, **options: Any) -> Exit:
@@ -110,9 +115,9 @@ def _refuse_sync_options() -> None:
 @click.option("--for", "duration", metavar="DURATION", help="Expire after this time, such as 30m, 8h, 7d or 2w.")
 @click.option("--until", metavar="TIME", help="Expire at this time, or at the end of this date. UTC by default.")
 @what_option("--data-source", "-r", metavar="NAME", help="Change only this data source.  [default: all with the key]")
-@click.option("--new-key", is_flag=True, help="Accept a key that none of the nodes has.")
-@click.option("--new-node", is_flag=True, help="Accept a node ID or role that has not been synced yet.")
-@click.option("--change-type", is_flag=True, help="Do not convert a value to the type of the one it replaces.")
+@new_key_option
+@new_node_option
+@change_type_option
 def set_overrides(
     env: Environment, *, assignments: Sequence[str], files: Sequence[str], removals: Sequence[str], **options: Any
 ) -> ChangeResult:
@@ -170,7 +175,7 @@ def unset_overrides(env: Environment, *, keys: Sequence[str], **options: Any) ->
 
 
 @override.command("list", example="configdb-sync override list --node 2")
-@with_environment(*_READ_SETTINGS, lowest=0)
+@with_environment(*READ_SETTINGS, lowest=0)
 @_node_option
 @_role_option
 @click.option("--expiring", metavar="DURATION", help="Only rules that have expired, or expire within this time.")
