@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass, field, replace
 from pathlib import Path
@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Literal
 from configdb_sync.api.arguments import Key, Names, parse_selection
 from configdb_sync.api.config import Config
 from configdb_sync.api.history import History
+from configdb_sync.api.nodes import Nodes
 from configdb_sync.api.overrides import Overrides
 from configdb_sync.api.queries import Queries
 from configdb_sync.api.session import Session
@@ -42,6 +43,11 @@ class Environment:
     source: str | Path | None = None
 
     @property
+    def nodes(self) -> Nodes:
+        """The environment's nodes."""
+        return Nodes(self.id, self.session, self.source)
+
+    @property
     def overrides(self) -> Overrides:
         """The environment's override rules."""
         return Overrides(self.id, self.session)
@@ -65,13 +71,14 @@ class Environment:
     def plan(
         self,
         *,
-        nodes: str | Iterable[str | int] | None = None,
+        node: Names | None = None,
+        role: Names | None = None,
         accept: Side | None = None,
         listener: ProgressListener | None = None,
     ) -> Plan:
         """Return what ``sync`` would change, without changing anything (U20).
 
-        ``nodes`` are IDs or FQDNs; the default is all nodes. ``accept`` resolves ambiguous changes in favour of one
+        ``node`` and ``role`` select nodes; the default is all. ``accept`` resolves ambiguous changes in favour of one
         side. ``listener`` is notified as each node finishes.
 
         Raises ``SettingsError`` for invalid arguments or a missing source, and another ``ProductError`` if ConfigDB,
@@ -79,14 +86,15 @@ class Environment:
         """
         from configdb_sync.api import runs
 
-        options = runs.build_options(self.session.settings, self.id, nodes=nodes, accept=accept)
-        with runs.open_run(self.session, self.source, options, listener) as run:
+        options = runs.build_options(self.session.settings, self.id, accept=accept)
+        with runs.open_run(self.session, self.source, options, listener, selection=parse_selection(node, role)) as run:
             return runs.PrintablePlan(**vars(run.plan()))
 
     def sync(
         self,
         *,
-        nodes: str | Iterable[str | int] | None = None,
+        node: Names | None = None,
+        role: Names | None = None,
         accept: Side | None = None,
         digest: str | None = None,
         force: str | None = None,
@@ -114,10 +122,14 @@ class Environment:
         from configdb_sync.api import runs
 
         session = replace(self.session, run=run_id or new_run_id())
-        options = runs.build_options(session.settings, self.id, nodes=nodes, accept=accept)
+        options = runs.build_options(session.settings, self.id, accept=accept)
         options = replace(options, plan_digest=digest, allowed_unsafe=force, stage=stage)
+        selection = parse_selection(node, role)
         job = runs.SyncJob(session, options)
-        with supervise(job), runs.open_run(session, self.source, options, listener, on_note) as run:
+        with (
+            supervise(job),
+            runs.open_run(session, self.source, options, listener, on_note, selection=selection) as run,
+        ):
             report = job.execute(run)
         job.update_dashboard_link()
         return runs.PrintableReport(**vars(report))

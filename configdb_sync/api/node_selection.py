@@ -1,48 +1,84 @@
-"""Apply the resolver for node names and roles to the nodes of a source, which need not have been synced (U25)."""
+"""Resolve node names and roles for operations that contact the nodes, which need not have been synced (U25)."""
 
 from __future__ import annotations
 
-import logging
-from collections.abc import Iterable, Sequence
-from dataclasses import replace
+from collections.abc import Sequence
+from contextlib import suppress
+from pathlib import Path
 
-from configdb_sync.errors import DocumentError, NodeError
-from configdb_sync.hiera.documents import Reader
-from configdb_sync.hiera.layouts import facts_of, layout_of
-from configdb_sync.inventory.nodes import Node, select_nodes
-from configdb_sync.names import format_names, natural_key
-from configdb_sync.nodes.node_files import NodeRead, Nodes
+from configdb_sync.api.arguments import Names, Selection, parse_selection
+from configdb_sync.api.session import Session
+from configdb_sync.api.sources import MCOLLECTIVE, open_source
+from configdb_sync.api.workspace import Workspace
+from configdb_sync.errors import EnvironmentMismatchError, SettingsError, UnknownNameError
+from configdb_sync.inventory.nodes import Node, UnknownNodeError, is_node_id, select_nodes
+from configdb_sync.nailgun.model import MASTER
+from configdb_sync.nodes.identification import select_in_source
+from configdb_sync.sync.run_options import RunOptions
 
-_LOG = logging.getLogger(__name__)
 
-
-def select_in_source(
-    source: Nodes, names: Sequence[str], roles: Sequence[str], known: Iterable[Node] = ()
+def select_node_ids(
+    session: Session, environment_id: int, source: str | Path, selection: Selection, *, prefer_stored: bool = False
 ) -> tuple[str, ...]:
-    """Return the IDs of the nodes that have any of the names or roles, according to their own files.
+    """Return the IDs of the selected nodes, or none if all are selected. IDs are passed through unchecked.
 
-    ``known`` describes the nodes whose files cannot be read now. Raises ``UnknownNodeError`` or ``AmbiguousNodeError``.
+    Nailgun is asked first, if it is configured. Otherwise the nodes' files are read, because roles and names may have
+    changed since the last sync. ``prefer_stored`` accepts those of the last sync, to avoid reading every node.
+
+    Raises ``UnknownNodeError``, ``AmbiguousNodeError``, and what ``open_source`` raises.
     """
-    node_ids = source.identities()
-    if not roles and set(names) <= set(node_ids):
-        return tuple(names or node_ids)
-    nodes = {node.id: node for node in known}
-    reader = Reader()
-    for result in source.read(node_ids):
-        if isinstance(result, NodeRead) and (node := _identify(result, reader)):
-            # Level values are names too, and the files do not contain them.
-            nodes[node.id] = replace(node, levels=nodes.get(node.id, node).levels)
-    if roles and (unidentified := set(node_ids) - nodes.keys()):
-        _LOG.warning("skipping nodes whose roles are unknown: %s", format_names(sorted(unidentified, key=natural_key)))
-    candidates = [nodes.get(node_id) or Node(node_id) for node_id in node_ids]
-    return tuple(node.id for node in select_nodes(candidates, names, roles))
+    node_ids = list(filter(is_node_id, selection.names))
+    rest = Selection(tuple(name for name in selection.names if not is_node_id(name)), selection.roles)
+    if not rest.is_all:
+        node_ids += _resolve(session, environment_id, source, rest, prefer_stored=prefer_stored)
+    return tuple(dict.fromkeys(node_ids))
 
 
-def _identify(result: NodeRead, reader: Reader) -> Node | None:
-    try:
-        layout = layout_of(result.files)
-        paths = [path for path in layout.base_files if path in result.files]
-        facts = facts_of(layout, {path: reader.read(result.files[path].content).values for path in paths})
-    except (NodeError, DocumentError):
-        return None
-    return replace(Node.from_facts(facts), id=result.identity)
+def select_bus_identities(
+    session: Session, environment_id: int | None, *, node: Names | None, role: Names | None
+) -> tuple[str, ...]:
+    """Like ``select_node_ids`` for the message bus, where IDs and ``master`` need no environment."""
+    names, roles = parse_selection(node, role)
+    if environment_id is not None and not names and not roles:
+        raise SettingsError("--env has no effect without --node or --role", way_out="add one of them, or omit --env")
+    identities = tuple(name for name in names if name == MASTER or is_node_id(name))
+    rest = Selection(tuple(name for name in names if name not in identities), roles)
+    if not rest.is_all:
+        env = Workspace.from_session(session).environment(environment_id)
+        identities += select_node_ids(env.session, env.id, MCOLLECTIVE, rest, prefer_stored=True)
+    return tuple(dict.fromkeys(identities))
+
+
+def list_nailgun_nodes(session: Session, environment_id: int) -> list[Node] | None:
+    """Return Nailgun's nodes of an environment; None if Nailgun is not configured or has no such environment."""
+    nailgun = session.nailgun()
+    if nailgun is not None:
+        with nailgun, suppress(EnvironmentMismatchError):
+            return [Node(node.identity, (), node.fqdn, node.name, node.roles) for node in nailgun.nodes(environment_id)]
+    return None
+
+
+def _resolve(
+    session: Session, environment_id: int, source: str | Path, selection: Selection, *, prefer_stored: bool
+) -> Sequence[str]:
+    listed = list_nailgun_nodes(session, environment_id) or []
+    # Nailgun knows neither level values nor roles such as primary-controller.
+    with suppress(UnknownNodeError):
+        return [node.id for node in select_nodes(listed, *selection)]
+    stored: Sequence[Node] = ()
+    with session.client() as client, suppress(UnknownNameError):
+        stored = session.load_inventory(client, environment_id).nodes
+    if prefer_stored:
+        with suppress(UnknownNodeError):
+            return [node.id for node in select_nodes(stored, *selection)]
+    # Without a list of members, the bus omits silent nodes. Selecting one must fail the run, not shrink it.
+    is_incomplete = source == MCOLLECTIVE and not listed and session.list_member_ids(environment_id) is None
+    expected_ids = [node.id for node in stored] if is_incomplete else []
+    with open_source(session, source, RunOptions(environment_id)) as node_source:
+        return select_in_source(
+            node_source.nodes,
+            *selection,
+            environment_id=environment_id,
+            known=[*listed, *stored],
+            expected_ids=expected_ids,
+        )

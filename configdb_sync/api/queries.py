@@ -8,7 +8,6 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from configdb_sync.api.arguments import Selection
-from configdb_sync.api.node_selection import select_in_source
 from configdb_sync.api.session import Session
 from configdb_sync.configdb import changes, model
 from configdb_sync.configdb.client import ConfigDBClient
@@ -23,6 +22,7 @@ from configdb_sync.inventory.nodes import Node
 from configdb_sync.jsonvalues import ABSENT, same
 from configdb_sync.masking import Masker
 from configdb_sync.nodes.directory import DirectoryNodes
+from configdb_sync.nodes.identification import select_in_source
 from configdb_sync.overrides.storage import OverrideStorage
 from configdb_sync.queries import comparison, explanation
 from configdb_sync.queries.comparison import Difference
@@ -170,7 +170,7 @@ class Queries:
     def _read_files(self, directory: Path, arrangement: Arrangement, notes: list[str]) -> Iterator[NodeSettings]:
         source = DirectoryNodes(directory, env=self.environment_id, writable=self.session.settings.writable)
         reader = Reader()
-        for result in source.read(select_in_source(source, *self.selection)):
+        for result in source.read(select_in_source(source, *self.selection, environment_id=self.environment_id)):
             if isinstance(result, NodeError):
                 raise result
             node_hierarchy = None

@@ -5,10 +5,13 @@ from __future__ import annotations
 import logging
 import os
 import socket
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import closing, contextmanager, suppress
+from dataclasses import replace
 from pathlib import Path
 
+from configdb_sync.api.arguments import Selection
+from configdb_sync.api.node_selection import select_node_ids
 from configdb_sync.api.session import Session
 from configdb_sync.api.sources import NAILGUN, find_last_source, open_source
 from configdb_sync.errors import ProductError, SettingsError
@@ -44,24 +47,14 @@ class PrintableReport(Report):
         return "\n".join(report_lines(self))
 
 
-def build_options(
-    settings: Settings,
-    environment_id: int,
-    *,
-    nodes: str | Iterable[str | int] | None = None,
-    accept: str | None = None,
-) -> RunOptions:
+def build_options(settings: Settings, environment_id: int, *, accept: str | None = None) -> RunOptions:
     """Return validated run options; see ``Environment.plan`` for the arguments. Raises ``SettingsError``."""
     if environment_id == 0:
         raise SettingsError("environment 0 has no nodes", way_out="give the ID of a Fuel environment")
     if accept not in _ACCEPT:
         raise SettingsError(f"accept is {accept!r}", way_out="give 'node' or 'configdb'")
-    node_names = (nodes,) if isinstance(nodes, str) else tuple(dict.fromkeys(map(str, nodes or ())))
-    if nodes is not None and not node_names:
-        raise SettingsError("the list of nodes is empty", way_out="give IDs or FQDNs, or omit it for all nodes")
     options = RunOptions(
         environment=environment_id,
-        nodes=node_names,
         tenant=settings.tenant,
         levels=settings.levels,
         data_sources=settings.data_sources,
@@ -90,10 +83,14 @@ def open_run(
     options: RunOptions,
     listener: ProgressListener | None = None,
     on_note: Callable[[str], None] | None = None,
+    *,
+    selection: Selection | None = None,
 ) -> Iterator[Run]:
     """Yield a run with its connections open. A ``source`` of None means that of the environment's last sync."""
     if source is None:
         source = find_last_source(session, options.environment)
+    if selection is not None:
+        options = replace(options, nodes=select_node_ids(session, options.environment, source, selection))
     with (
         open_source(session, source, options, on_note) as node_source,
         session.client() as client,

@@ -113,9 +113,8 @@ def _select_on_bus(
     return SelectedNodes(nodes, None, member_ids, options.nodes, report_ignored)
 
 
-def _list_expected_ids(roster: Roster, asked: tuple[str, ...]) -> tuple[str, ...]:
-    """Return the identities that should answer: those asked for by ID or FQDN, else all that are ready."""
-    wanted = {identity for name in asked for identity in (roster.identities(name) or (name,))}
+def _list_expected_ids(roster: Roster, wanted: tuple[str, ...]) -> tuple[str, ...]:
+    """Return the IDs of the nodes that should respond: the ``wanted`` ones, else all that are ready."""
     return tuple(
         node.identity for node in roster.nodes if why_not(node) is None and (not wanted or node.identity in wanted)
     )

@@ -14,11 +14,12 @@ from configdb_sync.cli.help import command
 from configdb_sync.cli.listing import ListOutput, list_options
 from configdb_sync.cli.options import (
     BUS,
+    CONNECTION,
+    NAILGUN,
     SETTINGS,
     env_option,
     format_option,
-    node_names,
-    node_option,
+    selection_options,
     shown,
     with_session,
 )
@@ -313,20 +314,22 @@ def _skew(trials: Sequence[NodeCheck]) -> str:
 
 
 @command("ping", example="configdb-sync ping --node 1,2,3")
-@with_session("state", *BUS)
-@node_option
+@with_session(*CONNECTION, *NAILGUN, *BUS)
+@env_option("The environment of --node and --role.  [default: the setting env, else the only one]", required=False)
+@selection_options
 @list_options("answered", "node", "answered")
-def ping(session: Session, *, nodes: tuple[str, ...], output: ListOutput) -> Exit:
+def ping(session: Session, *, environment: int | None, output: ListOutput, **selection: Any) -> Exit:
     """Show which nodes answer over MCollective.
 
-    Waits 5 seconds, or as long as --mco-timeout says; with --node only until these nodes have answered. Changes
-    nothing.
+    Waits 5 seconds, or as long as --mco-timeout says; with --node or --role only until these nodes have answered.
+    Changes nothing.
     """
+    from configdb_sync.api.node_selection import select_bus_identities
     from configdb_sync.api.sources import open_bus
 
     settings = session.settings
     timeout = settings.mco_timeout if settings.origins["mco_timeout"] == "--mco-timeout" else _PATIENCE
-    expected = node_names(nodes)
+    expected = select_bus_identities(session, environment, **selection)
     with open_bus(settings) as bus:
         found = bus.discover(timeout=timeout, expected=expected)
     missing = [name for name in expected if name not in found]

@@ -1,8 +1,8 @@
-"""The commands on whole environments: status, approve, gc (S1-S8, U14, F5)."""
+"""The commands on whole environments: status, approve (S1-S8, U14, F5)."""
 
 from __future__ import annotations
 
-from contextlib import ExitStack, closing
+from contextlib import closing
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -12,23 +12,18 @@ from configdb_sync.cli.help import command
 from configdb_sync.cli.listing import ListOutput, list_options
 from configdb_sync.cli.options import (
     CONNECTION,
-    NAILGUN,
     env_option,
     file_option,
-    format_option,
-    what_option,
     with_session,
 )
-from configdb_sync.cli.output import show_json, show_lines, write_private
+from configdb_sync.cli.output import write_private
 from configdb_sync.clock import SystemClock
-from configdb_sync.errors import EnvironmentMismatchError, ProductError, SettingsError
+from configdb_sync.errors import SettingsError
 from configdb_sync.exits import Exit
-from configdb_sync.nodes.directory import DirectoryNodes
 
 if TYPE_CHECKING:
     from configdb_sync.api.session import Session
     from configdb_sync.status_page.api import StatusApi
-    from configdb_sync.sync.gc import Present
 
 _ALL = 1_000_000
 """Nodes, environments and runs without a limit: a file has no second page."""
@@ -171,74 +166,3 @@ def approve(session: Session, *, digest: str) -> None:
         )
     else:
         click.echo(f"Approved: {count(changes, 'change')}, once, within {LASTS_RUNS} runs. Now run or deploy again.")
-
-
-@command("gc", example="configdb-sync gc --env 1 --nailgun https://10.20.0.2:8443 --remove")
-@with_session(*CONNECTION, "levels", *NAILGUN, "wait")
-@env_option()
-@what_option("--from", "place", metavar="DIR", help="Folder of node trees: a node in it exists.")
-@click.option("--remove", is_flag=True, help="Remove the data, except where there are overrides.")
-@click.option("--remove-overrides", is_flag=True, help="With --remove: also where there are overrides.")
-@format_option("text", "json")
-def gc(
-    session: Session, *, environment: int, place: str | None, remove: bool, remove_overrides: bool, form: str
-) -> Exit:
-    """Find and remove data of nodes that no longer exist.
-
-    Shows what ConfigDB and the product's own database hold of such nodes. A node counts as present if it is in the
-    folder of --from or in Nailgun. Give at least one of both.
-    """
-    from configdb_sync.store.lease import run_lock
-    from configdb_sync.sync.gc import Collector
-    from configdb_sync.sync.render.json_values import leftover_json
-    from configdb_sync.sync.render.text import leftover_lines, removal_lines
-    from configdb_sync.sync.run_options import RunOptions
-
-    if remove_overrides and not remove:
-        raise SettingsError("--remove-overrides needs --remove", way_out="give --remove too")
-    present = _present(session, environment, place)
-    gone: dict[str, tuple[str, ...]] | None = {} if remove else None
-    problems: list[ProductError] = []
-    with ExitStack() as stack:
-        client = stack.enter_context(session.client(comment="gc: the node is no more"))
-        database = session.records()
-        stack.callback(database.close)
-        if remove:
-            stack.enter_context(run_lock(session.state.folder, environment, session.settings.wait, SystemClock()))
-        collector = Collector(client, database, RunOptions(environment, levels=session.settings.levels))
-        found = collector.find(present)
-        if form == "text":
-            # Before anything is removed.
-            show_lines(leftover_lines(found, removes=remove, overrides=remove_overrides))
-        if gone is not None:
-            for node in found.nodes:
-                gone[node.identity], failed = collector.remove(node, overrides=remove_overrides)
-                problems += failed
-    if form == "json":
-        show_json(leftover_json(found, gone, problems))
-    elif gone:
-        show_lines(removal_lines(found, gone, problems, overrides=remove_overrides))
-    return Exit.PARTIAL if problems else Exit.OK
-
-
-def _present(session: Session, environment: int, place: str | None) -> Present:
-    from configdb_sync.sync.gc import Present
-
-    nailgun = session.nailgun()
-    if nailgun is None and place is None:
-        raise SettingsError("no source of the nodes is given", way_out="give --from DIR, or --nailgun URL, or both")
-    nodes: dict[str, set[str]] = {}
-    places: set[str] = set()
-    known = True
-    if place is not None:
-        directory = DirectoryNodes(Path(place), env=environment)
-        nodes.update((identity, set()) for identity in directory.identities())
-        places.add(directory.place)
-    if nailgun is not None:
-        with nailgun:
-            try:
-                for node in nailgun.nodes(environment):
-                    nodes.setdefault(node.identity, set()).update([node.fqdn] if node.fqdn else [])
-            except EnvironmentMismatchError:
-                known = False
-    return Present(nodes, places, all_places=nailgun is not None, environment=known)

@@ -83,12 +83,18 @@ _ANOTHER = "name another file with --report"
 
 
 def plan(
-    env: Environment, writer: ResultWriter, *, nodes: Sequence[str] | None, accept: Side | None, tell_drift: bool
+    env: Environment,
+    writer: ResultWriter,
+    *,
+    node: Sequence[str] | None,
+    role: Sequence[str] | None,
+    accept: Side | None,
+    tell_drift: bool,
 ) -> Exit:
     """Print a plan. With ``tell_drift``, pending changes have their own exit code."""
     writer.check()
     with progress_for() as listener:
-        result = env.plan(nodes=nodes, accept=accept, listener=listener)
+        result = env.plan(node=node, role=role, accept=accept, listener=listener)
     writer.write(result)
     writer.show(result)
     return exit_of_plan(result, tell_drift=tell_drift)
@@ -99,7 +105,8 @@ def sync(
     writer: ResultWriter,
     deployment: Deployment | None = None,
     *,
-    nodes: Sequence[str] | None = None,
+    node: Sequence[str] | None = None,
+    role: Sequence[str] | None = None,
     accept: Side | None = None,
     digest: str | None = None,
     force: str | None = None,
@@ -128,7 +135,8 @@ def sync(
 
     with progress_for() as listener:
         report = env.sync(
-            nodes=nodes,
+            node=node,
+            role=role,
             accept=accept,
             digest=digest,
             force=force,

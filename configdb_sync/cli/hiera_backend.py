@@ -13,16 +13,16 @@ import configdb_sync
 from configdb_sync.cli.help import CommandGroup
 from configdb_sync.cli.options import (
     BUS,
+    CONNECTION,
     NAILGUN,
     env_option,
     format_option,
-    node_names,
-    node_option,
+    selection_options,
     what_option,
     with_session,
 )
 from configdb_sync.cli.output import show_json
-from configdb_sync.errors import EnvironmentMismatchError, NodeError
+from configdb_sync.errors import NodeError
 from configdb_sync.exits import Exit
 from configdb_sync.names import natural_key
 from configdb_sync.nodes.directory import DirectoryNodes
@@ -30,7 +30,6 @@ from configdb_sync.nodes.hiera_backend import Removal, RemovalOrder, program, re
 
 if TYPE_CHECKING:
     from configdb_sync.api.session import Session
-    from configdb_sync.nailgun.roster import Roster
 
 Outcome: TypeAlias = Removal | NodeError
 
@@ -41,7 +40,7 @@ def hiera_backend() -> None:
 
 
 @hiera_backend.command("remove", example="configdb-sync hiera-backend remove --env 1 --dry-run")
-@with_session("state", "database", *NAILGUN, *BUS)
+@with_session(*CONNECTION, *NAILGUN, *BUS)
 @env_option()
 @what_option(
     "--from",
@@ -51,10 +50,10 @@ def hiera_backend() -> None:
     metavar="mcollective|DIR",
     help="Reach the nodes over MCollective, or use a folder of node trees.",
 )
-@node_option
+@selection_options
 @click.option("--dry-run", is_flag=True, help="Show what would be removed; change nothing.")
 @format_option("text", "json")
-def remove(session: Session, *, environment: int, place: str, nodes: tuple[str, ...], dry_run: bool, form: str) -> Exit:
+def remove(session: Session, *, environment: int, place: str, dry_run: bool, form: str, **selection: Any) -> Exit:
     """Remove the Hiera backend from nodes without a deployment.
 
     Removes code, settings with the password, cached documents, and the line in hiera.yaml. Hiera then reads the nodes'
@@ -62,17 +61,23 @@ def remove(session: Session, *, environment: int, place: str, nodes: tuple[str, 
     again. Nodes of other environments are skipped. Without --node, Nailgun says which nodes should answer, if the
     settings name it; nodes unknown to Nailgun are included.
     """
+    from configdb_sync.api.arguments import parse_selection
+    from configdb_sync.api.node_selection import select_node_ids
     from configdb_sync.api.sources import MCOLLECTIVE
 
     code = program(Path(configdb_sync.__file__).resolve().parents[1])
-    names = node_names(nodes)
-    order = RemovalOrder(environment, named=bool(names), look=dry_run)
+    source = MCOLLECTIVE if place == MCOLLECTIVE else Path(place)
+    node_ids = select_node_ids(
+        session, environment, source, parse_selection(**selection), prefer_stored=source == MCOLLECTIVE
+    )
+    order = RemovalOrder(environment, named=bool(node_ids), look=dry_run)
     outcomes: list[Outcome] = []
     with contextlib.ExitStack() as stack:
         if place == MCOLLECTIVE:
-            found = _on_nodes(session, stack, code, names, order)
+            found = _remove_on_bus(session, stack, code, node_ids, order)
         else:
-            found = _in_trees(session, Path(place), code, names, order)
+            all_ids = DirectoryNodes(Path(place), env=environment).identities()
+            found = remove_in_trees(Path(place), code, node_ids or all_ids, order)
         for outcome in found:
             outcomes.append(outcome)
             if form == "text":
@@ -86,57 +91,19 @@ def remove(session: Session, *, environment: int, place: str, nodes: tuple[str, 
     return Exit.PARTIAL if any(isinstance(outcome, NodeError) for outcome in outcomes) else Exit.OK
 
 
-def _on_nodes(
-    session: Session, stack: contextlib.ExitStack, code: bytes, names: tuple[str, ...], order: RemovalOrder
+def _remove_on_bus(
+    session: Session, stack: contextlib.ExitStack, code: bytes, node_ids: Sequence[str], order: RemovalOrder
 ) -> Iterator[Outcome]:
+    from configdb_sync.api.node_selection import list_nailgun_nodes
     from configdb_sync.api.sources import open_bus
     from configdb_sync.nodes.mcollective import MCollectiveNodes
 
-    settings = session.settings
-    roster = None if names and all(name.isdigit() for name in names) else _roster(session, order.environment)
-    rpc = stack.enter_context(open_bus(settings))
-    if names:
-        identities = list(dict.fromkeys(one for name in names for one in _identities(session, roster, name, order)))
-    else:
-        expected = () if roster is None else tuple(roster.by_identity)
-        answering = MCollectiveNodes(rpc, env=order.environment, expected=expected).identities()
-        identities = sorted({*answering, *expected}, key=natural_key)
-    return remove_over_bus(rpc, code, identities, order, timeout=settings.mco_timeout)
-
-
-def _in_trees(
-    session: Session, root: Path, code: bytes, names: tuple[str, ...], order: RemovalOrder
-) -> Iterator[Outcome]:
-
-    there = DirectoryNodes(root, env=order.environment).identities()
-    identities = [
-        identity
-        for name in names
-        for identity in ([name] if name in there or name.isdigit() else _identities(session, None, name, order))
-    ]
-    return remove_in_trees(root, code, list(dict.fromkeys(identities)) if names else there, order)
-
-
-def _roster(session: Session, environment: int) -> Roster | None:
-    """Return what Nailgun knows about the environment; None without Nailgun, or if it has no such environment."""
-    from configdb_sync.nailgun.roster import Roster
-
-    nailgun = session.nailgun()
-    if nailgun is None:
-        return None
-    with nailgun:
-        try:
-            return Roster(nailgun.base, environment, nailgun.nodes(environment))
-        except EnvironmentMismatchError:
-            return None
-
-
-def _identities(session: Session, roster: Roster | None, name: str, order: RemovalOrder) -> tuple[str, ...]:
-    """Return the identities of an ID or FQDN. Raises ``SettingsError``."""
-    if name.isdigit():
-        return (name,)
-    known = () if roster is None else roster.identities(name)
-    return known or (session.identity_of(order.environment, name),)
+    expected = [] if node_ids else [node.id for node in list_nailgun_nodes(session, order.environment) or ()]
+    rpc = stack.enter_context(open_bus(session.settings))
+    if not node_ids:
+        responding = MCollectiveNodes(rpc, env=order.environment, expected=expected).identities()
+        node_ids = sorted({*responding, *expected}, key=natural_key)
+    return remove_over_bus(rpc, code, node_ids, order, timeout=session.settings.mco_timeout)
 
 
 def _identity(outcome: Outcome) -> str:

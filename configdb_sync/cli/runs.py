@@ -15,8 +15,7 @@ from configdb_sync.cli.options import (
     SYNC,
     file_option,
     format_option,
-    node_names,
-    node_option,
+    selection_options,
     with_environment,
 )
 from configdb_sync.errors import SettingsError
@@ -27,7 +26,7 @@ if TYPE_CHECKING:
     from configdb_sync.cli.execution import Deployment
 
 _SHARED = (
-    node_option,
+    selection_options,
     click.option("--accept-node", is_flag=True, help="Resolve ambiguous changes in favour of the node."),
     click.option("--accept-configdb", is_flag=True, help="Resolve ambiguous changes in favour of ConfigDB."),
     format_option("text", "json", "markdown"),
@@ -68,7 +67,8 @@ def staged(function: Callable[..., Any]) -> Callable[..., Any]:
 def plan(
     env: Environment,
     *,
-    nodes: tuple[str, ...],
+    node: tuple[str, ...] | None,
+    role: tuple[str, ...] | None,
     accept_node: bool,
     accept_configdb: bool,
     form: str,
@@ -84,7 +84,7 @@ def plan(
 
     accept = _parse_accept(node=accept_node, configdb=accept_configdb)
     writer = execution.ResultWriter(form, report, brief)
-    return execution.plan(env, writer, nodes=node_names(nodes) or None, accept=accept, tell_drift=exit_code)
+    return execution.plan(env, writer, node=node, role=role, accept=accept, tell_drift=exit_code)
 
 
 @command("sync", example="configdb-sync sync --env 1 --from mcollective --node 3,7")
@@ -96,7 +96,8 @@ def plan(
 def sync(
     env: Environment,
     *,
-    nodes: tuple[str, ...],
+    node: tuple[str, ...] | None,
+    role: tuple[str, ...] | None,
     accept_node: bool,
     accept_configdb: bool,
     form: str,
@@ -113,9 +114,7 @@ def sync(
 
     accept = _parse_accept(node=accept_node, configdb=accept_configdb)
     writer = execution.ResultWriter(form, report)
-    return execution.sync(
-        env, writer, deployment, nodes=node_names(nodes) or None, accept=accept, digest=digest, force=force
-    )
+    return execution.sync(env, writer, deployment, node=node, role=role, accept=accept, digest=digest, force=force)
 
 
 def _parse_accept(*, node: bool, configdb: bool) -> Side | None:

@@ -61,6 +61,11 @@ class Node:
         return role in self.roles or f"primary-{role}" in self.roles
 
 
+def is_node_id(name: str) -> bool:
+    """Return whether a name has the form of Nailgun's node IDs."""
+    return name.isascii() and name.isdigit() and not name.startswith("0")
+
+
 def resolve_node(name: str, nodes: Sequence[Node]) -> Node:
     """Return the node with this name. An ID takes precedence over the other aliases.
 
@@ -121,7 +126,7 @@ class Inventory:
             return self.resolve(name).id
         except UnknownNodeError:
             node_id = name.removeprefix("node-")
-            if node_id.isascii() and node_id.isdigit() and not node_id.startswith("0"):
+            if is_node_id(node_id):
                 return node_id
             raise
 

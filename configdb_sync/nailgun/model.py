@@ -47,6 +47,7 @@ class NailgunNode:
     online: bool
     pending_deletion: bool
     roles: tuple[str, ...]
+    name: str | None = None
 
     @property
     def identity(self) -> str:
@@ -147,6 +148,7 @@ def _node(value: dict[str, Json]) -> NailgunNode:
         online=_flag(value, "online"),
         pending_deletion=_flag(value, "pending_deletion"),
         roles=tuple(roles),
+        name=name if isinstance(name := value.get("name"), str) else None,
     )
 
 

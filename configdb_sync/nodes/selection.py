@@ -34,7 +34,7 @@ class SelectedNodes:
     """A ``Nodes`` source narrowed to an environment. Nodes that cannot be synced now are read as ``SkippedNode``.
 
     ``roster`` is Nailgun's node list, if Nailgun is used. ``member_ids`` are the environment's nodes; with None, every
-    node of ``source`` is read. ``requested`` holds the IDs and FQDNs that the user named: missing settings are an error
+    node of ``source`` is read. ``requested`` holds the IDs that the user selected: missing settings are an error
     on those. ``on_ignored`` is called once with the nodes of ``source`` that are not members, if there are any.
     """
 
@@ -87,7 +87,7 @@ class SelectedNodes:
         node_id = result.identity if isinstance(result, NodeRead) else result.node or ""
         node = self.roster.by_identity.get(node_id) if self.roster else None
         status, fqdn = (node.status, node.fqdn) if node else (None, None)
-        if is_awaiting_deployment(result, status) and {node_id, fqdn}.isdisjoint(self.requested):
+        if is_awaiting_deployment(result, status) and node_id not in self.requested:
             return SkippedNode(node_id, {}, {}, "it has not been deployed yet", fqdn)
         return result
 

@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Sequence
+from dataclasses import replace
 
 from configdb_sync.errors import SettingsError
 from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.inventory.keys import is_overlapping
+from configdb_sync.jsonvalues import same
 from configdb_sync.names import did_you_mean, format_names
 from configdb_sync.overrides.rules import Rule, RuleSet, Scope
-from configdb_sync.overrides.validation import Proposal
+from configdb_sync.overrides.validation import Proposal, RuleConflictError
 
 
 class NoSuchRuleError(SettingsError):
@@ -20,6 +22,25 @@ def set_rules(current: RuleSet, proposals: Sequence[Proposal]) -> list[Rule | Pr
     """Add rules, dropping those that they replace."""
     kept = [rule for rule in current.rules if not any(proposal.rule.replaces(rule) for proposal in proposals)]
     return [*kept, *proposals]
+
+
+def move_rules(current: RuleSet, old: Scope, new: Scope) -> list[Rule]:
+    """Give the rules of one scope to another, with their metadata.
+
+    Raises ``NoSuchRuleError`` if there are none, and ``RuleConflictError`` if one would replace a different rule.
+    """
+    moved = [replace(rule, scope=new) for rule in current.rules if rule.scope == old]
+    if not moved:
+        raise NoSuchRuleError(f"{old} has no rules to move", way_out="see `configdb-sync override list`")
+    rules = {rule.id: rule for rule in current.rules if rule.scope != old}
+    for rule in moved:
+        existing = rules.setdefault(rule.id, rule)
+        has_same_terms = (existing.data_source, existing.expires_at) == (rule.data_source, rule.expires_at)
+        if not has_same_terms or not same(existing.target, rule.target):
+            raise RuleConflictError(
+                f"{existing} differs from that for {old}", way_out="remove one with `configdb-sync override unset`"
+            )
+    return list(rules.values())
 
 
 def unset_rules(current: RuleSet, scopes: Collection[Scope], keys: Collection[KeyPath]) -> list[Rule]:

@@ -43,7 +43,7 @@ class NailgunSource:
         """Return a node's data as the files that its Fuel release has."""
         data = self.parse(read.files[FILE]).values
         facts = facts_of(Layout.FUEL9, {FILE: data})
-        if layout_of_data(data) is not Layout.FUEL10 or not run.options.asks_for(read.identity, facts.fqdn):
+        if layout_of_data(data) is not Layout.FUEL10:
             return read
         levels = run.options.addresses.of_facts(facts.scope)
         remote = RemoteNode(run.client, run.remote, run.options.environment, levels)

@@ -82,8 +82,8 @@ class Examiner:
         self._identifier = NodeIdentifier(run.options, run.roster)
         self._elsewhere = Elsewhere(run.client, run.options.environment)
 
-    def examine(self, read: NodeRead | NodeError) -> NodeWork | None:
-        """Return what is to be done with a node; None if the run isn't asked for it.
+    def examine(self, read: NodeRead | NodeError) -> NodeWork:
+        """Return what is to be done with a node.
 
         What is wrong with the node or one of its documents is in the plan's problems; what concerns the whole run
         is raised (``CircuitBreaker``).
@@ -91,9 +91,8 @@ class Examiner:
         if isinstance(read, NodeError):
             return NodeWork(NodePlan(read.node or "?", problems=(read,)))
         if isinstance(read, SkippedNode):
-            asked = self._run.options.asks_for(read.identity, read.fqdn)
             plan = NodePlan(read.identity, read.fqdn, notes=(f"skipped: {read.reason}",), skipped=True)
-            return NodeWork(plan) if asked else None
+            return NodeWork(plan)
         try:
             return self._examine(read)
         except ProductError as error:
@@ -127,7 +126,7 @@ class Examiner:
         )
         return NodeWork(plan, remote), remote
 
-    def _examine(self, read: NodeRead) -> NodeWork | None:
+    def _examine(self, read: NodeRead) -> NodeWork:
         run, options = self._run, self._run.options
         files: str | None = None
         remote: RemoteNode | None = None
@@ -138,14 +137,12 @@ class Examiner:
         if files is not None:
             work, remote = self._unchanged(read, files)
             if work is not None:
-                return work if options.asks_for(read.identity, work.plan.fqdn) else None
+                return work
         paths = {*read.files, *(path for path in read.faults if not path.endswith("/"))}
         layout = layout_of(paths)
         base = {path: self._base_document(read, path) for path in layout.base_files}
         values = {path: document.values for path, document in base.items()}
         facts = facts_of(layout, values)
-        if not options.asks_for(read.identity, facts.fqdn):
-            return None
         self._identifier.check(read, facts, layout)
         sources = self._identifier.data_sources(layout, facts.scope)
         mapped = map_node(sources, facts.scope, paths)

@@ -204,12 +204,11 @@ class RunProgress:
         """Take note of the nodes to work on; ``made``, ``lacked``: what of the environment was created, was missing."""
         self._identities, self._made, self._lacked = tuple(identities), made, lacked
 
-    def done(self, identity: str, report: NodeReport | None) -> None:
-        """Take note of a node that was worked on, or (None) that the run turned out not to be asked for."""
+    def done(self, identity: str, report: NodeReport) -> None:
+        """Take note of a node that was worked on."""
         with self._lock:
             self._attempted.add(identity)
-            if report is not None:
-                self._reports.append(report)
+            self._reports.append(report)
 
     def stop(self, error: ProductError) -> None:
         """Take note of what ends the run before its end; the first such error counts."""

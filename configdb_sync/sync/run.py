@@ -17,6 +17,7 @@ from configdb_sync.clock import Clock
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.errors import BusyError, ConfigDBError, NodeError, OutOfTimeError, ProductError
 from configdb_sync.exits import Exit, exit_of
+from configdb_sync.inventory.nodes import Node, select_nodes
 from configdb_sync.inventory.storage import load_inventory
 from configdb_sync.masking import Masker
 from configdb_sync.nailgun.roster import Roster
@@ -40,8 +41,6 @@ from configdb_sync.sync.remote_environment import RemoteEnvironment
 from configdb_sync.sync.render.forms import stored_forms
 from configdb_sync.sync.report import NodeReport, ProgressListener, Report, RunProgress
 from configdb_sync.sync.run_options import RunOptions, Stage
-
-_GIVE_NODES = "give ids or FQDNs of nodes that are there"
 
 
 @dataclass(frozen=True)
@@ -83,17 +82,14 @@ class Run:
         examiner = Examiner(run)
         plans: list[NodePlan] = []
 
-        def planned(read: NodeRead | NodeError) -> NodePlan | None:
-            work = examiner.examine(read)
-            return None if work is None else work.plan
+        def planned(read: NodeRead | NodeError) -> NodePlan:
+            return examiner.examine(read).plan
 
         for identity, outcome in each(self.nodes, identities, planned, run.deadline, self.options.parallel):
             if isinstance(outcome, ProductError):
                 raise outcome
-            self.listener.node_done(identity, 0 if outcome is None else len(outcome.problems))
-            if outcome is not None:
-                plans.append(outcome)
-        plans += self._absent(identities, plans)
+            self.listener.node_done(identity, len(outcome.problems))
+            plans.append(outcome)
         orphans = self._find_orphans(run, plans, node_ids)
         return Plan(self.options.environment, run.remote.change, in_order(plans), orphans)
 
@@ -115,10 +111,8 @@ class Run:
         self.owners.begins(self.options.environment, self.identity)
         failpoints.here("run-begun")
 
-        def synced(read: NodeRead | NodeError) -> NodeReport | None:
+        def synced(read: NodeRead | NodeError) -> NodeReport:
             work = examiner.examine(read)
-            if work is None:
-                return None
             if expected is not None:
                 expected.check(work.plan)
             return apply_node(run, work)
@@ -127,14 +121,11 @@ class Run:
             if isinstance(outcome, ProductError):
                 progress.stop(outcome)
                 continue
-            self.listener.node_done(identity, 0 if outcome is None else len(outcome.problems))
+            self.listener.node_done(identity, len(outcome.problems))
             progress.done(identity, outcome)
-            if outcome is not None and not outcome.plan.skipped and self.log is not None:
+            if not outcome.plan.skipped and self.log is not None:
                 self.log.node_done(outcome.done, [Problem(one.data_source, one.what) for one in outcome.problems])
         plans = [report.plan for report in progress.reports]
-        if progress.stopped is None:
-            for plan in self._absent(identities, plans):
-                progress.done(plan.node, NodeReport(plan, problems=plan.problems))
         self._update_inventory(run, plans, progress)
         fingerprints = {one.plan.node: encode(one.unchanged) for one in progress.reports if one.unchanged is not None}
         run.records.keep_fingerprints(fingerprints)
@@ -167,8 +158,8 @@ class Run:
         self, identities: list[str], allowed: frozenset[UnsafeChange] = frozenset()
     ) -> tuple[RunContext, list[str]]:
         options = self.options
-        if options.nodes and set(options.nodes) <= set(identities):
-            identities = [identity for identity in identities if identity in options.nodes]
+        selected = {node.id for node in select_nodes([*map(Node, identities)], options.nodes)}
+        identities = [identity for identity in identities if identity in selected]
         remote = RemoteEnvironment(self.client, options, self.owners)
         remote.load()
         records = Records(self.database, self.nodes.place, options.environment, self.identity)
@@ -198,15 +189,6 @@ class Run:
         )
         examined = [plan.details for plan in plans if plan.details]
         return tuple(find_orphans(run.remote.overrides, inventory, run.rules, examined, node_ids))
-
-    def _absent(self, identities: list[str], plans: list[NodePlan]) -> list[NodePlan]:
-        """Return a plan with an error for each node that was asked for and isn't there."""
-        found = {name for plan in plans for name in (plan.node, plan.fqdn)} | set(identities)
-        return [
-            NodePlan(name, problems=(NodeError("there is no such node", node=name, way_out=_GIVE_NODES),))
-            for name in self.options.nodes
-            if name not in found
-        ]
 
 
 @dataclass(frozen=True)

@@ -26,7 +26,7 @@ class Stage(Enum):
 class RunOptions:
     """What a run is to do, apart from the peers it works with.
 
-    ``environment`` is the number that the facts must give (U4). ``nodes``: identities or FQDNs to work on, empty for
+    ``environment`` is the number that the facts must give (U4). ``nodes``: node IDs to work on, empty for
     all. ``levels``: the hierarchy, outermost first, as (level name, template with placeholders); the last one is the
     node's. ``data_sources``: entries that add to the default list (U7). ``parallel``: nodes worked on at once.
     ``unsafe_share``: the share of its keys (0 to 1) that a document may lose in one run. ``allowed_unsafe``: digest of
@@ -50,10 +50,6 @@ class RunOptions:
         """Raise ``SettingsError`` for what is wrong whatever the nodes are: each of them would say so else."""
         check_entries(self.data_sources)
         self.addresses.check()
-
-    def asks_for(self, identity: str, fqdn: str | None) -> bool:
-        """Whether the run is to work on a node of this identity and FQDN."""
-        return not self.nodes or not {identity, fqdn}.isdisjoint(self.nodes)
 
     @cached_property
     def addresses(self) -> Addresses:

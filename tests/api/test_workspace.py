@@ -43,8 +43,8 @@ def workspace(product: Product) -> Iterator[Workspace]:
 
 def test_each_sync_is_a_new_silent_run(workspace: Workspace, tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
     env = workspace.environment(5, create_cloud(tmp_path, 5))
-    assert [node.node for node in env.plan(nodes="12").nodes] == ["12"]
-    assert [env.sync().exit, env.sync(nodes=[12]).exit] == [Exit.OK, Exit.OK]
+    assert [node.node for node in env.plan(node="12").nodes] == ["12"]
+    assert [env.sync().exit, env.sync(node=[12]).exit] == [Exit.OK, Exit.OK]
     with closing(env.session.records()) as database:
         runs = PastRuns(database, FixedClock()).newest()
     assert len({run.identity for run in runs}) == 2
@@ -58,7 +58,7 @@ def test_invalid_settings_are_rejected(product: Product, settings: dict[str, Any
         Workspace(product.state, **settings)
 
 
-@pytest.mark.parametrize("arguments", [{"nodes": []}, {"accept": "both"}])
+@pytest.mark.parametrize("arguments", [{"node": []}, {"accept": "both"}])
 def test_invalid_arguments_change_nothing(workspace: Workspace, tmp_path: Path, arguments: dict[str, Any]) -> None:
     with pytest.raises(SettingsError, match=next(iter(arguments))):
         workspace.environment(5, create_cloud(tmp_path, 5)).sync(**arguments)

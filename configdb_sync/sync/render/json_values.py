@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import functools
-from collections.abc import Mapping, Sequence
 from dataclasses import asdict
 from typing import Any
 
@@ -13,7 +12,6 @@ from configdb_sync.store.approvals import UnsafeChange
 from configdb_sync.store.runs import PastRun
 from configdb_sync.sync.diff import change_json
 from configdb_sync.sync.folder_documents import OverrideMove
-from configdb_sync.sync.gc import GoneNode, Leftovers
 from configdb_sync.sync.plan import DocumentChange, EnvironmentChange, NodePlan, Plan
 from configdb_sync.sync.report import Report, exit_of_plan
 
@@ -132,20 +130,6 @@ def _unsafe(change: UnsafeChange) -> dict[str, Any]:
     return {"data_source": change.data_source, "file": change.path, "removes": list(change.lost), "of": change.of}
 
 
-def leftover_json(
-    found: Leftovers, gone: Mapping[str, Sequence[str]] | None, problems: Sequence[ProductError]
-) -> dict[str, Any]:
-    """Return what was found and done; ``removed`` is null where nothing was to be."""
-    return {
-        "environment": found.environment,
-        "environment_gone": found.whole,
-        "notes": list(found.notes),
-        "nodes": [_gone_node(node) for node in found.nodes],
-        "removed": None if gone is None else {node: list(names) for node, names in gone.items()},
-        "problems": [problem_json(problem) for problem in problems],
-    }
-
-
 def run_json(run: PastRun) -> dict[str, Any]:
     """Return a run as JSON values."""
     facts = {"run": run.identity, **asdict(run)}
@@ -153,24 +137,3 @@ def run_json(run: PastRun) -> dict[str, Any]:
     for name in ("started", "finished"):
         facts[name] = None if facts[name] is None else facts[name].isoformat(timespec="seconds")
     return facts
-
-
-def _gone_node(node: GoneNode) -> dict[str, Any]:
-    return {
-        "node": node.identity,
-        "fqdn": node.fqdn,
-        "known_from": [*node.places, *node.seen_at],
-        "documents": [
-            {
-                "data_source": one.data_source,
-                "values": len(one.values),
-                "overrides": list(one.overrides),
-                "author": one.set_by.author if one.set_by else None,
-                "comment": one.set_by.comment if one.set_by else None,
-                "time": one.set_by.time if one.set_by else None,
-                "record": bool(one.places or one.kept_digest),
-                "covered": one.covered,
-            }
-            for one in node.documents
-        ],
-    }

@@ -1,0 +1,172 @@
+"""``Environment.nodes``: list, inspect, replace and forget nodes (U32, U35).
+
+The node transports are imported on first use, because most commands do not need them.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from contextlib import closing, suppress
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from configdb_sync.api.arguments import Names, parse_names, parse_selection
+from configdb_sync.api.override_manager import open_manager
+from configdb_sync.api.session import Session
+from configdb_sync.errors import SettingsError
+from configdb_sync.inventory.nodes import Node, UnknownNodeError
+from configdb_sync.names import format_names
+from configdb_sync.nodes.directory import DirectoryNodes
+from configdb_sync.overrides import edits
+from configdb_sync.overrides.manager import ChangeRequest, OverrideManager
+from configdb_sync.overrides.node_data import RawAddress
+from configdb_sync.overrides.results import ChangeResult, OverrideStatus
+from configdb_sync.overrides.rules import Scope
+
+if TYPE_CHECKING:
+    from configdb_sync.sync.forget import Census, ForgetResult
+
+
+@dataclass(frozen=True)
+class NodeDetails:
+    """A node, the data sources that it reads (the highest priority first), and the overrides that apply to it."""
+
+    node: Node
+    hierarchy: tuple[str, ...]
+    overrides: Sequence[OverrideStatus]
+
+
+@dataclass(frozen=True)
+class Replacement:
+    """The outcome of moving a node's rules. ``raw_overrides`` are those that stay with the old node."""
+
+    result: ChangeResult
+    raw_overrides: Sequence[RawAddress]
+
+    @property
+    def warnings(self) -> list[str]:
+        """What the user still has to do."""
+        moved = self.result.change.removed if self.result.change else ()
+        warnings = [
+            f"the file {name} still names the old node; update it before applying it again"
+            for name in sorted({rule.manager for rule in moved if rule.manager})
+        ]
+        return [*warnings, _describe_raw_overrides(self.raw_overrides)] if self.raw_overrides else warnings
+
+
+@dataclass(frozen=True)
+class Nodes:
+    """The nodes of one environment, as of their last sync.
+
+    Every method raises ``SettingsError`` for invalid arguments, in which case nothing has changed, and
+    ``ConfigDBError``. Changes wait for the environment like a sync does, and raise ``BusyError`` if it stays locked.
+    """
+
+    environment_id: int
+    session: Session = field(repr=False)
+    source: str | Path | None = None
+
+    def list(self, *, node: Names | None = None, role: Names | None = None) -> Sequence[Node]:
+        """Return all nodes ordered by ID, or only those with these names or roles."""
+        with self.session.client() as client:
+            return self.session.load_inventory(client, self.environment_id).select(*parse_selection(node, role))
+
+    def show(self, name: str | int) -> NodeDetails:
+        """Return a node with its hierarchy and overrides."""
+        with open_manager(self.session, self.environment_id) as manager:
+            node = manager.inventory.resolve(*parse_names(name, "node"))
+            hierarchy = next((data.hierarchy for data in manager.read_nodes([node], keys=())), ())
+            return NodeDetails(node, hierarchy, manager.list_overrides([node]))
+
+    def replace(
+        self,
+        old: str | int,
+        new: str | int,
+        *,
+        new_node: bool = False,
+        reason: str | None = None,
+        dry_run: bool = False,
+    ) -> Replacement:
+        """Move the rules of node ``old``, which may be gone, to ``new`` in one history entry. They keep their metadata.
+
+        Raw overrides are never copied: they are whole blocks, and hold the old node's addresses. ``new_node`` accepts
+        the ID of a node that has not been synced yet.
+
+        Raises ``NoSuchRuleError`` if ``old`` has no rules, and ``RuleConflictError`` if ``new`` has a different rule
+        on one of their keys.
+        """
+        with open_manager(self.session, self.environment_id, lock=not dry_run) as manager:
+            old_id, new_id = (manager.inventory.resolve_id(*parse_names(name, "node")) for name in (old, new))
+            if old_id == new_id:
+                raise SettingsError(f"node {old_id} cannot replace itself", way_out="name two different nodes")
+            if not new_node and all(node.id != new_id for node in manager.inventory.nodes):
+                raise UnknownNodeError(f"there is no node {new_id}", way_out="use --new-node if it will be added later")
+            raw_overrides = _list_raw_overrides(manager, old_id)
+            scopes = Scope("node", old_id), Scope("node", new_id)
+            request = ChangeRequest("replace", lambda current: edits.move_rules(current, *scopes), reason)
+            try:
+                return Replacement(manager.change(request, dry_run=dry_run), raw_overrides)
+            except edits.NoSuchRuleError as error:
+                if raw_overrides:
+                    raise replace(error, way_out=_describe_raw_overrides(raw_overrides)) from None
+                raise
+
+    def forget(
+        self, node: Names | None = None, *, remove: bool = False, remove_overrides: bool = False
+    ) -> ForgetResult:
+        """Return what is stored about the named nodes, or all that are gone. With ``remove``, remove it.
+
+        A node is gone if it is neither in Nailgun nor in the environment's source directory. Without either, the
+        directory of the last sync is used. A node that has rules or raw overrides of its own is kept unless
+        ``remove_overrides`` is set. Failures to remove a document are part of the result.
+        """
+        from configdb_sync.sync.forget import Collector
+
+        names = parse_names(node, "node")
+        if remove_overrides and not remove:
+            raise SettingsError("--remove-overrides needs --remove", way_out="give --remove too")
+        with (
+            open_manager(self.session, self.environment_id, lock=remove) as manager,
+            closing(self.session.records()) as database,
+        ):
+            # Only now: the sync that held the lock before may have added nodes.
+            collector = Collector(manager, database, self._take_census())
+            return collector.forget(names, remove_overrides=remove_overrides) if remove else collector.find(names)
+
+    def _take_census(self) -> Census:
+        from configdb_sync.api.node_selection import list_nailgun_nodes
+        from configdb_sync.api.sources import MCOLLECTIVE, NAILGUN, find_last_source
+        from configdb_sync.sync.forget import Census
+
+        source, has_nailgun = self.source, self.session.settings.nailgun is not None
+        if source is None and not has_nailgun:
+            with suppress(SettingsError):
+                source = find_last_source(self.session, self.environment_id)
+        nodes: dict[str, Node] = {}
+        if source is not None and source not in {MCOLLECTIVE, NAILGUN}:
+            directory = DirectoryNodes(Path(source), env=self.environment_id)
+            nodes = {node_id: Node(node_id) for node_id in directory.identities()}
+            if not has_nailgun:
+                return Census([*nodes.values()], directory.place, is_partial=self.source is None)
+        if not has_nailgun:
+            raise SettingsError(
+                "only Nailgun or a directory of node trees can show that a node is gone",
+                way_out="give --nailgun URL or --from DIR; a node that is silent on the bus may only be switched off",
+            )
+        listed = list_nailgun_nodes(self.session, self.environment_id)
+        nodes |= {node.id: node for node in listed or ()}
+        return Census([*nodes.values()], is_environment_gone=listed is None)
+
+
+def _list_raw_overrides(manager: OverrideManager, node_id: str) -> list[RawAddress]:
+    inventory, addresses = manager.inventory, manager.inventory.addresses
+    level = addresses.node_level, addresses.value_of(node_id, None)
+    paths = [node.levels for node in inventory.nodes if node.id == node_id]
+    paths += [path for path in inventory.vacant_levels if path[-1] == level]
+    return [override.address for path in paths for override in manager.storage.read_raw_overrides(path)]
+
+
+def _describe_raw_overrides(addresses: Sequence[RawAddress]) -> str:
+    keys = format_names(f"{address.key} in {address.data_source}" for address in addresses)
+    return f"raw overrides are not moved: {keys}; turn them into rules with `configdb-sync override adopt` and repeat"

@@ -1,0 +1,312 @@
+"""Find and remove what ConfigDB and the product's database still hold about nodes that are gone.
+
+A node may come back with its old files, or move to another environment. The overrides in those files must not be taken
+for its own values (U18), so the records of such files always stay, with the node's own values of the overridden keys.
+Outer levels and other environments are never touched.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from functools import cached_property
+
+from configdb_sync.configdb import changes
+from configdb_sync.configdb.document_cache import DocumentCache
+from configdb_sync.configdb.model import OVERRIDES, VALUES, DocumentAddress, OverrideNote, ServerKind
+from configdb_sync.errors import ConflictError, ProductError, SettingsError
+from configdb_sync.inventory.nodes import Node
+from configdb_sync.inventory.storage import remove_from_index
+from configdb_sync.jsonvalues import Document, Json, document_digest
+from configdb_sync.names import HIERARCHY, RECORDS, LevelPath, format_names, natural_key, place_of
+from configdb_sync.nodes.node_files import NAILGUN_PLACE
+from configdb_sync.overrides.ledger import Ledger
+from configdb_sync.overrides.manager import ChangeRequest, OverrideManager
+from configdb_sync.overrides.rules import Rule, Scope
+from configdb_sync.store.database import Database
+from configdb_sync.store.records import Record, forget_documents, names_seen, remembered
+from configdb_sync.sync.node_records import DigestRecord, from_json
+
+_REASON = "the node is gone"
+
+
+@dataclass(frozen=True)
+class Census:
+    """The nodes that exist now.
+
+    Attributes:
+        source: The directory that was listed (``Nodes.place``), or None if Nailgun, which knows all nodes, was asked.
+        is_partial: The directory was not chosen by the user, so it is evidence only for nodes that came from it alone.
+    """
+
+    nodes: Sequence[Node]
+    source: str | None = None
+    is_partial: bool = False
+    is_environment_gone: bool = False
+
+
+@dataclass(frozen=True)
+class StaleDocument:
+    """One data source of a node that is gone.
+
+    Attributes:
+        value_count: The number of top-level keys to remove from the values.
+        raw_keys: The keys that have raw overrides. ``last_change`` says who wrote them, if the server knows.
+        retained_keys: The keys that may be overridden in the node's file. Their values and the file's record stay.
+        has_record: There is a record of the file to remove.
+        digests: By kind, the digests of the stored documents that have something to remove.
+    """
+
+    data_source: str
+    value_count: int
+    raw_keys: tuple[str, ...]
+    last_change: OverrideNote | None
+    retained_keys: tuple[str, ...]
+    has_record: bool
+    digests: Mapping[str, str] = field(repr=False)
+
+
+@dataclass(frozen=True)
+class GoneNode:
+    """A node that is gone. It has no ``node.levels`` if none of ConfigDB's documents are its own.
+
+    ``sources`` are those whose records are removed with it. ``other_sources`` were not asked, and keep theirs.
+    """
+
+    node: Node
+    documents: tuple[StaleDocument, ...]
+    rules: tuple[Rule, ...]
+    sources: tuple[str, ...]
+    other_sources: tuple[str, ...]
+
+    @property
+    def has_overrides(self) -> bool:
+        """Whether it has rules or raw overrides of its own. Blocks rendered from wider rules do not count."""
+        return bool(self.rules) or any(document.raw_keys for document in self.documents)
+
+
+@dataclass(frozen=True)
+class ForgetResult:
+    """The nodes that are gone. ``forgotten`` has the IDs of those that were removed, and is None for a preview."""
+
+    nodes: tuple[GoneNode, ...]
+    is_environment_gone: bool
+    notes: tuple[str, ...]
+    forgotten: tuple[str, ...] | None = None
+    errors: tuple[ProductError, ...] = ()
+
+
+class Collector:
+    """Forgets the nodes that a census lacks. Take the census, and remove, while holding the environment's lock."""
+
+    def __init__(self, manager: OverrideManager, database: Database, census: Census) -> None:
+        self._manager = manager
+        self._database = database
+        self._census = census
+        self._storage = manager.storage
+        self._client = manager.storage.client
+        self._environment_id = manager.storage.environment_id
+        self._records = remembered(database, self._environment_id)
+        self._fqdns = names_seen(database, self._environment_id)
+
+    def find(self, names: Sequence[str] = ()) -> ForgetResult:
+        """Return the named nodes, or all that are gone. Raises ``SettingsError`` for a node that may still exist."""
+        rules = self._manager.read_rules().rules
+        candidates = self._select_candidates(names) if names else self._list_candidates()
+        indexed_ids = {node.id for node in self._manager.inventory.nodes}
+        nodes, unproven_ids = [], []
+        for candidate in candidates:
+            gone = self._inspect(candidate, rules)
+            has_data = any(document.digests or document.has_record for document in gone.documents)
+            has_name_only = any(not self._records[candidate.id][source] for source in gone.sources)
+            if not (has_data or has_name_only or gone.rules or candidate.id in indexed_ids):
+                continue
+            if self._census.is_partial and (not gone.sources or set(gone.other_sources) - {NAILGUN_PLACE}):
+                unproven_ids.append(candidate.id)
+            else:
+                nodes.append(gone)
+        notes = []
+        if unproven_ids:
+            message = f"the last sync's directory cannot show that these nodes are gone: {format_names(unproven_ids)}"
+            error = SettingsError(message, way_out="give --from DIR or --nailgun URL")
+            if names:
+                raise error
+            notes.append(str(error))
+        if names and (unknown_ids := {node.id for node in candidates} - {gone.node.id for gone in nodes}):
+            raise SettingsError(
+                f"there is nothing to forget about node {format_names(sorted(unknown_ids))}",
+                way_out="see `configdb-sync node list`",
+            )
+        if self._client.server() is ServerKind.LEGACY:
+            notes.append("this server can't list nodes: only nodes in this product's own records are checked")
+        return ForgetResult(tuple(nodes), self._census.is_environment_gone, tuple(notes))
+
+    def forget(self, names: Sequence[str] = (), *, remove_overrides: bool) -> ForgetResult:
+        """Remove what ``find`` returns. A node with overrides stays whole unless ``remove_overrides`` is set."""
+        result = self.find(names)
+        kept_ids = [gone.node.id for gone in result.nodes if gone.has_overrides and not remove_overrides]
+        if names and kept_ids:
+            raise SettingsError(
+                f"node {format_names(kept_ids)} still has overrides",
+                way_out="move them with `configdb-sync node replace`, or add --remove-overrides",
+            )
+        nodes = [gone for gone in result.nodes if gone.node.id not in kept_ids]
+        # Rules go first: without the node's data they would look like rules for a node that is yet to come.
+        if rules := {rule for gone in nodes for rule in gone.rules}:
+            self._manager.change(ChangeRequest("forget", lambda current: set(current.rules) - rules, _REASON))
+            nodes = [self._inspect(gone.node, ()) if gone.rules else gone for gone in nodes]
+        errors = [error for gone in nodes for error in self._remove_node(gone)]
+        failed_ids = {error.node for error in errors}
+        forgotten = tuple(gone.node.id for gone in nodes if gone.node.id not in failed_ids)
+        return replace(result, forgotten=forgotten, errors=tuple(errors))
+
+    def _select_candidates(self, names: Sequence[str]) -> list[Node]:
+        candidates = self._list_candidates()
+        known = {node.id: node for node in (*self._census.nodes, *candidates, *self._manager.inventory.nodes)}
+        inventory = replace(self._manager.inventory, nodes=tuple(known.values()))
+        selected = []
+        for node_id in dict.fromkeys(map(inventory.resolve_id, names)):
+            if any(node.id == node_id for node in self._census.nodes):
+                raise SettingsError(f"node {node_id} still exists", way_out="remove it from the environment first")
+            selected += [node for node in candidates if node.id == node_id] or [Node(node_id)]
+        return selected
+
+    def _list_candidates(self) -> list[Node]:
+        """Return the absent nodes. A level that belongs to no known node counts as a node with its value as the ID."""
+        inventory, addresses = self._manager.inventory, self._manager.inventory.addresses
+        present_ids = {node.id for node in self._census.nodes}
+        vacant = {path[-1][1]: path for path in inventory.vacant_levels if path[-1][0] == addresses.node_level}
+        nodes = {node.id: node for node in inventory.nodes if node.id not in present_ids}
+        for node_id in sorted(self._records.keys() - present_ids - nodes.keys()):
+            fqdn = next(reversed(self._fqdns.get(node_id, ())), None)
+            nodes[node_id] = Node(node_id, vacant.pop(addresses.value_of(node_id, fqdn) or "", ()), fqdn)
+        candidates = [replace(node, levels=()) if self._is_occupied(node.levels) else node for node in nodes.values()]
+        # After a change of the level templates, an old level may be named like a node that exists.
+        candidates += [
+            Node(place_of(path) if value in present_ids else value, path)
+            for value, path in vacant.items()
+            if not self._is_occupied(path)
+        ]
+        return sorted(candidates, key=lambda node: natural_key(node.id))
+
+    def _is_occupied(self, levels: LevelPath) -> bool:
+        return bool(levels) and levels[-1][1] in self._occupied_values
+
+    @cached_property
+    def _occupied_values(self) -> set[str]:
+        """The level values of the nodes that exist. A replacement may have inherited one with the old node's FQDN."""
+        inventory = self._manager.inventory
+        stored = {node.id: node.levels[-1][1] for node in inventory.nodes}
+        occupied = set()
+        for node in self._census.nodes:
+            derived = [
+                inventory.addresses.value_of(node.id, fqdn) for fqdn in (node.fqdn, *self._fqdns.get(node.id, ()))
+            ]
+            values = {value for value in (stored.get(node.id), *derived) if value}
+            if not values:
+                raise SettingsError(
+                    f"node {node.id} exists but has not been synced, so any stored data may belong to it",
+                    way_out="run `configdb-sync sync` first",
+                )
+            occupied |= values
+        return occupied
+
+    @cached_property
+    def _last_changes(self) -> dict[tuple[str, str], OverrideNote]:
+        if self._client.server() is not ServerKind.EMBEDDED:
+            return {}
+        return {(note.data_source, note.place): note for note in self._client.overrides_of(self._environment_id)}
+
+    def _inspect(self, node: Node, rules: Collection[Rule]) -> GoneNode:
+        all_sources = sorted(self._records.get(node.id, ()))
+        sources = tuple(source for source in all_sources if self._census.source in {None, source})
+        return GoneNode(
+            node,
+            tuple(self._inspect_documents(node, sources)),
+            tuple(rule for rule in rules if rule.scope == Scope("node", node.id)),
+            sources,
+            tuple(source for source in all_sources if source not in sources),
+        )
+
+    def _inspect_documents(self, node: Node, sources: Collection[str]) -> Iterator[StaleDocument]:
+        cache = DocumentCache(self._client, self._environment_id)
+        etags = self._client.etags(self._environment_id, node.levels) if node.levels else None
+
+        def read(name: str) -> tuple[Document, Document]:
+            definition = self._storage.definitions.get(name)
+            if definition is None or not node.levels:
+                return {}, {}
+            return cache.read(node.levels, definition, "values", etags), cache.read(
+                node.levels, definition, "overrides", etags
+            )
+
+        local_records = self._records.get(node.id, {})
+        stored_records, ledger_document = read(RECORDS)
+        ledger = Ledger.from_document(ledger_document)
+        for name in sorted({*self._storage.data_sources, *stored_records}.union(*local_records.values()) - {HIERARCHY}):
+            values, overrides = read(name)
+            records: list[Record | DigestRecord | None] = [by_name.get(name) for by_name in local_records.values()]
+            records.append(from_json(stored_records.get(name)))
+            retained = {key for record in records if record for key in (*record.hidden, *record.unsettled)}
+            # Without its ID, the rest of a base document no longer counts as a node.
+            retained.discard("uid")
+            removable = values.keys() - retained
+            digests = {OVERRIDES: document_digest(overrides)} if overrides else {}
+            if removable:
+                digests[VALUES] = document_digest(values)
+            is_recorded = name in stored_records or any(name in local_records[source] for source in sources)
+            if digests or is_recorded:
+                raw_keys = tuple(key for key, block in overrides.items() if not ledger.owns(name, key, block))
+                yield StaleDocument(
+                    data_source=name,
+                    value_count=len(removable),
+                    raw_keys=raw_keys,
+                    last_change=self._last_changes.get((name, place_of(node.levels[-1:]))) if raw_keys else None,
+                    retained_keys=tuple(sorted(retained)),
+                    has_record=is_recorded and not retained,
+                    digests=digests,
+                )
+
+    def _remove_node(self, gone: GoneNode) -> list[ProductError]:
+        """Remove a node's documents and, if none of them fails, its records. Return the failures."""
+        errors = []
+        for document in gone.documents:
+            try:
+                for kind in document.digests:
+                    self._clear_document(gone.node.levels, document, kind)
+            except ProductError as error:
+                errors.append(error.located(node=gone.node.id, data_source=document.data_source))
+        if not errors:
+            self._remove_records(gone)
+        return errors
+
+    def _clear_document(self, levels: LevelPath, document: StaleDocument, kind: str) -> None:
+        def clear(stored: Document) -> dict[str, Json]:
+            if document_digest(stored) != document.digests[kind]:
+                raise ConflictError(f"someone changed its {kind} meanwhile; they were kept", way_out="run again")
+            return _keep_keys(stored, document.retained_keys if kind == VALUES else ())
+
+        self._manager.check_writable(document.data_source)
+        changes.rewrite(self._client, self._locate(levels, document.data_source), clear, kind=kind, reason=_REASON)
+
+    def _remove_records(self, gone: GoneNode) -> None:
+        # The ledger outlives the blocks, which would otherwise turn into raw overrides. The index and the local
+        # records go last, because they lead the next attempt to the node if this one is interrupted.
+        node = gone.node
+        if RECORDS in self._storage.definitions:
+            if node.levels:
+                self._storage.update_ledger(node.levels, lambda ledger: Ledger(copied=ledger.copied))
+                retained = [document.data_source for document in gone.documents if document.retained_keys]
+                address = self._locate(node.levels, RECORDS)
+                changes.rewrite(self._client, address, lambda records: _keep_keys(records, retained))
+            remove_from_index(self._client, self._locate((), RECORDS), [node.id])
+        names = [document.data_source for document in gone.documents if document.has_record]
+        forget_documents(self._database, self._environment_id, node.id, gone.sources, names)
+
+    def _locate(self, levels: LevelPath, data_source: str) -> DocumentAddress:
+        definition = self._storage.definitions[data_source]
+        return DocumentAddress(self._environment_id, levels, data_source, definition, innermost=bool(levels))
+
+
+def _keep_keys(document: Document, keys: Collection[str]) -> dict[str, Json]:
+    return {key: value for key, value in document.items() if key in keys}
