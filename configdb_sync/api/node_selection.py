@@ -11,9 +11,9 @@ from configdb_sync.api.session import Session
 from configdb_sync.api.sources import MCOLLECTIVE, open_source
 from configdb_sync.api.workspace import Workspace
 from configdb_sync.errors import EnvironmentMismatchError, SettingsError, UnknownNameError
+from configdb_sync.inventory.discovery import select_in_source
 from configdb_sync.inventory.nodes import Node, UnknownNodeError, is_node_id, select_nodes
 from configdb_sync.nailgun.model import MASTER
-from configdb_sync.nodes.identification import select_in_source
 from configdb_sync.sync.run_options import RunOptions
 
 

@@ -17,12 +17,12 @@ from configdb_sync.hiera.arrangement import Arrangement, Asker, NodeSettings
 from configdb_sync.hiera.documents import Reader
 from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.hiera.lookup import HieraLookupError, Merge
+from configdb_sync.inventory.discovery import select_in_source
 from configdb_sync.inventory.keys import is_overlapping, suggest_keys
 from configdb_sync.inventory.nodes import Node
 from configdb_sync.jsonvalues import ABSENT, same
 from configdb_sync.masking import Masker
 from configdb_sync.nodes.directory import DirectoryNodes
-from configdb_sync.nodes.identification import select_in_source
 from configdb_sync.overrides.storage import OverrideStorage
 from configdb_sync.queries import comparison, explanation
 from configdb_sync.queries.comparison import Difference

@@ -24,12 +24,13 @@ import click
 from click.shell_completion import BashComplete, CompletionItem, add_completion_class, split_arg_string
 
 from configdb_sync.clock import SystemClock
-from configdb_sync.names import natural_key
+from configdb_sync.names import RECORDS, natural_key
 from configdb_sync.settings import READERS
 
 if TYPE_CHECKING:
     from configdb_sync.api.session import Session
     from configdb_sync.configdb.client import ConfigDBClient
+    from configdb_sync.inventory.nodes import Inventory
     from configdb_sync.names import LevelPath
     from configdb_sync.store.database import Database
 
@@ -61,12 +62,14 @@ class _Line:
         found = re.match(r"\d+", str(given or ""))
         return int(found[0]) if found else None
 
-    @property
+    @functools.cached_property
     def environment(self) -> int:
-        """The environment's number. Raises ``LookupError`` if it isn't named yet."""
-        if self._number is None:
-            raise LookupError
-        return self._number
+        """The given, configured or only environment. Raises ``ValueError`` if there is no such default."""
+        environment_id = self.session.settings.env if self._number is None else self._number
+        if environment_id is None:
+            with self.configdb() as client:
+                (environment_id,) = (environment.id for environment in client.environments() if environment.id > 0)
+        return environment_id
 
     def _require(self, url: str | None, name: str) -> None:
         """Raise ``LookupError`` if the database isn't there yet: a setting's URL, else a file in the state folder."""
@@ -105,25 +108,36 @@ class _Line:
         with self.session.client(policy=RetryPolicy(attempts=1)) as client:
             yield client
 
-    def seen(self) -> dict[str, tuple[str, ...]]:
-        """Return the FQDNs of nodes by identity, as runs have seen them."""
+    @functools.cached_property
+    def inventory(self) -> Inventory:
+        """The environment's nodes. Unlike ``Session.load_inventory``, this never creates or upgrades a database."""
+        from configdb_sync.inventory.storage import load_inventory
         from configdb_sync.store.records import names_seen
 
         with self.own() as database:
-            return names_seen(database, self.environment)
+            fqdns = names_seen(database, self.environment)
+        with self.configdb() as client:
+            levels = self.session.settings.levels
+            return load_inventory(client, self.environment, levels=levels, data_sources=(), fqdns=fqdns)
 
-    def levels(self, client: ConfigDBClient) -> LevelPath:
-        """Return the level whose keys are meant: that of ``--level``, that of ``--node``, else the first node's."""
+    def resolve_levels(self) -> LevelPath:
+        """Return the level whose keys to offer: that of ``--level``, else that of the first selected node."""
         from configdb_sync.configdb import changes
 
-        addresses, seen = self.session.addresses(client, self.environment), self.seen()
-        given: Any = tuple(self.params.get("levels") or ())
-        if given:
-            return addresses.named(changes.parse_levels(given), lambda: seen)
-        names = [self.params.get("node") or "", *(self.params.get("nodes") or ())]
-        node = next((name for name in ",".join(names).split(",") if name), None)
-        known = sorted(seen, key=natural_key) if node is None else [addresses.named_value(node, lambda: seen)]
-        return next(iter(addresses.paths(known, seen).values()))
+        if self.level_options:
+            return self.inventory.resolve_levels(changes.parse_levels(self.level_options))
+        return self.inventory.select(self.params.get("node") or (), self.params.get("role") or ())[0].levels
+
+    @property
+    def level_options(self) -> tuple[str, ...]:
+        """The values of ``--level``. The setting ``--levels`` has the same parameter name."""
+        return () if "levels" in self.flags else tuple(self.params.get("levels") or ())
+
+    def extend_list(self, names: Iterable[str]) -> Iterator[str]:
+        """Yield the incomplete comma-separated list with each name as its last item."""
+        head = self.incomplete[: self.incomplete.rfind(",") + 1]
+        # The names come from the nodes, and the shell inserts them without quotes.
+        return (head + name for name in names if re.fullmatch(r"[\w.-]+", name))
 
 
 def _completer(find: Callable[[_Line], Iterable[str]]) -> Completer:
@@ -166,13 +180,16 @@ def environments(line: _Line) -> Iterator[str]:
 
 @_completer
 def nodes(line: _Line) -> Iterator[str]:
-    """Complete the last one of a list of nodes: IDs, then FQDNs."""
-    head = line.incomplete[: line.incomplete.rfind(",") + 1]
-    seen = line.seen()
-    for name in sorted(seen, key=natural_key):
-        yield f"{head}{name}"
-    for name in sorted({fqdn for fqdns in seen.values() for fqdn in fqdns}, key=natural_key):
-        yield f"{head}{name}"
+    """Complete the last item of a list of nodes."""
+    return line.extend_list(alias for node in line.inventory.nodes for alias in node.aliases)
+
+
+@_completer
+def roles(line: _Line) -> Iterator[str]:
+    """Complete the last item of a list of roles."""
+    from configdb_sync.inventory.nodes import list_roles
+
+    return line.extend_list(list_roles(line.inventory.nodes))
 
 
 @_completer
@@ -180,7 +197,7 @@ def levels(line: _Line) -> Iterator[str]:
     """Complete a level and its value: the next one below those that are named."""
     from configdb_sync.configdb import changes
 
-    given = {name for name, _ in changes.parse_levels(tuple(line.params.get("levels") or ()))}
+    given = {name for name, _ in changes.parse_levels(line.level_options)}
     with line.configdb() as client:
         for name in changes.existing(client, line.environment).levels:
             if name not in given:
@@ -194,26 +211,28 @@ def data_sources(line: _Line) -> Iterator[str]:
     from configdb_sync.configdb import changes
 
     with line.configdb() as client:
-        yield from sorted(client.definitions(changes.existing(client, line.environment)))
+        yield from sorted(client.definitions(changes.existing(client, line.environment)).keys() - {RECORDS})
 
 
 @_completer
 def keys(line: _Line) -> Iterator[str]:
     """Complete a key, one part after another: of the data source, or of all."""
     from configdb_sync.configdb import changes
+    from configdb_sync.hiera.keys import format_key
+    from configdb_sync.inventory.keys import get_value, parse_key
 
     head = line.incomplete[: line.incomplete.rfind(".") + 1]
     with line.configdb() as client:
         definitions = client.definitions(changes.existing(client, line.environment))
-        named = line.params.get("data_source")
-        place = line.levels(client)
-        for definition in [definitions[named]] if named else definitions.values():
-            here: Any = client.effective(line.environment, place, definition.id)
-            for part in head.split(".")[:-1]:
-                here = here.get(part) if isinstance(here, dict) else None
-            for key in here if isinstance(here, dict) else ():
-                if key and "." not in key and key.isprintable() and not key.startswith("["):
-                    yield f"{head}{key}"
+        definitions = {name: definition for name, definition in definitions.items() if name != RECORDS}
+        data_source, level_path = line.params.get("data_source"), line.resolve_levels()
+        for definition in [definitions[data_source]] if data_source else definitions.values():
+            document = client.effective(line.environment, level_path, definition.id)
+            block = get_value(document, parse_key(head[:-1]) if head else ())
+            for key in block if isinstance(block, dict) else ():
+                # The shell would remove the quotes from a segment that needs them.
+                if format_key([key]) == key and key.isprintable():
+                    yield head + key
 
 
 @_completer
@@ -241,6 +260,7 @@ def tenants(line: _Line) -> Iterator[str]:
 OF_OPTIONS: Mapping[str, Completer] = {
     "--env": environments,
     "--node": nodes,
+    "--role": roles,
     "--level": levels,
     "--data-source": data_sources,
 }

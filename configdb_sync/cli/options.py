@@ -274,6 +274,9 @@ def selection_options(function: F) -> F:
     return function
 
 
-def _split_names(_context: click.Context, _option: click.Parameter, lists: tuple[str, ...]) -> tuple[str, ...] | None:
-    # An empty list stays distinct from an omitted option, so that the API can refuse it.
-    return tuple(name.strip() for names in lists for name in names.split(",") if name.strip()) if lists else None
+def _split_names(_context: click.Context, option: click.Parameter, lists: tuple[str, ...]) -> tuple[str, ...] | None:
+    names = tuple(name.strip() for text in lists for name in text.split(",") if name.strip())
+    if lists and not names:
+        # An empty shell variable must never select all nodes.
+        raise SettingsError(f"{option.opts[0]} names no {option.name}", way_out="give at least one name")
+    return names or None

@@ -92,10 +92,15 @@ def select_nodes(nodes: Sequence[Node], names: Iterable[str] = (), roles: Iterab
     return list(dict.fromkeys(selected) or nodes)
 
 
+def list_roles(nodes: Iterable[Node]) -> list[str]:
+    """Return the sorted roles of nodes, without the prefix ``primary-``."""
+    return sorted({name.removeprefix("primary-") for node in nodes for name in node.roles})
+
+
 def _find_by_role(role: str, nodes: Sequence[Node]) -> list[Node]:
     matches = [node for node in nodes if node.has_role(role)]
     if not matches:
-        roles = sorted({name.removeprefix("primary-") for node in nodes for name in node.roles})
+        roles = list_roles(nodes)
         hint = did_you_mean(role, roles).strip() or f"known roles: {', '.join(roles) or 'none'}"
         raise UnknownNodeError(f"no node has the role {role!r}", way_out=hint)
     return matches

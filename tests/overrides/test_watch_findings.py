@@ -42,7 +42,7 @@ def test_expired_rule_stays_open_until_every_node_is_synced(cloud: Cloud) -> Non
     cloud.clock.sleep(3600)
     expected = [("override-ended", "all nodes", "workers")]
     assert find(cloud) == expected
-    cloud.sync(nodes="1")
+    cloud.sync(node="1")
     assert find(cloud, "--last") == expected
     cloud.sync()
     assert find(cloud, "--last") == find(cloud) == []

@@ -30,7 +30,6 @@ from configdb_sync.sync.report import Report
 
 SHOWN_CHANGES = 20
 SHOWN_PROBLEMS = 20
-_SHOWN_KEYS = 12
 _WRITTEN = {Write.REPLACE: "wrote", Write.CREATE: "created", Write.REMOVE: "removed"}
 
 

@@ -1,0 +1,61 @@
+"""The index of nodes in ConfigDB is only a cache (U25)."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+
+from configdb_sync.jsonvalues import Document
+from configdb_sync.names import RECORDS
+from configdb_sync.overrides.storage import OverrideStorage
+from tests.support.cloud import DEFAULT_SETTINGS, Cloud
+from tests.support.product import Product
+
+
+@pytest.fixture
+def cloud(product: Product, tmp_path: Path) -> Iterator[Cloud]:
+    settings = {"levels": "role=%{role},nodes=%{fqdn}", "configdb_database": f"sqlite:///{tmp_path}/configdb.sqlite"}
+    with closing(Cloud(tmp_path / "nodes", product, {**DEFAULT_SETTINGS, **settings})) as cloud:
+        cloud.add_node(10, "cinder")
+        cloud.add_node(2)
+        cloud.sync()
+        yield cloud
+
+
+def test_another_master_lists_nodes_without_reading_their_values(cloud: Cloud) -> None:
+    master = cloud.add_master()
+    del master.settings["levels"]
+    cloud.product.requests.clear()
+    assert [(node.name, node.levels[0][1]) for node in master.env.nodes.list()] == [
+        ("Server 2", "compute"),
+        ("Server 10", "cinder"),
+    ]
+    assert not any("example.com" in request.path for request in cloud.product.requests)
+
+
+@pytest.mark.parametrize("index", [{}, {"inventory": "damaged"}, {"inventory": {"nodes": [{"id": "2"}]}}])
+def test_nodes_are_found_without_a_usable_index(cloud: Cloud, index: Document) -> None:
+    env = cloud.env
+    nodes = env.nodes.list()
+    with env.session.client() as client:
+        definition = OverrideStorage.open(client, env.id).definitions[RECORDS]
+        records = client.values(env.id, (), definition)
+        del records["inventory"]
+        client.put_values(env.id, (), definition, {**records, **index})
+    assert env.nodes.list() == nodes
+
+
+def test_partial_sync_updates_one_entry_and_keeps_the_others(cloud: Cloud) -> None:
+    cloud.rewrite(2, user_node_name="Renamed")
+    cloud.sync(node=2)
+    assert [node.name for node in cloud.env.nodes.list()] == ["Renamed", "Server 10"]
+
+
+def test_node_that_inherits_a_level_replaces_its_previous_owner(cloud: Cloud) -> None:
+    cloud.remove_node(2)
+    cloud.add_node(7, fqdn="node-2.example.com")
+    cloud.sync()
+    assert [node.id for node in cloud.env.nodes.list()] == ["7", "10"]

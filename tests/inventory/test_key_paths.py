@@ -1,0 +1,44 @@
+"""One syntax for key paths, and access to the values at them (U25)."""
+
+from __future__ import annotations
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from configdb_sync.errors import SettingsError
+from configdb_sync.hiera.keys import KeyPath, format_key
+from configdb_sync.inventory import keys
+from configdb_sync.jsonvalues import ABSENT
+
+CHARACTERS = st.sampled_from(""".='" 0\n""") | st.characters(codec="utf-8", min_codepoint=1)
+# Puppet's syntax has no escapes, so it cannot express a segment with both kinds of quotes.
+SEGMENTS = st.text(CHARACTERS, min_size=1).filter(lambda text: text.strip() and not {"'", '"'} <= set(text))
+PATHS = st.lists(SEGMENTS, min_size=1, max_size=4).map(tuple)
+
+
+@given(PATHS, st.text())
+def test_formatted_key_parses_back(path: KeyPath, value: str) -> None:
+    assert keys.parse_key(format_key(path)) == keys.parse_key(path) == path
+    assert keys.parse_assignment(f"{format_key(path)}={value}") == (path, value)
+
+
+@pytest.mark.parametrize("key", ["", " ", "a..b", ".a", "a.", 'a."b', 'a"b"', "a\0", "\udc80", "a." * 50 + "a", ()])
+def test_malformed_key_is_refused(key: str | KeyPath) -> None:
+    with pytest.raises(SettingsError):
+        keys.parse_key(key)
+
+
+def test_replacing_a_value_changes_only_its_path() -> None:
+    original = {"nova": {"port": 1, "hosts": ["a"]}}
+    for value in (True, ABSENT):
+        changed = keys.replace_value(original, ("nova", "port"), value)
+        assert keys.get_value(changed, ("nova", "port")) is value
+        assert list(keys.find_changed_paths(original, changed)) == [("nova", "port")]
+    with pytest.raises(keys.NotAMappingError):
+        keys.replace_value(original, ("nova", "hosts", "0"), "b")
+
+
+@pytest.mark.parametrize("key", ["nova.wrokers", "novaa.workers", "workers"])
+def test_similar_keys_are_suggested(key: str) -> None:
+    assert keys.suggest_keys([{"nova": {"workers": 1, "port": 2}}], keys.parse_key(key)) == ["nova.workers"]

@@ -1,0 +1,304 @@
+"""The node commands, and one resolver for all commands (U18, U25, U32)."""
+
+from __future__ import annotations
+
+from contextlib import closing
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from configdb_sync.api import Secret
+from configdb_sync.errors import BusyError, SettingsError
+from configdb_sync.exits import Exit
+from configdb_sync.http.transport import HttpRequest
+from configdb_sync.inventory.nodes import AmbiguousNodeError, UnknownNodeError
+from configdb_sync.overrides.edits import NoSuchRuleError
+from configdb_sync.overrides.rules import RuleSet, Scope
+from configdb_sync.overrides.storage import OverrideStorage
+from configdb_sync.overrides.validation import RuleConflictError
+from configdb_sync.queries.results import MissingKeyError
+from configdb_sync.store.lease import Lease, lease_name
+from tests.support.cloud import Cloud
+
+sqlite_only = pytest.mark.parametrize("server", ["sqlite"])
+NAMES = ("2", "node-2", "DB.example.com", "db", "Server 2")
+
+
+def read_rules(cloud: Cloud) -> RuleSet:
+    with cloud.env.session.client() as client:
+        return OverrideStorage.open(client, cloud.environment_id).read_rules()
+
+
+def list_ids(cloud: Cloud, **selection: Any) -> list[str]:
+    return [node.id for node in cloud.env.nodes.list(**selection)]
+
+
+def run(cloud: Cloud, *arguments: object) -> str:
+    result = cloud.cli(*arguments)
+    assert result.code == Exit.OK, (arguments, result)
+    return result.out
+
+
+def build_scheme(address: str, gateway: str = "10.0.0.1") -> dict[str, Any]:
+    return {"endpoints": {"br-ex": {"IP": [address], "gateway": gateway}}}
+
+
+def test_replacement_gets_the_gateway_and_keeps_its_addresses(cloud: Cloud) -> None:
+    cloud.rewrite(2, network_scheme=build_scheme("10.0.0.2/24"))
+    cloud.sync()
+    key = "network_scheme.endpoints.br-ex.gateway"
+    cloud.env.overrides.set(key, "10.0.0.254", node=2, reason="new router", duration="7d")
+    cloud.sync()
+    before = read_rules(cloud)
+    cloud.remove_node(2)
+    cloud.add_node(7, network_scheme=build_scheme("10.0.0.7/24"))
+    cloud.sync()
+
+    run(cloud, "node", "replace", "Server 2", "node-7")
+    cloud.sync()
+
+    assert cloud.read(7)["network_scheme"] == build_scheme("10.0.0.7/24", "10.0.0.254")
+    after = read_rules(cloud)
+    assert after.revision == before.revision + 1
+    assert [rule.provenance for rule in after.rules] == [replace(before.rules[0].provenance, scope=Scope("node", "7"))]
+    assert cloud.env.nodes.forget(remove=True).forgotten == ("2",)
+    assert list_ids(cloud) == ["1", "7"]
+
+
+@sqlite_only
+def test_replacement_that_has_not_been_synced(cloud: Cloud) -> None:
+    cloud.env.overrides.set("workers", 4, node=2)
+    with pytest.raises(UnknownNodeError):
+        cloud.env.nodes.replace(2, 7)
+    run(cloud, "node", "replace", 2, 7, "--new-node", "--dry-run")
+    assert read_rules(cloud).revision == 1
+    run(cloud, "node", "replace", 2, 7, "--new-node")
+    assert cloud.env.nodes.forget(remove=True, remove_overrides=True).nodes == ()
+    cloud.add_node(7)
+    cloud.sync()
+    assert cloud.read_key("workers", (2, 7)) == [2, 4]
+
+
+@sqlite_only
+def test_replace_never_overwrites_a_different_rule(cloud: Cloud) -> None:
+    cloud.env.overrides.set("workers", 4, node=2)
+    cloud.env.overrides.set("workers", 5, node=1)
+    with pytest.raises(RuleConflictError):
+        cloud.env.nodes.replace(2, 1)
+    with pytest.raises(SettingsError, match="itself"):
+        cloud.env.nodes.replace(2, "node-2")
+    assert read_rules(cloud).revision == 2
+    cloud.env.overrides.set("workers", 4, node=1, reason="its own")
+    cloud.env.nodes.replace(2, 1)
+    assert [(rule.scope.name, rule.reason) for rule in read_rules(cloud).rules] == [("1", "its own")]
+
+
+@sqlite_only
+def test_replace_names_raw_overrides_and_files(cloud: Cloud, tmp_path: Path) -> None:
+    cloud.env.overrides.set("workers", 4, node=2)
+    file = tmp_path / "site.yaml"
+    file.write_text(run(cloud, "override", "export"))
+    run(cloud, "override", "apply", file)
+    cloud.put_overrides(2, "astute", {"workers": 4, "nova": {"port": 9}})
+
+    replacement = cloud.env.nodes.replace(2, 1)
+
+    assert [address.key for address in replacement.raw_overrides] == ["nova"]
+    assert f"file {read_rules(cloud).rules[0].manager}" in replacement.warnings[0]
+    assert cloud.read_overrides(1) == {"workers": 4}
+    with pytest.raises(NoSuchRuleError, match="override adopt"):
+        cloud.env.nodes.replace(2, 1)
+
+
+def test_all_commands_work_with_a_role_level(empty_cloud: Cloud) -> None:
+    cloud = empty_cloud
+    cloud.settings["levels"] = "role=%{role},nodes=%{uid}"
+    cloud.add_node(1, "primary-controller")
+    cloud.add_node(2, "compute")
+    cloud.sync()
+    run(cloud, "override", "set", "workers=4", "--role", "compute")
+    run(cloud, "override", "set", "nova.port=9", "--node", "Server 2")
+    run(cloud, "sync", "--role", "compute")
+    assert run(cloud, "lookup", "workers", "--node", "node-2") == "4\n"
+    assert "/role/compute/nodes/2/" in run(cloud, "lookup", "workers", "--node", 2, "--explain")
+    assert "4  (1 node: 2)" in run(cloud, "find", "workers")
+    assert "4  (1 node: 2)" in run(cloud, "compare", "--key", "workers")
+    assert run(cloud, "config", "get", "-r", "astute", "-k", "workers", "--level", "nodes=node-2") == "4\n"
+    assert "synced" in run(cloud, "override", "list", "--node", 2)
+    assert "/role/compute/nodes/2/" in run(cloud, "node", "list")
+    assert "nova.port" in run(cloud, "node", "show", 2)
+    assert "nova.port" in run(cloud, "override", "export")
+
+    cloud.rewrite(2, role="cinder", roles=["cinder"])
+    cloud.sync(role="cinder")
+    assert (cloud.read(2)["workers"], cloud.read(2)["nova"]["port"]) == (2, 9)
+    assert cloud.env.lookup("workers", role="cinder").value == 2
+    details = cloud.cli("node", "show", 2, "-f", "json").json
+    assert (details["node"]["level"], details["hierarchy"][-1]) == ("/role/cinder/nodes/2/", "astute")
+    assert [(entry["key"], entry["states"][0]["state"]) for entry in details["overrides"]] == [
+        (["nova", "port"], "synced")
+    ]
+    assert cloud.env.nodes.forget().nodes == ()
+
+    cloud.remove_node(2)
+    run(cloud, "node", "replace", 2, 1)
+    run(cloud, "node", "forget", "Server 2", "--remove")
+    assert [node["node"] for node in cloud.cli("node", "list", "-f", "json").json["nodes"]] == ["1"]
+    assert cloud.env.lookup("nova.port", role="controller").value == 9
+
+
+def test_forget_waits_for_the_lease_of_another_master(cloud: Cloud) -> None:
+    cloud.remove_node(2)
+    cloud.settings["wait"] = 1
+    with closing(cloud.env.session.records()) as database:
+        lease = Lease(
+            database, lease_name(cloud.environment_id), "other-run", "other-master", cloud.clock, lambda _: False
+        )
+        lease.take(0)
+        with lease.kept():
+            assert [gone.node.id for gone in cloud.env.nodes.forget().nodes] == ["2"]
+            with pytest.raises(BusyError):
+                cloud.env.nodes.forget(remove=True)
+            assert cloud.read_effective(2)["workers"] == 2
+    assert cloud.env.nodes.forget(remove=True).forgotten == ("2",)
+
+
+@sqlite_only
+def test_forget_spares_a_node_that_appears_while_it_waits(cloud: Cloud, monkeypatch: pytest.MonkeyPatch) -> None:
+    cloud.remove_node(2)
+    take = Lease.take
+
+    def add_node_and_take(lease: Lease, wait: float) -> None:
+        cloud.add_node(2)
+        take(lease, wait)
+
+    monkeypatch.setattr(Lease, "take", add_node_and_take)
+    assert cloud.env.nodes.forget(remove=True).forgotten == ()
+
+
+@pytest.mark.parametrize("is_new_master", [False, True])
+def test_forgotten_node_comes_back_with_its_old_files(cloud: Cloud, tmp_path: Path, *, is_new_master: bool) -> None:
+    original = cloud.read(2)
+    cloud.env.overrides.set_many({"nova.port": 9, "extra": 1}, all_nodes=True, new_key=True)
+    cloud.sync()
+    tree = (cloud.root / "node-2").rename(tmp_path / "offline")
+
+    assert cloud.env.nodes.forget(remove=True).forgotten == ("2",)
+    assert list_ids(cloud) == ["1"]
+    assert cloud.env.nodes.forget().nodes == cloud.env.plan().warnings == ()
+    cloud.env.overrides.unset("nova.port", "extra", all_nodes=True)
+    assert not cloud.env.overrides.list()
+
+    tree.rename(cloud.root / "node-2")
+    (cloud.add_master() if is_new_master else cloud).sync()
+    assert cloud.read(2) == cloud.read_effective(2) == original
+    assert not cloud.path(2, "override/node").exists()
+
+
+@sqlite_only
+def test_forget_removes_rules_only_when_asked(cloud: Cloud) -> None:
+    cloud.env.overrides.set("workers", 4, node=[1, 2])
+    cloud.remove_node(2)
+    assert "rule on workers" in run(cloud, "node", "forget", "--remove")
+    for name in ("Server 2", "Server 1", "9", "nobody"):
+        assert cloud.cli("node", "forget", name, "--remove").code == Exit.USAGE
+    assert list_ids(cloud) == ["1", "2"]
+    run(cloud, "node", "forget", 2, "--remove", "--remove-overrides")
+    rule_set = read_rules(cloud)
+    assert ([rule.scope.name for rule in rule_set.rules], rule_set.history[-1].action) == (["1"], "forget")
+    assert list_ids(cloud) == ["1"]
+
+
+class Crash(BaseException):
+    """Stands for a killed process."""
+
+
+@sqlite_only
+@pytest.mark.parametrize("writes", range(5))
+def test_interrupted_forget_is_completed_by_the_next(cloud: Cloud, writes: int) -> None:
+    cloud.env.overrides.set("workers", 4, all_nodes=True)
+    cloud.remove_node(2)
+    cloud.product.requests.clear()
+
+    def crash(_: HttpRequest) -> None:
+        if sum(request.method == "PUT" for request in cloud.product.requests) > writes:
+            raise Crash
+
+    cloud.product.fault = crash
+    with pytest.raises(Crash):
+        cloud.env.nodes.forget(remove=True)
+    cloud.product.fault = None
+    assert cloud.cli("node", "forget", "--remove", "-f", "json").json["forgotten"] == ["2"]
+    assert (list_ids(cloud), cloud.env.nodes.forget().nodes) == (["1"], ())
+
+
+@sqlite_only
+def test_every_name_selects_the_same_node_everywhere(empty_cloud: Cloud) -> None:
+    cloud, env = empty_cloud, empty_cloud.env
+    cloud.add_node(1)
+    cloud.add_node(2, "primary-controller", fqdn="db.example.com")
+    selections: list[dict[str, Any]] = [*({"node": name} for name in NAMES), {"role": "controller"}]
+    for selection in selections:
+        assert [plan.node for plan in env.plan(**selection).nodes] == ["2"]
+        assert env.lookup("uid", files=cloud.root, explain=True, **selection).value == "2"
+    cloud.sync(node="db")
+    assert list_ids(cloud) == ["2"]
+    cloud.sync(role="compute")
+    for selection in selections:
+        assert list_ids(cloud, **selection) == ["2"]
+        assert env.lookup("uid", **selection).value == "2"
+        assert [hit.nodes for hit in env.find("workers", **selection).hits] == [("2",)]
+        assert env.compare(key="workers", **selection).keys[0][0].groups[0].nodes == ("2",)
+    assert list_ids(cloud, node=1, role="controller") == ["1", "2"]
+
+
+@sqlite_only
+def test_bad_selection_changes_nothing(cloud: Cloud) -> None:
+    cloud.add_node(3, user_node_name="Server 2")
+    cloud.product.changing()
+    with pytest.raises(AmbiguousNodeError):
+        cloud.env.sync(node="Server 2")
+    for options in (("--node", "3,9"), ("--node", "3,nobody"), ("--role", "comptue"), ("--role", "")):
+        assert cloud.cli("sync", *options).code == Exit.USAGE
+    assert cloud.product.changing() == []
+
+
+@sqlite_only
+def test_role_includes_a_node_whose_files_are_broken(cloud: Cloud) -> None:
+    cloud.path(2).write_text("a: [")
+    assert [(plan.node, bool(plan.problems)) for plan in cloud.env.plan(role="compute").nodes] == [("2", True)]
+
+
+@sqlite_only
+def test_lookup_needs_nodes_that_agree(cloud: Cloud) -> None:
+    assert cloud.env.lookup("workers", node=[1, 2]).value == 2
+    for options in ((), ("--node", "1,2")):
+        assert cloud.cli("lookup", "uid", *options).code == Exit.USAGE
+    with pytest.raises(MissingKeyError, match="workers"):
+        _ = cloud.env.lookup("worker", node=1).value
+
+
+@sqlite_only
+def test_queries_share_one_key_syntax(cloud: Cloud) -> None:
+    cloud.rewrite(2, ports={"eth0.5": {"100": ["up"]}})
+    cloud.sync()
+    key = 'ports."eth0.5".100.0'
+    assert f"{key} = up" in run(cloud, "find", '"eth0.*".100.0')
+    assert run(cloud, "lookup", key, "--node", 2) == "up\n"
+    assert "up  (1 node: 2)" in run(cloud, "compare", "--key", key)
+
+
+@sqlite_only
+def test_queries_mask_sensitive_rules(cloud: Cloud) -> None:
+    cloud.env.overrides.set("nova.motd", Secret("CANARY"), node=2, new_key=True)
+    cloud.sync()
+    explain = ("lookup", "nova", "--node", 2, "--explain")
+    for command in (explain, (*explain, "--from", cloud.root), ("find", "*"), ("compare",)):
+        output = run(cloud, *command, "-f", "json")
+        assert "motd" in output
+        assert "CANARY" not in output
+    assert not cloud.env.find("motd", value="CAN*").hits
+    assert cloud.env.find("motd", value="CANARY").hits
+    assert "CANARY" not in repr(cloud.env.lookup("nova", node=2))
