@@ -118,10 +118,9 @@ def _list_levels(
         for name in environment.levels:
             values = client.level_values(environment.id, name)
             paths += [(*parent, (name, value)) for value in values]
-            if not values:
-                break
-            # A document belongs to its innermost level, so any value of an outer level leads to it.
-            parent = (*parent, (name, values[0]))
+            # A document belongs to its innermost level, so any value of an outer level leads to it. The embedded
+            # server lists only the values that have documents of their own, which may be none.
+            parent = (*parent, (name, values[0] if values else addresses.constant_levels.get(name, "any")))
     except UnsupportedError:
         candidates = (addresses.of_node(node_id, fqdn) for node_id in fqdns for fqdn in fqdns[node_id])
         return [path for path in candidates if path is not None]
