@@ -1,4 +1,4 @@
-"""Where a node is in ConfigDB's hierarchy (U6, U16): from its facts, and from the id or FQDN that a person gives.
+"""Where a node is in ConfigDB's hierarchy (U6, U16): from its facts, or from its ID and FQDN.
 
 A hierarchy's levels have templates: ``cluster=%{deployment_id},nodes=%{fqdn}``. The last level is the nodes' own. A
 document belongs to the value of its own level, whatever the values of the levels above it. Pure.
@@ -7,14 +7,14 @@ document belongs to the value of its own level, whatever the values of the level
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from functools import cached_property
 
 from configdb_sync.errors import NodeError, SettingsError
 from configdb_sync.hiera.path_template import Template, expand, parse
 from configdb_sync.jsonvalues import Document, Json
-from configdb_sync.names import LevelPath, did_you_mean
+from configdb_sync.names import LevelPath
 from configdb_sync.setting_values import DEFAULT_LEVELS, Levels
 
 Seen = Mapping[str, Collection[str]]
@@ -23,11 +23,6 @@ Seen = Mapping[str, Collection[str]]
 _KEY = "levels"
 _SHAPES = {"uid": "[0-9]+"}
 _OTHERS = r"(?![0-9]+\Z).+"  # Digits alone are a node's id.
-
-
-def names_in(seen: Seen) -> list[str]:
-    """Return the names that nodes have: their FQDNs, and these without the domain."""
-    return sorted({name for fqdns in seen.values() for fqdn in fqdns for name in (fqdn, fqdn.partition(".")[0])})
 
 
 def shown(levels: Levels) -> str:
@@ -123,85 +118,6 @@ class Addresses:
         """Return the value that the nodes' level has for a node, None if it is unknown."""
         own = Addresses(self.environment, self.levels[-1:]).of_node(node, fqdn)
         return None if own is None else own[0][1]
-
-    def values_of(self, node: str, seen: Seen) -> frozenset[str]:
-        """Return all values that the nodes' level has, or had, for a node."""
-        values = {self.value_of(node, name) for name in (*seen.get(node, ()), None)}
-        return frozenset(value for value in values if value is not None)
-
-    @property
-    def by_name(self) -> bool:
-        """Whether identity and FQDN suffice for the value that the nodes' level has."""
-        return set(self._templates[-1][1].facts) <= {"uid", "fqdn", "deployment_id"}
-
-    def paths(self, values: Collection[str], seen: Seen) -> dict[str, LevelPath]:
-        """Return the whole path to each value of the nodes' level whose outer levels are known."""
-        if not any(set(template.facts) - {"deployment_id"} for _, template in self._templates[:-1]):
-            outer = Addresses(self.environment, self.levels[:-1]).of_facts(self._known("", None))
-            return {value: (*outer, (self.node_level, value)) for value in values}
-        found: dict[str, set[LevelPath]] = {}
-        for node in {*seen, *values}:
-            for name in (*seen.get(node, ()), None):
-                path = self.of_node(node, name)
-                if path is not None:
-                    found.setdefault(path[-1][1], set()).add(path)
-        return {value: next(iter(found[value])) for value in values if len(found.get(value, ())) == 1}
-
-    def named(self, given: LevelPath, seen: Callable[[], Seen]) -> LevelPath:
-        """Return the place that a person named: a node's by its id, its FQDN or its level's value.
-
-        The levels over a node's may be left out where they can be told. ``seen`` is asked for only if it is needed.
-        Raises ``SettingsError`` for a name that tells no node, or several.
-        """
-        names = dict(given)
-        if self.node_level not in names:
-            return given
-        text = names[self.node_level]
-        own = ((self.node_level, self.named_value(text, seen)),)
-        if set(names) == {self.node_level} and len(self.levels) > 1:
-            whole = self.paths([own[0][1]], seen()).get(own[0][1])
-            if whole is None:
-                over = ", ".join(name for name, _ in self.levels[:-1])
-                raise SettingsError(
-                    f"it is unknown which {over} node {text} belongs to",
-                    way_out=f"name it too: --level {self.levels[0][0]}=..., then --level {own[0][0]}={own[0][1]}",
-                )
-            return whole
-        return tuple((name, own[0][1] if name == self.node_level else value) for name, value in given)
-
-    def named_value(self, text: str, seen: Callable[[], Seen]) -> str:
-        """Return the value of the nodes' level for a node's id, its FQDN or that value. Raises as ``named``."""
-        direct = self.is_node_value(text)
-        if direct and self._templates[-1][1].parts == ("", "uid", ""):
-            return text
-        nodes = {
-            (identity, name)
-            for identity, names in seen().items()
-            for name in names
-            if text == identity
-            or text.lower() in {name.lower(), name.lower().partition(".")[0]}
-            or text == self.value_of(identity, name)
-        }
-        values = {self.value_of(*node) for node in nodes}
-        found = sorted(value for value in values if value is not None)
-        if len(found) == 1:
-            return found[0]
-        if not nodes:
-            alone = text if direct else self.value_of(text, None) if text.isascii() and text.isdigit() else None
-            if alone is not None:
-                return alone
-        if found:
-            reason = f"nodes {' and '.join(sorted(identity for identity, _ in nodes))} had it: {', '.join(found)}"
-        elif nodes:
-            reason = f"its {self.node_level} depends on facts that only a run reads"
-        else:
-            reason = "no run has seen a node of that name"
-        form = f"{self.node_level}={self.levels[-1][1]}"
-        way_out = f"give its id: --level {self.node_level}=46, or the level value that this environment uses: {form}"
-        raise SettingsError(
-            f"the name {text!r} doesn't identify a node: {reason}",
-            way_out=did_you_mean(text, names_in(seen())) + way_out,
-        )
 
     def is_node_value(self, text: str) -> bool:
         """Tell whether a text could be the value of some node's level."""

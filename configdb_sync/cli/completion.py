@@ -130,8 +130,8 @@ class _Line:
 
     @property
     def level_options(self) -> tuple[str, ...]:
-        """The values of ``--level``. The setting ``--levels`` has the same parameter name."""
-        return () if "levels" in self.flags else tuple(self.params.get("levels") or ())
+        """The value of ``--level``, if it was given."""
+        return (level,) if (level := self.params.get("level")) else ()
 
     def extend_list(self, names: Iterable[str]) -> Iterator[str]:
         """Yield the incomplete comma-separated list with each name as its last item."""

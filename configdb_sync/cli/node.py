@@ -24,6 +24,7 @@ from configdb_sync.cli.options import (
     with_environment,
 )
 from configdb_sync.cli.output import show_json, show_lines
+from configdb_sync.cli.override_options import dry_run_option, reason_option
 from configdb_sync.exits import Exit
 from configdb_sync.hiera.keys import format_key
 from configdb_sync.jsonvalues import Json
@@ -90,8 +91,8 @@ def show_node(env: Environment, *, name: str, form: str) -> None:
 @click.argument("old", shell_complete=completion.nodes)
 @click.argument("new", shell_complete=completion.nodes)
 @click.option("--new-node", is_flag=True, help="Accept the ID of a node that has not been synced yet.")
-@click.option("--reason", metavar="TEXT", help="Why the change is made.")
-@click.option("--dry-run", is_flag=True, help="Show what would change, and change nothing.")
+@reason_option
+@dry_run_option
 def replace_node(env: Environment, *, dry_run: bool, **options: Any) -> Exit:
     """Move a node's override rules to its replacement.
 

@@ -25,7 +25,7 @@ from tests.support import processes
 from tests.support.product import Product, make_product, snapshot
 from tests.support.trees import make_trees
 
-DOCUMENT = ("get", "--env", "5", "-r", "globals")
+DOCUMENT = ("config", "get", "--env", "5", "-r", "globals")
 
 
 @pytest.fixture(scope="module")
@@ -54,19 +54,25 @@ def completed(product: Product, *words: str) -> list[str]:
         (("plan", "--env", ""), ["5"]),
         (("compare", "--env", ""), ["5"]),
         (("plan", "--env", "5", "--node", "1"), ["10"]),
-        (("plan", "--env", "5", "--node", "10,"), ["10,2", "10,10", "10,node-2.example.com", "10,node-10.example.com"]),
-        (("lookup", "--env", "5", "--node", "node-2"), ["node-2.example.com"]),
-        (("override", "--env", "5", "--copy-from", "2"), ["2"]),
-        (("get", "--env", "5", "--data-source", "glo"), ["globals"]),
+        (
+            ("plan", "--env", "5", "--node", "10,"),
+            ["10,2", "10,10", "10,node-2", "10,node-10", "10,node-2.example.com", "10,node-10.example.com"],
+        ),
+        (("lookup", "--env", "5", "--node", "node-2"), ["node-2", "node-2.example.com"]),
+        (("node", "replace", "2"), ["2"]),
+        (("sync", "--role", "compute,ce"), ["compute,ceph-osd"]),
+        (("lookup", "--node", "node-2", "use"), ["use_syslog"]),
+        (("config", "get", "-r", "rec"), []),
+        (("config", "get", "--env", "5", "--data-source", "glo"), ["globals"]),
         ((*DOCUMENT, "--level", ""), ["nodes=2", "nodes=10"]),
         ((*DOCUMENT, "--level", "nodes=2", "--key", ""), ["use_syslog", "glance"]),
         ((*DOCUMENT, "--level", "nodes=2", "--key", "glance."), ["glance.user_password", "glance.rates"]),
-        (("override", "--env", "5", "--key", "use"), ["use_syslog"]),
+        (("config", "override", "--env", "5", "--key", "use"), ["use_syslog"]),
         (("lookup", "--env", "5", "--node", "2", "nova."), ["nova.debug", "nova.workers", "nova.db_password"]),
         (("find", "--env", "5", "use"), ["use_syslog"]),
         (("tenants", "show", "a"), ["acme", "admin"]),
-        (("runs", "--column", "out"), ["outcome"]),
-        (("runs", "la"), ["last"]),
+        (("history", "list", "--column", "out"), ["outcome"]),
+        (("history", "show", "la"), ["last"]),
     ],
 )
 def test_values_are_completed(cloud: Product, words: tuple[str, ...], expected: list[str]) -> None:
@@ -74,7 +80,9 @@ def test_values_are_completed(cloud: Product, words: tuple[str, ...], expected: 
 
 
 def test_runs_are_completed(cloud: Product) -> None:
-    assert completed(cloud, "runs", "req-") == [cloud("runs", "--format", "json").json["runs"][0]["run"]]
+    assert completed(cloud, "history", "show", "req-") == [
+        cloud("status", "--format", "json").json["environments"][0]["last_run"]["run"]
+    ]
 
 
 def test_every_option_that_names_a_thing_completes_it() -> None:
@@ -83,7 +91,7 @@ def test_every_option_that_names_a_thing_completes_it() -> None:
         (" ".join(path), name)
         for path, command in LEAVES.items()
         for one in command.params
-        for name in ("--env", "--node", "--level", "--data-source", "--key")
+        for name in ("--env", "--node", "--role", "--level", "--data-source", "--key")
         if name in one.opts and one._custom_shell_complete is None
     ]
     assert lacking == []
@@ -94,10 +102,15 @@ def test_what_is_not_there_is_neither_made_nor_said(
 ) -> None:
     monkeypatch.setenv("CONFIGDB_SYNC_STATE", str(tmp_path / "state"))
     complete = ShellComplete(cli, {}, "configdb-sync", VARIABLE).get_completions
-    for args in (["plan", "--env"], ["get", "--env", "5", "-k"], ["get", "--level"], ["plan", "--env", "x", "--node"]):
+    for args in (
+        ["plan", "--env"],
+        ["config", "get", "--env", "5", "-k"],
+        ["config", "get", "--level"],
+        ["plan", "--env", "x", "--node"],
+    ):
         assert complete(args, "") == []
-    assert complete(["get", "--env", "5", "--settings", "/none", "-r"], "") == []
-    assert complete(["get", "--env", "5", "--database", "nodb://x", "-k"], "") == []
+    assert complete(["config", "get", "--env", "5", "--settings", "/none", "-r"], "") == []
+    assert complete(["config", "get", "--env", "5", "--database", "nodb://x", "-k"], "") == []
     assert not (tmp_path / "state").exists()
     assert capfd.readouterr() == ("", "")
 
@@ -115,7 +128,7 @@ def test_a_database_without_todays_tables_stays_as_it_is(cloud: Product, tmp_pat
     with contextlib.closing(sqlite3.connect(old)) as database:
         database.execute("CREATE TABLE older (x)")
     before = old.read_bytes()
-    assert completed(cloud, *DOCUMENT[:3], "--configdb-database", f"sqlite:///{old}", "-r", "") == []
+    assert completed(cloud, *DOCUMENT[:4], "--configdb-database", f"sqlite:///{old}", "-r", "") == []
     assert old.read_bytes() == before
 
 
@@ -142,8 +155,8 @@ def test_a_peer_that_hangs_or_is_away_is_not_waited_for(cloud: Product, monkeypa
 @pytest.mark.parametrize(
     ("line", "words", "incomplete", "shown"),
     [
-        ("configdb-sync get --level nodes=1", ["get", "--level"], "nodes=1", "10"),
-        ("configdb-sync get --level ", ["get", "--level"], "", "nodes=10"),
+        ("configdb-sync config get --level nodes=1", ["config", "get", "--level"], "nodes=1", "10"),
+        ("configdb-sync config get --level ", ["config", "get", "--level"], "", "nodes=10"),
         ("configdb-sync 'a b", [], "a b", "nodes=10"),
     ],
 )
@@ -164,7 +177,7 @@ def test_bash_completes_with_the_script(cloud: Product, tmp_path: Path) -> None:
     tool.chmod(0o755)
     script = f"""
 eval "$({VARIABLE}=bash_source configdb-sync)"
-COMP_LINE="configdb-sync runs la"
+COMP_LINE="configdb-sync history show la"
 COMP_POINT=${{#COMP_LINE}}; _configdb_sync_completion configdb-sync
 echo "${{COMPREPLY[@]}}"
 """

@@ -21,7 +21,11 @@ TREES = "TREES"
 COMMANDS: dict[str, tuple[str, ...]] = {
     "plan": ("--from", TREES),
     "sync": ("--from", TREES),
-    "gc": ("--from", TREES),
+    "node forget": ("--from", TREES),
+    "node list": (),
+    "node show": ("1",),
+    "node replace": ("1", "2"),
+    "ping": ("--role", "compute"),
     "lookup": ("use_syslog", "--node", "1"),
     "find": ("use_syslog",),
     "compare": (),
@@ -44,8 +48,8 @@ OTHERS = {
     *("load", "tenants move"),  # they need a dump, and a second tenant
     *("status", "doctor", "tenants show", "watch"),  # they show what is wrong, or what they know without ConfigDB
 }
-OF_RUNS = {"plan", "sync", "gc"}
-"""Commands for which an environment may be new, or gone."""
+OF_RUNS = {"plan", "sync"}
+"""Commands for which an environment may be new."""
 
 
 def options(path: tuple[str, ...]) -> set[str]:

@@ -56,7 +56,10 @@ class Nailgun:
     def nodes(self, environment: int) -> list[NailgunNode]:
         if isinstance(self.said, ProductError):
             raise self.said
-        return [NailgunNode(one, f"node-{one}.x", "ready", True, False, ()) for one in self.said]
+        return [
+            NailgunNode(one, f"node-{one}.x", "ready", True, False, (f"role-{one}",), f"Server {one}")
+            for one in self.said
+        ]
 
 
 @pytest.fixture
@@ -111,9 +114,10 @@ def test_without_nailgun_nobody_knows_who_is_missing(
     assert results(remove(product, monkeypatch, away, "--node", "2,1", *JSON)) == {"1": "removed", "2": "removed"}
 
 
-def test_names_are_ids_or_fqdns(product: Product, bus: Bus, monkeypatch: pytest.MonkeyPatch) -> None:
-    done = remove(product, monkeypatch, Nailgun((1, 2)), "--node", "node-2.x", *JSON)
-    assert (done.code, results(done)) == (0, {"2": "removed"})
+def test_nodes_are_selected_by_any_name_or_role(product: Product, bus: Bus, monkeypatch: pytest.MonkeyPatch) -> None:
+    for selection in ("--node=node-2.x", "--node=node-2", "--node=Server 2", "--role=role-2"):
+        done = remove(product, monkeypatch, Nailgun((1, 2)), selection, *JSON)
+        assert (done.code, results(done)) == (0, {"2": "removed"})
     unknown = remove(product, monkeypatch, None, "--node", "node-9.x")
     assert (unknown.code, "node-9.x" in unknown.err) == (2, True)
     assert remove(product, monkeypatch, None, "--node", ",").code == 2

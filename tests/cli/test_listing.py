@@ -107,8 +107,15 @@ def test_every_list_can_be_a_table() -> None:
     """A command that prints a list as JSON and not as CSV is named here, with why."""
     others = {path for path, command in LEAVES.items() if "json" in choices(command)} - {*LISTING}
     assert others == {
-        *(("plan",), ("sync",), ("gc",), ("doctor",), ("hiera-backend", "remove"), ("overrides", "apply")),  # reports
-        *(("get",), ("lookup",), ("tenants", "show")),  # one thing
+        *(
+            ("plan",),
+            ("sync",),
+            ("node", "forget"),
+            ("doctor",),
+            ("hiera-backend", "remove"),
+            ("overrides", "apply"),
+        ),  # reports
+        *(("get",), ("lookup",), ("node", "show"), ("tenants", "show")),  # one thing
     }
 
 

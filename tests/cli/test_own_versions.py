@@ -227,8 +227,8 @@ def test_a_standing_order_is_the_runs_that_carried_it_out(
 def test_the_removal_of_a_node_is_kept(product: Product, past: Callable[..., Any], trees: Path) -> None:
     assert product("sync", "--env", 5, "--from", trees).code == Exit.OK
     (trees / "node-2").rename(trees.parent / "gone")
-    assert product("gc", "--env", 5, "--from", trees, "--remove").code == Exit.OK
-    assert past("2", "globals", "--values")[0]["comment"] == "gc: the node is no more"
+    assert product("node", "forget", "--env", 5, "--from", trees, "--remove").code == Exit.OK
+    assert past("2", "globals", "--values")[0]["comment"] == "the node is gone"
     back = ("history", "undo", "last", "--env", 5, "-r", "globals", "--level", "nodes=2", "--values")
     assert "reverted: use_syslog, glance." in product(*back).out
 

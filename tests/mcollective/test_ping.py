@@ -15,6 +15,7 @@ from tests.mcollective.fake import PASSWORD, PSK, USER, Peer, answering, broker
 from tests.mcollective.test_broker import refuse
 from tests.support.clocks import Hasty
 from tests.support.product import Product
+from tests.support.trees import make_trees
 
 
 def config(folder: Path, port: int) -> Path:
@@ -65,6 +66,16 @@ def test_who_should_have_answered_is_named(product: Product, tmp_path: Path, clo
         assert (found.code, found.err) == (Exit.PARTIAL, "2 nodes answered, missing: 3, 4\n")
         found = product("ping", *options, "--format", "json")
         assert json.loads(found.out) == {"version": 1, "answered": ["9", "10"], "missing": ["3", "4"]}
+
+
+@pytest.mark.parametrize("selection", ["--role=compute", "--node=node-3,node-9.example.com"])
+def test_nodes_are_selected_by_name_or_role(product: Product, tmp_path: Path, clock: Hasty, selection: str) -> None:
+    assert product("sync", "--env", 5, "--from", make_trees(tmp_path / "trees", "3", "9")).code == Exit.OK
+    with broker(pongs(clock)) as fake:
+        result = product(
+            "ping", "--mco-config", config(tmp_path, fake.port), "--mco-timeout", 60, selection, "-f", "json"
+        )
+    assert (result.code, result.json["missing"]) == (Exit.PARTIAL, ["3"])
 
 
 def test_debug_shows_the_bus_and_no_secret(

@@ -124,7 +124,7 @@ def test_gc_asks_nailgun_who_is_there(product: Product, master: Master, environm
     run = ("--env", master.nailgun.env, "--from", environment(master.nailgun.env))
     assert product("sync", *run).code == Exit.OK
     gone = str(master.nailgun.nodes.pop()["id"])
-    told = product("gc", *master.where("--format", "json"))
+    told = product("node", "forget", *master.where("--format", "json"))
     assert told.code == Exit.OK, told.out
     assert [row["node"] for row in told.json["nodes"]] == [gone]
 

@@ -57,8 +57,8 @@ def test_a_key_is_read_from_the_data_source_that_puppet_asks_first(filled: Produ
 
 def test_an_explanation_shows_all_that_have_the_key(filled: Product) -> None:
     place = ("--env", 5, "--level", "nodes=1", "--key", "debug", "--type", "bool", "--value", "true")
-    assert filled("override", "--data-source", "globals", *place).code == Exit.OK
-    assert filled("override", "--data-source", "astute", *place).code == Exit.OK
+    assert filled("config", "override", "--data-source", "globals", *place).code == Exit.OK
+    assert filled("config", "override", "--data-source", "astute", *place).code == Exit.OK
     found = filled("lookup", "debug", "--env", 5, "--node", "node-1.example.com", "--explain", "--format", "json").json
     assert (found["value"], found["data_source"]) == (True, "globals")
     assert [
@@ -79,7 +79,7 @@ def test_a_node_is_named_as_fuel_prints_it(filled: Product) -> None:
     for name in ("3", "node-3", "NODE-3.example.com"):
         assert filled("lookup", "nova.debug", "--env", 5, "--node", name).out == "true\n"
     place = ("--env", 5, "--level", "nodes=node-3", "--key", "nova.workers", "--type", "int", "--value", "9")
-    assert filled("override", *place).code == Exit.OK
+    assert filled("config", "override", *place).code == Exit.OK
     assert filled("lookup", "nova.workers", "--env", 5, "--node", 3).out == "9\n"
 
 
@@ -177,10 +177,10 @@ def test_a_real_environment_is_answered_alike_from_configdb_and_from_files(produ
 
 def test_an_override_goes_to_the_data_source_that_puppet_reads(filled: Product, trees: Path) -> None:
     """U25."""
-    ask = ("override", "--env", 5, "--level", "nodes=1", "--type", "bool", "--value", "true")
+    ask = ("config", "override", "--env", 5, "--level", "nodes=1", "--type", "bool", "--value", "true")
     done = filled(*ask, "--key", "debug")
     assert done.code == Exit.OK, done.err
-    assert "Puppet reads debug from globals." in done.err
+    assert "globals" in done.out
     assert filled("lookup", "debug", "--env", 5, "--node", 1).out == "true\n"
     assert filled("sync", "--env", 5, "--from", trees).code == Exit.OK
     assert filled("lookup", "debug", "--env", 5, "--node", 1, "--from", trees).out == "true\n"
@@ -188,26 +188,24 @@ def test_an_override_goes_to_the_data_source_that_puppet_reads(filled: Product, 
     assert done.code == Exit.USAGE
     assert "did you mean debug" in done.err
     assert filled(*ask).code == Exit.USAGE
-    done = filled("override", "--env", 5, "--level", "nodes=9", "--type", "bool", "--value", "true", "--key", "debug")
+    done = filled(
+        "config", "override", "--env", 5, "--level", "nodes=9", "--type", "bool", "--value", "true", "--key", "debug"
+    )
     assert "there is no node '9'" in done.err
 
 
 def test_an_override_that_another_data_source_hides_says_so(filled: Product) -> None:
     """U25."""
-    ask = ("override", "--env", 5, "--level", "nodes=1", "--data-source", "astute", "--type", "bool", "--value", "true")
-    done = filled(*ask, "--key", "debug")
-    assert "no effect on node 1: Puppet reads debug from globals" in done.err
-    done = filled(*ask, "--key", "nova.more", "--change-type")
-    assert "only lookups that merge mappings" in done.err
-    done = filled(*ask, "--key", "roles", "--change-type")
-    assert done.code == Exit.OK
-    assert "Note" not in done.err
+    command = ("override", "set", "--node", 1, "--data-source", "astute")
+    assert "shadowed" in filled(*command, "debug=true").out
+    assert filled("lookup", "debug", "--node", 1).out == "false\n"
+    assert "pending" in filled(*command, "roles=[cinder]").out
 
 
-def test_an_override_of_all_nodes_is_asked_of_all(filled: Product) -> None:
+def test_an_override_of_all_nodes_is_read_by_all(filled: Product) -> None:
     """U25."""
-    done = filled("override", "--env", 5, "--key", "nova.workers", "--type", "int", "--value", "8")
-    assert "Puppet reads nova.workers from globals." in done.err
+    assert filled("override", "set", "nova.workers=8", "--all").code == Exit.OK
+    assert filled("lookup", "nova.workers", "--node", "1,2,3").out == "8\n"
 
 
 def test_what_nodes_have_in_common_is_asked_once(filled: Product) -> None:

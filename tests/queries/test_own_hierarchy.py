@@ -108,9 +108,11 @@ def test_an_override_takes_the_data_source_that_the_node_reads(product: Product,
     sync(product, trees)
     for node, data_source in ((1, "globals"), (2, "astute")):
         place = ("--env", 5, "--level", f"nodes={node}", "--key", "debug", "--type", "bool", "--value", "false")
-        done = product("override", *place)
+        done = product("config", "override", *place)
         assert done.code == Exit.OK, done.err
-        kept = product("get", "--env", 5, "--level", f"nodes={node}", "-r", data_source, "--overrides", "-f", "json")
+        kept = product(
+            "config", "get", "--env", 5, "--level", f"nodes={node}", "-r", data_source, "--overrides", "-f", "json"
+        )
         assert kept.json == {"debug": False}, kept.err
 
 
@@ -155,7 +157,7 @@ def test_records_and_order_do_not_disturb_each_other(product: Product, trees: Pa
     file = trees / "node-2/etc/hiera/astute.yaml"
     own = yaml.safe_load(file.read_bytes())
     place = ("--env", 5, "--level", "nodes=2", "-r", "astute", "--key", "debug")
-    assert product("override", *place, "--type", "bool", "--value", "false").code == Exit.OK
+    assert product("config", "override", *place, "--type", "bool", "--value", "false").code == Exit.OK
     sync(product, trees)
     assert debug(product, 2) == "false"
     assert yaml.safe_load(file.read_bytes())["debug"] is False
@@ -165,7 +167,7 @@ def test_records_and_order_do_not_disturb_each_other(product: Product, trees: Pa
     # Another master knows only what ConfigDB keeps.
     (product.state / "configdb-sync.sqlite").unlink()
     sync(product, trees)
-    assert product("rm-override", *place).code == Exit.OK
+    assert product("config", "rm-override", *place).code == Exit.OK
     sync(product, trees)
     assert yaml.safe_load(file.read_bytes()) == own
     assert debug(product, 2) == "true"

@@ -71,8 +71,8 @@ def test_a_list_without_nodes_is_not_all_nodes(product: Product, trees: Path, na
 
 def test_a_node_of_any_name_may_be_asked_for(product: Product, trees: Path) -> None:
     result = product("sync", "--env", 5, "--from", trees, "--node", "9" * 5000, "--node", "2")
-    assert result.code == Exit.PARTIAL
-    assert "there is no such node" in result.out
+    assert result.code == Exit.USAGE
+    assert "there is no node" in result.err
 
 
 def test_a_report_that_would_be_a_folder_is_refused_before_anything_is_done(
@@ -181,10 +181,11 @@ def test_a_node_without_base_file_and_one_that_is_not_there(product: Product, tr
     """U22: some nodes, by id or FQDN."""
     (trees / "node-2/etc/hiera/astute.yaml").unlink()
     code, text = sync(product, trees, "--node", "2,node-1.example.com,9")
+    assert (code, "there is no node '9'" in text, product.changing()) == (Exit.USAGE, True, [])
+    code, text = sync(product, trees, "--node", "2,node-1.example.com")
     assert code == Exit.PARTIAL
     assert "node 2" in text
     assert "no base file" in text
-    assert "node 9: there is no such node" in text
     nodes = {request.path.partition("/nodes/")[2][:1] for request in product.changing() if "/nodes/" in request.path}
     assert nodes == {"1"}
 

@@ -97,3 +97,12 @@ def test_nailguns_status_tells_whether_a_failure_stops_the_deployment(
     result = product("sync", "--env", 5, "--from", trees, "--nailgun", nailgun.url, "--stage", "main")
     assert result.code == code, result.out
     assert ("warning:" in result.out.splitlines()[-1]) == (code is Exit.OK)
+
+
+def test_nailguns_names_and_roles_select_nodes(product: Product, nailgun: Nailgun, trees: Path) -> None:
+    nailgun.node("2").update(name="Big box", roles=["mongo"])
+    for selection in ("--node=Big box", "--node=node-2", "--role=mongo"):
+        code, nodes = sync(product, nailgun, trees, selection)
+        assert (code, list(nodes)) == (Exit.OK, ["2"])
+    nailgun.node("3").update(name="Big box")
+    assert product("sync", "--nailgun", nailgun.url, "--node", "Big box").code == Exit.USAGE

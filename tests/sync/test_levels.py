@@ -47,8 +47,8 @@ class Story:
     def plan(self, *more: object) -> Any:
         return self("plan", "--env", 5, "--from", self.trees, "--levels", self.levels, "--format", "json", *more).json
 
-    def gc(self, *more: object) -> Any:
-        return self("gc", "--env", 5, "--levels", self.levels, "--format", "json", *more).json
+    def forget(self, *more: object) -> Any:
+        return self("node", "forget", "--env", 5, "--format", "json", *more).json
 
     @property
     def innermost(self) -> str:
@@ -102,115 +102,107 @@ def test_an_override_reaches_the_node_it_names_and_goes_without_a_trace(
 ) -> None:
     before = contents(story.trees)
     level = story.level(named("2"))
-    assert f"globals at {story.place('2')}, environment 5" in story("override", *KEY, *level, *FALSE).out
-    assert story("get", *KEY, *level, "--show-lookup").out == f"{story.place('2')}\tuse_syslog\tfalse\n"
+    assert f"globals at {story.place('2')}, environment 5" in story("config", "override", *KEY, *level, *FALSE).out
+    assert story("config", "get", *KEY, *level, "--show-lookup").out == f"{story.place('2')}\tuse_syslog\tfalse\n"
     assert story.plan("--node", named("2"))["writes"] == 1
     assert story.plan("--node", named("3"))["writes"] == 0
     story.sync("--node", named("2"))
     assert "use_syslog: false" in story.globals("2")
     assert "use_syslog: true" in story.globals("3")
     where = KEY[:4]
-    assert len(story("history", *where, *level, "-f", "json").json["versions"]) == 1
-    story("revert", *where, *level)
-    assert story("get", *KEY, *level).out == "true\n"
-    story("revert", *where, *level, "--to", 1)
-    assert story("get", *KEY, *level).out == "false\n"
-    story("rm-override", *KEY, *level)
+    assert len(story("history", "list", *where, *level, "-f", "json").json["versions"]) == 1
+    story("history", "undo", "last", *where, *level)
+    assert story("config", "get", *KEY, *level).out == "true\n"
+    story("history", "undo", "last", *where, *level)
+    assert story("config", "get", *KEY, *level).out == "false\n"
+    story("config", "rm-override", *KEY, *level)
     story.sync()
     assert contents(story.trees) == before
 
 
 def test_the_level_value_itself_is_taken_too(story: Story) -> None:
     level = story.level(story.value("2"))
-    assert story.place("2") in story("override", *KEY, *level, *FALSE).out
+    assert story.place("2") in story("config", "override", *KEY, *level, *FALSE).out
 
 
 def test_a_place_that_no_node_reads_is_refused(story: Story) -> None:
     """U16: an override there would have no effect and no one would be told."""
     name = "node-99.example.com" if "uid" in story.levels else "99"
-    assert "give its id" in story("override", *KEY, *story.level(name), *FALSE, code=Exit.USAGE).err
+    assert "there is no node" in story("config", "override", *KEY, *story.level(name), *FALSE, code=Exit.USAGE).err
 
 
 def test_all_nodes_means_all_and_those_to_come(story: Story) -> None:
     before = contents(story.trees)
-    own = ("override", *KEY, *story.level("2"), "--type", "str", "--value", "own", "--change-type")
-    story(*own)
-    made = story("override", *KEY, "--all-nodes", *FALSE)
-    assert f"for nodes {story.value('1')}, {story.value('3')}." in made.out
-    assert f"their own override: node {story.value('2')}." in made.out
+    story("override", "set", "use_syslog=own", "--node", 2, "--change-type")
+    story("override", "set", "use_syslog=false", "--all")
     make_node(story.trees, "4")
     story.sync()
     assert ["use_syslog: false" in story.globals(node) for node in "1234"] == [True, False, True, True]
-    story("rm-override", *KEY, "--all-nodes")
-    story("rm-override", *KEY, *story.level("2"))
+    story("override", "unset", "use_syslog", "--all")
+    story("override", "unset", "use_syslog", "--node", story.value("2"))
     story.sync()
     shutil.rmtree(story.trees / "node-4")
     assert contents(story.trees) == before
 
 
 def test_orphans_are_the_overrides_of_nodes_that_are_gone(story: Story) -> None:
-    for node in "12":
-        story("override", *KEY, *story.level(node), *FALSE)
-    assert story.plan()["orphans"] == []
-    assert story.plan("--node", "3")["orphans"] == []
+    story("override", "set", "use_syslog=false", "--node", "1,2")
+    assert story.plan()["warnings"] == story.plan("--node", "3")["warnings"] == []
     shutil.rmtree(story.trees / "node-2")
     make_node(story.trees, "7")
-    assert story.plan()["orphans"] == [{"node": story.value("2"), "data_sources": ["globals"]}]
-    shown = story("plan", "--env", 5, "--from", story.trees, "--levels", story.levels).out
-    assert f"--level {story.innermost}=ID --copy-from {story.value('2')}" in shown
-    story.sync()
-    story("override", "--env", 5, "-r", "globals", *story.level("7"), "--copy-from", story.value("2"))
+    (warning,) = story.plan()["warnings"]
+    assert (warning["kind"], "node replace" in warning["message"]) == ("orphaned", True)
+    story("node", "replace", story.value("2"), 7, "--new-node")
     story.sync()
     assert "use_syslog: false" in story.globals("7")
 
 
-def test_overrides_at_the_places_of_other_levels_are_taken_over_as_the_plan_says(product: Product, trees: Path) -> None:
-    by_id = Story(product, trees, "nodes=%{uid}")
-    by_id.sync()
-    by_id("override", *KEY, *by_id.level("2"), *FALSE)
-    by_id("del", "--env", 5, "-r", "records", "--key", "levels")
-    story = Story(product, trees, "nodes=%{fqdn}")
-    assert "--copy-from 2)" in story("plan", "--env", 5, "--from", trees, "--levels", story.levels).out
+def test_rules_follow_their_node_to_another_level(product: Product, trees: Path) -> None:
+    story = Story(product, trees, "nodes=%{uid}")
     story.sync()
-    story("override", "--env", 5, "-r", "globals", *story.level("2"), "--copy-from", "2")
+    story("override", "set", "use_syslog=false", "--node", 2)
+    story("config", "del", "-r", "records", "--key", "levels")
+    story.levels = "nodes=%{fqdn}"
     story.sync()
     assert "use_syslog: false" in story.globals("2")
+    assert story.forget("--from", trees, "--remove")["forgotten"] == ["/nodes/1/", "/nodes/2/", "/nodes/3/"]
+    assert story("lookup", "use_syslog", "--node", 2).out == "false\n"
 
 
-def test_an_override_without_effect_is_told_with_its_place(story: Story) -> None:
-    story("override", *KEY, *story.level("2"), "--type", "bool", "--value", "true")
-    found = [one for node in story.plan()["nodes"] for one in node["without_effect"]]
-    assert {(one["level"], one["why"]) for one in found} == {(story.place("2"), "equal")}
+def test_an_override_without_effect_is_listed_as_shadowed(story: Story) -> None:
+    story("config", "override", *KEY, *FALSE)
+    (override,) = story("override", "list", "--node", 2, "-f", "json").json["overrides"]
+    assert (override["level"], override["states"][0]["state"]) == ("/", "shadowed")
 
 
 def test_what_is_left_is_the_gone_nodes_alone(story: Story) -> None:
-    story("override", *KEY, *story.level("1"), *FALSE)
-    assert story.gc("--from", story.trees)["nodes"] == []
+    story("config", "override", *KEY, *story.level("1"), *FALSE)
+    assert story.forget("--from", story.trees)["nodes"] == []
     shutil.rmtree(story.trees / "node-3")
-    (gone,) = story.gc("--from", story.trees)["nodes"]
+    (gone,) = story.forget("--from", story.trees)["nodes"]
     assert gone["node"] == "3"
     assert [one["data_source"] for one in gone["documents"]] == ["astute", "globals"]
-    assert story.gc("--from", story.trees, "--remove")["removed"] == {"3": ["astute", "globals"]}
-    assert story.gc("--from", story.trees)["nodes"] == []
-    assert story("get", *KEY, *story.level("1")).out == "false\n"
+    assert story.forget("--from", story.trees, "--remove")["forgotten"] == ["3"]
+    assert story.forget("--from", story.trees)["nodes"] == []
+    assert story("config", "get", *KEY, *story.level("1")).out == "false\n"
     story.product.changing()
     story.sync()
     assert "use_syslog: false" in story.globals("1")
 
 
-def test_gc_by_nailgun_knows_names(product: Product, trees: Path, nailgun: Nailgun) -> None:
+def test_forget_by_nailgun_knows_names(product: Product, trees: Path, nailgun: Nailgun) -> None:
     story = Story(product, trees, "nodes=%{fqdn}")
     story.sync()
-    assert story.gc("--nailgun", nailgun.url)["nodes"] == []
+    assert story.forget("--nailgun", nailgun.url)["nodes"] == []
 
 
 def test_a_node_that_no_run_has_seen_keeps_what_may_be_its(by_name: Story) -> None:
     """Its FQDN isn't known here, so nothing tells that a place isn't its own."""
     shutil.rmtree(by_name.trees / "node-3")
     make_node(by_name.trees, "9")
-    told = by_name("gc", "--env", 5, "--from", by_name.trees, "--levels", by_name.levels, "--remove", code=Exit.USAGE)
+    told = by_name("node", "forget", "--env", 5, "--from", by_name.trees, "--remove", code=Exit.USAGE)
     assert "node 9" in told.err
-    assert by_name("get", *KEY, *by_name.level(fqdn("3"))).out == "true\n"
+    assert by_name("config", "get", *KEY, *by_name.level(fqdn("3"))).out == "true\n"
 
 
 def test_a_node_under_the_name_of_another_keeps_its_place(by_name: Story) -> None:
@@ -220,15 +212,15 @@ def test_a_node_under_the_name_of_another_keeps_its_place(by_name: Story) -> Non
     make_node(by_name.trees, "8")
     (by_name.trees / "node-8/etc/fuel/cluster/5/astute.yaml").write_text(base.replace("uid: '3'", "uid: '8'"))
     by_name.sync()
-    by_name.gc("--from", by_name.trees, "--remove", "--remove-overrides")
-    assert by_name("get", *KEY, *by_name.level("8")).out == "true\n"
+    by_name.forget("--from", by_name.trees, "--remove", "--remove-overrides")
+    assert by_name("config", "get", *KEY, *by_name.level("8")).out == "true\n"
     assert by_name.plan()["uploads"] == 0
 
 
-@pytest.mark.parametrize("command", ["sync", "plan", "gc"])
+@pytest.mark.parametrize("command", ["sync", "plan"])
 def test_another_template_than_the_nodes_are_kept_by_is_refused(by_name: Story, command: str) -> None:
     """Level names alone don't tell: nodes kept by FQDN would all be gone for who looks for ids."""
-    by_name("override", *KEY, *by_name.level("2"), *FALSE)
+    by_name("config", "override", *KEY, *by_name.level("2"), *FALSE)
     by_name.product.changing()
     told = by_name(command, "--env", 5, "--from", by_name.trees, code=Exit.ENVIRONMENT)
     assert "nodes=%{fqdn}" in told.out + told.err
@@ -237,29 +229,28 @@ def test_another_template_than_the_nodes_are_kept_by_is_refused(by_name: Story, 
 
 def test_nodes_are_moved_to_other_places_when_that_is_asked_for(by_name: Story) -> None:
     """The note is taken away first; what stays behind is then told as orphaned."""
-    by_name("override", *KEY, *by_name.level("2"), *FALSE)
-    by_name("del", "--env", 5, "-r", "records", "--key", "levels")
+    by_name("config", "override", *KEY, *by_name.level("2"), *FALSE)
+    by_name("config", "del", "--env", 5, "-r", "records", "--key", "levels")
     by_name.levels = "nodes=%{uid}"
     by_name.sync()
-    assert by_name.plan()["orphans"] == [{"node": fqdn("2"), "data_sources": ["globals"]}]
-    assert "at /nodes/2/" in by_name("override", *KEY, *by_name.level(fqdn("2")), *FALSE).out
+    (warning,) = by_name.plan()["warnings"]
+    assert (warning["kind"], fqdn("2") in warning["message"]) == ("orphaned", True)
+    assert "at /nodes/2/" in by_name("config", "override", *KEY, *by_name.level(fqdn("2")), *FALSE).out
 
 
 def test_a_place_over_nodes_that_facts_alone_tell(product: Product, trees: Path) -> None:
-    """What can't be told outside a run is asked for, never guessed; an order is carried out by the next run."""
+    """The inventory knows each node's outer levels, and refuses ones that contradict it."""
     story = Story(product, trees, "role=%{role},nodes=%{fqdn}")
     base = trees / "node-2/etc/fuel/cluster/5/astute.yaml"
     base.write_text(base.read_text().replace("role: compute", "role: controller"))
     story.sync()
-    told = story("override", *KEY, *story.level("2"), *FALSE, code=Exit.USAGE)
-    assert "role" in told.err
-    story("override", *KEY, *FALSE, "--level", "role=controller", *story.level("2"))
-    deep = ("--env", 5, "-r", "astute", "--key", "nova.workers")
-    made = story("override", *deep, "--all-nodes", "--type", "int", "--value", "9")
-    assert "next `configdb-sync sync`" in made.out
+    told = story("config", "override", *KEY, "--level", "role=compute", *story.level("2"), *FALSE, code=Exit.USAGE)
+    assert "role=controller" in told.err
+    story("config", "override", *KEY, *FALSE, *story.level("2"))
+    story("override", "set", "nova.workers=9", "--all")
     story.sync()
     text = {node: (trees / f"node-{node}/etc/astute.yaml").read_text() for node in "123"}
     assert ["workers: 9" in text[node] for node in "123"] == [True] * 3
     assert "use_syslog: false" in story.globals("2")
     shutil.rmtree(trees / "node-3")
-    assert [one["node"] for one in story.gc("--from", trees)["nodes"]] == ["3"]
+    assert [one["node"] for one in story.forget("--from", trees)["nodes"]] == ["3"]
