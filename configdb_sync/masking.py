@@ -90,7 +90,7 @@ class Masker:
 
     def mask_sensitive(self, path: Path, value: Json) -> Json:
         """Like ``shown``, but mask only ``secret_keys`` and ``secret_values``, not what merely looks secret."""
-        if path in self.secret_keys or (isinstance(value, str) and value in self.secret_values):
+        if path in self.secret_keys or (isinstance(value, str) and self._contains_secret_value(value)):
             return self._mask(path, value, secret=True)
         if isinstance(value, dict):
             return {key: self.mask_sensitive((*path, key), child) for key, child in value.items()}
@@ -107,11 +107,11 @@ class Masker:
             return [self._mask(path, child, secret=secret) for child in value]
         if value is None or isinstance(value, bool):
             return value
-        if secret or (isinstance(value, str) and self._contains_secret(value)):
+        if secret or (isinstance(value, str) and (self._contains_secret_value(value) or _SECRET_TEXT.search(value))):
             return self.token(value) if value != "" else value
         return value
 
-    def _contains_secret(self, text: str) -> bool:
-        if text in self.secret_values or _SECRET_TEXT.search(text):
+    def _contains_secret_value(self, text: str) -> bool:
+        if text in self.secret_values:
             return True
         return any(len(secret) >= _MIN_EMBEDDED_LENGTH and secret in text for secret in self.secret_values)

@@ -13,6 +13,9 @@ NAME_LIMIT = 128
 RECORDS = "records"
 """The data source that holds the product's own records of an environment (U18); it is no file and no tenant's."""
 
+PURGE_COMMENT = "rules of a purged tenant erased"
+"""With this comment on a write to ``RECORDS``, the embedded server deletes the document's earlier versions (T5)."""
+
 HIERARCHY = "/hierarchy"
 """The key of a node's records that holds its hierarchy (U24). All others are data sources: none has such a name."""
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 
@@ -11,14 +12,15 @@ from configdb_sync.api.session import Session
 from configdb_sync.configdb import changes
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.model import OVERRIDES, DocumentAddress
-from configdb_sync.errors import SettingsError
+from configdb_sync.errors import SettingsError, UnknownNameError
 from configdb_sync.hiera.keys import format_key
-from configdb_sync.inventory.nodes import Inventory, UnknownNodeError
 from configdb_sync.jsonvalues import ABSENT, Document, Json, dumps, same
 from configdb_sync.masking import Masker, contains_mask
 from configdb_sync.names import LevelPath
+from configdb_sync.overrides.raw_documents import RawDocuments, RawEdit, build_request
 from configdb_sync.overrides.storage import OverrideStorage, check_rules_exist
 
+_LOG = logging.getLogger(__name__)
 _MAX_LOCK_WAIT_SECONDS = 5.0
 
 
@@ -41,8 +43,11 @@ class ServiceApi:
         """Resolve the node name in an address. Raises ``SettingsError`` if it is unknown or ambiguous."""
         if not address.levels:
             return address
-        inventory = self.session.load_inventory(self.get_client(), address.env)
-        return replace(address, levels=_resolve_levels(inventory, address.levels))
+        with open_manager(self.environment(address.env).session, address.env) as manager:
+            if not dict(address.levels).keys() <= set(changes.existing(self.get_client(), address.env).levels):
+                raise UnknownNameError(f"environment {address.env} has no such level")
+            documents = RawDocuments(manager)
+            return replace(address, levels=documents.resolve_levels(address.levels))
 
     def load_masker(self, environment_id: int, levels: LevelPath) -> Masker:
         """Return the masker for the documents at a level."""
@@ -66,42 +71,34 @@ class ServiceApi:
         settings = replace(self.session.settings, wait=min(self.session.settings.wait, _MAX_LOCK_WAIT_SECONDS))
         session = replace(self.session, settings=settings, author=author, run=run)
         with open_manager(session, address.env, lock=True) as manager:
-            client, inventory = manager.storage.client, manager.inventory
-            manager.check_writable(address.data_source)
-            if overrides and not client.values(address.env, address.levels, address.definition):
-                inventory.resolve_levels(address.levels)  # The level of a node that is gone may only be emptied.
+            documents = RawDocuments(manager)
+            if overrides and not manager.storage.client.values(address.env, address.levels, address.definition):
+                # A level without a node, such as one left by a typing error, may only be emptied.
+                manager.inventory.resolve_levels(address.levels)
 
-            def update(stored: Document) -> dict[str, Json]:
+            def update(_: Document) -> dict[str, Json]:
                 effective, masked = self._read_effective(address)
                 check(masked)
-                ledger = manager.storage.read_ledger(address.levels)
-                document = {key: block for key, block in stored.items() if ledger.owns(address.data_source, key, block)}
-                for key, block in overrides.items():
-                    if same(block, masked.get(key, ABSENT)):
-                        document[key] = effective[key]
-                    elif contains_mask(dumps(block)):
-                        raise SettingsError(f"the value of {format_key([key])} contains a mask instead of a secret")
-                    else:
-                        document[key] = block
-                return document
+                return _select_raw_blocks(overrides, effective, masked, rendered=documents.read(address, OVERRIDES)[1])
 
-            edit = changes.rewrite(client, address, update, kind=OVERRIDES)
-            # A raw override blocks the rules on its key. If rendering fails, the next sync repairs it.
-            keys = {rule.key[0] for rule in manager.storage.read_rules().rules} & {*edit.before, *edit.after}
-            if keys:
-                manager.render_nodes([node for node in inventory.nodes if {*address.levels} <= {*node.levels}], keys)
+            result = documents.write([RawEdit(address, OVERRIDES, update)], build_request("tenant API PUT", None))
+        for error in result.errors:
+            _LOG.warning("environment %d: rendering is left to the next sync: %s", address.env, error)
 
     def _read_effective(self, address: DocumentAddress) -> tuple[Document, Document]:
         effective = self.get_client().effective(address.env, address.levels, address.definition)
         return effective, self.load_masker(address.env, address.levels).mask_sensitive((), effective)
 
 
-def _resolve_levels(inventory: Inventory, levels: LevelPath) -> LevelPath:
-    try:
-        return inventory.resolve_levels(levels)
-    except UnknownNodeError:
-        # The documents of a node that is gone, or that another tool uploaded, remain readable.
-        for path in inventory.vacant_levels:
-            if path[-1] == levels[-1]:
-                return levels if len(levels) == len(path) else path
-        raise
+def _select_raw_blocks(body: Document, effective: Document, masked: Document, *, rendered: Document) -> dict[str, Json]:
+    """Return the raw overrides in a request body that may be an edited copy of the ``masked`` effective data."""
+    raw = {}
+    for key, submitted in body.items():
+        block = effective[key] if same(submitted, masked.get(key, ABSENT)) else submitted
+        if contains_mask(dumps(block)):
+            raise SettingsError(
+                f"the value of {format_key([key])} contains a mask instead of a secret", way_out="give the secret"
+            )
+        if not same(block, rendered.get(key, ABSENT)):
+            raw[key] = block
+    return raw

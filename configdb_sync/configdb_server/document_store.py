@@ -16,7 +16,7 @@ from configdb_sync.configdb_server.contents import EMPTY, DocumentContent, colum
 from configdb_sync.configdb_server.document_paths import ROOT, DocumentPath, DocumentPlace, Kind, lock_document
 from configdb_sync.configdb_server.messages import Authorship, ConfigDBRequest
 from configdb_sync.jsonvalues import EMPTY_DIGEST, combine_digests
-from configdb_sync.names import place_of
+from configdb_sync.names import PURGE_COMMENT, RECORDS, place_of
 from configdb_sync.store.database import insert_of
 from configdb_sync.web.refusals import refuse
 from configdb_sync.web.requests import Preconditions
@@ -223,7 +223,9 @@ def change(
     }
     for statement in _writes(request.database.dialect, kind):
         connection.execute(statement, told)
-    if version > request.limits.versions and not version % _PRUNE_EVERY:
+    if authorship.comment == PURGE_COMMENT and _is_records(connection, place):
+        _prune(connection, row.id, kind, version - 1)
+    elif version > request.limits.versions and not version % _PRUNE_EVERY:
         _prune(connection, row.id, kind, version - request.limits.versions)
     return Changed(version, content.digest)
 
@@ -279,6 +281,11 @@ _PRUNE = (
     )
     .returning(_VERSIONS.c.content)
 )
+
+
+def _is_records(connection: Connection, place: DocumentPlace) -> bool:
+    definitions = schema.resource_definitions
+    return bool(connection.scalar(sa.select(definitions.c.name).where(definitions.c.id == place.definition)) == RECORDS)
 
 
 def _prune(connection: Connection, document: int, kind: Kind, upto: int) -> None:

@@ -13,7 +13,7 @@ from datetime import datetime
 from configdb_sync.errors import ConflictError
 from configdb_sync.hiera.arrangement import Arrangement
 from configdb_sync.inventory.storage import load_inventory
-from configdb_sync.names import RECORDS
+from configdb_sync.names import PURGE_COMMENT, RECORDS
 from configdb_sync.overrides.rendering import find_target_sources
 from configdb_sync.overrides.rules import NO_RULES, Change, DamagedRulesError, Rule, RuleSet
 from configdb_sync.overrides.storage import OverrideStorage
@@ -42,11 +42,10 @@ def purge_rules(storage: OverrideStorage, sources: AbstractSet[str], now: dateti
         current = NO_RULES
     # The sensitive keys stay, because the nodes' files hold their values until the next sync.
     remaining = replace(current, rules=(), history=()) if is_total else _remove_rules(storage, current, sources)
-    if is_total or remaining != current:
-        change = Change(revision=current.revision + 1, action=_ACTION, author="configdb-sync", time=now)
-        remaining = remaining.apply(change, len(remaining.history) + 1)
-        if not storage.write_rules(remaining, document, etag):
-            raise ConflictError("the override rules changed during the purge", way_out="try again")
+    # Write even if no rule is affected: older versions of the document may have rules that the history has dropped.
+    change = Change(revision=current.revision + 1, action=_ACTION, author="configdb-sync", time=now)
+    if not storage.write_rules(remaining.apply(change, len(remaining.history) + 1), document, etag, PURGE_COMMENT):
+        raise ConflictError("the override rules changed during the purge", way_out="try again")
     return len(current.rules) - len(remaining.rules)
 
 
@@ -59,8 +58,9 @@ def _remove_rules(storage: OverrideStorage, rule_set: RuleSet, sources: Abstract
 
     history = []
     for change in rule_set.history:
-        remainder = replace(change, removed=keep(change.removed), added=keep(change.added))
-        if remainder.removed or remainder.added or remainder == change:
+        blocks = tuple(block for block in change.blocks if block.data_source not in sources)
+        remainder = replace(change, removed=keep(change.removed), added=keep(change.added), blocks=blocks)
+        if remainder.removed or remainder.added or blocks or remainder == change:
             history.append(remainder)
     return replace(rule_set, rules=keep(rule_set.rules), history=tuple(history))
 

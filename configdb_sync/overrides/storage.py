@@ -75,7 +75,7 @@ class OverrideStorage:
             )
         return self.client.tagged(self.environment_id, (), self.definitions[RECORDS], OVERRIDES)
 
-    def write_rules(self, rule_set: RuleSet, previous: Document, etag: str | None) -> bool:
+    def write_rules(self, rule_set: RuleSet, previous: Document, etag: str | None, comment: str | None = None) -> bool:
         """Store the rules unless the document is no longer ``previous``. Return whether they were stored.
 
         Without an ETag the write cannot be conditional, so the document is compared before and read back after it.
@@ -86,7 +86,7 @@ class OverrideStorage:
         # After a lost response, the retry fails its condition although the write succeeded. Reading back tells.
         with suppress(PreconditionError):
             document, definition = rule_set.to_document(), self.definitions[RECORDS]
-            self.client.put_overrides(self.environment_id, (), definition, document, if_match=etag)
+            self.client.put_overrides(self.environment_id, (), definition, document, if_match=etag, comment=comment)
         return change in self.read_rules().history
 
     def read_ledger(self, levels: LevelPath) -> Ledger:

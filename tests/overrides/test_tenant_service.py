@@ -1,0 +1,172 @@
+"""Rules and raw overrides through the tenant API, the status page and a tenant's life cycle (T5, T12, U35)."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+
+from configdb_sync.api.override_manager import open_manager
+from configdb_sync.errors import ProductError
+from configdb_sync.overrides.validation import Secret
+from configdb_sync.tenants.paths import ResourcePath
+from tests.support.cloud import ENVIRONMENT_ID, Cloud
+from tests.tenants.support import ME, Api, serving
+
+sqlite_only = pytest.mark.parametrize("server", ["sqlite"])
+ASTUTE = ResourcePath("admin", ENVIRONMENT_ID, "astute").url
+NODE = f"{ASTUTE}?level=nodes=2"
+OVERRIDES = "/environments/5/overrides"
+API_VIEWS = (NODE, f"{NODE}&show=layers", f"{NODE}&show=history", OVERRIDES, "/environments/5/lookup?node=2&key=nova")
+VIEWS = (*API_VIEWS, *(f"/status{url.replace('/v1.0', '/tenants')}" for url in API_VIEWS))
+
+
+@pytest.fixture
+def api(cloud: Cloud, server_settings: dict[str, str]) -> Iterator[Api]:
+    options = [f"--{name.replace('_', '-')}={value}" for name, value in server_settings.items()]
+    with serving(cloud.product.state, "--drivers", "none", *options, CONFIGDB_SYNC_WAIT="0") as (admin, _):
+        yield admin
+
+
+def list_overrides(cloud: Cloud) -> list[tuple[str, str]]:
+    return sorted((status.to_json()["kind"], ".".join(status.key)) for status in cloud.env.overrides.list())
+
+
+def share_environment(cloud: Cloud) -> None:
+    """Set a rule in astute, one in both sources and two in globals, then move globals to the tenant ``other``."""
+    cloud.write(2, "globals", {"banner": "plain", "workers": 2})
+    cloud.sync()
+    overrides = cloud.env.overrides
+    overrides.set("banner", Secret("CANARY-old"), node=2)
+    overrides.set_many({"banner": Secret("CANARY-new"), "workers": 4, "nova.port": 2}, node=2)
+    overrides.set("extra", 1, node=2, data_source="globals", new_key=True)
+    assert cloud.cli("tenants", "create", "other").code == 0
+    assert cloud.cli("tenants", "move", "admin", "other", "--env", ENVIRONMENT_ID, "-r", "globals").code == 0
+    cloud.sync()
+
+
+def purge(cloud: Cloud, tenant: str) -> None:
+    with closing(cloud.env.session.registry()) as registry:
+        registry.mark(ME, tenant, 0)
+    result = cloud.cli("tenants", "purge", "--clock-is-right")
+    assert result.code == 0, result.out + result.err
+
+
+def read_rule_versions(cloud: Cloud) -> str:
+    with open_manager(cloud.env.session, ENVIRONMENT_ID) as manager:
+        client, address = manager.storage.client, (ENVIRONMENT_ID, (), manager.storage.definitions["records"])
+        if cloud.is_tuning_box:
+            return str(client.overrides(*address))
+        versions = client.history(*address, "overrides")
+        return str([client.version(*address, "overrides", version.number) for version in versions])
+
+
+def test_put_resolves_node_names_and_records_the_caller(cloud: Cloud, api: Api) -> None:
+    for workers, name in enumerate(("node-2", "Server%202", "node-2.example.com"), 5):
+        assert api.put(f"{ASTUTE}?level=nodes={name}", json={"workers": workers}).status == 204
+        assert api.get(f"{ASTUTE}?level=nodes={name}").json["effective"]["workers"] == workers
+    for name in ("9", "node-9.example.com"):
+        assert api.get(f"{ASTUTE}?level=nodes={name}").status == 404
+        assert api.put(f"{ASTUTE}?level=nodes={name}", json={"workers": 1}).status == 404
+    cloud.sync()
+    assert cloud.read_key("workers") == [2, 7]
+    assert list_overrides(cloud) == [("raw", "workers")]
+    assert [version["author"] for version in api.get(f"{NODE}&show=history").json["versions"]] == ["token"] * 3
+    with open_manager(cloud.env.session, ENVIRONMENT_ID, lock=True) as manager:
+        assert [change.author for change in manager.read_rules().history] == ["token"] * 3
+        assert api.put(NODE, json={}).status == 409
+
+
+def test_put_keeps_rendered_blocks(cloud: Cloud, api: Api) -> None:
+    cloud.env.overrides.set("nova.db_password", "CANARY", node=2)
+    response = api.get(NODE)
+    nova = response.json["effective"]["nova"]
+    assert api.put(NODE, json={"nova": nova | {"port": 2}}).status == 400
+    assert api.put(NODE, f"If-Match: {response.etag}", json={"nova": nova, "workers": 3}).status == 204
+    assert list_overrides(cloud) == [("raw", "workers"), ("rule", "nova.db_password")]
+    assert api.put(NODE, f"If-Match: {response.etag}", json={}).status == 412
+    assert api.put(NODE, json={}).status == 204
+    assert cloud.read_overrides(2) == {"nova": {"db_password": "CANARY", "port": 1}}
+
+
+@sqlite_only
+def test_no_view_reveals_a_sensitive_value(cloud: Cloud, api: Api, tmp_path: Path) -> None:
+    for value in ("CANARY-old", "CANARY-new"):
+        cloud.env.overrides.set("nova.banner", Secret(value), all_nodes=True, new_key=True)
+    cloud.rewrite(2, greeting="welcome to CANARY-new")
+    cloud.sync()
+    cloud.put_overrides(None, "astute", {"workers": 9})
+    for url in VIEWS:
+        response = api.get(url)
+        assert (response.status, b"masked" in response.body, b"CANARY" in response.body) == (200, True, False), url
+    assert [item["kind"] for item in api.get(OVERRIDES).json["overrides"]] == ["rule", "raw"]
+    assert api.get(f"{ResourcePath('admin', ENVIRONMENT_ID, 'records').url}?level=").status == 404
+    with cloud.env.session.client() as client:
+        assert {document.data_source for document in client.overrides_of(ENVIRONMENT_ID)} == {"astute"}
+    for option in ("--html", "--report"):
+        assert cloud.cli("status", option, tmp_path / "output").code == 0
+        text = (tmp_path / "output").read_text()
+        assert ("banner" in text, "CANARY" in text) == (True, False)
+
+
+@sqlite_only
+def test_damaged_or_missing_rules_give_a_clear_error(cloud: Cloud, api: Api) -> None:
+    cloud.env.overrides.set("nova.banner", Secret("CANARY"), node=2, new_key=True)
+    for document in ({"version": 1}, {}):
+        cloud.put_overrides(None, "records", document)
+        for url in VIEWS:
+            response = api.get(url)
+            assert (response.status, b"rules document" in response.body) == (503, True), url
+        assert api.put(NODE, json={}).status == 503
+        assert api.get("/status/environments/5").status == 200
+
+
+@sqlite_only
+def test_tenant_sees_only_the_overrides_of_its_data_sources(cloud: Cloud, api: Api) -> None:
+    share_environment(cloud)
+    cloud.put_overrides(2, "astute", cloud.read_overrides(2) | {"workers": 9})
+    response = api.get(f"/v1.0/other{OVERRIDES}")
+    states = {item["key"][0]: item["states"][0]["state"] for item in response.json["overrides"]}
+    assert states == {"banner": "synced", "extra": "synced", "workers": "blocked"}
+    assert b"astute" not in response.body
+    assert b"banner" not in api.get(f"/v1.0/admin{OVERRIDES}").body
+
+
+@sqlite_only
+def test_rules_are_frozen_while_their_tenant_is_marked_for_deletion(cloud: Cloud) -> None:
+    share_environment(cloud)
+    before = list_overrides(cloud)
+    with closing(cloud.env.session.registry()) as registry:
+        registry.mark(ME, "other", 10**18)
+        with pytest.raises(ProductError, match="marked for deletion"):
+            cloud.env.overrides.set("workers", 5, node=2)
+        with pytest.raises(ProductError, match="marked for deletion"):
+            cloud.env.overrides.unset("banner", node=2)
+        cloud.env.overrides.set("nova.port", 3, node=2)
+        registry.recover(ME, "other")
+    cloud.sync()
+    assert list_overrides(cloud) == before
+    assert cloud.read(2, "globals") == {"banner": "CANARY-new", "workers": 4, "extra": 1}
+
+
+@pytest.mark.parametrize("server", ["sqlite", "postgresql"])  # tuning-box 0.1.0 cannot move a data source.
+def test_purge_erases_the_rules_of_the_purged_sources(cloud: Cloud) -> None:
+    share_environment(cloud)
+    purge(cloud, "other")
+    assert "CANARY" not in read_rule_versions(cloud) + str(cloud.env.plan())
+    cloud.sync()
+    assert list_overrides(cloud) == [("rule", "nova.port"), ("rule", "workers")]
+    assert cloud.read(2, "globals") == {"banner": "plain", "workers": 4}
+
+
+def test_purge_of_the_last_source_erases_all_rules(cloud: Cloud) -> None:
+    cloud.env.overrides.set("nova.db_password", "CANARY", all_nodes=True)
+    cloud.env.overrides.set("workers", 4, node=9, new_node=True)
+    cloud.sync()
+    purge(cloud, "admin")
+    assert "CANARY" not in read_rule_versions(cloud)
+    cloud.sync()
+    assert list_overrides(cloud) == []
+    assert cloud.path(2).read_bytes() == cloud.read_original(2)
