@@ -1,4 +1,4 @@
-"""``configdb-sync override``: set, remove and list override rules (U25, U27, U32).
+"""``configdb-sync override``: set, remove, list and adopt overrides (U25, U27, U32).
 
 What a command needs to run is imported inside it, to keep ``--help`` fast.
 """
@@ -6,6 +6,7 @@ What a command needs to run is imported inside it, to keep ``--help`` fast.
 from __future__ import annotations
 
 import functools
+import sys
 from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -15,7 +16,14 @@ import click
 from configdb_sync.cli import completion
 from configdb_sync.cli.help import CommandGroup
 from configdb_sync.cli.listing import ListOutput, list_options
-from configdb_sync.cli.options import BUS, NAILGUN, node_names, read_text, what_option, with_environment
+from configdb_sync.cli.options import (
+    BUS,
+    NAILGUN,
+    read_text,
+    selection_options,
+    what_option,
+    with_environment,
+)
 from configdb_sync.cli.override_file import apply_overrides, export_overrides
 from configdb_sync.cli.override_options import (
     CHANGE_SETTINGS,
@@ -40,37 +48,17 @@ if TYPE_CHECKING:
 
 _SYNC_SETTINGS = ("writable", "parallel", "unsafe_share", "time_limit", "keep_runs", *NAILGUN, *BUS)
 
-_node_option = what_option(
-    "--node",
-    multiple=True,
-    metavar="LIST",
-    callback=lambda _context, _option, lists: node_names(lists) or None,
-    help="These nodes: IDs, host names, FQDNs or UI names, separated by commas.",
-)
-_role_option = what_option(
-    "--role",
-    multiple=True,
-    metavar="ROLE",
-    callback=lambda _context, _option, roles: roles or None,
-    help="The nodes with this role; may be repeated.",
-)
-
 
 @click.group("override", cls=CommandGroup)
 def override() -> None:
     """Override keys for a node, a role or all nodes."""
 
 
-override.add_command(export_overrides)
-override.add_command(apply_overrides)
-
-
 def _with_change_options(change_rules: Callable[..., ChangeResult]) -> Callable[..., Exit]:
     """Add the options that ``set`` and ``unset`` share, print the command's result, and carry out ``--sync``."""
 
     @with_environment(*CHANGE_SETTINGS, *_SYNC_SETTINGS, source=True)
-    @_node_option
-    @_role_option
+    @selection_options
     @what_option("--all", "all_nodes", is_flag=True, help="All nodes, including those that are added later.")
     @reason_option
     @dry_run_option
@@ -176,8 +164,7 @@ def unset_overrides(env: Environment, *, keys: Sequence[str], **options: Any) ->
 
 @override.command("list", example="configdb-sync override list --node 2")
 @with_environment(*READ_SETTINGS, lowest=0)
-@_node_option
-@_role_option
+@selection_options
 @click.option("--expiring", metavar="DURATION", help="Only rules that have expired, or expire within this time.")
 @list_options(
     "overrides",
@@ -198,3 +185,47 @@ def list_overrides(env: Environment, *, output: ListOutput, **filters: Any) -> N
         show_wrapped(line for status in statuses for line in format_status(status))
     else:
         click.echo("No override matches." if any(filters.values()) else f"Environment {env.id} has no overrides.")
+    for warning in env.overrides.check_upgrade():
+        show_wrapped([f"Warning: {warning.message}"], err=True)
+
+
+@override.command("adopt", example="configdb-sync override adopt nova --node 2")
+@with_environment(*CHANGE_SETTINGS)
+@click.argument("keys", nargs=-1, metavar="[KEY]...", shell_complete=completion.keys)
+@selection_options
+@reason_option
+@dry_run_option
+@click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
+def adopt_overrides(env: Environment, *, keys: Sequence[str], dry_run: bool, yes: bool, **options: Any) -> Exit:
+    """Turn raw overrides into rules.
+
+    Shows a rule for each key that differs from Fuel's value, and asks before it changes anything. An override at the
+    environment's level becomes a rule for all nodes. KEY is a top-level key. Exits with 3 if an override stays raw.
+    """
+    from configdb_sync.cli.override_output import format_adoption, show_outcome, show_wrapped
+
+    if yes and dry_run:
+        raise SettingsError("--yes cannot be combined with --dry-run", way_out="give only one of them")
+    if not (yes or dry_run or _is_interactive()):
+        raise SettingsError("there is no terminal to ask for confirmation", way_out="give --dry-run or --yes")
+    result = env.overrides.adopt(*keys, dry_run=True, **options)
+    show_wrapped(format_adoption(result))
+    exit_code = Exit.PARTIAL if result.kept or result.kept_standing else Exit.OK
+    if not result.has_changes:
+        click.echo("Nothing to adopt.")
+        return exit_code
+    if not dry_run:
+        if not (yes or click.confirm("Make these changes?", err=True)):
+            click.echo("Nothing was changed.")
+            return Exit.PARTIAL
+        result = env.overrides.adopt(*keys, digest=result.digest, **options)
+        click.echo("Not finished: run this command again." if result.rules.errors else "Adopted.")
+    return show_outcome(result.rules, dry_run=dry_run) or exit_code
+
+
+def _is_interactive() -> bool:
+    return sys.stdin.isatty()
+
+
+override.add_command(export_overrides)
+override.add_command(apply_overrides)

@@ -15,7 +15,7 @@ from configdb_sync.jsonvalues import ABSENT, Slot, dumps
 from configdb_sync.masking import Masker
 from configdb_sync.names import one_line
 from configdb_sync.overrides.expiry import format_time
-from configdb_sync.overrides.results import ChangeResult, OverrideStatus, ValueChange
+from configdb_sync.overrides.results import AdoptionResult, ChangeResult, OverrideStatus, ValueChange
 from configdb_sync.overrides.rules import Rule
 from configdb_sync.overrides.states import State
 from configdb_sync.sync.render.wording import count, nodes_text
@@ -51,16 +51,18 @@ def show_outcome(result: ChangeResult, *, dry_run: bool = False, syncing: bool =
     return Exit.OK
 
 
-def show_wrapped(lines: Iterable[str]) -> None:
+def show_wrapped(lines: Iterable[str], *, err: bool = False) -> None:
     """Print lines with control characters escaped, wrapped between words at 80 columns."""
     for line in map(one_line, lines):
         indent = " " * (len(line) - len(line.lstrip()) + 4)
-        show_lines(
-            textwrap.wrap(line, _WIDTH, subsequent_indent=indent, break_long_words=False, break_on_hyphens=False)
-        )
+        wrapped = textwrap.wrap(line, _WIDTH, subsequent_indent=indent, break_long_words=False, break_on_hyphens=False)
+        if err:
+            click.echo("\n".join(wrapped), err=True)
+        else:
+            show_lines(wrapped)
 
 
-def format_result(result: ChangeResult) -> Iterator[str]:
+def format_result(result: ChangeResult, max_changes: int = _MAX_VALUE_CHANGES) -> Iterator[str]:
     """Yield lines about the rules that change, the values that change with them, and the warnings."""
     added = set(result.change.added if result.change else ())
     added_ids = {rule.id for rule in added}
@@ -85,9 +87,26 @@ def format_result(result: ChangeResult) -> Iterator[str]:
     for rule in removed:
         origin = f" (from the file {rule.manager})" if rule.manager else ""
         yield f"Unset {format_rule(rule, result.masker)}{origin}"
-    yield from _format_value_changes(result.value_changes)
+    yield from _format_value_changes(result.value_changes, max_changes)
     for warning, node_ids in result.warnings.items():
         yield f"Warning: {warning.message} ({nodes_text(node_ids)})"
+
+
+def format_adoption(result: AdoptionResult) -> Iterator[str]:
+    """Yield lines about what an adoption replaces, its rules and their effect, and what stays raw."""
+    for address in result.adopted:
+        yield f"Adopt {format_key([address.key])} {address.location}"
+    if result.adopted and not result.rules.statuses:
+        yield "No new rules are needed."
+    # The user is asked to confirm these changes, so none is left out.
+    yield from format_result(result.rules, max_changes=len(result.rules.value_changes))
+    if result.legacy_count:
+        yield f"Delete {count(result.legacy_count, 'obsolete note')} of an earlier version"
+    for address, reason in result.kept.items():
+        yield f"Stays raw: {format_key([address.key])} {address.location}: {reason}"
+    for key, reason in result.kept_standing.items():
+        yield f"Not adopted: the earlier all-nodes override of {format_key([key])}: {reason}"
+    yield from (f"Warning: {notice}" for notice in result.notices)
 
 
 def format_status(status: OverrideStatus) -> Iterator[str]:
@@ -132,9 +151,9 @@ def _format_states(status: OverrideStatus) -> list[str]:
     return [f"{nodes_text(node_ids)}: {state}" for state, node_ids in status.group_nodes().items()]
 
 
-def _format_value_changes(changes: Sequence[ValueChange]) -> Iterator[str]:
+def _format_value_changes(changes: Sequence[ValueChange], limit: int) -> Iterator[str]:
     groups = defaultdict(list)
-    for change in changes[:_MAX_VALUE_CHANGES]:
+    for change in changes[:limit]:
         groups[change.data_source, tuple(change.node_ids)].append(change)
     for (source, node_ids), group in groups.items():
         yield f"Changes in {source} on {nodes_text(node_ids)}:"
@@ -142,5 +161,5 @@ def _format_value_changes(changes: Sequence[ValueChange]) -> Iterator[str]:
             sign = "+" if change.before is ABSENT else "-" if change.after is ABSENT else "~"
             before, after = format_value(change.before), format_value(change.after)
             yield f"    {sign} {format_key(change.key)}: {before} -> {after}"
-    if len(changes) > _MAX_VALUE_CHANGES:
-        yield f"... and {count(len(changes) - _MAX_VALUE_CHANGES, 'more change')}"
+    if len(changes) > limit:
+        yield f"... and {count(len(changes) - limit, 'more change')}"

@@ -44,6 +44,7 @@ class ChangeRequest:
         adopted: Raw overrides that the new rules supersede. Rendering replaces those at a node's level; the caller
             removes the others.
         replace_damaged: Start from no rules if the rules document is unreadable or missing.
+        before_render: Called once the rules are stored.
         blocks: Changes of raw documents to record for undo. ``RawDocuments.write`` makes and records such changes.
             The removal of the ``adopted`` overrides is recorded without being listed here.
     """
@@ -54,6 +55,7 @@ class ChangeRequest:
     check: Callable[[Change], None] = lambda _: None
     adopted: frozenset[RawAddress] = frozenset()
     replace_damaged: bool = False
+    before_render: Callable[[], None] = lambda: None
     blocks: tuple[BlockChange, ...] = ()
 
 
@@ -141,6 +143,7 @@ class OverrideManager:
                 return result
             if not is_changed or self.storage.write_rules(updated, document, etag):
                 failpoints.here("rules-written")
+                request.before_render()
                 return replace(result, errors=self._write_nodes(adopted_data, updated, keys))
         raise ConflictError("others keep changing the override rules; nothing was stored", way_out="try again")
 
@@ -190,7 +193,7 @@ class OverrideManager:
         nodes = [
             node
             for node in self.inventory.nodes
-            if node.levels in adopted_levels or any(scope.matches(node) for scope in scopes)
+            if adopted_levels & {(), node.levels} or any(scope.matches(node) for scope in scopes)
         ]
         return nodes, {rule.key[0] for rule in rules} | {address.key for address in request.adopted}
 

@@ -36,11 +36,13 @@ class RawOverride:
     """An override that was written to ConfigDB directly. It replaces a whole top-level key.
 
     ``hidden_by`` is the deeper level that has the same key for this node, if any. ConfigDB prefers that level.
+    ``is_hidden_by_values`` says that it would stay hidden without the deeper overrides.
     """
 
     address: RawAddress
     value: Json = field(repr=False)
     hidden_by: LevelPath | None = None
+    is_hidden_by_values: bool = field(default=False, compare=False)
 
 
 @dataclass(frozen=True)
@@ -87,7 +89,8 @@ class NodeData:
                     if height == 0 and ledger.owns(source, key, block):
                         rendered.setdefault(source, {})[key] = block
                     else:
-                        raw.append(RawOverride(RawAddress(source, levels, key), block, winners.get(key)))
+                        address = RawAddress(source, levels, key)
+                        raw.append(RawOverride(address, block, winners.get(key), key in values[source]))
                         winners.setdefault(key, levels)
                 for key, block in _restrict(level_values, keys).items():
                     values[source].setdefault(key, block)

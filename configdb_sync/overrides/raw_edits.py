@@ -20,7 +20,7 @@ from configdb_sync.jsonvalues import ABSENT, Document, Json, same
 from configdb_sync.names import LevelPath, format_names, place_of
 from configdb_sync.overrides.node_data import NodeData
 from configdb_sync.overrides.raw_documents import RawDocuments, RawEdit, RawResult, build_request, check_not_records
-from configdb_sync.overrides.rendering import find_hidden_block, get_blocks
+from configdb_sync.overrides.rendering import find_base_block, get_blocks
 from configdb_sync.overrides.validation import TypeMismatchError, UnknownKeyError, convert_value
 
 _SET_ACTIONS = {VALUES: "config set", OVERRIDES: "config override"}
@@ -208,7 +208,7 @@ def _read_base(documents: RawDocuments, address: DocumentAddress, key: KeyPath) 
     if key[0] not in base and address.innermost:
         # A partial mapping must not hide the complete one of another data source.
         for data in documents.manager.read_nodes(documents.find_nodes([address.levels]), key[:1]):
-            block = find_hidden_block(data, get_blocks(data.merge({}), key[0]), address.data_source)
+            block = find_base_block(data, get_blocks(data.merge({}), key[0]), address.data_source)
             if block is not ABSENT:
                 return {key[0]: block}
     return base

@@ -123,7 +123,7 @@ def apply_rules(data: NodeData, key: str, rules: Iterable[Rule]) -> tuple[Blocks
 
 def _apply_rule(data: NodeData, blocks: Blocks, rule: Rule) -> Iterator[tuple[str, Json]]:
     for source in _choose_sources(data, blocks, rule):
-        block = blocks[source] if source in blocks else find_hidden_block(data, blocks, source)
+        block = find_base_block(data, blocks, source)
         if not rule.remove or get_value(block, rule.key[1:]) is not ABSENT:
             yield source, replace_value(block, rule.key[1:], rule.target)
 
@@ -146,8 +146,10 @@ def _choose_sources(data: NodeData, blocks: Blocks, rule: Rule) -> list[str]:
     return list(dict.fromkeys([*with_path, *first_matches]))
 
 
-def find_hidden_block(data: NodeData, blocks: Blocks, source: str) -> Slot:
-    """Return the block that a new one in ``source`` would hide from a first-match lookup, to start from."""
+def find_base_block(data: NodeData, blocks: Blocks, source: str) -> Slot:
+    """Return the block in ``source``, or else the one that a new block there would hide from a first-match lookup."""
+    if source in blocks:
+        return blocks[source]
     position = data.hierarchy.index(source) if source in data.hierarchy else 0
     return next((blocks[lower] for lower in data.hierarchy[position:] if lower in blocks), ABSENT)
 

@@ -31,6 +31,7 @@ class WarningKind(StrEnum):
     GLOBALS_INPUT = "globals-input"
     GLOBALS_STALE = "globals-stale"
     ORPHANED = "orphaned"
+    LEGACY = "legacy"
 
 
 @dataclass(frozen=True)

@@ -139,6 +139,7 @@ RECORDS = sa.Table(
     sa.Index("records_by_node", "node"),
 )
 
+# Written by an earlier version; see overrides/legacy.py.
 OVERRIDE_NOTES = sa.Table(
     "override_notes",
     metadata,

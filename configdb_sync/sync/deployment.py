@@ -108,7 +108,7 @@ def stage_lines(report: Report, result: DeploymentResult) -> Iterator[str]:
     )
     for note, node_ids in shared_notes(skipped, 1).items():
         yield format_note(node_ids, note)
-    for warning in format_warnings(node.plan for node in report.nodes)[:SHOWN_PROBLEMS]:
+    for warning in format_warnings((node.plan for node in report.nodes), report.warnings)[:SHOWN_PROBLEMS]:
         yield one_line(f"note: {warning}", LONGEST)
     for problem in report.problems[:SHOWN_PROBLEMS]:
         yield one_line(str(problem), LONGEST)

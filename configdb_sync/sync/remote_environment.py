@@ -134,6 +134,11 @@ class RemoteEnvironment:
         return self._records
 
     @property
+    def root_records(self) -> Document:
+        """The environment's records as ``load`` read them."""
+        return self._root_records
+
+    @property
     def overrides(self) -> OverrideStorage:
         """The storage of rules and rendered overrides, with the data sources that exist by now."""
         definitions = {name: definition.id for name, definition in self._definitions.items()}

@@ -24,6 +24,7 @@ from configdb_sync.errors import (
 )
 from configdb_sync.exits import Exit, exit_of
 from configdb_sync.names import natural_key
+from configdb_sync.overrides.warnings import OverrideWarning
 from configdb_sync.store.approvals import UnsafeChange, unsafe_digest
 from configdb_sync.store.runs import DONE, FAILED, RunNode
 from configdb_sync.sync.decide import Write
@@ -78,6 +79,7 @@ class Report:
     """What a run did. ``stopped``: what ended it before all nodes were worked on.
 
     ``change`` is what was made of the environment, ``lacked`` what was to be made (None: the same).
+    ``warnings`` concern the overrides of the environment as a whole.
     """
 
     run: str
@@ -90,6 +92,7 @@ class Report:
     not_attempted: tuple[str, ...] = ()
     stage: str | None = None
     lacked: EnvironmentChange | None = None
+    warnings: tuple[OverrideWarning, ...] = ()
 
     @property
     def uploads(self) -> int:
@@ -197,6 +200,7 @@ class RunProgress:
         self._reports: list[NodeReport] = []
         self._stopped: ProductError | None = None
         self._lock = threading.Lock()
+        self.warnings: tuple[OverrideWarning, ...] = ()
 
     def begins(
         self, identities: Sequence[str], made: Callable[[], EnvironmentChange], lacked: Callable[[], EnvironmentChange]
@@ -241,6 +245,7 @@ class RunProgress:
             not_attempted=tuple(left) if self._stopped else (),
             stage=self._stage,
             lacked=self._lacked(),
+            warnings=self.warnings,
         )
 
 

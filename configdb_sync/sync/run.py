@@ -22,6 +22,7 @@ from configdb_sync.inventory.storage import load_inventory
 from configdb_sync.masking import Masker
 from configdb_sync.nailgun.roster import Roster
 from configdb_sync.nodes.node_files import NodeRead, Nodes
+from configdb_sync.overrides.legacy import LegacyStore
 from configdb_sync.overrides.warnings import OverrideWarning
 from configdb_sync.store.approvals import Approvals, UnsafeChange, unsafe_digest
 from configdb_sync.store.database import Database
@@ -90,8 +91,8 @@ class Run:
                 raise outcome
             self.listener.node_done(identity, len(outcome.problems))
             plans.append(outcome)
-        orphans = self._find_orphans(run, plans, node_ids)
-        return Plan(self.options.environment, run.remote.change, in_order(plans), orphans)
+        warnings = self._find_orphans(run, plans, node_ids) + self._check_legacy(run)
+        return Plan(self.options.environment, run.remote.change, in_order(plans), warnings)
 
     def sync(self, progress: RunProgress | None = None, approved: frozenset[UnsafeChange] = frozenset()) -> Report:
         """Carry the run out and return what was done; ``progress`` collects the same meanwhile.
@@ -107,6 +108,7 @@ class Run:
         run, identities = self._begin(identities if self.log is None else self.log.order(identities), allowed)
         examiner = Examiner(run)
         progress.begins(identities, lambda: run.remote.made, lambda: run.remote.change)
+        progress.warnings = self._check_legacy(run)
         run.remote.register()
         self.owners.begins(self.options.environment, self.identity)
         failpoints.here("run-begun")
@@ -178,6 +180,9 @@ class Run:
             source=self.source,
         )
         return run, identities
+
+    def _check_legacy(self, run: RunContext) -> tuple[OverrideWarning, ...]:
+        return LegacyStore(run.remote.overrides, self.database).find_warnings(run.remote.root_records)
 
     def _find_orphans(self, run: RunContext, plans: list[NodePlan], node_ids: list[str]) -> tuple[OverrideWarning, ...]:
         if not run.remote.exists:

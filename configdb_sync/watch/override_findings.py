@@ -95,6 +95,8 @@ class OverrideFindings:
 
     def _find_orphans(self) -> Iterator[Finding]:
         for warning in self.plan.warnings:
+            if warning.kind is not WarningKind.ORPHANED:
+                continue
             if isinstance(warning.scope, Scope):
                 texts = {_Subject(warning.data_source, warning.scope, warning.key): warning.message}
             else:

@@ -1,33 +1,31 @@
-"""U27: the document on an environment's overrides in the product's own database, on both of its kinds."""
+"""The notes that an earlier version kept in our own database, on both kinds of database (U27)."""
 
 from __future__ import annotations
 
-from concurrent.futures import ThreadPoolExecutor
+from unittest.mock import Mock
 
-from configdb_sync.jsonvalues import Document, Json
+import pytest
+
+from configdb_sync.configdb import changes
+from configdb_sync.jsonvalues import packed
+from configdb_sync.overrides.legacy import LegacyStore
+from configdb_sync.overrides.storage import OverrideStorage
 from configdb_sync.store.database import Database
-from configdb_sync.store.versions import read_notes, rewrite_notes
+from configdb_sync.store.schema import OVERRIDE_NOTES
 
-HERE = "http://configdb.example"
-
-
-def test_a_document_for_each_environment_of_each_server(own_database: Database) -> None:
-    assert read_notes(own_database, HERE, 1) == {}
-    rewrite_notes(own_database, HERE, 1, lambda document: {**document, "notes": ["é"]})
-    rewrite_notes(own_database, HERE, 1, lambda document: {**document, "more": 1})
-    assert read_notes(own_database, HERE, 1) == {"notes": ["é"], "more": 1}
-    assert read_notes(own_database, HERE, 2) == read_notes(own_database, "http://other.example", 1) == {}
-    rewrite_notes(own_database, HERE, 1, lambda _: {})
-    assert read_notes(own_database, HERE, 1) == {}
+NOTE = {"place": "/", "data_source": "astute", "digest": "0", "author": "é", "time": "2026-01-01T00:00:00+00:00"}
 
 
-def test_writers_at_once_lose_nothing(own_database: Database) -> None:
-    def add(number: int) -> None:
-        def added(document: Document) -> dict[str, Json]:
-            return {**document, str(number): number}
+def test_notes_belong_to_one_environment_of_one_server(own_database: Database, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(changes, "find", Mock())
+    monkeypatch.setattr(changes, "rewrite", Mock())
+    owners = [("http://a.example", 1), ("http://a.example", 2), ("http://b.example", 1)]
+    body = packed({"notes": [{**NOTE, "key": ["a"]}, {**NOTE, "key": ["b"]}, {**NOTE, "key": []}, "malformed"]})
+    rows = [{"server": server, "environment": id_, "body": body} for server, id_ in owners]
+    own_database.write(lambda connection: connection.execute(OVERRIDE_NOTES.insert(), rows))
+    stores = [LegacyStore(OverrideStorage(Mock(base=server), id_, {}), own_database) for server, id_ in owners]
 
-        rewrite_notes(own_database, HERE, 1, added)
-
-    with ThreadPoolExecutor(4) as pool:
-        list(pool.map(add, range(12)))
-    assert len(read_notes(own_database, HERE, 1)) == 12
+    stores[0].delete(lambda note: note.key == ("a",))
+    assert [[note.key[0] for note in store.read()] for store in stores] == [["b"], ["a", "b"], ["a", "b"]]
+    stores[0].delete(lambda _: True)
+    assert len(own_database.read(lambda connection: connection.execute(OVERRIDE_NOTES.select()).all())) == 2

@@ -56,6 +56,7 @@ def report_json(report: Report) -> dict[str, Any]:
         "nodes": nodes,
         "stopped": None if report.stopped is None else problem_json(report.stopped),
         "not_attempted": list(report.not_attempted),
+        "warnings": [warning.to_json() for warning in report.warnings],
         "exit": int(report.exit),
     }
 

@@ -77,7 +77,7 @@ def report_markdown(report: Report) -> Iterator[str]:
     if report.not_attempted:
         yield ""
         yield f"Not worked on: {', '.join(map(code, report.not_attempted))}"
-    yield from _listed("Warnings", format_warnings(done))
+    yield from _listed("Warnings", format_warnings(done, report.warnings))
     yield from _rest(done, report.problems, report.unsafe_digest)
 
 

@@ -83,7 +83,7 @@ def report_lines(report: Report) -> Iterator[str]:
     yield from _listed("Notes:", on_nodes(shared))
     done = [replace(node.plan, moves=node.moved) for node in report.nodes]
     yield from _listed("Overrides moved out of folders' documents:", takeover_lines(done))
-    yield from _listed("Warnings:", format_warnings(done))
+    yield from _listed("Warnings:", format_warnings(done, report.warnings))
     yield from _listed(f"Problems ({len(report.problems)}):", list(map(str, report.problems)))
     if report.not_attempted:
         yield f"Not worked on: {format_names(report.not_attempted)}"

@@ -1,0 +1,197 @@
+"""Turn raw overrides into rules (U32).
+
+The rules are stored first, then the raw overrides go, and the notes of an earlier version go last. So
+an interrupted adoption loses nothing and can be repeated.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass, replace
+from functools import partial
+
+from configdb_sync.configdb import changes
+from configdb_sync.configdb.model import OVERRIDES
+from configdb_sync.errors import ConflictError, PlanChangedError, ProductError
+from configdb_sync.hiera.keys import KeyPath, format_key
+from configdb_sync.inventory.keys import parse_key
+from configdb_sync.inventory.nodes import Node
+from configdb_sync.jsonvalues import ABSENT, Document, Json, Slot, same, value_digest
+from configdb_sync.overrides import validation
+from configdb_sync.overrides.adoption_plan import BlockPlan, BlockPlanner
+from configdb_sync.overrides.ledger import compute_digest
+from configdb_sync.overrides.legacy import Entry, LegacyStore, StandingOverride
+from configdb_sync.overrides.manager import ChangeRequest, OverrideManager
+from configdb_sync.overrides.node_data import RawAddress, RawOverride
+from configdb_sync.overrides.results import AdoptionResult, ChangeResult
+from configdb_sync.overrides.rules import Change, Rule, RuleSet, Scope
+
+_ACTION = "adopt"
+_RETRY_HINT = "run `configdb-sync override adopt` again"
+_CHANGED = "the overrides or values changed after the rules were computed; nothing was adopted"
+
+
+@dataclass(frozen=True)
+class Adoption:
+    """One adoption of the top-level ``keys`` on ``nodes``. None means all, for both."""
+
+    manager: OverrideManager
+    legacy_store: LegacyStore
+    keys: Collection[str] | None = None
+    nodes: Sequence[Node] | None = None
+    reason: str | None = None
+
+    def run(self, *, dry_run: bool = False, digest: str | None = None) -> AdoptionResult:
+        """Adopt what can be adopted. See ``api.overrides.Overrides.adopt``."""
+        rule_set = self.manager.read_rules()
+        listed = [status.override for status in self.manager.list_overrides(self.nodes)]
+        overrides = [raw for raw in listed if isinstance(raw, RawOverride) and self._is_selected(raw.address.key)]
+        legacy = [entry for entry in self.legacy_store.read() if self._is_selected(entry.key[0])]
+        plans = self._plan(rule_set, overrides, legacy)
+        kept = {address: reason for plan in plans.values() for address, reason in plan.kept.items()}
+        adopted = [raw for raw in overrides if raw.address not in kept]
+        obsolete = [entry for entry in legacy if self._is_obsolete(entry, plans[entry.key[0]], overrides)]
+        request = self._build_request(rule_set, plans.values(), adopted)
+        preview = self.manager.change(request, dry_run=True)
+        result = AdoptionResult(
+            rules=preview,
+            adopted=tuple(raw.address for raw in adopted),
+            kept=kept,
+            kept_standing={key: plan.standing_obstacle for key, plan in plans.items() if plan.standing_obstacle},
+            notices=tuple(notice for plan in plans.values() for notice in plan.notices),
+            legacy_count=len(obsolete),
+            digest=_digest_adoption(preview, adopted),
+        )
+        if digest is not None and digest != result.digest:
+            raise PlanChangedError(_CHANGED, way_out=_RETRY_HINT)
+        if dry_run or not result.has_changes:
+            return result
+        return replace(result, rules=self._apply(request, obsolete))
+
+    def _is_selected(self, key: str) -> bool:
+        return self.keys is None or key in self.keys
+
+    def _plan(
+        self, rule_set: RuleSet, overrides: Sequence[RawOverride], legacy: Sequence[Entry]
+    ) -> dict[str, BlockPlan]:
+        manager = self.manager
+        keys = {raw.address.key for raw in overrides} | {entry.key[0] for entry in legacy}
+        nodes = manager.inventory.nodes if self.nodes is None else self.nodes
+        node_data = list(manager.read_nodes(nodes, keys)) if keys else []
+        plans = {}
+        for key in sorted(keys):
+            planner = BlockPlanner(
+                key,
+                [raw for raw in overrides if raw.address.key == key],
+                [rule for rule in rule_set.rules if rule.key[0] == key],
+                [entry for entry in legacy if entry.key[0] == key],
+                node_data,
+                self.nodes is None,
+                self._create_rule,
+                manager.now,
+            )
+            plans[key] = _recall_plan(planner, rule_set.history) or planner.plan()
+        return plans
+
+    def _create_rule(self, scope: Scope, source: str, key: KeyPath, value: Slot) -> Rule:
+        manager = self.manager
+        rule = Rule(
+            scope=scope,
+            key=parse_key(key),
+            value=None if value is ABSENT else value,
+            remove=value is ABSENT,
+            data_source=source,
+            reason=self.reason,
+            author=manager.author,
+            created_at=manager.now,
+        )
+        validation.check_value(key, rule.value)
+        proposal = validation.Proposal(rule, new_node=True)
+        validation.check_proposal(proposal, manager.inventory, manager.storage.data_sources)
+        return rule
+
+    def _is_obsolete(self, entry: Entry, plan: BlockPlan, overrides: Iterable[RawOverride]) -> bool:
+        if isinstance(entry, StandingOverride):
+            is_needed = any(raw.address in plan.kept and entry.matches(raw) for raw in overrides)
+            return not is_needed and plan.standing_obstacle is None
+        is_examined = self.nodes is None or any(entry.is_about(raw.address) for raw in overrides)
+        return is_examined and not any(map(entry.is_about, plan.kept))
+
+    def _build_request(
+        self, rule_set: RuleSet, plans: Iterable[BlockPlan], adopted: Sequence[RawOverride]
+    ) -> ChangeRequest:
+        rules = [*rule_set.rules, *(rule for plan in plans for rule in plan.rules)]
+
+        def check(change: Change) -> None:
+            # Other tools and other masters do not take our lock.
+            if change.revision != rule_set.revision + 1 or _get_adopted(change) != _digest_overrides(adopted):
+                raise PlanChangedError(_CHANGED, way_out=_RETRY_HINT)
+            for source in {raw.address.data_source for raw in adopted}:
+                self.manager.check_writable(source)
+
+        addresses = frozenset(raw.address for raw in adopted)
+        # If one of these outlived a node's raw override, it would block the rules that replace the node's.
+        remove = partial(self._remove, [raw for raw in adopted if not raw.address.levels])
+        return ChangeRequest(_ACTION, lambda _: rules, self.reason, check, addresses, before_render=remove)
+
+    def _remove(self, overrides: Iterable[RawOverride]) -> None:
+        storage = self.manager.storage
+        for raw in overrides:
+            address = changes.find(storage.client, storage.environment_id, raw.address.levels, raw.address.data_source)
+            changes.rewrite(storage.client, address, partial(_remove_block, raw), kind=OVERRIDES, reason=_ACTION)
+
+    def _apply(self, request: ChangeRequest, obsolete: Sequence[Entry]) -> ChangeResult:
+        result = self.manager.change(request)
+        if result.errors:
+            return result
+        try:
+            self._check_gone(request.adopted)
+            if obsolete:
+                self.legacy_store.delete(lambda entry: entry in obsolete)
+        except ProductError as error:
+            return replace(result, errors=(error,))
+        return result
+
+    def _check_gone(self, addresses: Collection[RawAddress]) -> None:
+        for levels in {address.levels for address in addresses}:
+            for raw in self.manager.storage.read_raw_overrides(levels):
+                if raw.address in addresses:
+                    subject = f"{format_key([raw.address.key])} {raw.address.location}"
+                    raise ConflictError(f"someone else changed {subject} at the same time", way_out=_RETRY_HINT)
+
+
+def _recall_plan(planner: BlockPlanner, history: Sequence[Change]) -> BlockPlan | None:
+    """Return the rules of an undone adoption of exactly these raw overrides, if there was one.
+
+    That adoption deleted the notes, so only its rules still tell which keys were meant, and until when.
+    """
+    if planner.rules or planner.legacy or not planner.is_whole_environment:
+        return None
+    undone = {rule for change in history if change.action.startswith("undo") for rule in change.removed}
+    for change in reversed(history):
+        rules = [rule for rule in change.added if rule.key[0] == planner.key]
+        if change.action == _ACTION and rules and undone.issuperset(rules):
+            blocks = {address: digest for address, digest in _get_adopted(change).items() if address.key == planner.key}
+            return BlockPlan(rules) if blocks == _digest_overrides(planner.overrides) else None
+    return None
+
+
+def _get_adopted(change: Change) -> Mapping[RawAddress, str]:
+    return {RawAddress(block.data_source, block.levels, block.key): block.before for block in change.blocks}
+
+
+def _digest_overrides(overrides: Iterable[RawOverride]) -> Mapping[RawAddress, str]:
+    return {raw.address: compute_digest(raw.value) for raw in overrides}
+
+
+def _digest_adoption(preview: ChangeResult, adopted: Iterable[RawOverride]) -> str:
+    rules = [rule.digest for rule in preview.change.added] if preview.change else []
+    effects = [
+        [change.data_source, change.key, compute_digest(change.before), compute_digest(change.after), change.node_ids]
+        for change in preview.value_changes
+    ]
+    return value_digest(sorted(map(repr, [*rules, *effects, *_digest_overrides(adopted).items()])))
+
+
+def _remove_block(raw: RawOverride, document: Document) -> dict[str, Json]:
+    return {key: block for key, block in document.items() if key != raw.address.key or not same(block, raw.value)}

@@ -1,0 +1,240 @@
+"""Decide which rules replace raw overrides (U32). No I/O.
+
+A raw override blocks every rule on its top-level key. So the raw overrides of one key at one level are adopted
+together or not at all, and each top-level key is planned on its own.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import dataclass, field, replace
+from datetime import datetime
+from functools import cached_property
+
+from configdb_sync.errors import SettingsError
+from configdb_sync.hiera.keys import KeyPath, format_key
+from configdb_sync.inventory.keys import find_changed_paths, get_value, is_overlapping, is_prefix, iter_leaves
+from configdb_sync.jsonvalues import ABSENT, Slot, same
+from configdb_sync.overrides.ledger import compute_digest
+from configdb_sync.overrides.legacy import Entry, Note, StandingOverride
+from configdb_sync.overrides.node_data import NodeData, RawAddress, RawOverride
+from configdb_sync.overrides.rendering import Blocks, apply_rules, find_base_block, get_blocks, render
+from configdb_sync.overrides.rules import ALL_NODES, Rule, Scope, select_rules
+
+
+@dataclass(eq=False)
+class _NotAdoptableError(SettingsError):
+    """The reason why an override stays raw."""
+
+    way_out: str = ""
+
+
+@dataclass
+class BlockPlan:
+    """What happens to the overrides of one top-level key.
+
+    Attributes:
+        rules: The rules to add.
+        kept: The reason for each raw override that stays raw. All others are adopted.
+        standing_obstacle: Why standing overrides cannot be adopted, if so.
+        notices: What else the user should know.
+    """
+
+    rules: list[Rule] = field(default_factory=list)
+    kept: dict[RawAddress, str] = field(default_factory=dict)
+    standing_obstacle: str | None = None
+    notices: list[str] = field(default_factory=list)
+
+
+@dataclass(frozen=True)
+class BlockPlanner:
+    """Plans the adoption of one top-level key. ``overrides``, ``rules`` and ``legacy`` hold only that key.
+
+    Attributes:
+        nodes: The selected nodes.
+        is_whole_environment: Whether rules for all nodes may be made.
+        create_rule: Makes a rule from a scope, data source, key and value. Raises ``SettingsError`` if it is invalid.
+    """
+
+    key: str
+    overrides: Sequence[RawOverride]
+    rules: Sequence[Rule]
+    legacy: Sequence[Entry] = field(repr=False)
+    nodes: Sequence[NodeData]
+    is_whole_environment: bool
+    create_rule: Callable[[Scope, str, KeyPath, Slot], Rule]
+    now: datetime
+
+    def plan(self) -> BlockPlan:
+        """Return the plan. What concerns all nodes comes first, so that nodes get rules only for their exceptions."""
+        obstacle = "it concerns all nodes; adopt it without --node and --role"
+        if self.is_whole_environment:
+            try:
+                return self._plan_environment()
+            except SettingsError as error:
+                obstacle = error.what
+        kept = {override.address: obstacle for override in self.overrides if not override.address.levels}
+        return self._plan_nodes(BlockPlan(kept=kept, standing_obstacle=obstacle if self._standing else None), [])
+
+    @cached_property
+    def _standing(self) -> list[StandingOverride]:
+        return [entry for entry in self.legacy if isinstance(entry, StandingOverride)]
+
+    def _plan_environment(self) -> BlockPlan:
+        plan, rules = BlockPlan(), []
+        for entry in self._standing:
+            blocks = [get_value(data.values, (entry.data_source, self.key)) for data in self.nodes]
+            if all(_stop_at_list(block, entry.key) == entry.key for block in blocks):
+                rules.append(self.create_rule(ALL_NODES, entry.data_source, entry.key, entry.value))
+            else:
+                plan.notices.append(f"{format_key(entry.key)} is inside a list, so later nodes will not get it")
+        for override in self.overrides:
+            if not override.address.levels:
+                views = [(data, raw) for data in self.nodes for raw in data.raw if raw.address == override.address]
+                if not views:
+                    raise _NotAdoptableError(f"no known node reads {override.address.data_source}")
+                keys = {key for data, raw in views for key in _find_differences(data, raw)}
+                stale_keys = {key for data, raw in views for key in _find_held_back(data, raw)}
+                rules += self._create_rules(ALL_NODES, override, keys, stale_keys)
+        plan.rules += self._reconcile(rules)
+        self._plan_nodes(plan, rules)
+        for data in self.nodes:
+            in_force = [raw.address for raw in data.raw if raw.address.key == self.key and raw.hidden_by is None]
+            if any(address in plan.kept for address in in_force) and not all(address.levels for address in in_force):
+                raise _NotAdoptableError(f"another raw override on node {data.node.id} would block its rules")
+        return plan
+
+    def _plan_nodes(self, plan: BlockPlan, shared_rules: Sequence[Rule]) -> BlockPlan:
+        known_levels = {(), *(data.node.levels for data in self.nodes)}
+        for override in self.overrides:
+            if override.address.levels not in known_levels:
+                plan.kept[override.address] = "its level is neither the environment nor a known node"
+        other_rules = [*self.rules, *plan.rules]
+        for data in self.nodes:
+            overrides = [
+                raw for raw in data.raw if (raw.address.levels, raw.address.key) == (data.node.levels, self.key)
+            ]
+            if overrides:
+                try:
+                    self._check_dependencies(data, plan)
+                    plan.rules += self._plan_node(data, overrides, shared_rules, other_rules)
+                except SettingsError as error:
+                    plan.kept |= {override.address: error.what for override in overrides}
+        return plan
+
+    def _check_dependencies(self, data: NodeData, plan: BlockPlan) -> None:
+        for raw in data.raw:
+            if raw.address in plan.kept and not raw.is_hidden_by_values:
+                raise _NotAdoptableError(f"the raw override {raw.address.location} would block its rules")
+            if plan.standing_obstacle and any(entry.matches(raw) for entry in self._standing):
+                raise _NotAdoptableError(plan.standing_obstacle)
+
+    def _plan_node(
+        self,
+        data: NodeData,
+        overrides: Sequence[RawOverride],
+        shared_rules: Sequence[Rule],
+        other_rules: Sequence[Rule],
+    ) -> list[Rule]:
+        permanent_rules = [rule for rule in select_rules(other_rules, data.node, self.now) if not rule.expires_at]
+        blocks, _ = apply_rules(data, self.key, permanent_rules)
+        scope = Scope("node", data.node.id)
+        rules: list[Rule] = []
+        ranks = {source: rank for rank, source in enumerate(data.hierarchy)}
+        for override in sorted(overrides, key=lambda raw: ranks.get(raw.address.data_source, -1), reverse=True):
+            # Repeating Fuel's value is a difference too where that overrules all nodes, or a lower data source.
+            keys = {*_find_differences(data, override), *_find_shared_keys(override, shared_rules)}
+            keys = {key for key in keys if not _has_value(data, blocks, override, key)}
+            keys |= _find_shared_keys(override, rules)
+            rules += self._create_rules(scope, override, keys, set(_find_held_back(data, override)))
+        rules = self._reconcile(rules)
+        blocked = render(replace(data, raw=(), keys={self.key}), [*other_rules, *rules], self.now).blocked
+        for rule in rules:
+            if rule in blocked:
+                raise _NotAdoptableError(f"{rule} would be blocked by {blocked[rule]}")
+        return rules
+
+    def _create_rules(
+        self, scope: Scope, override: RawOverride, changed_keys: set[KeyPath], stale_keys: set[KeyPath]
+    ) -> Iterator[Rule]:
+        """Yield a rule for each key that the override's author meant to change."""
+        keys = {key for key in changed_keys if not any(is_prefix(stale, key) for stale in stale_keys)}
+        entries = [entry for entry in self.legacy if entry.is_about(override.address)]
+        matching = [entry for entry in entries if entry.matches(override)]
+        notes = {_stop_at_list(override.value, entry.key): entry for entry in matching if isinstance(entry, Note)}
+        if matching:
+            # The earlier version copied the rest of the block, which differs only because Fuel has changed since.
+            named = [entry.key for entry in entries if isinstance(entry, Note) or entry in matching]
+            keys = {key for key in keys if any(is_overlapping(key, named_key) for named_key in named)}
+            keys |= {key for key in notes if not isinstance(get_value(override.value, key[1:]), dict)}
+        for key in sorted(keys):
+            rule = self.create_rule(scope, override.address.data_source, key, get_value(override.value, key[1:]))
+            if covering := [notes[noted] for noted in sorted(notes, key=len) if is_prefix(noted, key)]:
+                note = covering[-1]
+                rule = replace(rule, reason=note.reason or rule.reason, author=note.author, created_at=note.time)
+                rule = replace(rule, expires_at=note.until, manager=note.file)
+            yield rule
+
+    def _reconcile(self, rules: Sequence[Rule]) -> list[Rule]:
+        """Return those rules of one scope that do not exist yet. Raises ``SettingsError`` for a clash."""
+        if len({rule.data_source for rule in rules}) > 1:
+            # A scope has only one rule per key, which must then serve all data sources.
+            rules = [replace(rule, data_source=None) for rule in rules]
+        unrelated = [old for old in self.rules if not any(_is_equivalent(old, rule) for rule in rules)]
+        new_rules: list[Rule] = []
+        for rule in rules:
+            if any(_is_equivalent(old, rule) for old in (*self.rules, *new_rules)):
+                continue
+            if any(other.key == rule.key for other in new_rules):
+                raise _NotAdoptableError(f"{format_key(rule.key)} is overridden in several places, and they disagree")
+            for old in unrelated:
+                if old.scope == rule.scope and is_overlapping(old.key, rule.key):
+                    raise _NotAdoptableError(f"it clashes with {old}")
+            new_rules.append(rule)
+        return new_rules
+
+
+def _find_differences(data: NodeData, override: RawOverride) -> Iterator[KeyPath]:
+    """Yield the leaves that a raw override sets or removes, compared with a node's own values."""
+    source, _, top_key = override.address
+    blocks = get_blocks(data.values, top_key)
+    base = find_base_block(data, blocks, source)
+    for key in find_changed_paths(base, override.value, (top_key,)):
+        value = get_value(override.value, key[1:])
+        if value is ABSENT:
+            # Omitting a key removes it only if the block really replaces the node's own.
+            if source in blocks and override.hidden_by is None:
+                yield key
+        elif get_value(base, key[1:]) is ABSENT:
+            yield from (leaf for leaf, _ in iter_leaves(value, key))
+        else:
+            yield key
+
+
+def _find_held_back(data: NodeData, override: RawOverride) -> Iterator[KeyPath]:
+    for source, key, digest in data.ledger.held_back:
+        is_in_block = (source, key[0]) == (override.address.data_source, override.address.key)
+        if is_in_block and digest == compute_digest(get_value(override.value, key[1:])):
+            yield key
+
+
+def _find_shared_keys(override: RawOverride, rules: Iterable[Rule]) -> set[KeyPath]:
+    return {rule.key for rule in rules if get_value(override.value, rule.key[1:]) is not ABSENT}
+
+
+def _has_value(data: NodeData, blocks: Blocks, override: RawOverride, key: KeyPath) -> bool:
+    block = find_base_block(data, blocks, override.address.data_source)
+    return same(get_value(block, key[1:]), get_value(override.value, key[1:]))
+
+
+def _is_equivalent(existing: Rule, rule: Rule) -> bool:
+    return (
+        (existing.id, existing.expires_at) == (rule.id, rule.expires_at)
+        and existing.data_source in {None, rule.data_source}
+        and same(existing.target, rule.target)
+    )
+
+
+def _stop_at_list(block: Slot, key: KeyPath) -> KeyPath:
+    """Shorten a key to the first list on its path, because rules replace lists whole."""
+    return next((key[:end] for end in range(1, len(key)) if isinstance(get_value(block, key[1:end]), list)), key)

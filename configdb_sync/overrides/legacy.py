@@ -1,0 +1,157 @@
+"""What the version before rules stored beside its overrides. Only ``override adopt`` uses it, and then deletes it.
+
+That version copied a whole block to override one key. A *note* says which key was meant, why and for how long. A
+*standing override* asked each sync to make such a copy for new nodes. Both are in the environment's records; for
+tuning-box the notes are in our own database.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from contextlib import suppress
+from dataclasses import dataclass
+from datetime import datetime
+from typing import Annotated, TypeAlias
+
+import msgspec
+import sqlalchemy as sa
+
+from configdb_sync.configdb import changes
+from configdb_sync.hiera.keys import KeyPath
+from configdb_sync.inventory.keys import get_value
+from configdb_sync.jsonvalues import (
+    ABSENT,
+    Document,
+    Json,
+    Slot,
+    packed,
+    same,
+    unpacked,
+    value_digest,
+)
+from configdb_sync.names import RECORDS, place_of
+from configdb_sync.overrides.node_data import RawAddress, RawOverride
+from configdb_sync.overrides.storage import OverrideStorage
+from configdb_sync.overrides.warnings import OverrideWarning, WarningKind
+from configdb_sync.store.database import Database
+from configdb_sync.store.schema import OVERRIDE_NOTES
+
+_Key: TypeAlias = Annotated[KeyPath, msgspec.Meta(min_length=1)]
+_Time: TypeAlias = Annotated[datetime, msgspec.Meta(tz=True)]
+
+
+class Note(msgspec.Struct, frozen=True, rename={"level": "place"}):
+    """The metadata of one overridden key. ``file`` is the name of the overrides file that declared it."""
+
+    level: str
+    data_source: str
+    key: _Key
+    digest: str
+    author: str
+    time: _Time
+    reason: str | None = None
+    until: _Time | None = None
+    file: str | None = None
+
+    def is_about(self, address: RawAddress) -> bool:
+        """Return whether the note names a key of the block at this address."""
+        return (self.data_source, self.level, self.key[0]) == (
+            address.data_source,
+            place_of(address.levels),
+            address.key,
+        )
+
+    def matches(self, override: RawOverride) -> bool:
+        """Return whether a raw override still has the value that the note was made for."""
+        value = _look_up(override, self.key) if self.is_about(override.address) else ABSENT
+        return value is not ABSENT and value_digest(value) == self.digest
+
+
+class StandingOverride(msgspec.Struct, frozen=True, rename={"key": "path"}):
+    """A value for all nodes."""
+
+    data_source: str
+    key: _Key
+    value: Json
+
+    def is_about(self, address: RawAddress) -> bool:
+        """Return whether the block at this address is where a copy would have been made."""
+        return bool(address.levels) and (self.data_source, self.key[0]) == (address.data_source, address.key)
+
+    def matches(self, override: RawOverride) -> bool:
+        """Return whether a raw override is a copy with this value."""
+        return self.is_about(override.address) and same(_look_up(override, self.key), self.value)
+
+
+Entry: TypeAlias = Note | StandingOverride
+_FIELDS: dict[str, type[Entry]] = {"notes": Note, "orders": StandingOverride}
+
+
+@dataclass(frozen=True)
+class LegacyStore:
+    """The notes and standing overrides of one environment. Malformed entries are ignored, as they always were."""
+
+    storage: OverrideStorage
+    database: Database
+
+    def read(self, records: Document | None = None) -> list[Entry]:
+        """Return all entries. Passing the environment's ``records`` saves a request."""
+        storage = self.storage
+        if records is None and RECORDS in storage.definitions:
+            records = storage.client.values(storage.environment_id, (), storage.definitions[RECORDS])
+        documents = (self.database.read(self._read_row), records or {})
+        return [entry for document in documents for name in _FIELDS for entry, _ in _parse(document, name)]
+
+    def find_warnings(self, records: Document | None = None) -> tuple[OverrideWarning, ...]:
+        """Return a warning if there are entries that used to be enforced. See ``read`` for ``records``."""
+        keys = [entry.key for entry in self.read(records) if isinstance(entry, StandingOverride) or entry.until]
+        message = (
+            "expiry dates and all-nodes overrides from an earlier version are not enforced"
+            " until you run `configdb-sync override adopt`"
+        )
+        return (OverrideWarning(WarningKind.LEGACY, min(keys), message),) if keys else ()
+
+    def delete(self, is_obsolete: Callable[[Entry], bool]) -> None:
+        """Delete the obsolete entries. Hold the environment's lock."""
+
+        def prune(document: Document) -> dict[str, Json]:
+            pruned = {name: value for name, value in document.items() if name not in _FIELDS}
+            for name in _FIELDS:
+                if items := [item for entry, item in _parse(document, name) if not is_obsolete(entry)]:
+                    pruned[name] = items
+            return pruned
+
+        def prune_row(connection: sa.Connection) -> None:
+            document = prune(self._read_row(connection))
+            statement = OVERRIDE_NOTES.update().values(body=packed(document)) if document else OVERRIDE_NOTES.delete()
+            connection.execute(statement.where(self._row_filter))
+
+        client = self.storage.client
+        changes.rewrite(client, changes.find(client, self.storage.environment_id, (), RECORDS), prune)
+        self.database.write(prune_row)
+
+    @property
+    def _row_filter(self) -> sa.ColumnElement[bool]:
+        columns = OVERRIDE_NOTES.c
+        return (columns.server == self.storage.client.base) & (columns.environment == self.storage.environment_id)
+
+    def _read_row(self, connection: sa.Connection) -> Document:
+        body = connection.scalar(sa.select(OVERRIDE_NOTES.c.body).where(self._row_filter))
+        return {} if body is None else unpacked(body)
+
+
+def _parse(document: Document, name: str) -> Iterator[tuple[Entry, Json]]:
+    items = document.get(name)
+    for item in items if isinstance(items, list) else ():
+        with suppress(msgspec.ValidationError):
+            yield msgspec.convert(item, _FIELDS[name]), item
+
+
+def _look_up(override: RawOverride, key: KeyPath) -> Slot:
+    """Return a value of a raw override. Unlike the keys of rules, these keys may contain list indexes."""
+    value = override.value
+    for segment in key[1:]:
+        if isinstance(value, list):
+            value = {str(index): item for index, item in enumerate(value)}
+        value = get_value(value, (segment,))
+    return value

@@ -1,0 +1,197 @@
+"""``override set``, ``unset``, ``list`` and ``adopt`` (U25, U27, U32)."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Iterator
+from contextlib import closing
+from pathlib import Path
+from typing import Any
+from unittest.mock import Mock
+
+import pytest
+
+from configdb_sync.errors import ConfigDBError
+from configdb_sync.exits import Exit
+from configdb_sync.overrides.storage import OverrideStorage
+from tests.support.cloud import DEFAULT_SETTINGS, Cloud
+from tests.support.product import Product
+
+SYNC_HINT = "configdb-sync sync"
+
+
+@pytest.fixture
+def cloud(product: Product, tmp_path: Path) -> Iterator[Cloud]:
+    with closing(Cloud(tmp_path / "nodes", product, dict(DEFAULT_SETTINGS))) as cloud:
+        cloud.add_node(1, "primary-controller", debug=False, release="1.9")
+        cloud.add_node(2, "compute")
+        cloud.sync()
+        product.changing()
+        yield cloud
+
+
+def run(cloud: Cloud, command: str, *, stdin: str = "", code: Exit = Exit.OK) -> str:
+    result = cloud.cli("override", *shlex.split(command), stdin=stdin)
+    assert result.code == code, result.out + result.err
+    return result.out + result.err
+
+
+def list_rows(cloud: Cloud, *options: str) -> Any:
+    return cloud.cli("override", "list", "-f", "json", *options).json["overrides"]
+
+
+@pytest.mark.parametrize(
+    ("scope", "workers"),
+    [
+        ("--all", [4, 4]),
+        ("--node node-1.example.com,'Server 2'", [4, 4]),
+        ("--node node-2 --node 2", [2, 4]),
+        ("--role controller", [4, 2]),
+        ("--role primary-controller,compute", [4, 4]),
+    ],
+)
+def test_set_and_unset_with_sync(cloud: Cloud, scope: str, workers: list[int]) -> None:
+    assert "workers: 2 -> 4" in run(cloud, f"set workers=4 {scope} --sync")
+    assert cloud.read_key("workers") == workers
+    assert "workers: 4 -> 2" in run(cloud, f"unset workers {scope} --sync --reason done")
+    assert cloud.read_key("workers") == [2, 2]
+
+
+def test_types_removals_and_new_keys(cloud: Cloud) -> None:
+    run(cloud, "set release=1.10 'hosts=[a, b]' --remove nova.port --new-key --node 1")
+    run(cloud, "set workers=auto --change-type --data-source globals --node 1 --sync")
+    assert (cloud.read(1)["release"], cloud.read(1)["nova"]) == ("1.10", {"db_password": "old"})
+    assert cloud.read(1, "override/node") == {"hosts": ["a", "b"]}
+    assert cloud.read(1, "globals") == {"workers": "auto"}
+
+
+@pytest.mark.parametrize(
+    ("command", "hint"),
+    [
+        ("set workers=4", "--all"),
+        ("set workers=4 --all --node 1", "scope"),
+        ("set workers=4 --node ''", "empty"),
+        ("set workers=4 --node 1,9", "--new-node"),
+        ("set --all", "no key"),
+        ("set workers --all", "KEY=VALUE"),
+        ("set debug=true wrokers=4 --all", "workers"),
+        ("set workers=many --all", "--change-type"),
+        ("set workers=4 workers=5 --all", "twice"),
+        ("set workers=4 --all --until 2020-01-01", "past"),
+        ("set --remove workers --all", "top-level"),
+        ("set nova.db_password=CANARY --all", "--from-file"),
+        ("set 'nova={users: [{password: CANARY}]}' --all", "--from-file"),
+        ("set 'release=<masked 12ab34cd>' --all", "mask"),
+        ("set --from-file release=- --all", "mask"),
+        ("set --from-file release=/dev/null --all", "empty"),
+        ("set --from-file release --all", "KEY=FILE"),
+        ("set --from-file release=- --from-file workers=- --all", "standard input"),
+        ("set workers=4 --all --sync --dry-run", "--dry-run"),
+        ("set workers=4 --all --from mcollective", "--sync"),
+        ("set workers=4 --all --sync --from /nonexistent", "/nonexistent"),
+        ("set workers=4 --all --sync --from nailgun", "no node"),
+        ("unset workers --all --time-limit 60", "--sync"),
+        ("unset workers --all", "no rule"),
+        ("adopt", "--yes"),
+        ("adopt --yes --dry-run", "--dry-run"),
+    ],
+)
+def test_usage_errors_change_nothing(cloud: Cloud, command: str, hint: str) -> None:
+    output = run(cloud, command, stdin="<masked 12ab34cd>", code=Exit.USAGE)
+    assert hint in output
+    assert "CANARY" not in output
+    assert not cloud.product.changing()
+
+
+def test_dry_run_shows_the_effect_and_changes_nothing(cloud: Cloud) -> None:
+    run(cloud, "set debug=true --node 1")
+    cloud.put_overrides(2, "astute", {"workers": 8})
+    cloud.product.changing()
+    assert "nova.port: 1 -> 2" in run(cloud, "set nova.port=2 --all --dry-run")
+    assert "globals task must run" in run(cloud, "unset debug --node 1 --dry-run")
+    assert "workers = 8" in run(cloud, "adopt --dry-run")
+    assert not cloud.product.changing()
+
+
+def test_value_from_a_file_is_literal_and_always_masked(cloud: Cloud) -> None:
+    output = run(cloud, "set --from-file release=- --node 1 --sync", stdin="[CANARY\n")
+    assert cloud.read(1)["release"] == "[CANARY"
+    for command in ("list", "list -f json", "list -f csv", "set release=2 --node 1", "unset release --node 1"):
+        output += run(cloud, command)
+    assert "CANARY" not in output
+
+
+def test_temporary_rule_covers_the_permanent_one_until_it_expires(cloud: Cloud) -> None:
+    run(cloud, "set workers=3 --all")
+    assert "replaces workers = 3" in run(cloud, "set workers=4 --all")
+    assert "covers workers = 4" in run(cloud, "set workers=8 --all --for 8h --reason 'load test'")
+    assert "load test" in cloud.cli("sync").out
+    assert cloud.read_key("workers") == [8, 8]
+    assert not list_rows(cloud, "--expiring", "7h")
+    (row,) = list_rows(cloud, "--expiring", "9h")
+    assert (row["reason"], row["expires_at"], row["expired"]) == ("load test", "2026-01-01T08:00:00+00:00", False)
+    cloud.clock.advance(8 * 3600)
+    cloud.sync()
+    assert cloud.read_key("workers") == [4, 4]
+    assert "expired" in run(cloud, "list")
+
+
+def test_takeover_from_a_file_is_reported(cloud: Cloud, tmp_path: Path) -> None:
+    run(cloud, "set workers=3 --all")
+    file = tmp_path / "tuning.yaml"
+    file.write_text(cloud.cli("override", "export").out)
+    run(cloud, f"apply {file}")
+    assert "taken over from the file" in run(cloud, "set workers=4 --all")
+
+
+@pytest.mark.parametrize(
+    ("command", "state"),
+    [
+        ("set workers=4 --node 1", "Unchanged"),
+        ("set workers=5 --role controller", "shadowed by"),
+        ("set workers=5 --node 2", "blocked by"),
+        ("set workers=5 --node 9 --new-node", "no known node"),
+    ],
+)
+def test_no_effect_is_claimed_if_there_is_none(cloud: Cloud, command: str, state: str) -> None:
+    cloud.put_overrides(2, "astute", {"workers": 8})
+    assert SYNC_HINT in run(cloud, "set workers=4 --node 1")
+    cloud.sync()
+    output = run(cloud, command)
+    assert state in output
+    assert "->" not in output
+    assert SYNC_HINT not in output
+
+
+def test_failure_to_render_exits_3(cloud: Cloud, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(OverrideStorage, "write_rendering", Mock(side_effect=ConfigDBError("unavailable")))
+    assert "unavailable" in run(cloud, "set workers=4 --all", code=Exit.PARTIAL)
+
+
+def test_list_shows_rules_and_raw_overrides(cloud: Cloud) -> None:
+    cloud.put_overrides(2, "astute", {"nova": {"db_password": "CANARY"}})
+    run(cloud, f"set nova.port=2 --all --reason '\x1b[2J{'long ' * 30}'")
+    rule, raw = list_rows(cloud)
+    assert [(state["state"], state["nodes"]) for state in rule["states"]] == [("pending", ["1"]), ("blocked", ["2"])]
+    assert (raw["kind"], raw["level"], raw["data_source"]) == ("raw", "/nodes/2/", "astute")
+    assert [row["kind"] for row in list_rows(cloud, "--role", "controller")] == ["rule"]
+    text = run(cloud, "list")
+    assert "(raw)" in text
+    assert "\\u001b" in text
+    assert "CANARY" not in text
+    assert max(map(len, text.splitlines())) <= 80
+
+
+@pytest.mark.parametrize(("answer", "code", "kind"), [("y\n", Exit.OK, "rule"), ("\n", Exit.PARTIAL, "raw")])
+def test_adopt_asks_first(cloud: Cloud, monkeypatch: pytest.MonkeyPatch, answer: str, code: Exit, kind: str) -> None:
+    monkeypatch.setattr("configdb_sync.cli.override._is_interactive", lambda: True)
+    cloud.put_overrides(2, "astute", {"nova": {"db_password": "CANARY", "port": 1}})
+    output = run(cloud, "adopt", stdin=answer, code=code)
+    assert "nova.db_password" in output
+    assert "CANARY" not in output
+    assert [row["kind"] for row in list_rows(cloud)] == [kind]
+
+
+def test_adopt_reports_what_stays_raw(cloud: Cloud) -> None:
+    cloud.put_overrides(2, "astute", {"fqdn": "other"})
+    assert "Stays raw: fqdn" in run(cloud, "adopt --yes", code=Exit.PARTIAL)

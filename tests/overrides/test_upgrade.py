@@ -1,0 +1,151 @@
+"""A state written by the version before rules keeps all its overrides (U32).
+
+``old_state`` holds dumps of both databases, and the nodes, after the user olga ran these commands of commit 36f8cce::
+
+    sync
+    override --node 1 --set nova.port=2 --reason "ticket 4711"
+    override --node 2 --set verbose=true --until 2030-01-01T00:00Z
+    override --all-nodes --set rabbit.heartbeat=30
+    overrides apply --file tuning.yaml     # workers=8 on node 2
+    sync
+    sync                                   # after Fuel changed both passwords from "old" to "new"
+"""
+
+from __future__ import annotations
+
+import shutil
+import sqlite3
+from collections.abc import Iterator
+from contextlib import closing
+from datetime import UTC, datetime
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from configdb_sync.configdb import changes
+from configdb_sync.jsonvalues import (
+    packed,
+    value_digest,
+)
+from configdb_sync.names import RECORDS
+from configdb_sync.store.schema import OVERRIDE_NOTES
+from tests.overrides.test_adoption import crash_at, list_raw, list_rules
+from tests.support.cloud import DEFAULT_SETTINGS, Cloud
+from tests.support.product import Product, contents
+
+OLD_STATE = Path(__file__).with_name("old_state")
+RULES = {
+    ("all nodes", "rabbit.heartbeat"): 30,
+    ("node 1", "nova.port"): 2,
+    ("node 2", "verbose"): True,
+    ("node 2", "workers"): 8,
+}
+
+
+@pytest.fixture
+def old(product: Product, tmp_path: Path) -> Iterator[Cloud]:
+    nodes = shutil.copytree(OLD_STATE / "nodes", tmp_path / "nodes")
+    product.state.mkdir(0o700, exist_ok=True)
+    for dump in OLD_STATE.glob("*.sql"):
+        database = product.state / f"{dump.stem}.sqlite"
+        database.touch(0o600)
+        with closing(sqlite3.connect(database)) as connection:
+            connection.executescript(dump.read_text().replace("@NODES@", str(nodes)))
+    with closing(Cloud(nodes, product, dict(DEFAULT_SETTINGS))) as cloud:
+        yield cloud
+
+
+def read_records(cloud: Cloud) -> dict[str, Any]:
+    with cloud.env.session.client() as client:
+        return client.values(5, (), changes.find(client, 5, (), RECORDS).definition)
+
+
+def test_overrides_stay_as_raw_overrides(old: Cloud) -> None:
+    files = contents(old.root)
+    old.sync()
+    assert contents(old.root) == files
+    assert sorted(list_raw(old)) == ["nova", "rabbit", "rabbit", "verbose", "workers"]
+    assert not list_rules(old)
+
+
+def test_commands_warn_until_adoption(old: Cloud) -> None:
+    def find_warnings() -> set[bool]:
+        results = [old.cli(*command.split()) for command in ("plan", "sync", "sync -f json", "override list")]
+        return {"earlier version" in result.out + result.err for result in results}
+
+    assert find_warnings() == {True}
+    assert old.cli("override", "adopt", "--yes").code == 0
+    assert find_warnings() == {False}
+    assert not read_records(old).keys() & {"notes", "orders"}
+
+
+@pytest.mark.parametrize("sync_first", [False, True])
+def test_adoption_keeps_the_intent_and_drops_stale_copies(old: Cloud, sync_first: bool) -> None:
+    if sync_first:
+        old.sync()
+    change = old.env.overrides.adopt().rules.change
+    assert change is not None
+    assert (list_rules(old), list_raw(old)) == (RULES, [])
+    rules = {rule.key[0]: rule for rule in change.added}
+    assert (rules["nova"].author, rules["nova"].reason) == ("olga", "ticket 4711")
+    assert rules["verbose"].expires_at == datetime(2030, 1, 1, tzinfo=UTC)
+    assert rules["workers"].manager == "tuning"
+
+    old.add_node(3, rabbit={"password": "new", "heartbeat": 60})
+    old.sync()
+    assert old.read(1)["nova"] == {"db_password": "new", "port": 2}
+    assert old.read_key("rabbit", (1, 2, 3)) == [{"password": "new", "heartbeat": 30}] * 3
+    assert old.read(2)["verbose"] is True
+    old.clock.advance(5 * 365 * 86400)
+    old.sync()
+    assert old.read(2)["verbose"] is False
+
+
+def test_adoption_in_parts_gives_the_same_rules(old: Cloud) -> None:
+    assert [address.key for address in old.env.overrides.adopt(node=1).kept] == ["rabbit"]
+    old.env.overrides.adopt("workers")
+    assert [note["key"] for note in read_records(old)["notes"]] == [["verbose"]]
+    old.env.overrides.adopt()
+    assert list_rules(old) == RULES
+
+
+@pytest.mark.parametrize("step", ["rules-written", "render-announced", "render-written"])
+def test_interrupted_adoption_can_be_repeated(old: Cloud, step: str) -> None:
+    with crash_at(step):
+        old.env.overrides.adopt()
+    old.sync()
+    old.env.overrides.adopt()
+    assert (list_rules(old), list_raw(old), old.env.overrides.check_upgrade()) == (RULES, [], ())
+
+
+def test_note_does_not_apply_to_a_value_that_was_changed_since(old: Cloud) -> None:
+    old.put_overrides(2, "astute", {"verbose": "very"})
+    (status,) = old.env.overrides.adopt("verbose").rules.statuses
+    assert (status.value, status.to_json()["expires_at"]) == ("very", None)
+
+
+def test_undone_adoption_can_be_repeated_without_the_notes(old: Cloud) -> None:
+    documents = [old.read_overrides(node_id) for node_id in (1, 2)]
+    first = old.env.overrides.adopt().rules.change
+    assert first is not None
+    assert old.cli("history", "undo", first.revision).code == 0
+    assert [old.read_overrides(node_id) for node_id in (1, 2)] == documents
+    second = old.env.overrides.adopt().rules.change
+    assert second is not None
+    assert second.added == first.added
+
+
+@pytest.mark.parametrize("server", ["tuning-box"])
+def test_note_in_our_database_on_a_list_item(cloud: Cloud) -> None:
+    cloud.put_overrides(1, "astute", {"nova": {"db_password": "stale", "port": 1, "hosts": ["a", "b"]}})
+    note = {"place": "/nodes/1/", "data_source": "astute", "key": ["nova", "hosts", "1"], "digest": value_digest("b")}
+    note |= {"author": "olga", "time": "2026-01-01T00:00:00+00:00", "until": "2030-01-01T00:00:00+00:00"}
+    session = cloud.env.session
+    with session.client() as client, closing(session.records()) as database:
+        row = {"server": client.base, "environment": 5, "body": packed({"notes": [note]})}
+        database.write(lambda connection: connection.execute(OVERRIDE_NOTES.insert(), row))
+    assert [warning.kind for warning in cloud.sync().warnings] == ["legacy"]
+    (status,) = cloud.env.overrides.adopt().rules.statuses
+    assert (status.key, status.value, status.to_json()["expires_at"]) == (("nova", "hosts"), ["a", "b"], note["until"])
+    assert not cloud.sync().warnings
