@@ -148,10 +148,15 @@ def _choose_sources(data: NodeData, blocks: Blocks, rule: Rule) -> list[str]:
 
 def find_base_block(data: NodeData, blocks: Blocks, source: str) -> Slot:
     """Return the block in ``source``, or else the one that a new block there would hide from a first-match lookup."""
+    return blocks.get(find_base_source(data, blocks, source), ABSENT)
+
+
+def find_base_source(data: NodeData, blocks: Blocks, source: str) -> str:
+    """Return the data source of the block that ``find_base_block`` returns, or ``source`` if there is none."""
     if source in blocks:
-        return blocks[source]
+        return source
     position = data.hierarchy.index(source) if source in data.hierarchy else 0
-    return next((blocks[lower] for lower in data.hierarchy[position:] if lower in blocks), ABSENT)
+    return next((lower for lower in data.hierarchy[position:] if lower in blocks), source)
 
 
 def find_conflicts(rules: Sequence[Rule]) -> Iterator[tuple[Rule, Rule]]:

@@ -22,7 +22,7 @@ from configdb_sync.nodes.node_files import NodeRead, SkippedNode
 from configdb_sync.overrides.derived_values import GLOBALS
 from configdb_sync.overrides.ledger import Ledger
 from configdb_sync.overrides.node_data import NodeData
-from configdb_sync.overrides.rendering import Rendering, render
+from configdb_sync.overrides.rendering import Rendering, find_base_source, get_blocks, render
 from configdb_sync.overrides.rules import RuleSet, select_rules
 from configdb_sync.overrides.warnings import (
     OverrideWarning,
@@ -205,6 +205,7 @@ class Examiner:
         # An override is only moved together with its file.
         plan.moves = tuple(move for move in plan.moves if move.data_source in decided)
         if rendering is not None and self._run.source is None:
+            documents = tuple(_inherit_type_marks(rendering, documents))
             plan.warnings += self._check_overrides(rendering, rule_set, documents)
         return rule_set, rendering, documents
 
@@ -376,6 +377,18 @@ class Examiner:
         if unsafe is not None and unsafe not in self._run.allowed:
             node.plan.unsafe.append(unsafe)
             raise withheld(unsafe)
+
+
+def _inherit_type_marks(rendering: Rendering, documents: Sequence[DocumentWork]) -> Iterator[DocumentWork]:
+    """Keep Ruby's types in blocks that are copied between files: Puppet's ``:undef`` must not become a string (U19)."""
+    files = {work.data_source: work.document for work in documents if work.document}
+    for work in documents:
+        marks = {}
+        for key in work.decision.target.keys() - work.decision.meant.values.keys():
+            base = find_base_source(rendering.data, get_blocks(rendering.data.values, key), work.data_source)
+            if base in files and (mark := files[base].type_marks().get(key)):
+                marks[key] = mark
+        yield replace(work, inherited_marks=marks) if marks else work
 
 
 def _hierarchy(read: NodeRead, plan: PlanBuilder) -> Json:

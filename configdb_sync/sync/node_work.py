@@ -47,7 +47,7 @@ class DocumentWork:
     """One document with the decision on it and all that carrying it out takes.
 
     ``aside``: keys of its overrides that are files of a folder (``folder_documents``), which the decision
-    leaves out.
+    leaves out. ``inherited_marks``: the type marks of blocks that rendering copied from another file.
     """
 
     data_source: str
@@ -58,6 +58,7 @@ class DocumentWork:
     record: Record | None = field(repr=False)
     change: DocumentChange | None
     aside: frozenset[str] = frozenset()
+    inherited_marks: Mapping[str, Json] = field(default_factory=dict, repr=False)
 
 
 @dataclass(frozen=True)
@@ -174,11 +175,11 @@ def prepare(document: DocumentWork) -> Prepared:
 def _rewritten(document: DocumentWork) -> Rewrite | None:
     decision = document.decision
     if decision.write is Write.CREATE:
-        return Rewrite(created(decision.target), {})
+        return Rewrite(created(decision.target, document.inherited_marks), {})
     if decision.write is Write.REPLACE and document.document is not None:
         kept = {} if document.record is None else document.record.kept
         marks = {} if document.record is None else document.record.marks
-        return document.document.rewritten(decision.target, kept, marks)
+        return document.document.rewritten(decision.target, kept, {**marks, **document.inherited_marks})
     return None
 
 

@@ -1,0 +1,93 @@
+"""Hiera itself returns a rule's value in every kind of lookup, on files that Fuel wrote (U18, U32)."""
+
+from __future__ import annotations
+
+import copy
+from pathlib import Path
+from typing import Any
+
+import pytest
+import yaml
+
+from configdb_sync.api import REMOVE
+from tests.hiera_backend.backend import HERE, require, run_ruby
+from tests.hiera_backend.real import RealNode, nodes_of
+from tests.support import fixtures
+from tests.support.cloud import Cloud
+from tests.support.product import contents
+
+AUTOMATIC_PLACEMENT = {
+    "debug": "changed",  # a scalar in `globals` and in a base file
+    "rabbit.password": "changed",  # a leaf of a block that differs between the two
+    "rabbit.added": 1,
+    "roles": ["changed"],  # a list in both, which an array lookup unites
+    "external_ntp.ntp_list": ["192.0.2.1"],
+    "network_scheme.endpoints.br-fw-admin.vendor_specific.provider_gateway": "192.0.2.2",
+    "syslog.metadata": {"label": "changed"},  # a mapping in both, which a hash lookup merges
+    "syslog.syslog_transport": REMOVE,
+    "added.nested.list": ["a"],
+}
+# The block `nova` in `globals` contains Symbols, which its copy must keep.
+IN_OVERRIDE_NODE = {"syslog.syslog_port": "1514", "nova.state_path": "/changed", "use_syslog": False}
+
+
+def look_up_everything(nodes: list[RealNode], directory: Path) -> list[dict[str, Any]]:
+    """Return Hiera's answers for each node, by kind of lookup and top-level key."""
+    cases = []
+    for node in nodes:
+        config = directory / f"hiera-{node.uid}.yaml"
+        config.write_text(node.hiera.with_suffix(".yaml").read_text().replace("/etc/hiera", str(node.hiera)))
+        scope = dict.fromkeys(("fqdn", "::fqdn"), node.facts["fqdn"])
+        cases.append({"one": str(config), "scope": scope, "keys": [*node.keys, "added"]})
+    return [
+        {kind: {key: value for key, used, value in answers if used == kind} for kind in ("priority", "hash", "array")}
+        for answers in run_ruby(HERE / "lookups3.rb", {"answers": cases})
+    ]
+
+
+def predict(answers: dict[str, Any], rules: dict[str, Any]) -> dict[str, Any]:
+    """Return a node's answers with exactly the keys of the rules changed."""
+    expected = copy.deepcopy(answers)
+    del expected["priority"]["added"]
+    for key, value in rules.items():
+        *parents, name = key.split(".")
+        for kind in ("priority", "hash") if parents else ("priority",):
+            mapping = expected[kind]
+            for parent in parents:
+                mapping = mapping.setdefault(parent, {})
+            if value is REMOVE:
+                del mapping[name]
+            else:
+                mapping[name] = value
+        if not parents and isinstance(value, (list, str)):
+            expected["array"][name] = value if isinstance(value, list) else [value]
+    return expected
+
+
+@pytest.mark.parametrize("server", ["sqlite"])
+@pytest.mark.parametrize("release", ["fuel-9.2", "newton"])
+def test_lookups_change_only_in_the_overridden_keys(empty_cloud: Cloud, release: str, tmp_path: Path) -> None:
+    require("ruby", "hiera")
+    cloud, rules = empty_cloud, AUTOMATIC_PLACEMENT | IN_OVERRIDE_NODE
+    cloud.environment_id = 1
+    del cloud.settings["data_sources"]
+    fixtures.copy_nodes(f"recorded/{release}", cloud.root)
+    nodes = list(nodes_of(1, cloud.root))
+    assert len(nodes) == 3
+    for node in nodes:
+        # A sync creates missing directories and leaves them in place.
+        (node.hiera / "override/node").mkdir(parents=True)
+    original_files, original_answers = contents(cloud.root), look_up_everything(nodes, tmp_path)
+    cloud.sync()
+
+    cloud.env.overrides.set_many(AUTOMATIC_PLACEMENT, all_nodes=True, new_key=True, change_type=True)
+    cloud.env.overrides.set_many(IN_OVERRIDE_NODE, all_nodes=True, data_source="override/node")
+    cloud.sync()
+    for before, after in zip(original_answers, look_up_everything(nodes, tmp_path), strict=True):
+        for kind, expected in predict(before, rules).items():
+            assert after[kind] == expected, kind
+    assert {str(state) for status in cloud.env.overrides.list() for state in status.nodes.values()} == {"synced"}
+
+    cloud.env.overrides.unset(*rules, all_nodes=True)
+    cloud.sync()
+    assert contents(cloud.root) == original_files
