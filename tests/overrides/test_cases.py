@@ -1,15 +1,143 @@
-"""An override changes only what it names (U32)."""
+"""An override changes only what it names (U18, U25, U27, U32). Concurrent changes are in ``test_races.py``."""
 
 from __future__ import annotations
 
+from datetime import timedelta
+
+import pytest
+
+from configdb_sync.api import REMOVE
+from configdb_sync.errors import SettingsError
+from configdb_sync.overrides.states import State
+from configdb_sync.sync.run_options import Stage
 from tests.support.cloud import Cloud
 
+MINUTE = 60
+DAY = timedelta(days=1).total_seconds()
 
-def test_rest_of_the_block_follows_fuel(cloud: Cloud) -> None:
-    cloud.env.overrides.set("nova.port", 2, node=1)
+
+def list_states(cloud: Cloud, node_id: int = 1) -> list[State]:
+    return [status.nodes[str(node_id)].state for status in cloud.env.overrides.list()]
+
+
+@pytest.mark.parametrize("end", ["unset", "expiry"])
+def test_rest_of_the_block_follows_fuel(cloud: Cloud, end: str) -> None:
+    cloud.env.overrides.set("nova.port", 2, node=1, duration="1m" if end == "expiry" else None)
     cloud.sync()
-    cloud.rewrite(1, nova={"db_password": "new", "port": 1, "added": True})
-    result = cloud.cli("sync")
-    assert result.code == 0, result.err
+    original = cloud.rewrite(1, nova={"db_password": "new", "port": 1, "added": True})
+    cloud.sync()
     assert cloud.read(1)["nova"] == {"db_password": "new", "port": 2, "added": True}
     assert cloud.read(1) == cloud.read_effective(1)
+    assert cloud.path(2).read_bytes() == cloud.read_original(2)
+
+    if end == "unset":
+        cloud.env.overrides.unset("nova.port", node=1)
+    cloud.clock.advance(MINUTE)
+    cloud.sync()
+    assert cloud.path(1).read_bytes() == original
+    assert cloud.read_overrides(1) == {}
+
+
+def test_rule_for_all_nodes_can_be_changed_and_removed(cloud: Cloud) -> None:
+    for workers in (4, 5):
+        cloud.env.overrides.set("workers", workers, all_nodes=True)
+        assert cloud.read_effective(2)["workers"] == workers
+        cloud.sync()
+        assert cloud.read_key("workers") == [workers, workers]
+    cloud.env.overrides.unset("workers", all_nodes=True)
+    cloud.sync()
+    assert cloud.read_key("workers") == [2, 2]
+
+
+def test_temporary_rule_covers_a_permanent_one(cloud: Cloud) -> None:
+    cloud.env.overrides.set("workers", 4, node=1)
+    cloud.sync()
+    cloud.env.overrides.set("workers", 8, node=1, duration="1m")
+    cloud.sync()
+    assert cloud.read_key("workers") == [8, 2]
+    assert list_states(cloud) == [State.SHADOWED, State.SYNCED]
+    cloud.sync()  # An idle run stores fingerprints, which must not hide the expiry.
+    cloud.clock.advance(MINUTE)
+    cloud.sync()
+    assert cloud.read_key("workers") == [4, 2]
+
+
+def test_permanent_leaf_outlives_a_temporary_block(cloud: Cloud) -> None:
+    cloud.env.overrides.set("nova", {"db_password": "temporary", "port": 5}, node=1, duration="1m")
+    cloud.sync()
+    cloud.env.overrides.set("nova.port", 9, node=1)
+    cloud.sync()
+    assert cloud.read(1)["nova"] == {"db_password": "temporary", "port": 9}
+    cloud.clock.advance(MINUTE)
+    cloud.sync()
+    assert cloud.read(1)["nova"] == {"db_password": "old", "port": 9}
+
+
+def test_new_node_gets_its_roles_rules_in_its_first_deployment(cloud: Cloud) -> None:
+    cloud.env.overrides.set_many({"workers": 4, "added": True}, role="compute", new_key=True)
+    cloud.sync()
+    cloud.add_node(3, "compute")
+    cloud.sync(stage=Stage.PRE)
+    assert cloud.read_key("workers", (1, 2, 3)) == [2, 4, 4]
+
+    cloud.write(3, "globals", {"workers": 16})
+    cloud.sync(stage=Stage.MAIN)
+    assert cloud.read(3)["workers"] == 4
+    assert cloud.read(3, "globals") == {"workers": 4}
+    assert cloud.read(3, "override/node") == {"added": True}
+    assert list_states(cloud, 3) == [State.SYNCED, State.SYNCED]
+
+
+def test_rule_without_a_scope_is_refused(cloud: Cloud) -> None:
+    with pytest.raises(SettingsError, match="scope"):
+        cloud.env.overrides.set("workers", 4)
+    assert cloud.cli("override", "set", "workers=4").code == 2
+    assert not cloud.env.overrides.list()
+    assert cloud.read_overrides(None) == {}
+
+
+def test_rule_changes_every_file_that_a_merging_lookup_reads(cloud: Cloud) -> None:
+    for source in ("globals", "astute"):
+        cloud.rewrite(1, source, net={"ips": ["a"], "gw": "g"})
+    cloud.sync()
+    for key, value in (("net.ips", ["b"]), ("net.gw", REMOVE)):
+        cloud.env.overrides.set(key, value, node=1)
+        cloud.sync()
+    assert cloud.read(1, "globals")["net"] == cloud.read(1, "astute")["net"] == {"ips": ["b"]}
+
+
+def test_first_rule_in_override_node_is_pending_then_synced(cloud: Cloud) -> None:
+    (status,) = cloud.env.overrides.set("workers", 4, node=1, data_source="override/node").statuses
+    assert status.has_effect
+    assert list_states(cloud) == [State.PENDING]
+    cloud.sync()
+    assert list_states(cloud) == [State.SYNCED]
+    assert cloud.read(1, "override/node") == {"workers": 4}
+
+
+def test_leaf_in_override_node_gives_the_complete_current_block(cloud: Cloud) -> None:
+    cloud.rewrite(1, syslog={"server": "a", "port": 514})
+    cloud.sync()
+    cloud.env.overrides.set("syslog.port", 515, node=1, data_source="override/node")
+    cloud.sync()
+    assert cloud.read(1, "override/node") == {"syslog": {"server": "a", "port": 515}}
+
+    cloud.rewrite(1, syslog={"server": "b", "port": 514})
+    cloud.sync()
+    assert cloud.read(1, "override/node") == {"syslog": {"server": "b", "port": 515}}
+
+    cloud.env.overrides.unset("syslog.port", node=1)
+    cloud.sync()
+    assert not cloud.path(1, "override/node").exists()
+
+
+def test_rule_survives_a_clock_that_is_ahead(cloud: Cloud) -> None:
+    cloud.env.overrides.set("workers", 4, node=1, duration="7d")
+    cloud.sync()
+    cloud.clock.advance(31 * DAY)
+    cloud.env.overrides.set("workers", 3, node=2)
+    cloud.sync()
+    assert cloud.read_key("workers") == [2, 3]
+    cloud.clock.advance(-31 * DAY)
+    cloud.sync()
+    assert cloud.read_key("workers") == [4, 3]

@@ -7,7 +7,6 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-import yaml
 
 from configdb_sync.api import REMOVE
 from tests.hiera_backend.backend import HERE, require, run_ruby
