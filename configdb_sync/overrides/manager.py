@@ -305,6 +305,9 @@ class OverrideManager:
                     rendering = render(data, rule_set.rules, self.now)
                     self._check_writable(rendering)
                     try:
+                        if not any(map(rendering.is_changed, data.values)):
+                            # No conditional write will show that the data, read before the rules changed, is current.
+                            self.storage.check_unchanged(data)
                         self.storage.write_rendering(rendering, rule_set.revision, data.values)
                     except ConflictError as error:
                         conflicts.append(error.located(node=data.node.id))

@@ -17,9 +17,10 @@ from configdb_sync.configdb import changes
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.document_cache import DocumentCache
 from configdb_sync.configdb.model import OVERRIDES, DocumentAddress
-from configdb_sync.errors import NodeError, PreconditionError, SettingsError, UnknownNameError
+from configdb_sync.errors import ConflictError, NodeError, PreconditionError, SettingsError, UnknownNameError
 from configdb_sync.hiera import hierarchy
 from configdb_sync.hiera.arrangement import Arrangement
+from configdb_sync.inventory.keys import get_value
 from configdb_sync.inventory.nodes import Inventory, Node
 from configdb_sync.jsonvalues import Document, ObjectReader, same
 from configdb_sync.names import HIERARCHY, RECORDS, LevelPath, levels_of
@@ -122,15 +123,31 @@ class OverrideStorage:
         for source in changed_sources:
             self._rewrite(levels, source, partial(rendering.update_document, source))
             failpoints.here("render-written")
+
+        def confirm(old: Ledger) -> Ledger:
+            # Apply only the difference, and keep what is still stored: another master may have rendered it meanwhile.
+            in_use = self._filter_stored(levels, (obsolete | settled) - wanted)
+            rendered = (old.rendered - obsolete) | added | in_use
+            return replace(old, revision=revision, rendered=rendered, pending=old.pending - settled)
+
         if obsolete or settled:
-            # Apply only the difference: another master may have added entries in the meantime.
-            self.update_ledger(
-                levels,
-                lambda old: replace(
-                    old, revision=revision, rendered=(old.rendered - obsolete) | added, pending=old.pending - settled
-                ),
-            )
+            self.update_ledger(levels, confirm)
         return bool(changed_sources or obsolete or settled)
+
+    def check_unchanged(self, data: NodeData) -> None:
+        """Raise ``ConflictError`` if someone else has rendered a node since its data was read."""
+        levels = data.node.levels
+        blocks = {entry for entry in self.read_ledger(levels).blocks if data.keys is None or entry.key in data.keys}
+        # A block that was replaced between reading it and reading the ledger looks like a raw override.
+        raw_blocks = {
+            BlockDigest(raw.address.data_source, raw.address.key, compute_digest(raw.value))
+            for raw in data.raw
+            if raw.address.levels == levels
+        }
+        if blocks != data.ledger.blocks or self._filter_stored(levels, raw_blocks) != raw_blocks:
+            raise ConflictError(
+                "someone else rendered the node's overrides at the same time", way_out="run `configdb-sync sync`"
+            )
 
     def read_nodes(
         self, nodes: Iterable[Node], arrangement: Arrangement, keys: Collection[str] | None = None
@@ -196,6 +213,19 @@ class OverrideStorage:
             used = {levels_of(document.place)[-1:] for document in self.client.overrides_of(self.environment_id)}
             by_level = {level: path for level, path in by_level.items() if level in used}
         return [override.address for path in by_level.values() for override in self.read_raw_overrides(path)]
+
+    def _filter_stored(self, levels: LevelPath, entries: Collection[BlockDigest]) -> set[BlockDigest]:
+        """Return the entries whose blocks are in the node's override documents now."""
+        documents = {}
+        for source in {entry.data_source for entry in entries} & self.definitions.keys():
+            reader = self._readers.setdefault(source, ObjectReader())
+            definition = self.definitions[source]
+            documents[source], _ = self.client.tagged(self.environment_id, levels, definition, OVERRIDES, reader.loads)
+        return {
+            entry
+            for entry in entries
+            if compute_digest(get_value(documents, (entry.data_source, entry.key))) == entry.digest
+        }
 
     def _locate(self, levels: LevelPath, source: str) -> DocumentAddress:
         if source not in self.definitions:

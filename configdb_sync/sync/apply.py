@@ -116,8 +116,10 @@ class _NodeTask:
         sources = [document.data_source for document in self.alive]
         try:
             with self.run.deadline.step("render"):
-                storage = self.run.remote.overrides
-                self.ledger_changed |= storage.write_rendering(rendering, self.work.rule_set.revision, sources)
+                storage, revision = self.run.remote.overrides, self.work.rule_set.revision
+                if storage.write_rendering(rendering, revision, sources):
+                    self.ledger_changed = True
+                    self.run.rules.catch_up(storage, rendering, revision, sources)
         except ProductError as error:
             affected = [document for document in self.alive if rendering.is_changed(document.data_source)]
             self._failed_all(error.located(phase="render"), affected)

@@ -17,6 +17,7 @@ from configdb_sync.names import format_names, place_of
 from configdb_sync.overrides.derived_values import GLOBALS, find_copies, is_present
 from configdb_sync.overrides.ledger import HeldBackValue, Ledger
 from configdb_sync.overrides.node_data import Documents, NodeData
+from configdb_sync.overrides.rendering import Rendering, render
 from configdb_sync.overrides.rules import RuleSet, select_rules
 from configdb_sync.overrides.storage import OverrideStorage, check_rules_exist
 from configdb_sync.overrides.warnings import OverrideWarning, WarningKind, find_held_back
@@ -42,10 +43,29 @@ class RunRules:
         """
         with self._lock:
             if ledger.revision > self.rule_set.revision:
-                self.rule_set = self._storage.read_rules()
-                self.masker = self.rule_set.extend_masker(self.masker)
+                self._reload(self._storage)
             check_rules_exist(self.rule_set, ledger)
             return self.rule_set
+
+    def catch_up(self, storage: OverrideStorage, written: Rendering, revision: int, sources: Collection[str]) -> None:
+        """Render a node again if another master changed the rules before ``revision`` was rendered for it.
+
+        That master may have found nothing to write, as when it renews an expired rule whose block is still stored.
+        If the result differs, the run's verification of the effective data keeps the outdated file from being written.
+        """
+        with self._lock:
+            self._reload(storage)
+            latest = self.rule_set
+        if latest.revision != revision:
+            ledger = storage.read_ledger(written.data.node.levels)
+            check_rules_exist(latest, ledger)
+            data = replace(written.data, rendered=written.overrides, ledger=ledger)
+            storage.write_rendering(render(data, latest.rules, self.now), latest.revision, sources)
+
+    def _reload(self, storage: OverrideStorage) -> None:
+        latest = storage.read_rules()
+        if latest.revision != self.rule_set.revision:
+            self.rule_set, self.masker = latest, latest.extend_masker(self.masker)
 
     def compute_digest(self, node: Node, rule_set: RuleSet | None = None) -> str:
         """Return a digest of the rules in force on a node, for its fingerprint."""

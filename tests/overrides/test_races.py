@@ -1,0 +1,145 @@
+"""Concurrent commands and syncs lose nothing (U32).
+
+One operation is paused before one of its requests while the other runs to its end, so no test depends on timing.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from functools import partial
+from itertools import count, permutations, product
+from typing import Any
+
+import pytest
+
+from configdb_sync.errors import BusyError
+from configdb_sync.http.transport import HttpRequest
+from configdb_sync.overrides.rules import Rule
+from tests.overrides.interruptions import before_requests
+from tests.support.cloud import Cloud
+
+# All operations change the same block of the same node. See `prepare` for the starting point.
+OPERATIONS: dict[str, Callable[[Cloud], Any]] = {
+    "renew": lambda cloud: cloud.env.overrides.set("nova.port", 2, node=1, duration="1h"),
+    "set": lambda cloud: cloud.env.overrides.set("nova.host", "changed", all_nodes=True),
+    "unset": lambda cloud: cloud.env.overrides.unset("nova.host", all_nodes=True),
+    "sync": lambda cloud: cloud.env.sync(),
+}
+PAIRS = [pair for pair in permutations(OPERATIONS, 2) if set(pair) != {"set", "unset"}]
+"""The paused operation and the one that interrupts it. The result does not depend on their order."""
+
+
+@pytest.fixture
+def cloud(empty_cloud: Cloud) -> Cloud:
+    empty_cloud.settings["wait"] = 0
+    empty_cloud.add_node(1, nova={"db_password": "old", "port": 1, "host": "fuel"})
+    empty_cloud.sync()
+    return empty_cloud
+
+
+def prepare(cloud: Cloud) -> None:
+    """Give the node a permanent rule, and one that has expired since the last sync."""
+    cloud.env.overrides.set("nova.host", "initial", all_nodes=True)
+    cloud.env.overrides.set("nova.port", 2, node=1, duration="1m")
+    cloud.sync()
+    cloud.clock.advance(60)
+
+
+def check_nothing_is_lost(cloud: Cloud, names: tuple[str, str]) -> None:
+    host = "changed" if "set" in names else "fuel" if "unset" in names else "initial"
+    expected = {"db_password": "old", "port": 2 if "renew" in names else 1, "host": host}
+    assert cloud.read_effective(1)["nova"] == expected
+    cloud.sync()
+    assert cloud.read(1)["nova"] == expected
+    *others, port_rule = [status.override for status in cloud.env.overrides.list()]
+    assert isinstance(port_rule, Rule), "a rendered block became a raw override"
+    assert port_rule.expires_at is not None
+    assert (port_rule.expires_at - cloud.clock.now()).total_seconds() == (3600 if "renew" in names else 0)
+    assert len(others) == (0 if "unset" in names else 1)
+
+
+def interleave(paused: Callable[[], object], other: Callable[[], object], position: int, method: str) -> bool:
+    """Run ``other`` before the request of ``paused`` at ``position`` among those with this method, if there is one."""
+    positions = count()
+
+    def interrupt(request: HttpRequest) -> None:
+        if request.method == method and next(positions) == position:
+            other()
+
+    with before_requests(interrupt):
+        paused()
+    return next(positions) > position
+
+
+@pytest.mark.parametrize(
+    ("server", "shared"), [("sqlite", "state"), ("postgresql", "state"), ("tuning-box", "database")]
+)
+@pytest.mark.parametrize("names", [("renew", "set"), ("unset", "renew"), ("sync", "renew")], ids="-".join)
+def test_lock_or_lease_is_held_at_every_request(cloud: Cloud, names: tuple[str, str], shared: str) -> None:
+    rival = cloud
+    if shared == "database":
+        rival = cloud.add_master()
+        rival.settings["database"] = cloud.env.session.database
+    paused, other = (OPERATIONS[name] for name in names)
+    requests = []
+
+    def try_other(request: HttpRequest) -> None:
+        requests.append(request)
+        with pytest.raises(BusyError):
+            other(rival)
+
+    prepare(cloud)
+    with before_requests(try_other):
+        paused(cloud)
+    assert requests
+    other(rival)
+    check_nothing_is_lost(cloud, names)
+
+
+def list_races() -> Iterator[Any]:
+    """Yield every pair on every server. Each request costs two syncs, so most of them need ``--long``."""
+    quick = [
+        ("sqlite", ("renew", "sync"), "GET"),
+        ("sqlite", ("sync", "set"), "GET"),
+        ("postgresql", ("set", "renew"), "PUT"),
+        *(("sqlite", names, "PUT") for names in PAIRS),
+    ]
+    for race in product(("sqlite", "postgresql", "tuning-box"), PAIRS, ("GET", "PUT")):
+        server, names, method = race
+        # tuning-box cannot notice a change between a read and the write that follows it. Only the lease prevents that.
+        if (server, method) != ("tuning-box", "PUT"):
+            marks = () if race in quick else pytest.mark.long
+            yield pytest.param(*race, id="-".join([server, *names, method]), marks=marks)
+
+
+@pytest.mark.parametrize(("server", "names", "method"), list(list_races()))
+def test_masters_that_share_only_configdb(cloud: Cloud, names: tuple[str, str], method: str) -> None:
+    rival = cloud.add_master()
+    paused, other = (OPERATIONS[name] for name in names)
+    for position in count():
+        prepare(cloud)
+        if not interleave(partial(paused, cloud), partial(other, rival), position, method):
+            break
+        try:
+            check_nothing_is_lost(cloud, names)
+        except AssertionError as error:
+            error.add_note(f"interrupted before request {position}")
+            raise
+    assert position > 0
+
+
+@pytest.mark.parametrize("server", ["tuning-box"])
+def test_overwritten_rules_are_noticed_by_reading_back(cloud: Cloud) -> None:
+    prepare(cloud)
+    rival, outdated = cloud.add_master(), cloud.read_overrides(None, "records")
+    methods: list[str] = []
+
+    def overwrite_after_first_write(request: HttpRequest) -> None:
+        if methods[-1:] == ["PUT"] and methods.count("PUT") == 1:
+            rival.put_overrides(None, "records", outdated)
+            OPERATIONS["set"](rival)
+        methods.append(request.method)
+
+    with before_requests(overwrite_after_first_write):
+        OPERATIONS["renew"](cloud)
+    check_nothing_is_lost(cloud, ("renew", "set"))
