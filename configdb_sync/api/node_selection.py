@@ -8,7 +8,7 @@ from pathlib import Path
 
 from configdb_sync.api.arguments import Names, Selection, parse_selection
 from configdb_sync.api.session import Session
-from configdb_sync.api.sources import MCOLLECTIVE, open_source
+from configdb_sync.api.sources import MCOLLECTIVE, NAILGUN, open_source
 from configdb_sync.api.workspace import Workspace
 from configdb_sync.errors import EnvironmentMismatchError, SettingsError, UnknownNameError
 from configdb_sync.inventory.discovery import select_in_source
@@ -62,6 +62,11 @@ def _resolve(
     session: Session, environment_id: int, source: str | Path, selection: Selection, *, prefer_stored: bool
 ) -> Sequence[str]:
     listed = list_nailgun_nodes(session, environment_id) or []
+    if source == NAILGUN:
+        # Nodes that are about to be deleted still have roles, but no deployment data.
+        with open_source(session, source, RunOptions(environment_id)) as node_source:
+            available_ids = set(node_source.nodes.identities())
+        listed = [node for node in listed if node.id in available_ids]
     # Nailgun knows neither level values nor roles such as primary-controller.
     with suppress(UnknownNodeError):
         return [node.id for node in select_nodes(listed, *selection)]

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import functools
 import sys
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar
@@ -238,9 +238,6 @@ _source_option = what_option(
     help="Read the nodes over MCollective, a folder of node trees (node-<id>/etc/hiera/...), or Nailgun's data."
     "  [default: the source of the last sync]",
 )
-node_option = what_option(
-    "--node", "nodes", multiple=True, metavar="LIST", help="Only these nodes: IDs or FQDNs, separated by commas."
-)
 level_option = what_option(
     "--level",
     multiple=True,
@@ -249,18 +246,6 @@ level_option = what_option(
     help="Level in the hierarchy: nodes=46 or nodes=<FQDN>. Repeat it, or use commas.  [default: the root]",
 )
 comment_option = click.option("--comment", metavar="TEXT", help="Reason for the change, for the history.")
-
-
-def node_names(given: Iterable[str]) -> tuple[str, ...]:
-    """Return the names in the lists of ``--node``, each once; none if it wasn't given.
-
-    Raises ``SettingsError`` for lists without a name: an empty variable of a shell doesn't mean all nodes.
-    """
-    lists = list(given)
-    names = dict.fromkeys(name.strip() for names in lists for name in names.split(",") if name.strip())
-    if lists and not names:
-        raise SettingsError("--node names no node", way_out="give IDs or FQDNs, or omit it for all nodes")
-    return tuple(names)
 
 
 def selection_options(function: F) -> F:

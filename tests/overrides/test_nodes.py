@@ -187,7 +187,8 @@ def test_forgotten_node_comes_back_with_its_old_files(cloud: Cloud, tmp_path: Pa
 
     assert cloud.env.nodes.forget(remove=True).forgotten == ("2",)
     assert list_ids(cloud) == ["1"]
-    assert cloud.env.nodes.forget().nodes == cloud.env.plan().warnings == ()
+    assert cloud.env.nodes.forget().nodes == ()
+    assert cloud.env.plan().warnings == ()
     cloud.env.overrides.unset("nova.port", "extra", all_nodes=True)
     assert not cloud.env.overrides.list()
 

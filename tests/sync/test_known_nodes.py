@@ -106,3 +106,10 @@ def test_nailguns_names_and_roles_select_nodes(product: Product, nailgun: Nailgu
         assert (code, list(nodes)) == (Exit.OK, ["2"])
     nailgun.node("3").update(name="Big box")
     assert product("sync", "--nailgun", nailgun.url, "--node", "Big box").code == Exit.USAGE
+
+
+def test_upload_by_role_omits_nodes_that_are_being_deleted(product: Product, nailgun: Nailgun) -> None:
+    nailgun.node("2").update(roles=["mongo"])
+    nailgun.node("3").update(roles=["mongo"], pending_deletion=True)
+    result = product("plan", "--env", 5, "--from", "nailgun", "--nailgun", nailgun.url, "--role", "mongo", "-f", "json")
+    assert [node["node"] for node in result.json["nodes"]] == ["2"]

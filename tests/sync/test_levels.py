@@ -128,7 +128,7 @@ def test_the_level_value_itself_is_taken_too(story: Story) -> None:
 def test_a_place_that_no_node_reads_is_refused(story: Story) -> None:
     """U16: an override there would have no effect and no one would be told."""
     name = "node-99.example.com" if "uid" in story.levels else "99"
-    assert "there is no node" in story("config", "override", *KEY, *story.level(name), *FALSE, code=Exit.USAGE).err
+    assert repr(name) in story("config", "override", *KEY, *story.level(name), *FALSE, code=Exit.USAGE).err
 
 
 def test_all_nodes_means_all_and_those_to_come(story: Story) -> None:
