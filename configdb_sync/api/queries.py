@@ -22,6 +22,7 @@ from configdb_sync.inventory.keys import is_overlapping, suggest_keys
 from configdb_sync.inventory.nodes import Node
 from configdb_sync.jsonvalues import ABSENT, same
 from configdb_sync.masking import Masker
+from configdb_sync.names import LevelPath
 from configdb_sync.nodes.directory import DirectoryNodes
 from configdb_sync.overrides.storage import OverrideStorage
 from configdb_sync.queries import comparison, explanation
@@ -66,7 +67,8 @@ class _StoredNodes:
 
     def extend_masker(self, masker: Masker) -> Masker:
         """Return a masker that also hides the values of the environment's sensitive rules."""
-        return OverrideStorage.open(self.client, self.environment.id).read_rules().extend_masker(masker)
+        storage = OverrideStorage.open(self.client, self.environment.id)
+        return storage.extend_masker(masker, (node.levels for node in self.nodes))
 
 
 @dataclass(frozen=True)
@@ -100,7 +102,7 @@ class Queries:
                 details = explanation.explain(client, environment, first, key, behaviour) if explain else None
             except HieraLookupError as error:
                 raise SettingsError(f"{format_key(key)}: {error}", way_out="Hiera on the node fails as well") from None
-        document = None if details is None else explanation.to_json(details, key, self._load_masker())
+        document = None if details is None else explanation.to_json(details, key, self._load_masker(first.levels))
         return replace(result, explanation=document, notes=(*notes, *result.notes))
 
     def find(self, pattern: Pattern) -> SearchResult:
@@ -159,13 +161,13 @@ class Queries:
                 self.session.readers,
             )
 
-    def _load_masker(self) -> Masker:
+    def _load_masker(self, *level_paths: LevelPath) -> Masker:
         with self.session.client() as client:
             try:
                 storage = OverrideStorage.open(client, self.environment_id)
             except UnknownNameError:
                 return self.session.masker  # Files can be queried before the first sync.
-            return storage.read_rules().extend_masker(self.session.masker)
+            return storage.extend_masker(self.session.masker, level_paths)
 
     def _read_files(self, directory: Path, arrangement: Arrangement, notes: list[str]) -> Iterator[NodeSettings]:
         source = DirectoryNodes(directory, env=self.environment_id, writable=self.session.settings.writable)

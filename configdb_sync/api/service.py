@@ -18,7 +18,7 @@ from configdb_sync.jsonvalues import ABSENT, Document, Json, dumps, same
 from configdb_sync.masking import Masker, contains_mask
 from configdb_sync.names import LevelPath
 from configdb_sync.overrides.raw_documents import RawDocuments, RawEdit, build_request
-from configdb_sync.overrides.storage import OverrideStorage, check_rules_exist
+from configdb_sync.overrides.storage import OverrideStorage
 
 _LOG = logging.getLogger(__name__)
 _MAX_LOCK_WAIT_SECONDS = 5.0
@@ -51,10 +51,7 @@ class ServiceApi:
 
     def load_masker(self, environment_id: int, levels: LevelPath) -> Masker:
         """Return the masker for the documents at a level."""
-        storage = OverrideStorage.open(self.get_client(), environment_id)
-        ledger, rule_set = storage.read_ledger(levels), storage.read_rules()
-        check_rules_exist(rule_set, ledger)
-        return rule_set.extend_masker(self.session.masker)
+        return OverrideStorage.open(self.get_client(), environment_id).extend_masker(self.session.masker, [levels])
 
     def read_effective(self, address: DocumentAddress) -> Document:
         """Return a document's effective data, with only the values of sensitive rules masked."""

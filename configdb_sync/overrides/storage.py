@@ -23,6 +23,7 @@ from configdb_sync.hiera.arrangement import Arrangement
 from configdb_sync.inventory.keys import get_value
 from configdb_sync.inventory.nodes import Inventory, Node
 from configdb_sync.jsonvalues import Document, ObjectReader, same
+from configdb_sync.masking import Masker
 from configdb_sync.names import HIERARCHY, RECORDS, LevelPath, levels_of
 from configdb_sync.overrides.ledger import BlockDigest, Ledger, compute_digest
 from configdb_sync.overrides.node_data import NodeData, RawAddress, RawOverride
@@ -65,6 +66,17 @@ class OverrideStorage:
     def read_rules(self) -> RuleSet:
         """Return the rules. Raises ``DamagedRulesError`` if the document is unreadable."""
         return RuleSet.from_document(self.read_rules_document()[0]) if RECORDS in self.definitions else NO_RULES
+
+    def extend_masker(self, masker: Masker, level_paths: Iterable[LevelPath]) -> Masker:
+        """Return a masker that also hides the values of sensitive rules, for the documents at these levels.
+
+        Raises ``DamagedRulesError`` if the rules are unreadable or lost, since any rendered value might be sensitive.
+        """
+        rule_set = self.read_rules()
+        if rule_set.revision == 0:
+            for levels in level_paths:
+                check_rules_exist(rule_set, self.read_ledger(levels))
+        return rule_set.extend_masker(masker)
 
     def read_rules_document(self) -> tuple[Document, str | None]:
         """Return the rules document and its ETag. Raises ``SettingsError`` if the environment cannot hold one."""

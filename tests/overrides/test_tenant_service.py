@@ -105,8 +105,8 @@ def test_no_view_reveals_a_sensitive_value(cloud: Cloud, api: Api, tmp_path: Pat
     assert api.get(f"{ResourcePath('admin', ENVIRONMENT_ID, 'records').url}?level=").status == 404
     with cloud.env.session.client() as client:
         assert {document.data_source for document in client.overrides_of(ENVIRONMENT_ID)} == {"astute"}
-    for option in ("--html", "--report"):
-        assert cloud.cli("status", option, tmp_path / "output").code == 0
+    for options in (["--html"], ["--since", "9999w", "--report"]):
+        assert cloud.cli("status", *options, tmp_path / "output").code == 0
         text = (tmp_path / "output").read_text()
         assert ("banner" in text, "CANARY" in text) == (True, False)
 

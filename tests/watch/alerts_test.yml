@@ -90,3 +90,11 @@ tests:
             exp_annotations:
               summary: No run has been made on environment 1, or on nodes of it, for a long time
               description: "`configdb-sync watch --last` says since when."
+  - name: a raw override holds back a value
+    interval: 5m
+    input_series:
+      - {series: 'configdb_sync_findings{environment="1",kind="value-held-back"}', values: "1x30"}
+    promql_expr_test:
+      - expr: count(ALERTS{alertname="ConfigDBSyncStaleValues",alertstate="firing"})
+        eval_time: 2h
+        exp_samples: [{labels: "{}", value: 1}]

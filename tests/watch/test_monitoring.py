@@ -38,7 +38,7 @@ def promtool(*arguments: object, given: bytes = b"") -> str:
 def test_alerts_fire_when_they_should_and_only_then(tmp_path: Path) -> None:
     shutil.copy(RULES, tmp_path)
     shutil.copy(Path(__file__).with_name("alerts_test.yml"), tmp_path)
-    assert "SUCCESS: 11 rules found" in promtool("check", "rules", tmp_path / RULES.name)
+    assert "SUCCESS: 12 rules found" in promtool("check", "rules", tmp_path / RULES.name)
     assert "SUCCESS" in promtool("test", "rules", tmp_path / "alerts_test.yml")
 
 

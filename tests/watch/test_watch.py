@@ -192,12 +192,14 @@ def test_never_two_at_once(synced: Product, trees: Path) -> None:
 
 def test_apply_carries_out_a_run_where_something_differs(synced: Product, trees: Path) -> None:
     look(synced, trees, "--apply", code=Exit.OK)
-    assert len(synced("runs", "-f", "json").json["runs"]) == 1, "there was nothing to do"
+    assert len(synced("history", "list", "-f", "json").json["entries"]) == 1, "there was nothing to do"
     by_hand(trees)
     (found,) = look(synced, trees, "--apply", code=Exit.OK)
     assert found["findings"] == []
-    assert len(synced("runs", "-f", "json").json["runs"]) == 2
-    assert synced("get", "--env", 5, "-r", "globals", "--level", "nodes=1", "-k", "use_syslog").out == "false\n"
+    assert len(synced("history", "list", "-f", "json").json["entries"]) == 2
+    assert (
+        synced("config", "get", "--env", 5, "-r", "globals", "--level", "nodes=1", "-k", "use_syslog").out == "false\n"
+    )
 
 
 def test_at_an_interval_until_it_is_stopped(synced: Product, trees: Path, monkeypatch: pytest.MonkeyPatch) -> None:
