@@ -72,6 +72,7 @@ class History:
                     environment_ids.update(stored.id for stored in client.environments() if stored.id > 0)
         except ProductError as error:
             errors.append(error)
+            environment_ids = set(filter(self._has_other_configdb, environment_ids))
         for environment_id in sorted(environment_ids):
             try:
                 logs.append(self._read_changes(environment_id))
@@ -124,10 +125,17 @@ class History:
         with closing(self.session.records()) as database:
             yield PastRuns(database, self.session.clock)
 
+    def _has_other_configdb(self, environment_id: int) -> bool:
+        return self.session.for_environment(environment_id).settings.configdb != self.session.settings.configdb
+
     def _read_changes(self, environment_id: int) -> Sequence[ChangeEntry]:
         session = self.session.for_environment(environment_id)
         with session.client(policy=_NO_RETRIES) as client:
             rule_set = OverrideStorage.open(client, environment_id).read_rules()
+        if rule_set.revision == 0:
+            # Only the nodes' ledgers tell an empty history from a lost one.
+            with open_manager(session, environment_id) as manager:
+                rule_set = manager.read_rules()
         masker = rule_set.extend_masker(session.masker)
         return [ChangeEntry.from_change(environment_id, change, masker) for change in reversed(rule_set.history)]
 

@@ -43,9 +43,9 @@ def run(*arguments: str) -> Result:
 
 def test_a_table_is_as_wide_as_its_content_if_nobody_looks() -> None:
     assert run("--format", "table").stdout == (
-        "node  key           value  run.outcome  nodes  more\n"
-        '1     ["a", "b.c"]  =1+1   OK           1, 2\n'
-        '2     x             -5                         {"z":true}\n'
+        "node  key      value  run.outcome  nodes  more\n"
+        '1     a."b.c"  =1+1   OK           1, 2\n'
+        '2     x        -5                         {"z":true}\n'
     )
     (head, line) = table_text(["a"], [["x" * 500]]).splitlines()
     assert (head, line) == ("a", "x" * 500)
@@ -61,7 +61,7 @@ def test_a_cell_cannot_break_out_of_its_row() -> None:
 def test_csv_is_exact_and_has_no_formula() -> None:
     assert run("--format", "csv").stdout.splitlines() == [
         '"node","key","value","run.outcome","nodes","more"',
-        '"1","[""a"", ""b.c""]","\'=1+1","OK","[""1"",""2""]",""',
+        '"1","a.""b.c""","\'=1+1","OK","[""1"",""2""]",""',
         '"2","x",-5,"","[]","{""z"":true}"',
     ]
 
@@ -113,9 +113,9 @@ def test_every_list_can_be_a_table() -> None:
             ("node", "forget"),
             ("doctor",),
             ("hiera-backend", "remove"),
-            ("overrides", "apply"),
+            ("override", "apply"),
         ),  # reports
-        *(("get",), ("lookup",), ("node", "show"), ("tenants", "show")),  # one thing
+        *(("config", "get"), ("lookup",), ("node", "show"), ("tenants", "show")),  # one thing
     }
 
 

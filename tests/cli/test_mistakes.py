@@ -25,13 +25,13 @@ CANARY = "CANARY"
 USAGE, PARTIAL, ENVIRONMENT = Exit.USAGE, Exit.PARTIAL, Exit.ENVIRONMENT
 
 HEAD = "version: 1\nname: t\nenvironment: 1\noverrides:\n"
-ENTRY = "- {level: nodes=2, data_source: globals, key: debug, value: true}\n"
+ENTRY = "- {node: 2, data_source: globals, key: debug, value: true}\n"
 OPEN = 0o644
 
 
 def entry(**fields: str) -> str:
     """Return an overrides file with one override, some of its fields others."""
-    known = {"level": "nodes=2", "data_source": "globals", "key": "debug", "value": "true"} | fields
+    known = {"node": "2", "data_source": "globals", "key": "debug", "value": "true"} | fields
     return f"{HEAD}- {{{', '.join(f'{name}: {value}' for name, value in known.items())}}}\n"
 
 
@@ -47,7 +47,7 @@ FILES: dict[str, tuple[str, int]] = {
         "field.yaml": entry(untill="2099-01-01"),
         "data-source.yaml": entry(data_source="global"),
         "key.yaml": entry(key="debgu"),
-        "node.yaml": entry(level="nodes=22"),
+        "node.yaml": entry(node="22"),
         "type.yaml": entry(value="many"),
         "variable.yaml": entry(value="{env: NOT_SET}"),
         "reference.yaml": entry(value="{file: none.txt}"),
@@ -72,7 +72,8 @@ FILES: dict[str, tuple[str, int]] = {
     }.items()
 }
 
-O = "override --env 1 --level nodes=2 -r globals"  # noqa: E741 - the rows shall be short
+O = "config override --env 1 --level nodes=2 -r globals"  # noqa: E741 - the rows shall be short
+RULE = "override set debug=true --env 1 --node 2"
 TRUE = "--type bool --value true"
 SERVER = "CONFIGDB_SYNC_CONFIGDB=http://127.0.0.1:9"
 STATUS = "status --env 1"
@@ -80,109 +81,127 @@ STATUS = "status --env 1"
 MISTAKES: list[tuple[str, Exit, str, str, str]] = [
     # Names of commands and options
     ("overide --env 1", USAGE, "command", "overide", "Did you mean 'override'?"),
-    ("overrides exprt --env 1", USAGE, "command", "exprt", "Did you mean 'export'?"),
+    ("override exprt --env 1", USAGE, "command", "exprt", "Did you mean 'export'?"),
     (f"{O} --kee debug {TRUE}", USAGE, "option", "--kee", "--key"),
-    ("get --env 1 --level nodes=2 -r globals --format xml", USAGE, "--format", "xml", "'yaml'"),
+    ("config get --env 1 --level nodes=2 -r globals --format xml", USAGE, "--format", "xml", "'yaml'"),
     ("lookup debug --env 1 --node 2 --merge deeper", USAGE, "--merge", "deeper", "'deep'"),
     ("plan --env 41", USAGE, "no source", "environment 41", "--from mcollective"),
     ("sync --env 1 --from TOP/cloud --stage late", USAGE, "--stage", "late", "'post'"),
     # Environments, levels, nodes
-    (f"override --env one --level nodes=2 -r globals -k debug {TRUE}", USAGE, "--env", "'one'", "whole number"),
-    (f"override --env 9 --level nodes=2 -r globals -k debug {TRUE}", USAGE, "environment", "9", "environments: 1"),
-    (f"override --env 9 --node 2 -k debug {TRUE}", USAGE, "environment", "9", "environments: 1"),
-    ("rm-override --env 9 --node 2 -r globals -k debug", USAGE, "environment", "9", "environments: 1"),
-    ("get --env 9 -r globals", USAGE, "environment", "9", "environments: 1"),
+    (f"config override --env one --level nodes=2 -r globals -k debug {TRUE}", USAGE, "--env", "'one'", "whole number"),
+    (
+        f"config override --env 9 --level nodes=2 -r globals -k debug {TRUE}",
+        USAGE,
+        "environment",
+        "9",
+        "environments: 1",
+    ),
+    (f"config override --env 9 --node 2 -k debug {TRUE}", USAGE, "environment", "9", "environments: 1"),
+    ("config rm-override --env 9 --node 2 -r globals -k debug", USAGE, "environment", "9", "environments: 1"),
+    ("config get --env 9 -r globals", USAGE, "environment", "9", "environments: 1"),
     ("lookup debug --env 9 --node 2", USAGE, "environment", "9", "environments: 1"),
     ("find debug --env 9", USAGE, "environment", "9", "environments: 1"),
     ("compare --env one", USAGE, "--env", "'one'", "--env 1 or 1,2"),
     ("compare --env 1,9", USAGE, "environment", "9", "environments: 1"),
     ("dump --env 9 TOP/new", USAGE, "environment", "9", "environments: 1"),
-    ("overrides export --env 9", USAGE, "environment", "9", "--env"),
+    ("override export --env 9", USAGE, "environment", "9", "--env"),
     ("status --env 9", USAGE, "environment", "9", "`configdb-sync status` lists all"),
-    ("runs last --env 9", USAGE, "environment", "9", "`configdb-sync runs` lists them"),
+    ("history show last --env 9", USAGE, "environment", "9", "`configdb-sync history list` lists them"),
     ("plan --env 9 --from TOP/cloud", ENVIRONMENT, "environment 1 (fact deployment_id)", "not 9", "use --env 1"),
-    (f"override --env 1 --level node=2 -r globals -k debug {TRUE}", USAGE, "level", "node", "outermost first: nodes"),
-    (f"override --env 1 --level nodes -r globals -k debug {TRUE}", USAGE, "level", "'nodes'", "nodes=46"),
-    (f"override --env 1 --level nodes=22 -r globals -k debug {TRUE}", USAGE, "node", "'22'", "did you mean 2?"),
-    (f"override --env 1 --level nodes=node-22 -r globals -k debug {TRUE}", USAGE, "name", "'node-22'", "node-2"),
-    (f"override --env 1 --node node-22 -k debug {TRUE}", USAGE, "name", "'node-22'", "did you mean node-2"),
-    (f"override --env 1 --role computer -k debug {TRUE}", USAGE, "role", "'computer'", "did you mean compute?"),
+    (
+        f"config override --env 1 --level node=2 -r globals -k debug {TRUE}",
+        USAGE,
+        "level",
+        "node",
+        "outermost first: nodes",
+    ),
+    (f"config override --env 1 --level nodes -r globals -k debug {TRUE}", USAGE, "level", "'nodes'", "nodes=46"),
+    (f"config override --env 1 --level nodes=22 -r globals -k debug {TRUE}", USAGE, "node", "'22'", "did you mean 2?"),
+    (f"config override --env 1 --level nodes=node-22 -r globals -k debug {TRUE}", USAGE, "node", "'node-22'", "node-2"),
+    (f"config override --env 1 --node node-22 -k debug {TRUE}", USAGE, "node", "'node-22'", "did you mean node-2"),
+    (f"config override --env 1 --role computer -k debug {TRUE}", USAGE, "role", "'computer'", "did you mean compute?"),
     (f"{O} --node 2 -k debug {TRUE}", USAGE, "--level", "--node", "name the nodes with"),
-    ("get --env 1 --level nodes=22 -r globals -k debug", USAGE, "node", "'22'", "did you mean 2?"),
+    ("config get --env 1 --level nodes=22 -r globals -k debug", USAGE, "node", "'22'", "did you mean 2?"),
     ("lookup debug --env 1 --node node-22", USAGE, "node", "'node-22'", "did you mean node-2"),
     ("find debug --env 1 --node 22", USAGE, "node", "'22'", "did you mean 2?"),
     ("find debug --env 1 --node ''", USAGE, "--node", "names no node", "omit it for all"),
     ("compare --env 1 --node 2", USAGE, "--node", "2", "--node 1,2"),
     ("plan --env 1 --from TOP/cloud --node 22", PARTIAL, "node", "22", "give ids or FQDNs"),
-    (f"{O} --copy-from 3", USAGE, "globals", "/nodes/3/", "overrides --env 1` lists them"),
     # Data sources and keys
-    (f"override --env 1 --level nodes=2 -r global -k debug {TRUE}", USAGE, "data source", "global", "globals?"),
-    ("history --env 1 --level nodes=2 -r global", USAGE, "data source", "global", "did you mean globals?"),
-    ("set --env 1 -r globls -k x --type int -v 1", USAGE, "data source", "globls", "did you mean globals?"),
+    (f"config override --env 1 --level nodes=2 -r global -k debug {TRUE}", USAGE, "data source", "global", "globals?"),
+    ("history list --env 1 --level nodes=2 -r global", USAGE, "data source", "global", "did you mean globals?"),
+    ("config set --env 1 -r globls -k x --type int -v 1", USAGE, "data source", "globls", "did you mean globals?"),
     (f"{O[:-10]} {TRUE}", USAGE, "data source", "not named", "--data-source"),
-    (f"override --env 1 --level nodes=2 -k debgu {TRUE}", USAGE, "key", "debgu", "did you mean debug?"),
-    (f"{O} -k debug. {TRUE}", USAGE, "key", "'debug.'", '["a.b", "c"]'),
-    (f"{O} -k '[\"a' {TRUE}", USAGE, "key", '["a', '["DEFAULT/x", "a.b"]'),
-    ("get --env 1 --level nodes=2 -r globals -k debgu", USAGE, "key", "debgu", "did you mean debug?"),
+    (f"config override --env 1 --level nodes=2 -k debgu {TRUE}", USAGE, "key", "debgu", "did you mean debug?"),
+    (f"{O} -k debug. {TRUE}", USAGE, "key", "'debug.'", 'a."b.c"'),
+    (f"{O} -k '[\"a' {TRUE}", USAGE, "key", '["a', 'a."b.c"'),
+    ("config get --env 1 --level nodes=2 -r globals -k debgu", USAGE, "key", "debgu", "did you mean debug?"),
     ("lookup debgu --env 1 --node 2", USAGE, "key", "debgu", "did you mean debug?"),
     ("compare --env 1 --key debgu", USAGE, "key", "debgu", "did you mean debug?"),
     ("find a..b --env 1", USAGE, "pattern", "'a..b'", "like debug"),
-    ("del --env 1 --level nodes=2 -r globals -k debgu", USAGE, "globals at /nodes/2/", "debgu", "did you mean debug?"),
-    ("del --env 1 -r globals", USAGE, "--key", "--all-keys", "all values"),
-    ("rm-override --env 1 --level nodes=2 -r globals -k debug", USAGE, "/nodes/2/", "debug", "overrides` lists"),
     (
-        "rm-override --env 1 --level nodes=2 -k debug",
+        "config del --env 1 --level nodes=2 -r globals -k debgu",
+        USAGE,
+        "globals at /nodes/2/",
+        "debgu",
+        "did you mean debug?",
+    ),
+    ("config del --env 1 -r globals", USAGE, "--key", "--all-keys", "all values"),
+    ("config rm-override --env 1 --level nodes=2 -r globals -k debug", USAGE, "/nodes/2/", "debug", "override list`"),
+    (
+        "config rm-override --env 1 --level nodes=2 -k debug",
         USAGE,
         "debug",
-        "in no data source there",
-        "overrides --env 1` lists",
+        "no raw override",
+        "override list`",
     ),
-    ("rm-override --env 1 --level nodes=2 --all-keys", USAGE, "data source", "not named", "--data-source"),
-    ("rm-override --env 1 -k debug --all-nodes", USAGE, "data source", "not named", "--data-source"),
-    ("rm-override --env 1 --level nodes=2 -r globals --all-keys", USAGE, "globals", "/nodes/2/", "overrides` lists"),
-    ("rm-override --env 1 -r globals -k debug --all-nodes", USAGE, "standing", "debug of globals", "there are"),
+    ("config rm-override --env 1 --level nodes=2 --all-keys", USAGE, "data source", "not named", "--data-source"),
+    (
+        "config rm-override --env 1 --level nodes=2 -r globals --all-keys",
+        USAGE,
+        "globals",
+        "/nodes/2/",
+        "override list`",
+    ),
     # Values, types and times
     (f"{O} -k debug --type boolean -v true", USAGE, "--type", "boolean", "'bool'"),
     (f"{O} -k debug --type bool -v yes", USAGE, "bool", "'yes'", "true or false"),
     (f"{O} -k max_pool_size --type int -v 1.5", USAGE, "int", "'1.5'", "such as 5"),
-    (f"{O} -k max_pool_size --type str -v many", USAGE, "max_pool_size", "text", "--change-type"),
+    (f"{O} -k max_pool_size --type str -v many", USAGE, "max_pool_size", "string", "--change-type"),
     (f"{O} -k debug --type json -v '{{a'", USAGE, "json", "'{a'", "texts in quotes"),
     (f"{O} -k debug -v true", USAGE, "type of the value", "missing", "--type null|int"),
     (f"{O} -k debug --type bool", USAGE, "value", "missing", "--value-file"),
     (f"{O} -k debug --type bool --value-file TOP/none", USAGE, "value file", "TOP/none", "--value-file"),
     (f"{O} -k db_password --type str -v {CANARY}", USAGE, "secret", "db_password", "--value-file"),
     (f"{O} -k db_password --type int -v {CANARY}", USAGE, "int", "--value", "such as 5"),
-    (f"{O} -k debug {TRUE} --for '8 hours'", USAGE, "--for", "'8 hours'", "8h"),
-    (f"{O} -k debug {TRUE} --until yesterday", USAGE, "--until", "'yesterday'", "2026-12-31"),
-    (f"{O} -k debug {TRUE} --until 2020-01-01", USAGE, "--until", "'2020-01-01' is in the past", "later time"),
-    (f"{O} -k debug {TRUE} --until 2099-01-01 --for 8h", USAGE, "--until", "--for", "one of them"),
-    (f"{O} -k debug {TRUE} --all-nodes", USAGE, "--all-nodes", "--level", "one of them"),
-    (f"override --env 1 -r globals -k debug {TRUE} --all-nodes --for 8h", USAGE, "--for", "--all-nodes", "--level"),
+    (f"{RULE} --for '8 hours'", USAGE, "--for", "'8 hours'", "8h"),
+    (f"{RULE} --until yesterday", USAGE, "--until", "'yesterday'", "2026-12-31"),
+    (f"{RULE} --until 2020-01-01", USAGE, "--until", "'2020-01-01' is in the past", "later time"),
+    (f"{RULE} --until 2099-01-01 --for 8h", USAGE, "--until", "--for", "one of them"),
     (f"{O} --set debug", USAGE, "--set", "KEY=VALUE", "--set debug=true"),
     (f"{O} --set db_password={CANARY}", USAGE, "secret", "db_password", "--value-file"),
-    (f"{O} --copy-from 3 --for 8h", USAGE, "--for", "--copy-from", "keep their ends"),
-    ("overrides --env 1 --expiring soon", USAGE, "--expiring", "'soon'", "7d"),
+    ("override list --env 1 --expiring soon", USAGE, "--expiring", "'soon'", "7d"),
     # Files of overrides
-    ("overrides apply -f TOP/none.yaml", USAGE, "overrides file", "TOP/none.yaml", "--file"),
-    ("overrides apply -f TOP/list.yaml", USAGE, "TOP/list.yaml", "no mapping", "overrides-file.md"),
-    ("overrides apply -f TOP/broken.yaml", USAGE, "TOP/broken.yaml", "line 2", "overrides-file.md"),
-    ("overrides apply -f TOP/version.yaml", USAGE, "TOP/version.yaml", "version 2", "version 1"),
-    ("overrides apply -f TOP/twice.yaml", USAGE, "TOP/twice.yaml", "debug of globals at nodes=2", "one of them"),
-    ("overrides apply -f TOP/key-twice.yaml", USAGE, "TOP/key-twice.yaml", "key twice, line 3", ".md"),
-    ("overrides apply -f TOP/loop.yaml", USAGE, "entry 1", "nested", "value"),
-    ("overrides apply -f TOP/field.yaml", USAGE, "entry 1", "untill", "until"),
-    ("overrides apply -f TOP/data-source.yaml", USAGE, "data source", "global", "did you mean globals?"),
-    ("overrides apply -f TOP/key.yaml", USAGE, "key", "debgu", "did you mean debug?"),
-    ("overrides apply -f TOP/node.yaml", USAGE, "node", "'22'", "did you mean 2?"),
-    ("overrides apply -f TOP/type.yaml", USAGE, "debug", "text", "--change-type"),
-    ("overrides apply -f TOP/variable.yaml", USAGE, "debug of globals", "NOT_SET", "set it"),
-    ("overrides apply -f TOP/reference.yaml", USAGE, "file of a reference", "TOP/none.txt", "{file: ...}"),
-    ("overrides apply -f TOP/reference-type.yaml", USAGE, "debug of globals at nodes=2", "int", "type"),
-    ("overrides apply -f TOP/secret.yaml", USAGE, "TOP/secret.txt", "mode 0644", "chmod 0600 TOP/secret.txt"),
-    ("overrides apply -f TOP/until.yaml", USAGE, "until", "'tomorrow'", "2026-12-31"),
-    ("overrides apply -f TOP/no-environment.yaml", USAGE, "overrides file", "no environment", "--env"),
-    ("overrides apply -f TOP/ok.yaml --env 2", USAGE, "environment 1", "--env is 2", "omit one of them"),
-    ("overrides export --env 1 -o TOP/no/x.yaml", USAGE, "TOP/no/x.yaml", "No such file", "--output"),
+    ("override apply TOP/none.yaml", USAGE, "overrides file", "TOP/none.yaml", "--file"),
+    ("override apply TOP/list.yaml", USAGE, "TOP/list.yaml", "no mapping", "overrides-file.md"),
+    ("override apply TOP/broken.yaml", USAGE, "TOP/broken.yaml", "line 2", "overrides-file.md"),
+    ("override apply TOP/version.yaml", USAGE, "TOP/version.yaml", "version 2", "version 1"),
+    ("override apply TOP/twice.yaml", USAGE, "TOP/twice.yaml", "debug of globals at nodes=2", "one of them"),
+    ("override apply TOP/key-twice.yaml", USAGE, "TOP/key-twice.yaml", "key twice, line 3", ".md"),
+    ("override apply TOP/loop.yaml", USAGE, "entry 1", "nested", "value"),
+    ("override apply TOP/field.yaml", USAGE, "entry 1", "untill", "until"),
+    ("override apply TOP/data-source.yaml", USAGE, "data source", "global", "did you mean globals?"),
+    ("override apply TOP/key.yaml", USAGE, "key", "debgu", "did you mean debug?"),
+    ("override apply TOP/node.yaml", USAGE, "node", "'22'", "did you mean 2?"),
+    ("override apply TOP/type.yaml", USAGE, "debug", "string", "--change-type"),
+    ("override apply TOP/variable.yaml", USAGE, "debug of globals", "NOT_SET", "set it"),
+    ("override apply TOP/reference.yaml", USAGE, "file of a reference", "TOP/none.txt", "{file: ...}"),
+    ("override apply TOP/reference-type.yaml", USAGE, "debug of globals at nodes=2", "int", "type"),
+    ("override apply TOP/secret.yaml", USAGE, "TOP/secret.txt", "mode 0644", "chmod 0600 TOP/secret.txt"),
+    ("override apply TOP/until.yaml", USAGE, "until", "'tomorrow'", "2026-12-31"),
+    ("override apply TOP/no-environment.yaml", USAGE, "overrides file", "no environment", "--env"),
+    ("override apply TOP/ok.yaml --env 2", USAGE, "environment 1", "--env is 2", "omit one of them"),
+    ("override export --env 1 -o TOP/no/x.yaml", USAGE, "TOP/no/x.yaml", "No such file", "--output"),
     # Versions, runs, digests
     (
         "diff --env 1 --level nodes=2 -r globals --values --old 7",
@@ -192,12 +211,30 @@ MISTAKES: list[tuple[str, Exit, str, str, str]] = [
         "kept: 1",
     ),
     ("diff --env 1 --level nodes=2 -r globals --old x", USAGE, "--old", "'x'", "diff --help"),
-    ("revert --env 1 --level nodes=2 -r globals --to 7", USAGE, "overrides of globals", "version 7", "history"),
-    ("revert --env 1 --level nodes=2 -r globals", USAGE, "globals at /nodes/2/", "no versions", "kept: none"),
-    ("runs abc", USAGE, "run", "'abc'", "`configdb-sync runs` lists them"),
+    (
+        "history undo --env 1 --level nodes=2 -r globals --to 7",
+        USAGE,
+        "overrides of globals",
+        "version 7",
+        "kept: none",
+    ),
+    (
+        "history undo last --env 1 --level nodes=2 -r globals",
+        USAGE,
+        "globals at /nodes/2/",
+        "no versions",
+        "kept: none",
+    ),
+    ("history show abc", USAGE, "run", "'abc'", "`configdb-sync history list` lists them"),
     ("approve xyz", Exit.UNSAFE, "digest", "'xyz'", "12 digits"),
     ("sync --env 1 --from TOP/cloud --digest 123", Exit.CHANGED, "digest", "123", "`configdb-sync plan`"),
     ("sync --env 1 --from TOP/cloud --force 123", Exit.UNSAFE, "digest", "123", "without --force"),
+    ("history undo 9", USAGE, "change", "9", "history list"),
+    ("history undo last", USAGE, "change", "recorded", "history list"),
+    ("history undo 1 --to 1", USAGE, "ID", "--to", "--data-source"),
+    ("history list --values", USAGE, "--values", "data source", "--data-source"),
+    ("history list -r globals --since 1d", USAGE, "--since", "versions", "--limit"),
+    ("history list -r globals -c outcome", USAGE, "column", "'outcome'", "comment"),
     # Files and folders of other commands
     ("plan --env 1 --from TOP/no", USAGE, "TOP/no", "No such file", "node-<id>/etc/hiera"),
     ("gc --env 1 --from TOP/no", USAGE, "TOP/no", "No such file", "node-<id>/etc/hiera"),
@@ -241,17 +278,35 @@ MISTAKES: list[tuple[str, Exit, str, str, str]] = [
     (f"{STATUS} --state TOP/cloud", USAGE, "state folder", "TOP/cloud", "chmod 0700 TOP/cloud"),
     (f"{STATUS} --state /dev/null/x", USAGE, "state folder", "/dev/null/x", "--state DIR"),
     # The way to ConfigDB
-    (f"{SERVER} get --env 1 -r globals", Exit.CONFIGDB, "http://127.0.0.1:9/", "Connection refused", "is it running"),
-    (f"{SERVER} get --env 1 -r globals --configdb-token-file TOP/none", USAGE, "token_file", "TOP/none", "a file"),
-    (f"{SERVER} get --env 1 -r globals --configdb-token-file TOP/token-open", USAGE, "token", "0644", "chmod 0600"),
     (
-        f"{SERVER} get --env 1 -r globals --configdb-token-file TOP/token-two-words",
+        f"{SERVER} config get --env 1 -r globals",
+        Exit.CONFIGDB,
+        "http://127.0.0.1:9/",
+        "Connection refused",
+        "is it running",
+    ),
+    (
+        f"{SERVER} config get --env 1 -r globals --configdb-token-file TOP/none",
+        USAGE,
+        "token_file",
+        "TOP/none",
+        "a file",
+    ),
+    (
+        f"{SERVER} config get --env 1 -r globals --configdb-token-file TOP/token-open",
+        USAGE,
+        "token",
+        "0644",
+        "chmod 0600",
+    ),
+    (
+        f"{SERVER} config get --env 1 -r globals --configdb-token-file TOP/token-two-words",
         USAGE,
         "token",
         "two-words",
         "one line",
     ),
-    ("CONFIGDB_SYNC_CONFIGDB=catalog get --env 1 -r globals", USAGE, "Keystone", "address", "OS_AUTH_URL"),
+    ("CONFIGDB_SYNC_CONFIGDB=catalog config get --env 1 -r globals", USAGE, "Keystone", "address", "OS_AUTH_URL"),
 ]
 
 
@@ -309,7 +364,7 @@ def test_a_mistake_names_the_thing_the_value_and_the_way_out(
 ) -> None:
     shared.changing()
     check(run(shared, top, line), code, (thing, value, way_out))
-    assert [request for request in shared.changing() if not request.path.endswith("/revert")] == []
+    assert shared.changing() == []
 
 
 @pytest.mark.parametrize(
@@ -327,7 +382,7 @@ def test_a_refused_login_says_what_to_check(
 
     shared.fault = refuse
     try:
-        check(run(shared, top, "get --env 1 -r globals"), code, parts)
+        check(run(shared, top, "config get --env 1 -r globals"), code, parts)
     finally:
         shared.fault = None
 
@@ -336,11 +391,10 @@ MEANT = [
     ("--level nodes=2 -r globals -k debgu", "--new-key", "key debgu in globals", "did you mean debug?"),
     ("--level nodes=2 -r astute -k keystone.admin_tokn", "--new-key", "keystone.admin_tokn", "keystone.admin_token"),
     ("--level nodes=2 -r globals -k libvirt_type", "--new-key", "libvirt_type", "astute has it"),
-    ("--all-nodes -r globals -k debgu", "--new-key", "debgu", "did you mean debug?"),
-    ("--level nodes=2 -r globals -k max_pool_size", "--change-type", "integer", "boolean"),
+    ("--level nodes=2 -r globals -k max_pool_size", "--change-type", "number", "boolean"),
     ("--level nodes=2 -r globals -k cinder_rate_limits", "--change-type", "mapping", "boolean"),
     ("-r globals -k apache_ports", "--change-type", "list", "boolean"),
-    ("--level nodes=4 -r globals -k debug", "--new-node", "no node '4'", "known are 1, 2, 3"),
+    ("--level nodes=4 -r globals -k debug", "--new-node", "no node '4'", "known nodes: 1, 2, 3"),
 ]
 
 
@@ -352,12 +406,12 @@ def test_an_override_that_looks_like_a_mistake_is_refused(
     others = {"--new-key", "--new-node", "--change-type"} - {let_through}
     shared.changing()
     for more in ("", *sorted(others)):
-        check(run(shared, top, f"override --env 1 {where} {TRUE} {more}"), USAGE, (thing, hint, let_through))
+        check(run(shared, top, f"config override --env 1 {where} {TRUE} {more}"), USAGE, (thing, hint, let_through))
     assert shared.changing() == []
 
 
 def test_an_override_is_let_through_if_it_is_meant(product: Product, top: Path) -> None:
     assert product("sync", "--env", 1, "--from", top / "cloud").code == Exit.OK
     for where, let_through, *_ in MEANT:
-        done = run(product, top, f"override --env 1 {where} {TRUE} {let_through}")
+        done = run(product, top, f"config override --env 1 {where} {TRUE} {let_through}")
         assert done.code == Exit.OK, done.err

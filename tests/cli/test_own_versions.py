@@ -1,4 +1,4 @@
-"""history, diff and revert on servers that keep no versions: from the product's own records (U17)."""
+"""Document versions on servers that keep no versions: from the product's own records (U17)."""
 
 from __future__ import annotations
 
@@ -15,6 +15,7 @@ from configdb_sync.api.embedded import connect_embedded
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.connect import connect
 from configdb_sync.exits import Exit
+from configdb_sync.overrides.storage import RENDER_COMMENT
 from configdb_sync.store.versions import BY_OTHERS
 from tests.support.product import MEANT, Product, Result
 from tests.support.trees import make_trees
@@ -35,7 +36,7 @@ class Elsewhere:
 
     def __call__(self, command: str, *arguments: str, stdin: str = "") -> Result:
         place = ("--env", ENV, "-r", "globals", "--level", "nodes=46")
-        return self.product(command, *self.where, *place, *arguments, stdin=stdin)
+        return self.product(*command.split(), *self.where, *place, *arguments, stdin=stdin)
 
     def good(self, command: str, *arguments: str, stdin: str = "") -> Result:
         result = self(command, *arguments, stdin=stdin)
@@ -90,7 +91,7 @@ def overridden(elsewhere: Elsewhere) -> Elsewhere:
 def test_the_history_knows_who_when_which_run_and_why(overridden: Elsewhere) -> None:
     lines = overridden.good("history list").out.splitlines()
     assert [line.split()[0] for line in lines] == ["3", "2", "1"]
-    assert lines[2].endswith("ticket ∑ 5%?more")
+    assert lines[2].endswith("ticket ∑ 5%\\u000amore")
     found = overridden.history()
     assert set(found[0]) == {"number", "time", "author", "run", "comment", "digest"}
     assert len({version["run"] for version in found}) == 3
@@ -111,7 +112,7 @@ def test_a_diff_masks_secrets(overridden: Elsewhere) -> None:
 def test_going_back(overridden: Elsewhere) -> None:
     assert "reverted: debug." in overridden.good("history undo", "last").out
     assert overridden.overrides()["debug"] == 1
-    assert overridden.history()[0]["comment"] == "revert to version 2"
+    assert overridden.history()[0]["comment"] == "undo version 3"
     assert "reverted: admin." in overridden.good("history undo", "--to", "1", "--comment", "too much").out
     assert overridden.overrides() == {"debug": 1}
     assert overridden.history()[0]["comment"] == "too much"
@@ -132,7 +133,7 @@ def test_what_someone_else_changed_is_a_version_too(overridden: Elsewhere) -> No
     overridden.good("history undo", "last")
     assert overridden.overrides() == ours
     assert [(found["number"], found["comment"]) for found in overridden.history()[:2]] == [
-        (5, "revert to version 3"),
+        (5, "undo version 4"),
         (4, BY_OTHERS),
     ]
     overridden.good("history undo", "--to", "4")
@@ -152,7 +153,7 @@ def test_what_was_there_before_us_is_someone_elses(elsewhere: Elsewhere) -> None
 def test_versions_that_are_not_kept(overridden: Elsewhere) -> None:
     missing = overridden("history undo", "--to", "99")
     assert missing.code != Exit.OK
-    assert "version 99 of the overrides of globals at /nodes/46/ isn't kept" in missing.err
+    assert "globals at /nodes/46/ have no version 99" in missing.err
     wrong = overridden("diff", "--old", "99")
     assert wrong.code == Exit.USAGE
     assert "no version 99 (kept: 3, 2, 1)" in wrong.err
@@ -186,7 +187,7 @@ def past(product: Product) -> Callable[..., Any]:
 
 
 def run_of(product: Product) -> str:
-    return str(product("runs", "last", "--format", "json").json["run"])
+    return str(product("history", "show", "last", "--format", "json").json["run"])
 
 
 def test_a_runs_uploads_are_its_versions(product: Product, past: Callable[..., Any], trees: Path) -> None:
@@ -206,22 +207,16 @@ def test_a_runs_uploads_are_its_versions(product: Product, past: Callable[..., A
     assert "CANARY" not in shown
 
 
-def test_a_standing_order_is_the_runs_that_carried_it_out(
-    product: Product, past: Callable[..., Any], trees: Path
-) -> None:
+def test_rendered_documents_have_versions(product: Product, past: Callable[..., Any], trees: Path) -> None:
     sync = ("sync", "--env", 5, "--from", trees)
     assert product(*sync).code == Exit.OK
-    key = ("--env", 5, "-r", "globals", "--key", "use_syslog")
-    assert (
-        product("config", "override", *MEANT, *key, "--all-nodes", "-t", "bool", "-v", "false", "--comment", "all").code
-        == Exit.OK
-    )
-    assert [one["comment"] for one in past("1", "globals")] == ["all"]
+    assert product("override", "set", "use_syslog=false", "--all").code == Exit.OK
+    assert [version["comment"] for version in past("1", "globals")] == [RENDER_COMMENT]
     make_trees(trees, "3")
     assert product(*sync).code == Exit.OK
     assert [one["run"] for one in past("3", "globals")] == [run_of(product)]
-    product("config", "rm-override", *key, "--all-nodes", "--comment", "over")
-    assert [one["comment"] for one in past("3", "globals")] == ["over", None]
+    product("override", "unset", "use_syslog", "--all", "--reason", "over")
+    assert [one["comment"] for one in past("3", "globals")] == [RENDER_COMMENT] * 2
 
 
 def test_the_removal_of_a_node_is_kept(product: Product, past: Callable[..., Any], trees: Path) -> None:
@@ -248,7 +243,7 @@ def test_the_products_own_bookkeeping_has_none(product: Product, trees: Path) ->
     assert product("sync", "--env", 5, "--from", trees).code == Exit.OK
     result = product("history", "list", "--env", 5, "-r", "records")
     assert result.code != Exit.OK
-    assert "no versions are kept of them here" in result.err
+    assert "holds the override rules" in result.err
 
 
 def test_an_embedded_server_keeps_them_itself(product: Product, trees: Path) -> None:

@@ -7,13 +7,24 @@ from typing import Any
 
 import pytest
 
-from configdb_sync.configdb import changes
+from configdb_sync.configdb import changes, edits
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.connect import open_client
-from configdb_sync.configdb.model import OVERRIDES, VALUES, DocumentAddress
+from configdb_sync.configdb.model import OVERRIDES, DocumentAddress, DocumentEdit
 from configdb_sync.errors import ConflictError, ConnectionLostError, SettingsError
 from configdb_sync.http.session import RetryPolicy
+from configdb_sync.names import LevelPath
 from tests.configdb.support import NODE, FakeExchange, json, timing
+
+
+def find(client: ConfigDBClient, env: int, levels: LevelPath, data_source: str) -> DocumentAddress:
+    environment = changes.existing(client, env)
+    return changes.find_in(client, environment, client.definitions(environment), levels, data_source)
+
+
+def override(client: ConfigDBClient, address: DocumentAddress, key: tuple[str, ...], value: int) -> DocumentEdit:
+    base = changes.beneath(client, address) if len(key) > 1 else {}
+    return changes.rewrite(client, address, lambda document: edits.put(document, base, key, value), kind=OVERRIDES)
 
 
 @pytest.fixture
@@ -22,17 +33,17 @@ def place(embedded: ConfigDBClient) -> DocumentAddress:
     environment = embedded.create_environment(5, [component.id], ["cluster", "nodes"])
     number = embedded.definitions(environment)["globals"].id
     embedded.put_values(5, (), number, {"block": {"root": 1}, "other": 0})
-    return changes.find(embedded, 5, (("nodes", "46"), ("cluster", "c")), "globals")
+    return find(embedded, 5, (("nodes", "46"), ("cluster", "c")), "globals")
 
 
 def test_levels_are_put_in_their_order(embedded: ConfigDBClient, place: DocumentAddress) -> None:
     assert place.levels == (("cluster", "c"), ("nodes", "46"))
     assert place.innermost
     assert place.level_text == "/cluster/c/nodes/46/"
-    assert not changes.find(embedded, 5, (("cluster", "c"),), "globals").innermost
-    assert not changes.find(embedded, 5, (), "globals").innermost
+    assert not find(embedded, 5, (("cluster", "c"),), "globals").innermost
+    assert not find(embedded, 5, (), "globals").innermost
     with pytest.raises(SettingsError, match="no level path nodes"):
-        changes.find(embedded, 5, NODE, "globals")
+        find(embedded, 5, NODE, "globals")
 
 
 def test_twenty_writers_of_one_document_lose_nothing(embedded: ConfigDBClient, place: DocumentAddress) -> None:
@@ -40,8 +51,8 @@ def test_twenty_writers_of_one_document_lose_nothing(embedded: ConfigDBClient, p
 
     def write(number: int) -> None:
         try:
-            changes.override(embedded, place, ("block", f"k{number}"), number)
-            changes.override(embedded, place, (f"top{number}",), number)
+            override(embedded, place, ("block", f"k{number}"), number)
+            override(embedded, place, (f"top{number}",), number)
         except Exception as error:
             faults.append(error)
 
@@ -56,19 +67,6 @@ def test_twenty_writers_of_one_document_lose_nothing(embedded: ConfigDBClient, p
     assert changes.read(embedded, place, OVERRIDES) == expected
 
 
-def test_a_block_begins_with_what_is_above(embedded: ConfigDBClient, place: DocumentAddress) -> None:
-    """A value below a top-level key that the level hasn't: the others of the block stay as they are seen there."""
-    changes.rewrite(embedded, place, changes.setting(embedded, place, ("block", "mine"), 2))
-    assert changes.read(embedded, place, VALUES) == {"block": {"root": 1, "mine": 2}}
-
-
-def test_freeing_gives_back_what_is_above(embedded: ConfigDBClient, place: DocumentAddress) -> None:
-    changes.override(embedded, place, ("block", "root"), 9)
-    change = changes.free(embedded, place, ("block", "root"))
-    assert change.after == {}
-    assert embedded.effective(5, place.levels, place.definition) == {"block": {"root": 1}, "other": 0}
-
-
 PLACE = DocumentAddress(5, NODE, "globals", 1, innermost=True)
 OK = json(204, "")
 
@@ -80,7 +78,7 @@ def client(*script: Any) -> tuple[FakeExchange, ConfigDBClient]:
 
 def test_a_write_that_was_refused_is_made_anew() -> None:
     exchange, made = client(json(200, "{}", etag='"1"'), json(412, "{}"), json(200, '{"b": 1}', etag='"2"'), OK)
-    change = changes.override(made, PLACE, ("a",), 2)
+    change = override(made, PLACE, ("a",), 2)
     assert (change.before, change.after) == ({"b": 1}, {"b": 1, "a": 2})
     assert [request.headers.get("If-Match") for request in exchange.requests] == [None, '"1"', None, '"2"']
 
@@ -94,7 +92,7 @@ def test_a_write_whose_answer_was_lost_is_known_as_ours() -> None:
         json(412, "{}"),
         json(200, '{"b": 1, "a": 2}', etag='"2"'),
     )
-    change = changes.override(made, PLACE, ("a",), 2)
+    change = override(made, PLACE, ("a",), 2)
     assert (change.before, change.after) == ({"b": 1}, {"b": 1, "a": 2})
 
 
@@ -102,7 +100,7 @@ def test_it_ends_where_others_write_all_the_time() -> None:
     answers = [answer for _ in range(200) for answer in (json(200, "{}", etag='"1"'), json(412, "{}"))]
     exchange, made = client(*answers)
     with pytest.raises(ConflictError, match="nothing was written"):
-        changes.override(made, PLACE, ("a",), 2)
+        override(made, PLACE, ("a",), 2)
     assert len(exchange.requests) < 200
 
 

@@ -75,7 +75,7 @@ tests:
           - exp_labels: {severity: critical, environment: "1"}
             exp_annotations:
               summary: The last run on environment 1 failed
-              description: "`configdb-sync runs last` shows why."
+              description: "`configdb-sync history list` names the run, and `history show ID` shows why."
       - eval_time: 2h
         alertname: ConfigDBSyncNodesFailed
         exp_alerts:

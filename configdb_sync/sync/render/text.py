@@ -189,8 +189,8 @@ def _listed(title: str, lines: Sequence[str]) -> Iterator[str]:
 def format_run(run: PastRun) -> str:
     """Return a run's line in the history."""
     return (
-        f"{run.identity[:12]}  {format_log_time(run.started)}  env {run.environment}  {_kind(run):<9}  {run.outcome:<11}"
-        f"  {_counts(run)}  {one_line(run.author, 40)}"
+        f"{run.identity[:12]}  {format_log_time(run.started)}  env {run.environment}  {_kind(run):<9}"
+        f"  {run.outcome:<11}  {_counts(run)}  {one_line(run.author, 40)}"
     )
 
 
@@ -198,8 +198,8 @@ def run_lines(run: PastRun, nodes: Sequence[RunNode], report: Mapping[str, Any] 
     """Yield the lines about one run: who and where, then its report, else the nodes that it was done with."""
     yield f"Run {run.identity}: {run.outcome}"
     yield (
-        f"  {_kind(run)} of environment {run.environment}, {one_line(run.place)}, begun {format_log_time(run.started)} by"
-        f" {one_line(run.author)} on {one_line(run.host)} (process {run.pid})"
+        f"  {_kind(run)} of environment {run.environment}, {one_line(run.place)},"
+        f" begun {format_log_time(run.started)} by {one_line(run.author)} on {one_line(run.host)} (process {run.pid})"
     )
     if run.digest:
         yield f"  plan digest {run.digest}"

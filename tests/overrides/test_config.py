@@ -1,0 +1,161 @@
+"""Raw documents beside rules (U16, U25)."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+
+from configdb_sync.api import Secret
+from configdb_sync.configdb.client import ConfigDBClient
+from configdb_sync.configdb.edits import NotOverriddenError
+from configdb_sync.errors import SettingsError, UnavailableError
+from configdb_sync.exits import Exit
+from configdb_sync.overrides.rules import DamagedRulesError, Rule
+from configdb_sync.overrides.states import State
+from configdb_sync.overrides.validation import TypeMismatchError
+from tests.support.cloud import Cloud
+
+sqlite_only = pytest.mark.parametrize("server", ["sqlite"])
+
+
+def test_raw_block_does_not_freeze_a_rule_and_names_it(cloud: Cloud) -> None:
+    cloud.env.overrides.set("nova.port", 2, all_nodes=True)
+    rule, raw = cloud.env.config.override({"nova.db_password": "raw"}, node="Server 2").statuses
+    assert isinstance(rule.override, Rule)
+    assert (rule.nodes["2"].state, raw.nodes["2"].state) == (State.BLOCKED, State.PENDING)
+    assert cloud.read_overrides(2) == {"nova": {"db_password": "raw", "port": 1}}
+    cloud.env.config.remove_override("nova.db_password", node=2)
+    assert cloud.read_overrides(2) == {"nova": {"db_password": "old", "port": 2}}
+
+
+@sqlite_only
+def test_raw_block_that_equals_a_rendered_one_outlives_the_rule(cloud: Cloud) -> None:
+    cloud.env.overrides.set("workers", 4, all_nodes=True)
+    cloud.env.config.override({"workers": 4}, node=2)
+    cloud.env.overrides.unset("workers", all_nodes=True)
+    cloud.sync()
+    assert cloud.read_key("workers") == [2, 4]
+
+
+@sqlite_only
+def test_writing_back_a_whole_document_freezes_no_rule(cloud: Cloud) -> None:
+    cloud.env.overrides.set("workers", 4, all_nodes=True)
+    cloud.env.config.override([(None, cloud.read_overrides(2) | {"extra": 1})], data_source="astute", node=2)
+    cloud.env.overrides.unset("workers", all_nodes=True)
+    assert cloud.read_overrides(2) == {"extra": 1}
+
+
+@sqlite_only
+def test_rm_override_keeps_rendered_blocks(cloud: Cloud) -> None:
+    cloud.env.overrides.set("workers", 4, all_nodes=True)
+    cloud.env.config.override({"nova.port": 2}, node=2)
+    with pytest.raises(NotOverriddenError, match="override unset"):
+        cloud.env.config.remove_override("workers", node=2)
+    cloud.env.config.remove_override(all_keys=True, data_source="astute", node=2)
+    assert cloud.read_overrides(2) == {"workers": 4}
+
+
+@sqlite_only
+def test_environment_level_override_reports_that_no_node_gets_it(cloud: Cloud) -> None:
+    output = cloud.cli("config", "override", "--set", "workers=4").out
+    assert "no effect on any node" in output
+    assert "configdb-sync sync" not in output
+
+
+@sqlite_only
+def test_leaf_in_override_node_keeps_the_complete_block(cloud: Cloud) -> None:
+    result = cloud.env.config.override({"nova.port": 2}, data_source="override/node", node=2)
+    assert result.statuses[0].has_effect
+    assert cloud.read_overrides(2, "override/node") == {"nova": {"db_password": "old", "port": 2}}
+    cloud.env.config.remove_override("nova.port", node=2)
+    assert cloud.read_overrides(2, "override/node") == {}
+
+
+@sqlite_only
+def test_setting_a_value_renders_the_rules_again(cloud: Cloud) -> None:
+    cloud.env.overrides.set("nova.port", 2, all_nodes=True)
+    cloud.env.config.set("astute", "nova.db_password", "new", level="nodes=node-2.example.com")
+    assert cloud.read_effective(2)["nova"] == {"db_password": "new", "port": 2}
+
+
+@sqlite_only
+def test_nested_value_starts_from_the_inherited_block(cloud: Cloud) -> None:
+    config = cloud.env.config
+    config.set("astute", "block", {"root": 1}, new_key=True)
+    config.set("astute", "block.own", 2, level="nodes=2", new_key=True)
+    assert config.get("astute", "block", level="nodes=2", kind="values") == {"root": 1, "own": 2}
+    config.override({"block.root": 9}, node=1)
+    config.remove_override("block.root", node=1)
+    assert cloud.read_overrides(1) == {}
+
+
+@sqlite_only
+def test_dry_run_and_refusals_write_nothing(cloud: Cloud) -> None:
+    cloud.product.changing()
+    (change,) = cloud.env.config.override({"workers": 4}, role="compute", dry_run=True).value_changes
+    assert (change.before, change.after, change.node_ids) == (2, 4, ["2"])
+    with pytest.raises(TypeMismatchError):
+        cloud.env.config.override({"workers": 4, "nova.port": "2"}, node=2)
+    with pytest.raises(SettingsError, match="twice"):
+        cloud.env.config.override({"nova": {}, "nova.port": 2}, node=2)
+    for command in (
+        "config override -t json -v {}",
+        "config set -t json -v {}",
+        "config rm-override --all-keys",
+        "history undo --to 0",
+    ):
+        result = cloud.cli(*command.split(), "-r", "records")
+        assert result.code == Exit.USAGE
+        assert "holds the override rules" in result.err
+    assert cloud.product.changing() == []
+
+
+@sqlite_only
+def test_raw_change_does_not_replace_lost_rules(cloud: Cloud) -> None:
+    cloud.env.overrides.set("workers", 4, node=1)
+    cloud.put_overrides(None, "records", {})
+    with pytest.raises(DamagedRulesError):
+        cloud.env.config.override({"nova.port": 2}, node=2)
+    assert cloud.read_overrides(None, "records") == cloud.read_overrides(2) == {}
+    assert [type(error) for error in cloud.env.history.list().errors] == [DamagedRulesError]
+
+
+@sqlite_only
+def test_partial_write_is_recorded_and_can_be_undone(cloud: Cloud) -> None:
+    put = ConfigDBClient.put_overrides
+
+    def fail_for_node_2(client: ConfigDBClient, env: int, levels: Any, *args: Any, **kwargs: Any) -> None:
+        if levels == (("nodes", "2"),):
+            raise UnavailableError("down")
+        put(client, env, levels, *args, **kwargs)
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(ConfigDBClient, "put_overrides", fail_for_node_2)
+        with pytest.raises(UnavailableError):
+            cloud.env.config.override({"workers": 4}, node=[1, 2])
+    assert cloud.read_overrides(1) == {"workers": 4}
+    cloud.env.history.undo()
+    assert cloud.read_overrides(1) == {}
+
+
+@sqlite_only
+def test_sensitive_values_are_masked(cloud: Cloud) -> None:
+    values = {"nova.port": Secret(987654321), "pins": Secret(["CANARY"])}
+    cloud.env.overrides.set_many(values, node=2, new_key=True)
+    cloud.sync()
+    for command in (
+        "config get -r records",
+        "config get -r records --show-lookup",
+        "config get -r records --level nodes=2",
+        "config get -k nova",
+        "diff -r astute --level nodes=2",
+        "history show 1",
+        "history show 1 -f json",
+        "history undo last",
+        "history show 1 -r astute --level nodes=2",
+    ):
+        result = cloud.cli(*command.split())
+        assert "<masked" in result.out, (command, result.err)
+        assert "CANARY" not in result.out + result.err
+        assert "987654321" not in result.out + result.err

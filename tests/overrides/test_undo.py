@@ -1,0 +1,139 @@
+"""One log of runs and changes, and undo (U17)."""
+
+from __future__ import annotations
+
+from dataclasses import asdict
+
+import pytest
+
+from configdb_sync.errors import SettingsError
+from configdb_sync.exits import Exit
+from configdb_sync.history.undo import NoSuchEntryError, UndoConflictError
+from tests.support.cloud import Cloud
+
+sqlite_only = pytest.mark.parametrize("server", ["sqlite"])
+
+
+def test_undo_restores_reason_author_and_expiry(cloud: Cloud) -> None:
+    (original,) = cloud.env.overrides.set("workers", 4, node=2, duration="8h", reason="ticket 1").statuses
+    cloud.sync()
+    cloud.clock.sleep(3600)
+    cloud.env.overrides.unset("workers", node=2)
+    cloud.sync()
+    assert cloud.cli("history", "undo", "last").code == Exit.OK
+    cloud.sync()
+    (restored,) = cloud.env.overrides.list()
+    assert asdict(restored.override) == asdict(original.override)
+    assert cloud.read_key("workers") == [2, 4]
+    cloud.clock.sleep(7 * 3600)
+    cloud.sync()
+    assert cloud.read_key("workers") == [2, 2]
+
+
+def test_undo_of_a_raw_change_reverses_only_its_keys(cloud: Cloud) -> None:
+    cloud.put_overrides(1, "astute", {"workers": 3})
+    cloud.env.config.override({"workers": 4}, node=[1, 2])
+    cloud.env.config.override({"extra": "LARGE"}, data_source="astute", node=2, new_key=True)
+    assert "LARGE" not in str(cloud.read_overrides(None, "records"))
+    cloud.env.history.undo(1)
+    assert [cloud.read_overrides(1), cloud.read_overrides(2)] == [{"workers": 3}, {"extra": "LARGE"}]
+    with pytest.raises(UndoConflictError, match="by change 3"):
+        cloud.env.history.undo(1)
+    cloud.env.history.undo()
+    assert cloud.read_overrides(1) == {"workers": 4}
+
+
+def test_undo_of_an_adoption_and_of_that_undo(cloud: Cloud) -> None:
+    cloud.put_overrides(2, "astute", {"workers": 4})
+    cloud.put_overrides(None, "astute", {"extra": 1})
+    raw = [status.override for status in cloud.env.overrides.list()]
+    cloud.env.overrides.adopt()
+    rules = [status.override for status in cloud.env.overrides.list()]
+    assert rules != raw
+    for expected in (raw, rules):
+        cloud.env.history.undo()
+        assert [status.override for status in cloud.env.overrides.list()] == expected
+        assert cloud.read_effective(2)["workers"] == 4
+
+
+def test_restoring_a_version_does_not_resurrect_a_rendered_block(cloud: Cloud) -> None:
+    cloud.add_master().env.overrides.set("workers", 4, node=2, reason="why")
+    cloud.env.config.override({"extra": 1}, data_source="astute", node=2, new_key=True)
+    cloud.env.overrides.unset("workers", node=2, reason="why")
+    cloud.env.config.remove_override("extra", node=2)
+    cloud.env.overrides.set("nova.port", 2, node=2)
+    document = cloud.env.history.document("astute", level="nodes=2")
+    with pytest.raises(SettingsError, match="rules manage"):
+        document.undo()
+    assert "workers is not restored" in document.restore(2).notes[0]
+    assert cloud.read_overrides(2) == {"extra": 1, "nova": {"db_password": "old", "port": 2}}
+
+
+@sqlite_only
+def test_undo_names_the_later_change_of_a_rule(cloud: Cloud) -> None:
+    for key, value in (("workers", 4), ("workers", 5), ("nova.port", 2)):
+        cloud.env.overrides.set(key, value, all_nodes=True)
+    cloud.product.changing()
+    with pytest.raises(UndoConflictError, match="by change 2"):
+        cloud.env.history.undo(1)
+    assert cloud.env.history.undo(2, dry_run=True).value_changes[0].after == 4
+    assert cloud.product.changing() == []
+    cloud.env.history.undo(2)
+    cloud.env.history.undo(1)
+    assert [status.key for status in cloud.env.overrides.list()] == [("nova", "port")]
+
+
+@sqlite_only
+def test_undo_keeps_what_another_tool_wrote_since(cloud: Cloud) -> None:
+    cloud.env.config.override({"workers": 4}, node=[1, 2])
+    cloud.put_overrides(2, "astute", {"workers": 5})
+    cloud.product.changing()
+    with pytest.raises(UndoConflictError, match="another tool"):
+        cloud.env.history.undo()
+    with pytest.raises(UndoConflictError, match="by version 2"):
+        cloud.env.history.document("astute", level="nodes=2").undo(1)
+    assert cloud.product.changing() == []
+
+
+@pytest.mark.parametrize("server", ["tuning-box"])
+def test_undo_is_refused_without_the_earlier_value(cloud: Cloud) -> None:
+    cloud.put_overrides(2, "astute", {"workers": 3})
+    cloud.env.config.override({"workers": 4}, node=2)
+    with pytest.raises(NoSuchEntryError, match="no longer kept"):
+        cloud.add_master().env.history.undo()
+    assert cloud.read_overrides(2) == {"workers": 4}
+
+
+@sqlite_only
+def test_undo_says_that_a_restored_rule_has_expired(cloud: Cloud) -> None:
+    cloud.env.overrides.set("workers", 4, node=2, duration="1h")
+    cloud.env.overrides.unset("workers", node=2)
+    cloud.clock.sleep(7200)
+    assert "expired" in cloud.cli("history", "undo", "last").out
+    assert cloud.read_overrides(2) == {}
+
+
+@sqlite_only
+def test_log_has_one_entry_per_command(cloud: Cloud) -> None:
+    for command in ("override set workers=4 nova.port=2 --all", "sync", "config override --node 1,2 --set workers=5"):
+        cloud.clock.sleep(3600)
+        assert cloud.cli(*command.split()).code == Exit.OK
+    entries = cloud.cli("history", "list", "-f", "json").json["entries"]
+    assert [entry["kind"] for entry in entries] == ["config override", "sync", "set", "sync"]
+    for option in (("--since", "90m"), ("--limit", 2)):
+        assert cloud.cli("history", "list", *option, "-f", "json").json["entries"] == entries[:2]
+    blocks = cloud.cli("history", "show", "last", "-f", "json").json["blocks"]
+    assert [block["changes"][0]["after"] for block in blocks] == ["5", "5"]
+    refused = cloud.cli("history", "undo", entries[1]["id"])
+    assert refused.code == Exit.USAGE
+    assert "a run cannot be undone" in refused.err
+
+
+@sqlite_only
+def test_runs_need_neither_configdb_nor_an_environment(cloud: Cloud) -> None:
+    options = ("--configdb", "http://127.0.0.1:9", "-f", "json")
+    listing = cloud.product("history", "list", *options)
+    (run,) = listing.json["entries"]
+    assert listing.err.count("changes are missing") == 1
+    for entry_id in (run["id"][:12], "last"):
+        assert cloud.product("history", "show", entry_id, *options).json["id"] == run["id"]
