@@ -96,13 +96,6 @@ def beneath(client: ConfigDBClient, place: DocumentAddress) -> dict[str, Json]:
     return {**above(client, place), **read(client, place, VALUES)}
 
 
-def write(
-    client: ConfigDBClient, place: DocumentAddress, kind: str, document: dict[str, Json], *, reason: str | None = None
-) -> DocumentEdit:
-    """Write a whole document; ``reason`` is for the history, where the user gave no comment."""
-    return rewrite(client, place, lambda _: document, kind=kind, reason=reason)
-
-
 def rewrite(
     client: ConfigDBClient,
     place: DocumentAddress,

@@ -353,12 +353,6 @@ class ConfigDBClient:
         path = f"{api_paths.document_path(env, levels, definition, kind)}?version={number}"
         return self._connection.get(path, model.document)
 
-    def revert(self, env: int, levels: LevelPath, definition: int, kind: str, number: int) -> None:
-        """Make a document what it was in one version; ``MissingError`` if that isn't kept. May be repeated."""
-        self._connection.require_versions()
-        path = f"{api_paths.document_path(env, levels, definition, kind)}/history/{number}/revert"
-        self._connection.call(ApiCall("POST", path, b"{}", repeatable=True))
-
     def overrides_of(self, env: int) -> list[OverrideNote]:
         """Return the level, author and time of every non-empty override document of an environment."""
         self._connection.require_versions()

@@ -5,14 +5,13 @@ from __future__ import annotations
 import json
 import math
 import re
-from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Hashable, Iterator, Mapping
 from typing import Any
 
 import yaml
 
 from configdb_sync import jsonvalues
 from configdb_sync.errors import SettingsError
-from configdb_sync.hiera.keys import format_key
 from configdb_sync.jsonvalues import Json, is_unicode
 
 FORMATS = ("plain", "json", "yaml")
@@ -169,12 +168,6 @@ def lookup_text(found: Mapping[str, tuple[Json, str]], form: str) -> str:
     if form != "plain":
         return text({key: list(pair) for key, pair in found.items()}, form)
     return "\n".join(f"{level}\t{key}\t{_line(value)}" for key, (value, level) in found.items())
-
-
-def shown_path(path: Sequence[str]) -> str:
-    """Return a path fit for a terminal, readable by ``edits.parse_key`` where it is printable."""
-    shown = format_key(path)
-    return "".join(character if character.isprintable() else "?" for character in shown)
 
 
 def leaves(value: Json, path: tuple[str, ...] = ()) -> Iterator[tuple[tuple[str, ...], Json]]:

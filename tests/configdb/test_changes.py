@@ -13,13 +13,7 @@ from configdb_sync.configdb.connect import open_client
 from configdb_sync.configdb.model import OVERRIDES, DocumentAddress, DocumentEdit
 from configdb_sync.errors import ConflictError, ConnectionLostError, SettingsError
 from configdb_sync.http.session import RetryPolicy
-from configdb_sync.names import LevelPath
 from tests.configdb.support import NODE, FakeExchange, json, timing
-
-
-def find(client: ConfigDBClient, env: int, levels: LevelPath, data_source: str) -> DocumentAddress:
-    environment = changes.existing(client, env)
-    return changes.find_in(client, environment, client.definitions(environment), levels, data_source)
 
 
 def override(client: ConfigDBClient, address: DocumentAddress, key: tuple[str, ...], value: int) -> DocumentEdit:
@@ -33,17 +27,17 @@ def place(embedded: ConfigDBClient) -> DocumentAddress:
     environment = embedded.create_environment(5, [component.id], ["cluster", "nodes"])
     number = embedded.definitions(environment)["globals"].id
     embedded.put_values(5, (), number, {"block": {"root": 1}, "other": 0})
-    return find(embedded, 5, (("nodes", "46"), ("cluster", "c")), "globals")
+    return changes.find(embedded, 5, (("nodes", "46"), ("cluster", "c")), "globals")
 
 
 def test_levels_are_put_in_their_order(embedded: ConfigDBClient, place: DocumentAddress) -> None:
     assert place.levels == (("cluster", "c"), ("nodes", "46"))
     assert place.innermost
     assert place.level_text == "/cluster/c/nodes/46/"
-    assert not find(embedded, 5, (("cluster", "c"),), "globals").innermost
-    assert not find(embedded, 5, (), "globals").innermost
+    assert not changes.find(embedded, 5, (("cluster", "c"),), "globals").innermost
+    assert not changes.find(embedded, 5, (), "globals").innermost
     with pytest.raises(SettingsError, match="no level path nodes"):
-        find(embedded, 5, NODE, "globals")
+        changes.find(embedded, 5, NODE, "globals")
 
 
 def test_twenty_writers_of_one_document_lose_nothing(embedded: ConfigDBClient, place: DocumentAddress) -> None:

@@ -30,7 +30,7 @@ def seen(values: dict[str, Any], overrides: dict[str, Any]) -> dict[str, Any]:
     return level_merge.effective([(values, overrides)])
 
 
-@given(PATHS)
+@given(PATHS.filter(all))  # Puppet's syntax cannot express an empty segment.
 def test_a_path_is_read_as_it_is_shown(path: tuple[str, ...]) -> None:
     assert parse_key(format_key(path)) == path
 
@@ -47,13 +47,13 @@ def test_a_key_is_read_or_refused(text: str) -> None:
 
 @pytest.mark.parametrize(
     ("text", "path"),
-    [("a", ("a",)), ("a.b.0", ("a", "b", "0")), ('["DEFAULT/x", "a.b"]', ("DEFAULT/x", "a.b")), ('[""]', ("",))],
+    [("a", ("a",)), ("a.b.0", ("a", "b", "0")), ('DEFAULT/x."a.b"', ("DEFAULT/x", "a.b"))],
 )
 def test_keys(text: str, path: tuple[str, ...]) -> None:
     assert parse_key(text) == path
 
 
-@pytest.mark.parametrize("text", ["", ".", "a.", "a..b", "[", "[]", "[1]", '["a", null]', "[" * 5000])
+@pytest.mark.parametrize("text", ["", ".", "a.", "a..b", '"', '""', '["a", null]', "a." * 5000 + "a"])
 def test_keys_that_are_none(text: str) -> None:
     with pytest.raises(SettingsError, match="key"):
         parse_key(text)
