@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from configdb_sync.cli import completion
+from configdb_sync.cli.assignments import parse_argument, refuse_secrets
 from configdb_sync.cli.help import CommandGroup
 from configdb_sync.cli.options import (
     CONNECTION,
@@ -26,7 +27,7 @@ from configdb_sync.configdb import typed
 from configdb_sync.errors import SettingsError
 from configdb_sync.exits import Exit
 from configdb_sync.hiera.keys import KeyPath, format_key
-from configdb_sync.inventory.keys import parse_assignment, parse_key
+from configdb_sync.inventory.keys import parse_key
 from configdb_sync.jsonvalues import Json
 from configdb_sync.masking import is_secret_path
 from configdb_sync.names import format_names, one_line, place_of
@@ -36,6 +37,7 @@ if TYPE_CHECKING:
     from configdb_sync.overrides.raw_documents import RawResult
     from configdb_sync.queries.key_places import PlacedKey
 
+_USE_FILE_HINT = "give it with --value-file FILE, or --value-file - for standard input"
 _MAX_VALUE_LENGTH = 60
 _KEY_HELP = 'A key: a.b, or a."b.c" if a segment contains a dot.'
 
@@ -168,7 +170,7 @@ def override(
     It replaces a whole top-level key, which then follows neither Fuel nor the rules. A node's own value beats an
     override at an outer level. To change only the key that you name, use `configdb-sync override set`.
     """
-    values: list[tuple[str | KeyPath | None, Json]] = [_parse_assignment(text) for text in assignments]
+    values: list[tuple[str | KeyPath | None, Json]] = [parse_argument(text, _USE_FILE_HINT) for text in assignments]
     if not assignments or any(option is not None for option in (key, value, value_file, type_name)):
         values.insert(0, (key, _read_value(key, value, value_file, type_name)))
     result = env.config.override(values, **options)
@@ -211,25 +213,8 @@ def _read_value(key: str | None, text: str | None, file: Path | None, type_name:
     path = () if key is None else parse_key(key)
     subject = "--value" if not path or is_secret_path(path) else f"--value {one_line(repr(text), _MAX_VALUE_LENGTH)}"
     value = typed.parse(text, type_name, subject)
-    _refuse_secrets(path, value)
+    refuse_secrets(path, value, _USE_FILE_HINT)
     return value
-
-
-def _parse_assignment(assignment: str) -> tuple[KeyPath, Json]:
-    from configdb_sync.overrides.validation import Untyped, unwrap_value
-
-    key, text = parse_assignment(assignment)
-    _refuse_secrets(key, unwrap_value(key, Untyped(text))[0])
-    return key, Untyped(text)
-
-
-def _refuse_secrets(key: KeyPath, value: Json) -> None:
-    for path, leaf in typed.leaves(value, key):
-        if is_secret_path(path) and leaf is not None and not isinstance(leaf, bool):
-            raise SettingsError(
-                f"{format_key(path)} is a secret, and other users can see a command line",
-                way_out="give it with --value-file FILE, or --value-file - for standard input",
-            )
 
 
 def _show_matches(environment_id: int, key: KeyPath, matches: Sequence[PlacedKey], form: str) -> None:

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from configdb_sync.cli import completion
+from configdb_sync.cli.assignments import parse_argument
 from configdb_sync.cli.help import CommandGroup
 from configdb_sync.cli.listing import ListOutput, list_options
 from configdb_sync.cli.options import (
@@ -36,16 +37,15 @@ from configdb_sync.cli.override_options import (
 )
 from configdb_sync.errors import SettingsError
 from configdb_sync.exits import Exit
-from configdb_sync.hiera.keys import KeyPath, format_key
+from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.inventory.keys import parse_assignment
 from configdb_sync.jsonvalues import ABSENT
-from configdb_sync.masking import is_secret_path
 
 if TYPE_CHECKING:
     from configdb_sync.api import Environment, Secret
     from configdb_sync.overrides.results import ChangeResult
-    from configdb_sync.overrides.validation import Untyped
 
+_USE_FILE_HINT = "use --from-file KEY=FILE, or --from-file KEY=- for standard input"
 _SYNC_SETTINGS = ("writable", "parallel", "unsafe_share", "time_limit", "keep_runs", *NAILGUN, *BUS)
 
 
@@ -115,24 +115,9 @@ def set_overrides(
     A value takes the type of the one it replaces. Write lists and mappings in YAML, such as [a, b]. Give secrets with
     --from-file.
     """
-    values = [*map(_parse_value, assignments), *_read_secrets(files), *((key, ABSENT) for key in removals)]
+    arguments = [parse_argument(text, _USE_FILE_HINT) for text in assignments]
+    values = [*arguments, *_read_secrets(files), *((key, ABSENT) for key in removals)]
     return env.overrides.set_many(values, **options)
-
-
-def _parse_value(assignment: str) -> tuple[KeyPath, Untyped]:
-    """Parse ``KEY=VALUE``. Raises ``SettingsError``, also if the value holds a secret (Y20)."""
-    from configdb_sync.configdb import typed
-    from configdb_sync.overrides.validation import Untyped, unwrap_value
-
-    key, text = parse_assignment(assignment)
-    value, _ = unwrap_value(key, Untyped(text))
-    for path, leaf in typed.leaves(value, key):
-        if is_secret_path(path) and not isinstance(leaf, bool | None):
-            raise SettingsError(
-                f"{format_key(path)} is a secret, and other users can see a command line",
-                way_out="use --from-file KEY=FILE, or --from-file KEY=- for standard input",
-            )
-    return key, Untyped(text)
 
 
 def _read_secrets(assignments: Sequence[str]) -> list[tuple[KeyPath, Secret]]:

@@ -70,7 +70,7 @@ def test_types_removals_and_new_keys(cloud: Cloud) -> None:
     [
         ("set workers=4", "--all"),
         ("set workers=4 --all --node 1", "scope"),
-        ("set workers=4 --node ''", "empty"),
+        ("set workers=4 --node ''", "--node"),
         ("set workers=4 --node 1,9", "--new-node"),
         ("set --all", "no key"),
         ("set workers --all", "KEY=VALUE"),
