@@ -208,7 +208,9 @@ def _read_base(documents: RawDocuments, address: DocumentAddress, key: KeyPath) 
     if key[0] not in base and address.innermost:
         # A partial mapping must not hide the complete one of another data source.
         for data in documents.manager.read_nodes(documents.find_nodes([address.levels]), key[:1]):
-            block = find_base_block(data, get_blocks(data.merge({}), key[0]), address.data_source)
+            blocks = get_blocks(data.merge({}), key[0])
+            blocks.pop(address.data_source, None)
+            block = find_base_block(data, blocks, address.data_source)
             if block is not ABSENT:
                 return {key[0]: block}
     return base
