@@ -37,14 +37,13 @@ def good(product: Product, *arguments: object) -> str:
 def test_after_the_move_nothing_is_sent_and_no_override_is_lost(
     product: Product, other: Product, tmp_path: Path
 ) -> None:
-    """U18: an override that a node has, and an order for all nodes, those that come later among them."""
+    """U18: a raw override of one node, and a rule for all nodes, including those that are added later."""
     trees = make_trees(tmp_path / "trees", "1", "2", "3")
     run = ("sync", "--env", 5, "--from", trees)
     start = contents(trees)
     good(product, *run)
-    good(product, "override", *MEANT, *PLACE, "nova.debug", "--value", "true", "--type", "bool")
-    everywhere = ("--env", 5, "-r", "globals", "--key", "use_syslog", "--all-nodes")
-    good(product, "override", *MEANT, *everywhere, "--value", "false", "--type", "bool")
+    good(product, "config", "override", *MEANT, *PLACE, "nova.debug", "--value", "true", "--type", "bool")
+    good(product, "override", "set", "use_syslog=false", "--env", 5, "--all", "--reason", "ticket 4711")
     good(product, *run)
     good(product, "tenants", "create", "blue")
     archive = tmp_path / "a.tgz"
@@ -55,20 +54,20 @@ def test_after_the_move_nothing_is_sent_and_no_override_is_lost(
 
     good(other, "restore", archive)
     other.changing()
-    for command in ("overrides", "history", "runs"):
-        more = ("--env", 5, *(PLACE[2:6] if command == "history" else ()))
-        assert good(other, command, *more) == good(product, command, *more)
+    for command in (("override", "list"), ("history", "list"), ("diff", *PLACE[2:6])):
+        assert good(other, *command, "--env", 5) == good(product, *command, "--env", 5)
+    assert "ticket 4711" in good(other, "override", "list", "--env", 5)
     assert "blue" in good(other, "tenants", "list")
     assert "0 documents uploaded, 0 files written" in good(other, *run, "--stage", "main")
     assert other.changing() == []
     assert contents(trees) == settled
-    # A node that comes later gets the order for all; taken away, everything is byte for byte as it was.
+    # A node that comes later gets the rule too; taken away, everything is byte for byte as it was.
     make_trees(tmp_path / "late", "4")
     (tmp_path / "late/node-4").rename(trees / "node-4")
     good(other, *run)
     assert b"use_syslog: false" in (trees / "node-4/etc/hiera/globals.yaml").read_bytes()
-    good(other, "rm-override", *everywhere)
-    good(other, "rm-override", *PLACE, "nova.debug")
+    good(other, "override", "unset", "use_syslog", "--env", 5, "--all")
+    good(other, "config", "rm-override", *PLACE, "nova.debug")
     good(other, *run)
     assert {path: facts for path, facts in contents(trees).items() if "node-4" not in path} == start
 
@@ -80,14 +79,15 @@ def test_a_backup_in_the_middle_of_a_run(product: Product, other: Product, tmp_p
     run = ("sync", "--env", 5, "--from", trees)
     if point not in {"run-begun", "after-upload"}:
         good(product, *run)
-        good(product, "override", *MEANT, *PLACE, "nova.debug", "--value", "true", "--type", "bool")
+        good(product, "config", "override", *MEANT, *PLACE, "nova.debug", "--value", "true", "--type", "bool")
+        good(product, "override", "set", "use_syslog=false", "--env", 5, "--all")
     killed = processes.run(product.state, *run, **{VARIABLE: f"{point}:1"})
     assert killed.returncode == -signal.SIGKILL, killed.stderr
     good(product, "backup", tmp_path / "a.tgz")
     good(product, *run)
     good(other, "restore", tmp_path / "a.tgz")
     good(other, *run)
-    assert good(other, "overrides", "--env", 5) == good(product, "overrides", "--env", 5)
+    assert good(other, "override", "list", "--env", 5) == good(product, "override", "list", "--env", 5)
     other.changing()
     good(other, *run)
     assert other.changing() == []
@@ -122,9 +122,9 @@ def test_what_was_overridden_after_the_backup_is_never_taken_for_the_nodes_own(
     file = trees / "node-2/etc/fuel/cluster/5/astute.yaml"
     start = yaml.safe_load(file.read_text())
     good(product, "backup", tmp_path / "a.tgz")
-    good(product, "override", *MEANT, *PLACE, "nova.debug", "--value", "true", "--type", "bool")
+    good(product, "config", "override", *MEANT, *PLACE, "nova.debug", "--value", "true", "--type", "bool")
     extra = ("--env", 5, "-r", "override/common", "--level", "nodes=1", "--key", "x")
-    good(product, "override", *MEANT, *extra, "--value", "1", "--type", "int")
+    good(product, "config", "override", *MEANT, *extra, "--value", "1", "--type", "int")
     good(product, *run)
     good(other, "restore", tmp_path / "a.tgz")
     for _ in range(2):
@@ -132,11 +132,32 @@ def test_what_was_overridden_after_the_backup_is_never_taken_for_the_nodes_own(
         assert done.code == Exit.PARTIAL
         assert "'nova'" in done.out
         assert "'x'" in done.out
-        assert good(other, "get", *PLACE, "nova.debug") == "false\n"
+        assert good(other, "config", "get", *PLACE, "nova.debug") == "false\n"
     # What ConfigDB has is what the nodes get when a person says so.
     done = other(*run, "--accept-configdb", "--node", 2)
     assert done.code == Exit.OK, done.out
     assert yaml.safe_load(file.read_text()) == start
+
+
+def test_a_rule_set_after_the_backup_does_not_become_the_nodes_value(
+    product: Product, other: Product, tmp_path: Path
+) -> None:
+    """U18: the restored state has the older rule, while the node's file has both."""
+    trees = make_trees(tmp_path / "trees", "2")
+    sync = ("sync", "--env", 5, "--from", trees)
+    good(product, *sync)
+    good(product, "override", "set", "use_syslog=false", "--env", 5, "--all")
+    good(product, *sync)
+    good(product, "backup", tmp_path / "a.tgz")
+    good(product, "override", "set", "nova.debug=true", "--env", 5, "--all")
+    good(product, *sync)
+
+    good(other, "restore", tmp_path / "a.tgz")
+    assert other(*sync).code == Exit.PARTIAL
+    assert good(other, "config", "get", *PLACE, "nova.debug") == "false\n"
+    good(other, *sync, "--accept-configdb")
+    assert yaml.safe_load((trees / "node-2/etc/fuel/cluster/5/astute.yaml").read_text())["nova"]["debug"] is False
+    assert yaml.safe_load((trees / "node-2/etc/hiera/globals.yaml").read_text())["use_syslog"] is False
 
 
 def test_a_node_that_changed_nothing_since_is_trusted_again(product: Product, other: Product, tmp_path: Path) -> None:
@@ -155,17 +176,17 @@ def test_a_state_that_is_not_empty_is_left_alone(product: Product, tmp_path: Pat
     trees = make_trees(tmp_path / "trees", "1", "2")
     good(product, "sync", "--env", 5, "--from", trees)
     good(product, "backup", tmp_path / "a.tgz")
-    good(product, "override", *MEANT, *PLACE, "nova.debug", "--value", "true", "--type", "bool")
+    good(product, "config", "override", *MEANT, *PLACE, "nova.debug", "--value", "true", "--type", "bool")
     refused = product("restore", tmp_path / "a.tgz")
     assert refused.code == Exit.USAGE
     assert "--replace" in refused.err
-    assert "nova" in good(product, "overrides", "--env", 5)
+    assert "nova" in good(product, "override", "list", "--env", 5)
     # Nor is it touched while a run is at work on it.
     with run_lock(product.state, 5, 0, SystemClock()):
         assert product("restore", "--replace", tmp_path / "a.tgz", "--wait", 0).code == Exit.BUSY
-    assert "nova" in good(product, "overrides", "--env", 5)
+    assert "nova" in good(product, "override", "list", "--env", 5)
     good(product, "restore", "--replace", tmp_path / "a.tgz")
-    assert "nova" not in good(product, "overrides", "--env", 5)
+    assert "nova" not in good(product, "override", "list", "--env", 5)
     assert {path.stat().st_mode & 0o777 for path in product.state.iterdir()} == {0o600}
     assert product("backup", tmp_path / "a.tgz").code == Exit.USAGE
 
@@ -198,7 +219,7 @@ def test_nothing_to_back_up(product: Product, tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("server", ["db.example.com", "one.example.com:5432,two.example.com:5432"])
 def test_what_postgresql_holds_is_said_and_never_its_password(product: Product, tmp_path: Path, server: str) -> None:
-    good(product, "runs")
+    good(product, "history", "list")
     url = f"postgresql://lcm:CANARY@{server}/configdb"
     done = good(product, "backup", tmp_path / "a.tgz", "--configdb-database", url)
     assert f"postgresql://{server}/configdb" in done

@@ -21,8 +21,8 @@ def other(tmp_path: Path) -> Run:
 
 @pytest.fixture
 def dumped(run: Run, tmp_path: Path) -> Path:
-    run("override", "-k", "debug", "-t", "int", "-v", "1")
-    run("set", "--new-node", "-k", "é/☃", "-t", "null", node="node 47", source="override/plugins")
+    run("config override", "-k", "debug", "-t", "int", "-v", "1")
+    run("config set", "--new-node", "-k", "é/☃", "-t", "null", node="node 47", source="override/plugins")
     result = run.bare("dump", "--env", "7", str(tmp_path / "dump"))
     assert result.stdout == f"environment 7: 3 documents are in {tmp_path / 'dump'}.\n"
     return tmp_path / "dump"
@@ -30,7 +30,7 @@ def dumped(run: Run, tmp_path: Path) -> Path:
 
 def contents(run: Run, env: str = "7") -> list[str]:
     return [
-        run.bare("get", "--env", env, "-r", source, *level, *kind).stdout
+        run.bare("config get", "--env", env, "-r", source, *level, *kind).stdout
         for source in ("globals", "override/plugins")
         for level in ([], ["--level", "nodes=46"], ["--level", "nodes=node 47"])
         for kind in ([], ["--values"], ["--overrides"])
@@ -57,8 +57,8 @@ def test_a_dump_is_for_its_owner_alone(dumped: Path) -> None:
 
 def test_what_is_there_and_differs_is_replaced_only_when_asked(run: Run, other: Run, dumped: Path) -> None:
     other.bare("load", str(dumped))
-    other("override", "-k", "debug", "-t", "int", "-v", "2")
-    other("set", "-k", "debug", "-t", "int", "-v", "3")
+    other("config override", "-k", "debug", "-t", "int", "-v", "2")
+    other("config set", "-k", "debug", "-t", "int", "-v", "3")
     before = contents(other)
     with pytest.raises(ConflictError, match=r"globals at /nodes/46/ .* has other values already; nothing was written"):
         other.bare("load", str(dumped))
@@ -70,7 +70,7 @@ def test_what_is_there_and_differs_is_replaced_only_when_asked(run: Run, other: 
 def test_another_number(run: Run, dumped: Path) -> None:
     run.bare("load", "--env", "8", str(dumped))
     assert contents(run, "8") == contents(run, "7")
-    run("set", "-k", "debug", "-t", "int", "-v", "3")
+    run("config set", "-k", "debug", "-t", "int", "-v", "3")
     assert contents(run, "8") != contents(run, "7")
 
 

@@ -102,16 +102,22 @@ def test_a_mistake_has_its_code(cloud: Product, name: str) -> None:
 
 
 NOT_THERE = [
-    *[("get", "--env", "5", "-r", "none"), ("override", *MEANT, "--env", "5", "-r", "none", "-k", "a", "-t", "null")],
-    *[("history", "--env", "5", "-r", "none"), ("get", "--env", "5", "-r", "globals", "-k", "none")],
     *[
-        ("rm-override", "--env", "5", "-r", "globals", "-k", "none"),
-        ("del", "--env", "5", "-r", "globals", "-k", "none"),
+        ("config", "get", "--env", "5", "-r", "none"),
+        ("config", "override", *MEANT, "--env", "5", "-r", "none", "-k", "a", "-t", "null"),
+    ],
+    *[("history", "--env", "5", "-r", "none"), ("config", "get", "--env", "5", "-r", "globals", "-k", "none")],
+    *[
+        ("config", "rm-override", "--env", "5", "-r", "globals", "-k", "none"),
+        ("config", "del", "--env", "5", "-r", "globals", "-k", "none"),
     ],
     *[("lookup", "none", "--env", "5", "--node", "1"), ("lookup", "debug", "--env", "5", "--node", "none")],
     *[("compare", "--env", "5", "--key", "none"), ("compare", "--env", "5", "--node", "1,none")],
-    *[("find", "debug", "--env", "5", "--node", "none"), ("get", "--env", "5", "-r", "globals", "--level", "none=1")],
-    *[("revert", "--env", "5", *DOCUMENT, "--to", "77"), ("runs", "none"), ("status", "--env", "77")],
+    *[
+        ("find", "debug", "--env", "5", "--node", "none"),
+        ("config", "get", "--env", "5", "-r", "globals", "--level", "none=1"),
+    ],
+    *[("revert", "--env", "5", *DOCUMENT, "--to", "77"), ("history", "show", "none"), ("status", "--env", "77")],
     *[("tenants", "show", "none"), ("tenants", "delete", "none"), ("tenants", "show", "admin", "--env", "77")],
 ]
 

@@ -81,17 +81,17 @@ def story(product: Product, trees: Path) -> dict[str, tuple[object, ...]]:
     run = ("sync", "--env", 5, "--from", trees)
     start = contents(trees)
     good(product, *run)
-    good(product, "override", *MEANT, *OVERRIDE, "--type", "str", "--value-file", "-", stdin=CANARY)
+    good(product, "config", "override", *MEANT, *OVERRIDE, "--type", "str", "--value-file", "-", stdin=CANARY)
     assert product("watch", "--env", 5, "--from", trees).code == Exit.DRIFT
     good(product, *run)
     assert CANARY.encode() in b"".join(path.read_bytes() for path in trees.rglob("*.yaml"))
-    assert good(product, "get", *OVERRIDE).strip() == CANARY
-    good(product, "rm-override", *OVERRIDE)
+    assert good(product, "config", "get", *OVERRIDE).strip() == CANARY
+    good(product, "config", "rm-override", *OVERRIDE)
     good(product, *run)
     assert contents(trees) == start
     assert "0 documents uploaded, 0 files written" in good(product, *run, "--stage", "main")
-    good(product, "history", *OVERRIDE[:-2])
-    good(product, "runs", "--env", 5)
+    good(product, "diff", *OVERRIDE[:-2])
+    good(product, "history", "list", "--env", 5)
     return start
 
 
@@ -107,18 +107,44 @@ def test_the_whole_story_with_keys_leaves_nothing_in_clear(sealed: Product, tree
     assert "configdb-sync.sqlite (encrypted)" in good(sealed, "doctor")
 
 
+@pytest.mark.parametrize("plain", [False, True], ids=["embedded", "without-versions"])
+@pytest.mark.parametrize("convert", [False, True], ids=["encrypted-from-the-start", "converted"])
+def test_rules_and_their_history_are_encrypted(
+    product: Product, keys: Path, trees: Path, monkeypatch: pytest.MonkeyPatch, *, plain: bool, convert: bool
+) -> None:
+    product.plain = plain
+    keyring.make(keys)
+    if not convert:
+        monkeypatch.setenv("CONFIGDB_SYNC_KEY_FILE", str(keys))
+    sync = ("sync", "--env", 5, "--from", trees)
+    good(product, *sync)
+    good(product, "override", "set", "--from-file", "motd=-", "--new-key", "--env", 5, "--all", stdin=CANARY)
+    good(product, *sync)
+    good(product, "override", "unset", "motd", "--env", 5, "--all")
+    if convert:
+        assert in_clear(product.state)
+        monkeypatch.setenv("CONFIGDB_SYNC_KEY_FILE", str(keys))
+        good(product, "keys", "convert")
+
+    good(product, "history", "undo", "last", "--env", 5)
+    good(product, *sync)
+    assert CANARY.encode() in b"".join(path.read_bytes() for path in trees.rglob("*.yaml"))
+    assert in_clear(product.state) == []
+    assert [path for path in product.state.rglob("*") if path.is_file() and CANARY.encode() in path.read_bytes()] == []
+
+
 def test_on_a_server_without_versions_they_are_encrypted_too(sealed: Product, trees: Path) -> None:
     sealed.plain = True
     good(sealed, "sync", "--env", 5, "--from", trees)
     for value in ("a", "b", "a"):
-        good(sealed, "override", *MEANT, *OVERRIDE, "--type", "str", "--value-file", "-", stdin=value)
+        good(sealed, "config", "override", *MEANT, *OVERRIDE, "--type", "str", "--value-file", "-", stdin=value)
     assert in_clear(sealed.state) == []
     with closing(sqlite3.connect(sealed.state / "configdb-sync.sqlite")) as connection:
         assert connection.execute("SELECT count(*) FROM document_versions").fetchone()[0] > 3
         addresses = [address for (address,) in connection.execute("SELECT address FROM document_blobs")]
     assert addresses
     assert all(address.startswith("k") for address in addresses)
-    assert "3" in good(sealed, "history", *OVERRIDE[:-2])
+    assert "3" in good(sealed, "diff", *OVERRIDE[:-2])
 
 
 @pytest.mark.parametrize("point", ["database-marked:1", "rows-converted:1", "rows-converted:4", "database-converted:1"])
@@ -126,18 +152,18 @@ def test_a_conversion_that_was_killed_is_gone_on_with(
     product: Product, keys: Path, trees: Path, point: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     good(product, "sync", "--env", 5, "--from", trees)
-    good(product, "override", *MEANT, *OVERRIDE, "--type", "str", "--value-file", "-", stdin=CANARY)
-    shown = good(product, "overrides", "--env", 5)
+    good(product, "config", "override", *MEANT, *OVERRIDE, "--type", "str", "--value-file", "-", stdin=CANARY)
+    shown = good(product, "override", "list", "--env", 5)
     keyring.make(keys)
     monkeypatch.setenv("CONFIGDB_SYNC_KEY_FILE", str(keys))
     killed = processes.run(product.state, "keys", "convert", **{VARIABLE: point, "CONFIGDB_SYNC_KEY_FILE": str(keys)})
     assert killed.returncode == -signal.SIGKILL, killed.stderr
     # Half of it is as good as all of it.
-    assert good(product, "overrides", "--env", 5) == shown
+    assert good(product, "override", "list", "--env", 5) == shown
     good(product, "sync", "--env", 5, "--from", trees)
     good(product, "keys", "convert")
     assert in_clear(product.state) == []
-    good(product, "rm-override", *OVERRIDE)
+    good(product, "config", "rm-override", *OVERRIDE)
     assert "in clear" not in good(product, "keys", "list")
 
 
@@ -173,16 +199,16 @@ def test_without_the_key_every_command_says_which_one_is_missing(
     number = keyring.read(keys)[0].id
     keyring.make(tmp_path / "other")
     monkeypatch.setenv("CONFIGDB_SYNC_KEY_FILE", str(tmp_path / "other"))
-    commands: list[tuple[object, ...]] = [("sync", "--env", 5, "--from", trees), ("runs", "--env", 5)]
-    commands += [("get", *OVERRIDE[:-2]), ("status", "--env", 5), ("keys", "convert")]
+    commands: list[tuple[object, ...]] = [("sync", "--env", 5, "--from", trees), ("history", "list", "--env", 5)]
+    commands += [("config", "get", *OVERRIDE[:-2]), ("status", "--env", 5), ("keys", "convert")]
     for command in commands:
         done = sealed(*command)
         assert (done.code, f"key {number}, which is not in {tmp_path}/other" in done.err) == (Exit.USAGE, True), done
     assert f"with key {number}, which is not in the file" in good(sealed, "keys", "list")
     monkeypatch.setenv("CONFIGDB_SYNC_KEY_FILE", str(tmp_path / "lost"))
-    assert "keys make" in sealed("runs", "--env", 5).err
+    assert "keys make" in sealed("history", "list", "--env", 5).err
     monkeypatch.delenv("CONFIGDB_SYNC_KEY_FILE")
-    assert f"encrypted with key {number}, and no key file is set" in sealed("runs", "--env", 5).err
+    assert f"encrypted with key {number}, and no key file is set" in sealed("history", "list", "--env", 5).err
 
 
 def test_a_backup_is_encrypted_as_the_databases_are_and_has_no_key(
@@ -228,8 +254,8 @@ def test_a_dump_is_encrypted_on_request(
     assert "needs a key file" in other("dump", "--env", 5, "--encrypt", tmp_path / "no").err
     good(other, "load", "--key-file", keys, tmp_path / "dump")
     monkeypatch.setenv("CONFIGDB_SYNC_KEY_FILE", str(keys))
-    assert good(other, "get", "--env", 5, "-r", "globals", "--level", "nodes=2") == good(
-        sealed, "get", "--env", 5, "-r", "globals", "--level", "nodes=2"
+    assert good(other, "config", "get", "--env", 5, "-r", "globals", "--level", "nodes=2") == good(
+        sealed, "config", "get", "--env", 5, "-r", "globals", "--level", "nodes=2"
     )
 
 
@@ -255,7 +281,7 @@ def test_a_key_is_not_dropped_while_another_process_keeps_a_database_to_itself(
     sealed: Product, keys: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     old = keyring.read(keys)[0]
-    good(sealed, "runs")
+    good(sealed, "history", "list")
     good(sealed, "keys", "add")
     good(sealed, "keys", "convert")
     monkeypatch.setattr("configdb_sync.store.engine._BUSY_SECONDS", 0.1)

@@ -23,8 +23,22 @@ NEVER = (
 )
 """What a command on single values needs none of."""
 ON_VALUES = (
-    ("get", "--level", "nodes=1", "--resource", "globals", "--key", "debug"),
-    ("override", "--level", "nodes=1", "--resource", "globals", "--key", "debug", "--type", "bool", "--value", "true"),
+    ("config", "get", "--level", "nodes=1", "--resource", "globals", "--key", "debug"),
+    (
+        "config",
+        "override",
+        "--level",
+        "nodes=1",
+        "--resource",
+        "globals",
+        "--key",
+        "debug",
+        "--type",
+        "bool",
+        "--value",
+        "true",
+    ),
+    ("override", "set", "--node", "1", "--new-key", "workers=4"),
     ("lookup", "--node", "1", "debug"),
 )
 

@@ -70,10 +70,13 @@ def test_a_terminal_that_lacks_a_character_shows_its_number(tmp_path: Path, tree
     state = tmp_path / "state"
     assert processes.run(state, "sync", "--env", 5, "--from", trees).returncode == Exit.OK
     place = ("--env", 5, "-r", "astute", "--level", "nodes=2", "--key", "ключ")
-    assert processes.run(state, "override", *MEANT, *place, "--value", "Ключ", "--type", "str").returncode == Exit.OK
-    shown = processes.run(state, "get", *place, PYTHONIOENCODING="latin-1")
+    assert (
+        processes.run(state, "config", "override", *MEANT, *place, "--value", "Ключ", "--type", "str").returncode
+        == Exit.OK
+    )
+    shown = processes.run(state, "config", "get", *place, PYTHONIOENCODING="latin-1")
     assert (shown.returncode, shown.stdout) == (Exit.OK, "\\u041a\\u043b\\u044e\\u0447\n")
-    assert processes.run(state, "get", *place, LC_ALL="C").stdout == "Ключ\n"
+    assert processes.run(state, "config", "get", *place, LC_ALL="C").stdout == "Ключ\n"
 
 
 def test_arguments_that_are_no_text_are_refused_and_odd_folders_are_not(tmp_path: Path, trees: Path) -> None:
@@ -83,8 +86,13 @@ def test_arguments_that_are_no_text_are_refused_and_odd_folders_are_not(tmp_path
     for command in ("plan", "sync"):
         done = processes.run(state, command, "--env", 5, "--from", odd, LOGNAME="\udcff")
         assert done.returncode == Exit.OK, done.stderr
-    assert r"trees\xff" in processes.run(state, "runs", "last", "--format", "json").stdout.replace(r"\\", "\\")
-    for arguments in (("runs", "\udcff"), ("get", "--env", 5, "-r", "astute", "--level", "nodes=\udcff")):
+    assert r"trees\xff" in processes.run(state, "history", "show", "last", "--format", "json").stdout.replace(
+        r"\\", "\\"
+    )
+    for arguments in (
+        ("history", "show", "\udcff"),
+        ("config", "get", "--env", 5, "-r", "astute", "--level", "nodes=\udcff"),
+    ):
         done = processes.run(state, *arguments)
         assert done.returncode == Exit.USAGE
         assert done.stderr.splitlines()[-1].startswith("configdb-sync: ")

@@ -45,8 +45,8 @@ def test_it_may_stand_before_and_after_each_name(product: Product, run: tuple[ob
     assert product("sync", "-q", *run).code == Exit.OK
     for words in (("-q", "tenants", "list"), ("tenants", "-q", "list"), ("tenants", "list", "-q")):
         assert product(*words).out.startswith("'admin'")
-    for more in (("export",), ()):
-        assert product("overrides", "-q", *more, "--env", 5).code == Exit.OK
+    for command in ("export", "list"):
+        assert product("override", "-q", command, "--env", 5).code == Exit.OK
     assert logging.getLogger().level != logging.ERROR
 
 
@@ -56,9 +56,9 @@ def test_debug_shows_requests_and_times_and_no_secret(
     place = ("--env", 5, "-r", "globals", "--level", "nodes=1", "-k", "glance.user_password")
     assert product("sync", *run).code == Exit.OK
     assert not caplog.records
-    done = product("override", "--debug", *place, "-t", "str", "--value-file", "-", stdin="CANARY-mine")
+    done = product("config", "override", "--debug", *place, "-t", "str", "--value-file", "-", stdin="CANARY-mine")
     assert done.code == Exit.OK, done.err
-    assert product("--debug", "get", *place).out == "CANARY-mine\n"
+    assert product("--debug", "config", "get", *place).out == "CANARY-mine\n"
     lines = [record.getMessage() for record in caplog.records]
     assert any(
         re.fullmatch(r"PUT embedded:/environments/5/.*/overrides: 204, 0 bytes, \d+\.\d{3} s", one) for one in lines

@@ -100,7 +100,16 @@ def test_from_nailgun(product: Product, master: Master) -> None:
     identity = str(master.nailgun.nodes[0]["id"])
     source = "astute" if master.nailgun.version["release"] == "9.0" else "node"
     values: Any = product(
-        "get", "--env", master.nailgun.env, "--level", f"nodes={identity}", "--data-source", source, "--format", "json"
+        "config",
+        "get",
+        "--env",
+        master.nailgun.env,
+        "--level",
+        f"nodes={identity}",
+        "--data-source",
+        source,
+        "--format",
+        "json",
     ).json
     assert values["fqdn"] == master.nailgun.data(identity)["fqdn"]
     assert product("sync", *run).json["uploads"] == 0

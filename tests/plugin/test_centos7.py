@@ -159,7 +159,7 @@ def test_postgresql_is_verified_against_the_systems_ca_store(master: Jail, autho
     if reason := postgresql.unavailable():
         pytest.skip(reason)
     port = free_port()
-    command = f"configdb-sync runs --database 'postgresql://nobody@localhost:{port}/none?sslrootcert=system'"
+    command = f"configdb-sync history list --database 'postgresql://nobody@localhost:{port}/none?sslrootcert=system'"
     with postgresql.running(tls=(port, *authority.sign("postgresql", "DNS:localhost"))):
         assert "certificate verify failed" in master.run(command).stderr
         trust(master, authority)

@@ -71,7 +71,7 @@ def test_what_was_uploaded_is_not_uploaded_again(master: Jail, bus: Bus, trees: 
         killed(master, "after-upload:10")
         assert 40 - 25 - 6 <= uploaded(master) <= 40 - 25
         assert uploaded(master) == 0
-        listed = master.run(f"configdb-sync runs --env {ENVIRONMENT}").stdout
+        listed = master.run(f"configdb-sync history list --env {ENVIRONMENT}").stdout
         assert listed.count("DIED") == 4
         assert not any(tree.touched for tree in trees.values())
 
@@ -88,16 +88,16 @@ def test_killed_while_it_writes(master: Jail, bus: Bus, trees: dict[str, Tree], 
     """The override reaches the nodes, isn't taken for their own value, and goes without a trace."""
     enable(master, FILE, ENVIRONMENT, configdb="embedded", parallel="1")
     few = dict(list(trees.items())[:3])
-    place = f"--env {ENVIRONMENT} --data-source globals --key use_syslog"
+    scope = f"--env {ENVIRONMENT} --all"
     with bus(few):
         assert uploaded(master) == 6
         own = {name: content(tree) for name, tree in few.items()}
-        done = master.run(f"configdb-sync override {place} --all-nodes --value false --type bool")
+        done = master.run(f"configdb-sync override set use_syslog=false {scope}")
         assert done.returncode == 0, done.stderr
         killed(master, point)
         assert uploaded(master) == 0
         assert {b"use_syslog: false" in content(tree) for tree in few.values()} == {True}
-        done = master.run(f"configdb-sync rm-override {place} --all-nodes")
+        done = master.run(f"configdb-sync override unset use_syslog {scope}")
         assert done.returncode == 0, done.stderr
         assert uploaded(master) == 0
         assert {name: content(tree) for name, tree in few.items()} == own

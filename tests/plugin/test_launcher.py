@@ -92,9 +92,9 @@ def test_it_is_found_through_a_link(plugin: Path, tmp_path: Path) -> None:
     runtime = python(plugin / "runtime/bin/python3", "3.12")
     (tmp_path / "link").symlink_to(plugin / "deployment_scripts/configdb-sync")
     done = subprocess.run(
-        [tmp_path / "link", "runs", "last"], env={"PATH": PATH}, capture_output=True, text=True, check=False
+        [tmp_path / "link", "history", "list"], env={"PATH": PATH}, capture_output=True, text=True, check=False
     )
-    assert done.stdout.splitlines()[:2] == [str(runtime), "-m configdb_sync runs last"]
+    assert done.stdout.splitlines()[:2] == [str(runtime), "-m configdb_sync history list"]
 
 
 @pytest.mark.parametrize("found", [True, False])

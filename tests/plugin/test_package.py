@@ -127,7 +127,7 @@ def test_the_runtime_is_small_and_holds_no_build_path(master: Jail) -> None:
 
 def test_the_driver_of_postgresql_is_in_it(master: Jail) -> None:
     """Two masters need one database (Limits in docs/plugin.md), and a master has no internet."""
-    done = master.run("configdb-sync runs --database postgresql+psycopg://nobody@127.0.0.1:9/none")
+    done = master.run("configdb-sync history list --database postgresql+psycopg://nobody@127.0.0.1:9/none")
     assert "Connection refused" in done.stderr, done.stderr
 
 
@@ -161,8 +161,7 @@ def test_a_deployment_then_an_override_then_another(master: Jail) -> None:
     assert state.stat().st_mode & 0o777 == 0o700
     assert (state / "configdb.sqlite").exists()
     # By hand, without --stage: the same settings, found in the environment's file.
-    place = "--env 5 --level nodes=2 --data-source astute --key debug"
-    done = master.run(f"configdb-sync override {place} --value true --type bool", CONFIGDB_SYNC_STATE="")
+    done = master.run("configdb-sync override set debug=true --env 5 --node 2", CONFIGDB_SYNC_STATE="")
     assert done.returncode == 0, done.stderr
     done = astute(master, "pre", 5, "--from", "/trees")
     assert done.returncode == 0, done.stdout
@@ -258,7 +257,7 @@ def test_a_wrong_setting_is_named_with_its_place(master: Jail) -> None:
 def test_removed_the_plugin_leaves_what_is_the_operators(rpm: Path, tmp_path: Path) -> None:
     jail = jails.make(tmp_path)
     assert jail.rpm("--install", "--nodeps", "--nosignature", rpm).returncode == 0
-    assert jail.run("configdb-sync runs").returncode == 0
+    assert jail.run("configdb-sync history list").returncode == 0
     assert (tmp_path / "etc/configdb-sync").stat().st_mode & 0o777 == 0o700
     done = jail.rpm("--erase", "--nodeps", "configdb-sync-0.1")
     assert done.returncode == 0, done.stderr

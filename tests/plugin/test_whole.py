@@ -59,7 +59,7 @@ def deploy(master: Jail, env: int = ENVIRONMENT) -> str:
 def override(master: Jail, env: int, node: str, data_source: str) -> None:
     """Override a key of a node, with the command of the plugin."""
     place = f"--env {env} --level nodes={node} --data-source {data_source} --key debug"
-    done = master.run(f"configdb-sync override {place} --value overridden --type str --change-type --new-key")
+    done = master.run(f"configdb-sync config override {place} --value overridden --type str --change-type --new-key")
     assert done.returncode == 0, done.stdout + done.stderr
 
 
@@ -282,7 +282,7 @@ def test_real_nodes(
         assert "1 file written" in astute(master, "main", found.env).stdout
         assert yaml.safe_load(settings_of(lab)[chosen])["debug"] == "overridden"
         place = f"--env {found.env} --level nodes={chosen} --data-source astute --key debug"
-        assert master.run(f"configdb-sync rm-override {place}").returncode == 0
+        assert master.run(f"configdb-sync config rm-override {place}").returncode == 0
         assert "1 file written" in astute(master, "main", found.env).stdout
         assert settings_of(lab) == before
 

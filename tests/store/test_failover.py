@@ -140,7 +140,7 @@ def fail_over(pair: standby.Pair, folder: Path, point: str) -> None:
     if point == "after-write":
         assert processes.run(state, "sync", *arguments).returncode == 0
         override = ("-r", "astute", "--level", "nodes=2", "--key", "nova.debug", "--type", "bool", "--value", "true")
-        done = processes.run(state, "override", "--env", 5, *override, *places)
+        done = processes.run(state, "config", "override", "--env", 5, *override, *places)
         assert done.returncode == 0, done.stderr
     with ExitStack() as stack:
         url, _ = stack.enter_context(serving("--auth", "none", "--configdb-database", pair.create("served")))

@@ -8,6 +8,7 @@ import hashlib
 import io
 import json
 import os
+import re
 import stat
 import time
 from collections.abc import Callable, Iterator
@@ -24,9 +25,12 @@ from configdb_sync.http.transport import HttpAnswer, HttpRequest, Transport
 from tests.support import outputs
 
 MEANT = ("--new-key", "--new-node", "--change-type")
-"""Options of ``override`` for a test that is about something else than mistakes: whatever is overridden is meant."""
+"""Options of ``override set`` and ``config override`` that turn off the checks for typing mistakes."""
 
 CHANGING = frozenset({"POST", "PUT", "PATCH", "DELETE"})
+
+_UNKNOWN_COMMAND = re.compile(r"COMMAND \[ARGS\].*Error: No such (command|option)", re.DOTALL)
+"""A usage error of a command group: the arguments named none of its commands."""
 
 
 @dataclass(frozen=True)
@@ -60,7 +64,10 @@ class Product:
     """Whether the command at work asks a server of its own: tuning-box refuses writers that come together."""
 
     def __call__(self, *arguments: object, stdin: str = "") -> Result:
-        """Run a command; ``--state`` is added. JSON that it prints must be as its schema says."""
+        """Run a command; ``--state`` is added. JSON that it prints must be as its schema says.
+
+        An unknown command fails the test, even one that ignores the exit code or expects a usage error.
+        """
         self.remote = "--configdb" in arguments
         out, err = io.StringIO(), io.StringIO()
         code: Any = None
@@ -69,6 +76,7 @@ class Product:
                 main([*map(str, arguments), "--state", str(self.state)])
             except SystemExit as end:
                 code = end.code
+        assert not _UNKNOWN_COMMAND.search(err.getvalue()), err.getvalue()
         outputs.check([*map(str, arguments)], out.getvalue())
         return Result(int(code or 0), out.getvalue(), err.getvalue())
 

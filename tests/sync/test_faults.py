@@ -91,7 +91,7 @@ def test_what_runs_remember_is_nobody_elses_to_set(product: Product, trees: Path
     place = ("--env", 5, "-r", "records", "--level", "nodes=2", "--key", "astute", "--value", "1", "--type", "int")
     product.changing()
     for command in ("set", "override"):
-        result = product(command, *place)
+        result = product("config", command, *place)
         assert (result.code, "the runs' records of the nodes" in result.err) == (Exit.USAGE, True)
     assert product.changing() == []
 
@@ -102,7 +102,7 @@ def test_a_wrong_environment_number_uploads_nothing(product: Product, trees: Pat
     assert "use --env 5" in result.out
     assert product.changing() == []
     assert "created" not in result.out
-    assert product("get", "--env", 6, "-r", "astute").code == Exit.USAGE
+    assert product("config", "get", "--env", 6, "-r", "astute").code == Exit.USAGE
 
 
 def test_what_could_not_be_made_is_not_reported_as_made(product: Product, trees: Path) -> None:
@@ -120,7 +120,15 @@ def test_what_could_not_be_made_is_not_reported_as_made(product: Product, trees:
 
 @pytest.mark.parametrize("number", [2**31, 2**63, 10**30])
 def test_a_number_that_no_environment_has_is_refused(product: Product, trees: Path, number: int) -> None:
-    for command in (("plan", "--from", trees), ("sync", "--from", trees), ("get", "-r", "astute"), ("runs",)):
+    for command in (
+        ("plan", "--from", trees),
+        ("sync", "--from", trees),
+        ("config", "get", "-r", "astute"),
+        (
+            "history",
+            "list",
+        ),
+    ):
         result = product(*command, "--env", number)
         assert result.code == Exit.USAGE
         assert "--env" in result.err
@@ -132,7 +140,7 @@ def test_one_node_of_another_environment_fails_alone(product: Product, trees: Pa
     assert code == Exit.PARTIAL
     assert "node 4" in text
     assert "belongs to environment 6" in text
-    assert product("get", "--env", 5, "-r", "astute", "--level", "nodes=3", "--key", "debug").out == "false\n"
+    assert product("config", "get", "--env", 5, "-r", "astute", "--level", "nodes=3", "--key", "debug").out == "false\n"
 
 
 def test_a_node_whose_facts_contradict_its_place_fails_alone(product: Product, trees: Path) -> None:
@@ -196,7 +204,19 @@ def test_a_file_that_cannot_be_written_leaves_the_others_written(product: Produc
     (trees / "node-2/etc/hiera/globals.yaml").rename(elsewhere)
     (trees / "node-2/etc/hiera/globals.yaml").symlink_to("../elsewhere.yaml")
     for node in "12":
-        override = ("override", *MEANT, "--env", 5, "-r", "globals", "--level", f"nodes={node}", "--key", "use_syslog")
+        override = (
+            "config",
+            "override",
+            *MEANT,
+            "--env",
+            5,
+            "-r",
+            "globals",
+            "--level",
+            f"nodes={node}",
+            "--key",
+            "use_syslog",
+        )
         assert product(*override, "--type", "bool", "--value", "false").code == 0
     code, text = sync(product, trees)
     assert code == Exit.PARTIAL
@@ -255,14 +275,17 @@ def test_nonsense_in_the_middle_fails_that_document_alone(
     assert "node 2" in text
     assert contents(trees) == before
     product.fault = None
-    assert product("get", "--env", 5, "-r", "globals", "--level", "nodes=3", "--key", "use_syslog").out == "true\n"
+    assert (
+        product("config", "get", "--env", 5, "-r", "globals", "--level", "nodes=3", "--key", "use_syslog").out
+        == "true\n"
+    )
     assert sync(product, trees)[0] == Exit.OK
 
 
 def test_effective_data_that_is_not_what_was_foreseen_is_never_written(product: Product, trees: Path) -> None:
     """S01: an empty but successful answer must not empty the file (U20: sync stops if the server disagrees)."""
     assert sync(product, trees)[0] == Exit.OK
-    override = ("override", *MEANT, "--env", 5, "-r", "globals", "--level", "nodes=2", "--key", "use_syslog")
+    override = ("config", "override", *MEANT, "--env", 5, "-r", "globals", "--level", "nodes=2", "--key", "use_syslog")
     assert product(*override, "--type", "bool", "--value", "false").code == 0
     before = contents(trees)
 
@@ -285,11 +308,14 @@ def test_an_emptied_file_is_withheld_until_let_through(product: Product, trees: 
     code, text = sync(product, trees)
     assert code == Exit.UNSAFE
     assert "would remove 2 of 2 keys" in text
-    assert product("get", "--env", 5, "-r", "globals", "--level", "nodes=2", "--key", "use_syslog").out == "true\n"
+    assert (
+        product("config", "get", "--env", 5, "-r", "globals", "--level", "nodes=2", "--key", "use_syslog").out
+        == "true\n"
+    )
     digest = text.split("sync --force ")[1].split()[0]
     assert sync(product, trees, "--force", "0123456789ab")[0] == Exit.UNSAFE
     assert sync(product, trees, "--force", digest)[0] == Exit.OK
-    assert product("get", "--env", 5, "-r", "globals", "--level", "nodes=2").out == "{}\n"
+    assert product("config", "get", "--env", 5, "-r", "globals", "--level", "nodes=2").out == "{}\n"
     assert emptied.read_text() == "# nothing\n"
 
 
@@ -303,7 +329,7 @@ def test_a_vanished_file_is_never_brought_back(product: Product, tmp_path: Path)
     assert code == Exit.OK
     assert "- gateway" in text
     assert not gone.exists()
-    where = ("get", "--env", 5, "-r", "override/configuration/default_route", "--level", "nodes=1")
+    where = ("config", "get", "--env", 5, "-r", "override/configuration/default_route", "--level", "nodes=1")
     assert product(*where, "--values").out == "{}\n"
     product.changing()
     assert sync(product, trees)[0] == Exit.OK
@@ -315,14 +341,14 @@ def test_a_file_is_made_for_an_override_and_taken_away_with_it(product: Product,
     before = contents(trees)
     made = trees / "node-2/etc/hiera/override/common.yaml"
     where = ("--env", 5, "-r", "override/common", "--level", "nodes=2", "--key", "puppet.pool")
-    assert product("override", *MEANT, *where, "--type", "str", "--value", "p1").code == 0
+    assert product("config", "override", *MEANT, *where, "--type", "str", "--value", "p1").code == 0
     assert sync(product, trees)[0] == Exit.OK
     assert made.stat().st_mode & 0o777 == 0o640
     assert "p1" in made.read_text()
     product.changing()
     assert sync(product, trees)[0] == Exit.OK
     assert product.changing() == []
-    assert product("rm-override", *where).code == 0
+    assert product("config", "rm-override", *where).code == 0
     assert sync(product, trees)[0] == Exit.OK
     assert contents(trees) == before
 
@@ -335,7 +361,7 @@ def test_a_file_that_no_data_source_declares_is_reported(product: Product, tmp_p
     assert code == Exit.OK
     assert "not a data source, left alone: extra.yaml" in text
     assert sync(product, trees, "--data-sources", "extra")[0] == Exit.OK
-    assert product("get", "--env", 5, "-r", "extra", "--level", "nodes=1", "--key", "a").out == "1\n"
+    assert product("config", "get", "--env", 5, "-r", "extra", "--level", "nodes=1", "--key", "a").out == "1\n"
 
 
 def test_a_data_source_that_configdb_lacks_is_made_and_a_key_taken_away_there_vanishes(
@@ -344,14 +370,15 @@ def test_a_data_source_that_configdb_lacks_is_made_and_a_key_taken_away_there_va
     """W06: nothing that is missing upstream stops the rest, and nothing that went there stays on a node."""
     assert sync(product, trees)[0] == Exit.OK
     where = ("--env", 5, "-r", "globals", "--level", "nodes=2", "--key", "added")
-    assert product("override", *MEANT, *where, "--type", "int", "--value", "1").code == 0
+    assert product("config", "override", *MEANT, *where, "--type", "int", "--value", "1").code == 0
     make_node(trees, "4", plugins__ldap="ldap: {enabled: true}\n")
     assert sync(product, trees)[0] == Exit.OK
     assert "added: 1" in (trees / "node-2/etc/hiera/globals.yaml").read_text()
     assert (
-        product("get", "--env", 5, "-r", "plugins/ldap", "--level", "nodes=4", "--key", "ldap.enabled").out == "true\n"
+        product("config", "get", "--env", 5, "-r", "plugins/ldap", "--level", "nodes=4", "--key", "ldap.enabled").out
+        == "true\n"
     )
-    assert product("rm-override", *where).code == 0
+    assert product("config", "rm-override", *where).code == 0
     assert sync(product, trees)[0] == Exit.OK
     assert (trees / "node-2/etc/hiera/globals.yaml").read_text() == GLOBALS
 
@@ -378,7 +405,7 @@ def test_a_server_that_cannot_add_fails_the_missing_data_source_alone(product: P
     assert "3 documents uploaded" in text
     product.fault, product.plain = None, False
     assert sync(product, trees)[0] == Exit.OK
-    assert product("get", "--env", 5, "-r", "plugins/new", "--level", "nodes=2", "--key", "new").out == "1\n"
+    assert product("config", "get", "--env", 5, "-r", "plugins/new", "--level", "nodes=2", "--key", "new").out == "1\n"
 
 
 def test_environment_with_other_levels_refuses_the_whole_run(product: Product, trees: Path) -> None:
@@ -420,7 +447,7 @@ def lose_records(product: Product) -> None:
 def lose_digests(product: Product, *nodes: str) -> None:
     """Empty what ConfigDB keeps of the records, as a server that can't keep it would be."""
     for node in nodes:
-        where = ("del", "--env", 5, "-r", "records", "--level", f"nodes={node}", "--all-keys")
+        where = ("config", "del", "--env", 5, "-r", "records", "--level", f"nodes={node}", "--all-keys")
         assert product(*where).code == 0
 
 
@@ -429,7 +456,7 @@ def test_lost_records_freeze_no_override(product: Product, trees: Path, digests:
     """U18 on a new master, with ConfigDB's digests and with neither."""
     assert sync(product, trees)[0] == Exit.OK
     where = ("--env", 5, "-r", "astute", "--level", "nodes=2", "--key", "nova.debug")
-    assert product("override", *MEANT, *where, "--type", "bool", "--value", "true").code == 0
+    assert product("config", "override", *MEANT, *where, "--type", "bool", "--value", "true").code == 0
     assert sync(product, trees)[0] == Exit.OK
     lose_records(product)
     if not digests:
@@ -437,8 +464,8 @@ def test_lost_records_freeze_no_override(product: Product, trees: Path, digests:
     product.changing()
     assert sync(product, trees)[0] == Exit.OK
     assert not any("/values" in request.path for request in product.changing()) or not digests
-    assert product("get", *where, "--values").out == "false\n"
-    assert product("rm-override", *where).code == 0
+    assert product("config", "get", *where, "--values").out == "false\n"
+    assert product("config", "rm-override", *where).code == 0
     assert sync(product, trees)[0] == Exit.OK
     assert "debug: true" not in (trees / "node-2/etc/astute.yaml").read_text()
 
@@ -447,28 +474,28 @@ def test_a_new_master_takes_a_nodes_change_beside_an_override_that_is_gone(produ
     """U18: the override was taken away while the records were lost; only ConfigDB's digests tell our writing."""
     assert sync(product, trees)[0] == Exit.OK
     where = ("--env", 5, "-r", "globals", "--level", "nodes=2", "--key", "use_syslog")
-    assert product("override", *MEANT, *where, "--type", "bool", "--value", "false").code == 0
+    assert product("config", "override", *MEANT, *where, "--type", "bool", "--value", "false").code == 0
     assert sync(product, trees)[0] == Exit.OK
     lose_records(product)
-    assert product("rm-override", *where).code == 0
+    assert product("config", "rm-override", *where).code == 0
     path = trees / "node-2/etc/hiera/globals.yaml"
     path.write_text(path.read_text().replace("- 2", "- 3"))
     assert sync(product, trees)[0] == Exit.OK
     assert path.read_text() == GLOBALS.replace("- 2", "- 3")
-    assert product("get", *where[:-1], "glance.rates", "--values", "--format", "json").json == [1, 3]
+    assert product("config", "get", *where[:-1], "glance.rates", "--values", "--format", "json").json == [1, 3]
 
 
 def test_an_old_backup_of_the_records_freezes_nothing(product: Product, trees: Path) -> None:
     assert sync(product, trees)[0] == Exit.OK
     backup = (product.state / "configdb-sync.sqlite").read_bytes()
     where = ("--env", 5, "-r", "globals", "--level", "nodes=2", "--key", "use_syslog")
-    assert product("override", *MEANT, *where, "--type", "bool", "--value", "false").code == 0
+    assert product("config", "override", *MEANT, *where, "--type", "bool", "--value", "false").code == 0
     assert sync(product, trees)[0] == Exit.OK
     lose_records(product)
     (product.state / "configdb-sync.sqlite").write_bytes(backup)
     assert sync(product, trees)[0] == Exit.OK
-    assert product("get", *where, "--values").out == "true\n"
-    assert product("rm-override", *where).code == 0
+    assert product("config", "get", *where, "--values").out == "true\n"
+    assert product("config", "rm-override", *where).code == 0
     assert sync(product, trees)[0] == Exit.OK
     assert (trees / "node-2/etc/hiera/globals.yaml").read_text() == GLOBALS
 
@@ -480,7 +507,7 @@ def test_a_database_of_ours_that_goes_in_the_middle_stops_the_run(
     """U14: one line that names it; what would be stored is in no message; nothing is written without a record."""
     assert sync(product, trees)[0] == Exit.OK
     where = ("--env", 5, "-r", "globals", "--level", "nodes=2", "--key", "use_syslog")
-    assert product("override", *MEANT, *where, "--type", "bool", "--value", "false").code == 0
+    assert product("config", "override", *MEANT, *where, "--type", "bool", "--value", "false").code == 0
     path = trees / "node-2/etc/hiera/globals.yaml"
     path.write_text(path.read_text().replace("- 2", "- 3"))
     text = path.read_text()
@@ -507,7 +534,20 @@ def test_a_database_of_configdb_that_fails_shows_no_value(
     with closing(sqlite3.connect(product.state / "configdb.sqlite")) as database:
         database.execute("DROP TABLE contents")
     result = product(
-        "override", *MEANT, "--env", 5, "-r", "globals", "-k", "a", "--type", "str", "--value-file", "-", stdin="CANARY"
+        "config",
+        "override",
+        *MEANT,
+        "--env",
+        5,
+        "-r",
+        "globals",
+        "-k",
+        "a",
+        "--type",
+        "str",
+        "--value-file",
+        "-",
+        stdin="CANARY",
     )
     assert result.code == Exit.CONFIGDB
     assert "no such table" in caplog.text
@@ -526,13 +566,13 @@ def test_an_override_never_turns_a_node_into_one_of_another_release(product: Pro
     assert sync(*arguments)[0] == Exit.OK
     where = ("--env", 5, "--level", "nodes=1", "--key", "debug")
     for name in ("astute", "cluster"):
-        assert product("override", *MEANT, *where, "-r", name, "--type", "bool", "--value", "true").code == 0
+        assert product("config", "override", *MEANT, *where, "-r", name, "--type", "bool", "--value", "true").code == 0
     code, text = sync(*arguments)
     assert code == Exit.PARTIAL
     assert "node 1, file astute.yaml" in text
     assert not (hiera / "astute.yaml").exists()
     assert "debug: true" in (hiera / "cluster.yaml").read_text()
-    assert product("rm-override", *where, "-r", "astute").code == 0
+    assert product("config", "rm-override", *where, "-r", "astute").code == 0
     assert sync(*arguments)[0] == Exit.OK
 
 
@@ -554,13 +594,13 @@ def test_an_override_never_hides_who_a_node_is(product: Product, trees: Path, ke
     before = contents(trees)
     where = ("--env", 5, "-r", "astute", "--level", "role=compute", "--level", "nodes=2")
     text = json.dumps({key: value, "debug": True})
-    assert product("override", *MEANT, *where, "--type", "json", "--value", text).code == 0
+    assert product("config", "override", *MEANT, *where, "--type", "json", "--value", text).code == 0
     for _ in range(2):
         code, shown = sync(product, trees, *levels)
         assert code == Exit.PARTIAL
         assert "node 2, file astute.yaml" in shown
         assert contents(trees) == before
-    assert product("rm-override", *where, "--key", json.dumps([key])).code == 0
+    assert product("config", "rm-override", *where, "--key", json.dumps([key])).code == 0
     assert sync(product, trees, *levels)[0] == Exit.OK
     assert "debug: true" in (trees / "node-2/etc/astute.yaml").read_text()
 
@@ -572,9 +612,9 @@ def test_one_run_takes_all_of_an_override_back(product: Product, tmp_path: Path)
     where = ("--env", 5, "-r", "globals", "--level", "nodes=1")
     assert sync(product, trees)[0] == Exit.OK
     for key in ("since", "keep"):
-        assert product("override", *MEANT, *where, "--key", key, "--type", "int", "--value", 7).code == 0
+        assert product("config", "override", *MEANT, *where, "--key", key, "--type", "int", "--value", 7).code == 0
     assert sync(product, trees)[0] == Exit.OK
-    assert product("rm-override", *where, "--key", "since").code == 0
+    assert product("config", "rm-override", *where, "--key", "since").code == 0
     assert sync(product, trees)[0] == Exit.OK
     assert path.read_text() == "since: 2016-03-01\nkeep: 7\n"
     product.changing()
@@ -587,15 +627,15 @@ def test_a_second_copy_of_a_nodes_files_freezes_nothing(product: Product, trees:
     other = shutil.copytree(trees, tmp_path / "other", symlinks=True)
     where = ("--env", 5, "-r", "globals", "--level", "nodes=2", "--key", "use_syslog")
     assert sync(product, trees)[0] == Exit.OK
-    assert product("override", *MEANT, *where, "--type", "bool", "--value", "false").code == 0
+    assert product("config", "override", *MEANT, *where, "--type", "bool", "--value", "false").code == 0
     for place in (trees, other):
         assert sync(product, place)[0] == Exit.OK
-    assert product("rm-override", *where).code == 0
+    assert product("config", "rm-override", *where).code == 0
     assert sync(product, other)[0] == Exit.OK
     code, text = sync(product, trees)
     assert code == Exit.PARTIAL
     assert "'use_syslog'" in text
-    assert product("get", *where, "--values").out == "true\n"
+    assert product("config", "get", *where, "--values").out == "true\n"
     assert sync(product, trees, "--accept-configdb")[0] == Exit.OK
     for place in (trees, other):
         assert sync(product, place)[0] == Exit.OK
@@ -607,7 +647,7 @@ def test_a_second_copy_of_a_nodes_files_freezes_nothing(product: Product, trees:
 def test_an_ambiguous_key_is_left_alone_until_a_side_is_taken(product: Product, trees: Path, digests: bool) -> None:
     assert sync(product, trees)[0] == Exit.OK
     key = ("--env", 5, "-r", "globals", "--level", "nodes=2", "--key", "use_syslog")
-    assert product("override", *MEANT, *key, "--type", "bool", "--value", "false").code == 0
+    assert product("config", "override", *MEANT, *key, "--type", "bool", "--value", "false").code == 0
     assert sync(product, trees)[0] == Exit.OK
     lose_records(product)
     if not digests:
@@ -620,10 +660,10 @@ def test_an_ambiguous_key_is_left_alone_until_a_side_is_taken(product: Product, 
         assert "'use_syslog'" in text
         assert "--accept-node" in text
         assert "use_syslog: 7" in path.read_text()
-        assert product("get", *key, "--values").out == "true\n"
+        assert product("config", "get", *key, "--values").out == "true\n"
     assert sync(product, trees, "--accept-node")[0] == Exit.OK
-    assert product("get", *key, "--values").out == "7\n"
-    assert product("rm-override", *key).code == 0
+    assert product("config", "get", *key, "--values").out == "7\n"
+    assert product("config", "rm-override", *key).code == 0
     assert sync(product, trees)[0] == Exit.OK
     assert "use_syslog: 7" in path.read_text()
 
@@ -631,8 +671,8 @@ def test_an_ambiguous_key_is_left_alone_until_a_side_is_taken(product: Product, 
 def test_a_node_may_be_named_by_its_fqdn(product: Product, trees: Path) -> None:
     assert sync(product, trees)[0] == Exit.OK
     where = ("--env", 5, "-r", "globals", "--key", "use_syslog", "--level")
-    assert product("get", *where, "nodes=node-2.example.com").out == "true\n"
-    unknown = product("get", *where, "nodes=node-9.example.com")
+    assert product("config", "get", *where, "nodes=node-2.example.com").out == "true\n"
+    unknown = product("config", "get", *where, "nodes=node-9.example.com")
     assert unknown.code == Exit.USAGE
     assert "no run has seen" in unknown.err
 
@@ -640,11 +680,11 @@ def test_a_node_may_be_named_by_its_fqdn(product: Product, trees: Path) -> None:
 def test_what_others_put_at_a_nodes_level_is_reported_and_replaced(product: Product, trees: Path) -> None:
     assert sync(product, trees)[0] == Exit.OK
     where = ("--env", 5, "-r", "globals", "--level", "nodes=2", "--key", "use_syslog")
-    assert product("set", *where, "--type", "bool", "--value", "false").code == 0
+    assert product("config", "set", *where, "--type", "bool", "--value", "false").code == 0
     code, text = sync(product, trees)
     assert code == Exit.OK
     assert "someone else changed its values" in text
-    assert product("get", *where).out == "true\n"
+    assert product("config", "get", *where).out == "true\n"
 
 
 def test_the_report_file_is_for_its_owner_and_holds_no_secret(product: Product, trees: Path, tmp_path: Path) -> None:

@@ -62,7 +62,7 @@ def test_a_second_run_parses_nothing_and_says_the_same(product: Product, trees: 
     assert plan.json["uploads"] == plan.json["writes"] == 0
 
 
-@pytest.mark.parametrize("change", ["file", "new file", "gone", "override", "values", "root", "setting", "order"])
+@pytest.mark.parametrize("change", ["file", "new file", "gone", "override", "values", "root", "setting", "rule"])
 def test_any_change_wakes_a_node(product: Product, trees: Path, parsed: list[int], change: str) -> None:
     sync(product, trees)
     where = ("--env", 5, "-r", "globals", "--key", "use_syslog", "--type", "bool", "--value", "false")
@@ -75,20 +75,23 @@ def test_any_change_wakes_a_node(product: Product, trees: Path, parsed: list[int
     elif change == "gone":
         (hiera / "globals.yaml").unlink()
     elif change == "override":
-        product("override", *MEANT, *where, "--level", "nodes=2")
+        assert product("config", "override", *MEANT, *where, "--level", "nodes=2").code == 0
     elif change == "values":
-        product("set", *where, "--level", "nodes=2")
+        assert product("config", "set", *where, "--level", "nodes=2").code == 0
     elif change == "root":
-        product("override", *MEANT, *where[:4], "--key", "fresh", "--type", "int", "--value", "1")
+        assert (
+            product("config", "override", *MEANT, *where[:4], "--key", "fresh", "--type", "int", "--value", "1").code
+            == 0
+        )
     elif change == "setting":
         more = ("--data-sources", "-nodes")
     else:
-        product("override", *MEANT, *where, "--all-nodes")
+        assert product("override", "set", "use_syslog=false", "--env", 5, "--all").code == 0
     parsed.clear()
     found = sync(product, trees, *more)
     assert parsed != []
     woken = {node["node"] for node in found["nodes"] if node["documents"]}
-    expected = {"root": {"1", "2"}, "order": {"1", "2"}, "setting": set()}.get(change, {"2"})
+    expected = {"root": {"1", "2"}, "rule": {"1", "2"}, "setting": set()}.get(change, {"2"})
     assert woken == expected
     sync(product, trees, *more)
     parsed.clear()
@@ -98,26 +101,13 @@ def test_any_change_wakes_a_node(product: Product, trees: Path, parsed: list[int
 
 def test_the_reason_of_an_override_wakes_no_node(product: Product, trees: Path, parsed: list[int]) -> None:
     sync(product, trees)
-    override = (
-        "override",
-        *MEANT,
-        "--env",
-        5,
-        "-r",
-        "globals",
-        "--level",
-        "nodes=2",
-        "--key",
-        "use_syslog",
-        "-t",
-        "int",
-    )
+    override = ("override", "set", "use_syslog=false", "--env", 5, "--node", 2)
     for reason in ("first", "second"):
-        assert product(*override, "--value", 7, "--reason", reason).code == 0
+        assert product(*override, "--reason", reason).code == 0
         sync(product, trees)
         sync(product, trees)
     parsed.clear()
-    assert product(*override, "--value", 7, "--reason", "third").code == 0
+    assert product(*override, "--reason", "third").code == 0
     sync(product, trees)
     assert parsed == []
 

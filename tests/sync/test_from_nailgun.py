@@ -40,21 +40,23 @@ def from_nailgun(product: Product, nailgun: Nailgun, *more: object, verb: str = 
 
 
 def values(product: Product, env: int, node: str, data_source: str) -> dict[str, Any]:
-    found = product("get", "--env", env, "-r", data_source, "--level", f"nodes={node}", "--values", "-f", "json")
+    found = product(
+        "config", "get", "--env", env, "-r", data_source, "--level", f"nodes={node}", "--values", "-f", "json"
+    )
     assert found.code == 0, found.err
     loaded: dict[str, Any] = found.json
     return loaded
 
 
 def effective(product: Product, env: int, node: str, data_source: str) -> dict[str, Any]:
-    found = product("get", "--env", env, "-r", data_source, "--level", f"nodes={node}", "-f", "json")
+    found = product("config", "get", "--env", env, "-r", data_source, "--level", f"nodes={node}", "-f", "json")
     loaded: dict[str, Any] = found.json
     return loaded
 
 
 def override(product: Product, env: int, node: str, data_source: str, key: str, value: str, kind: str) -> None:
     where = ("--env", env, "-r", data_source, "--level", f"nodes={node}", "--key", key)
-    assert product("override", *where, "--value", value, "--type", kind).code == 0
+    assert product("config", "override", *where, "--value", value, "--type", kind).code == 0
 
 
 def notes(report: Any, node: str) -> list[str]:
@@ -114,6 +116,34 @@ class TestFuel9:
         changed = [path for path, facts in contents(trees).items() if facts != before[path]]
         assert changed == ["node-46/etc/fuel/cluster/16/astute.yaml"]
 
+    def test_a_rule_follows_nailguns_data_and_reaches_the_first_deployment(
+        self, product: Product, old: Nailgun, environment: Callable[[int], Path]
+    ) -> None:
+        """U21, U32."""
+        from_nailgun(product, old, "--node", "46")
+        assert product("override", "set", "syslog.syslog_port=1514", "--env", 16, "--all").code == Exit.OK
+        old.data("46")["syslog"]["syslog_server"] = "logs.example.com"
+        assert from_nailgun(product, old)["writes"] == 0
+        for node in ("46", "47", "48"):
+            expected = old.data(node)["syslog"] | {"syslog_port": "1514"}
+            assert effective(product, 16, node, "astute")["syslog"] == expected
+            assert values(product, 16, node, "astute") == old.data(node)
+        product.changing()
+        from_nailgun(product, old)
+        assert product.changing() == []
+
+        trees = environment(16)
+        original_files = contents(trees)
+        astute = trees / "node-46/etc/fuel/cluster/16/astute.yaml"
+        expected = yaml.safe_load(astute.read_bytes())["syslog"] | {"syslog_port": "1514"}
+        assert product("sync", "--env", 16, "--from", trees).code == Exit.OK
+        assert yaml.safe_load(astute.read_bytes())["syslog"] == expected
+        from_nailgun(product, old)
+        assert effective(product, 16, "46", "astute")["syslog"]["syslog_port"] == "1514"
+        assert product("override", "unset", "syslog.syslog_port", "--env", 16, "--all").code == Exit.OK
+        assert product("sync", "--env", 16, "--from", trees).code == Exit.OK
+        assert contents(trees) == original_files
+
     def test_a_run_between_two_node_runs_changes_nothing_for_them(
         self, product: Product, old: Nailgun, environment: Callable[[int], Path]
     ) -> None:
@@ -134,7 +164,7 @@ class TestFuel9:
         assert product("sync", "--env", 16, "--from", trees).code == Exit.OK
         assert values(product, 16, "46", "astute")["syslog"] != {"nailgun": "other"}
         for key in ("debug", "libvirt_type"):
-            rm = ("rm-override", "--env", 16, "-r", "astute", "--level", "nodes=46", "--key", key)
+            rm = ("config", "rm-override", "--env", 16, "-r", "astute", "--level", "nodes=46", "--key", key)
             assert product(*rm).code == 0
         assert product("sync", "--env", 16, "--from", trees).code == Exit.OK
         assert contents(trees) == before
@@ -157,7 +187,10 @@ class TestFuel9:
         lose_records(product)
         assert product("sync", "--env", 16, "--from", trees).code == Exit.OK
         assert values(product, 16, "46", "astute")["debug"] == "maybe"
-        assert product("rm-override", "--env", 16, "-r", "astute", "--level", "nodes=46", "--key", "debug").code == 0
+        assert (
+            product("config", "rm-override", "--env", 16, "-r", "astute", "--level", "nodes=46", "--key", "debug").code
+            == 0
+        )
         assert product("sync", "--env", 16, "--from", trees).code == Exit.OK
         assert yaml.safe_load(astute.read_bytes()) == yaml.safe_load(own)
 
@@ -165,7 +198,7 @@ class TestFuel9:
         from_nailgun(product, old, "--node", "47")  # makes the environment
         content = json.dumps({"debug": "someone's", "deployment_id": 16})
         where = ("--env", 16, "-r", "astute", "--level", "nodes=46")
-        assert product("set", *where, "--type", "json", "--value-file", "-", stdin=content).code == 0
+        assert product("config", "set", *where, "--type", "json", "--value-file", "-", stdin=content).code == 0
         run = ("sync", "--env", 16, "--from", "nailgun", "--nailgun", old.url, "--node", "46")
         result = product(*run)
         assert result.code == Exit.PARTIAL

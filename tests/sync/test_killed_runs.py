@@ -55,7 +55,7 @@ def test_a_killed_first_sync_is_gone_on_with(product: Product, tmp_path: Path) -
     trees = make_trees(tmp_path / "trees", *map(str, range(1, 21)))
     before = contents(trees)
     killed(product, trees, "after-upload:25", "--parallel", 4)
-    assert product("runs", "--format", "json").json["runs"][0]["outcome"] == "DIED"
+    assert product("history", "list", "--format", "json").json["runs"][0]["outcome"] == "DIED"
     arguments = ("sync", "--env", 5, "--from", trees, "--wait", 0)
     rest = product(*arguments, "--format", "json")
     assert rest.code == Exit.OK
@@ -65,7 +65,7 @@ def test_a_killed_first_sync_is_gone_on_with(product: Product, tmp_path: Path) -
     assert product(*arguments).code == Exit.OK
     assert puts(product) == []
     assert contents(trees) == before
-    outcomes = [run["outcome"] for run in product("runs", "--format", "json").json["runs"]]
+    outcomes = [run["outcome"] for run in product("history", "list", "--format", "json").json["runs"]]
     assert outcomes == ["OK", "OK", "DIED"]
 
 
@@ -78,7 +78,7 @@ def test_killed_while_it_uploads_the_next_run_brings_all_into_step(
     killed(product, trees, point)
     assert product("sync", "--env", 5, "--from", trees, "--wait", 0).code == Exit.OK
     assert contents(trees) == before
-    assert product("get", *OVERRIDE, "--values").out == "false\n"
+    assert product("config", "get", *OVERRIDE, "--values").out == "false\n"
 
 
 @pytest.mark.parametrize("point", sorted(NAMES - {"environment-made", "before-upload", "after-upload"}))
@@ -91,17 +91,17 @@ def test_killed_while_it_writes_no_override_is_frozen_and_every_file_is_whole(
     own = contents(trees)
     path = trees / "node-2/etc/fuel/cluster/5/astute.yaml"
     old = yaml.safe_load(path.read_bytes())
-    assert product("override", *OVERRIDE, "--type", "bool", "--value", "true").code == Exit.OK
+    assert product("config", "override", *OVERRIDE, "--type", "bool", "--value", "true").code == Exit.OK
     killed(product, trees, point)
     new = old | {"nova": old["nova"] | {"debug": True}}
     assert yaml.safe_load(path.read_bytes()) in (old, new)
     assert product(*arguments).code == Exit.OK
     assert yaml.safe_load(path.read_bytes()) == new
-    assert product("get", *OVERRIDE, "--values").out == "false\n"
+    assert product("config", "get", *OVERRIDE, "--values").out == "false\n"
     product.changing()
     assert product(*arguments).code == Exit.OK
     assert product.changing() == []
-    assert product("rm-override", *OVERRIDE).code == Exit.OK
+    assert product("config", "rm-override", *OVERRIDE).code == Exit.OK
     if point in {"after-record", "after-write"}:
         killed(product, trees, point)
     assert product(*arguments).code == Exit.OK
@@ -118,12 +118,12 @@ def test_a_run_at_work_is_waited_for_and_shown(product: Product, tmp_path: Path)
         assert (busy.code, time.monotonic() - began > 0.9) == (Exit.BUSY, True)
         assert "--wait" in busy.err
         assert product(*arguments, "--wait", 600, "--time-limit", 1).code == Exit.BUSY
-        assert product("runs", "--format", "json").json["runs"][0]["outcome"] == "AT WORK"
+        assert product("history", "list", "--format", "json").json["runs"][0]["outcome"] == "AT WORK"
         assert product("plan", "--env", 5, "--from", trees).code == Exit.OK
         process.send_signal(signal.SIGCONT)
         assert product(*arguments, "--wait", 100).code == Exit.OK
         assert process.wait(processes.LIMIT_S) == Exit.OK
-    assert [run["outcome"] for run in product("runs", "--format", "json").json["runs"]] == ["OK", "OK"]
+    assert [run["outcome"] for run in product("history", "list", "--format", "json").json["runs"]] == ["OK", "OK"]
 
 
 def test_masters_that_share_the_database_wait_for_each_other(
@@ -131,7 +131,7 @@ def test_masters_that_share_the_database_wait_for_each_other(
 ) -> None:
     """Each master has a state folder, and so a kernel lock, of its own; the lease is what both see."""
     trees = make_trees(tmp_path / "trees", "1", "2")
-    product("runs")
+    assert product("history", "list").code == Exit.OK
     shared = (
         *("--database", f"sqlite:///{product.state}/configdb-sync.sqlite"),
         *("--configdb-database", f"sqlite:///{product.state}/configdb.sqlite"),
@@ -173,7 +173,7 @@ def test_a_run_that_hangs_ends_in_time_with_its_report(tmp_path: Path, stage: tu
     assert '"kind": "OutOfTime"' in report.read_text()
     if stage:
         assert done.stdout.splitlines()[-1].startswith("failed: the time limit was reached")
-    listed = processes.run(tmp_path / "state", "runs")
+    listed = processes.run(tmp_path / "state", "history", "list")
     assert "OUT_OF_TIME" in listed.stdout
 
 
@@ -185,5 +185,5 @@ def test_an_interrupted_run_says_so(product: Product, tmp_path: Path) -> None:
         _, err = process.communicate(timeout=processes.LIMIT_S)
         assert process.returncode == Exit.INTERNAL
         assert "run again to continue" in err
-    assert product("runs", "--format", "json").json["runs"][0]["outcome"] == "INTERRUPTED"
+    assert product("history", "list", "--format", "json").json["runs"][0]["outcome"] == "INTERRUPTED"
     assert product("sync", "--env", 5, "--from", trees, "--wait", 0).code == Exit.OK

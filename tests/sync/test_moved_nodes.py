@@ -25,7 +25,7 @@ def trees(product: Product, tmp_path: Path) -> Path:
 
 def override(product: Product, trees: Path, data_source: str, key: str) -> None:
     where = ("--env", 5, *NODE, "-r", data_source, "--key", key)
-    assert product("override", *MEANT, *where, "--type", "bool", "--value", "true").code == Exit.OK
+    assert product("config", "override", *MEANT, *where, "--type", "bool", "--value", "true").code == Exit.OK
     assert product("sync", "--env", 5, "--from", trees).code == Exit.OK
 
 
@@ -41,7 +41,7 @@ def move(trees: Path, one: int, other: int, node: str = "1") -> Path:
 
 
 def nova(product: Product, env: int) -> dict[str, Any]:
-    found = product("get", "--env", env, *NODE, "-r", "astute", "--values", "--format", "json")
+    found = product("config", "get", "--env", env, *NODE, "-r", "astute", "--values", "--format", "json")
     values: dict[str, Any] = found.json.get("nova", {})
     return values
 
@@ -59,7 +59,7 @@ def test_a_file_that_is_as_the_other_environment_left_it_is_the_node_s_again(pro
     move(trees, 6, 5)
     assert product("sync", "--env", 5, "--from", trees).code == Exit.OK
     assert yaml.safe_load(path.read_text())["added"] is True
-    product("rm-override", "--env", 5, *NODE, "-r", "globals", "--all-keys")
+    assert product("config", "rm-override", "--env", 5, *NODE, "-r", "globals", "--all-keys").code == Exit.OK
     assert product("sync", "--env", 5, "--from", trees).code == Exit.OK
     assert path.read_bytes() == before
 
@@ -127,7 +127,7 @@ def test_the_other_environment_may_keep_its_nodes_by_another_name(
     assert product(*first).code == Exit.OK
     level = one.rpartition(",")[2].partition("=")[0]
     where = ("--env", 5, "--level", f"{level}=1", "-r", "globals", "--key", "use_syslog")
-    assert product("override", *MEANT, *where, "--type", "bool", "--value", "false").code == Exit.OK
+    assert product("config", "override", *MEANT, *where, "--type", "bool", "--value", "false").code == Exit.OK
     assert product(*first).code == Exit.OK
     move(trees, 5, 6)
     before = contents(trees)

@@ -150,7 +150,7 @@ def test_the_watch_does_not_report_an_undeployed_node(product: Product, bus: dic
 
 def test_the_watch_keeps_the_drift_of_a_skipped_node(product: Product, bus: dict[str, Tree]) -> None:
     run_stage(product)
-    assert product("override", "--env", ENV, "--level", "nodes=3", "--set", "debug=true").code == Exit.OK
+    assert product("config", "override", "--env", ENV, "--level", "nodes=3", "--set", "debug=true").code == Exit.OK
     watch = ("watch", "--env", ENV, "--from", "mcollective")
     assert "drift: node 3" in product(*watch).out
     del bus["3"]

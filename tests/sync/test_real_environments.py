@@ -51,8 +51,8 @@ def test_the_first_sync_uploads_everything_and_touches_no_file(
     assert set(names) == set(files)
     for (node, path), values in files.items():
         where = ("--env", number, "-r", names[node, path], "--level", f"nodes={node}", "--format", "json")
-        assert same(product("get", *where, "--values").json, values)
-        assert same(product("get", *where).json, values)
+        assert same(product("config", "get", *where, "--values").json, values)
+        assert same(product("config", "get", *where).json, values)
 
 
 def test_a_run_with_nothing_to_do_changes_nothing_anywhere(
@@ -99,7 +99,9 @@ def test_an_override_reaches_its_file_alone_and_goes_without_a_trace(
         key = next(key for key in values if key not in {"uid", "deployment_id", "fqdn"})
         where = ("--env", number, "-r", names[node, path], "--level", f"nodes={node}", "--key", f'["{key}"]')
         assert (
-            product("override", *MEANT, *where, "--type", "json", "--value-file", "-", stdin='{"over": [1, "x"]}').code
+            product(
+                "config", "override", *MEANT, *where, "--type", "json", "--value-file", "-", stdin='{"over": [1, "x"]}'
+            ).code
             == 0
         )
         second = product("sync", "--env", number, "--from", root, "--format", "json")
@@ -113,7 +115,7 @@ def test_an_override_reaches_its_file_alone_and_goes_without_a_trace(
         assert modes == {path: facts[:3] for path, facts in original.items()}
         third = product("sync", "--env", number, "--from", root, "--format", "json").json
         assert (third["uploads"], third["writes"]) == (0, 0)
-        assert same(product("get", *where[:-2], "--values", "--format", "json").json, values)
-        assert product("rm-override", *where).code == 0
+        assert same(product("config", "get", *where[:-2], "--values", "--format", "json").json, values)
+        assert product("config", "rm-override", *where).code == 0
         assert product("sync", "--env", number, "--from", root).code == 0
         assert contents(root) == original

@@ -116,12 +116,15 @@ def test_an_override_reaches_its_file_and_leaves_it_again(product: Product, tree
     sync(product, trees)
     before = contents(trees)
     where = ("--env", 5, "--level", "nodes=3", "--resource", "astute")
-    assert product("override", "--key", "debug", "--type", "bool", "--value", "true", *where, *MEANT).code == Exit.OK
+    assert (
+        product("config", "override", "--key", "debug", "--type", "bool", "--value", "true", *where, *MEANT).code
+        == Exit.OK
+    )
     assert sync(product, trees).code == Exit.OK
     assert "debug: true" in file(trees, "3").read_text()
     assert sync(product, trees).code == Exit.OK
     assert (counted(product)["GET values"], counted(product)["GET overrides"]) == (len(NODES) + 1, 1)
-    assert product("rm-override", "--key", "debug", *where).code == Exit.OK
+    assert product("config", "rm-override", "--key", "debug", *where).code == Exit.OK
     assert sync(product, trees).code == Exit.OK
     assert contents(trees) == before
 

@@ -37,7 +37,7 @@ def sync(product: Product, trees: Path) -> Sync:
 
 
 def override(product: Product) -> None:
-    assert product("override", *MEANT, *OVERRIDE, "--type", "bool", "--value", "false").code == Exit.OK
+    assert product("config", "override", *MEANT, *OVERRIDE, "--type", "bool", "--value", "false").code == Exit.OK
 
 
 class TestPlan:
@@ -84,7 +84,7 @@ class TestPlan:
             elif "/nodes/3/" in request.path and len(asked) == 1:
                 asked.append(request.path)
                 product.fault = None
-                assert product("override", *MEANT, *OVERRIDE, "--type", "int", "--value", "7").code == Exit.OK
+                assert product("config", "override", *MEANT, *OVERRIDE, "--type", "int", "--value", "7").code == Exit.OK
             return None
 
         product.fault = meddle
@@ -95,7 +95,7 @@ class TestPlan:
 
     def test_names_overrides_without_effect(self, product: Product, sync: Sync) -> None:
         assert sync().code == Exit.OK
-        root = ("override", *MEANT, "--env", 5, "-r", "globals", "--type", "bool", "--key", "use_syslog")
+        root = ("config", "override", *MEANT, "--env", 5, "-r", "globals", "--type", "bool", "--key", "use_syslog")
         assert product(*root, "--value", "false").code == Exit.OK
         assert product(*root, "--value", "true", "--level", "nodes=2").code == Exit.OK
         plan = sync(command="plan")
@@ -106,7 +106,7 @@ class TestPlan:
 
     def test_names_overrides_that_another_data_source_hides(self, product: Product, sync: Sync) -> None:
         assert sync().code == Exit.OK
-        override = ("override", *MEANT, "--env", 5, "-r", "astute", "--type", "bool", "--value", "false")
+        override = ("config", "override", *MEANT, "--env", 5, "-r", "astute", "--type", "bool", "--value", "false")
         assert product(*override, "--key", "use_syslog", "--level", "nodes=2").code == Exit.OK
         plan = sync(command="plan")
         assert "use_syslog of astute at /nodes/2/: Puppet reads it from globals (node 2)" in plan.out
@@ -158,7 +158,7 @@ class TestApprovals:
         result = sync("--format", "json")
         assert result.code == Exit.UNSAFE
         assert [node["node"] for node in result.json["nodes"] if node["unsafe"]] == ["3"]
-        assert product("get", "--env", 5, "-r", "globals", "--level", "nodes=2").out == "{}\n"
+        assert product("config", "get", "--env", 5, "-r", "globals", "--level", "nodes=2").out == "{}\n"
         # The same once more is withheld once more.
         path = trees / "node-1/etc/hiera/globals.yaml"
         path.write_text("a: 1\n")
@@ -244,13 +244,13 @@ class TestStages:
         kept = gone.read_text()
         gone.unlink()
         common = ("--env", 5, "-r", "override/common", "--level", "nodes=1", "--key", "a")
-        assert product("override", *MEANT, *common, "--type", "int", "--value", "1").code == Exit.OK
+        assert product("config", "override", *MEANT, *common, "--type", "int", "--value", "1").code == Exit.OK
         product.changing()
         early = sync("--stage", "pre")
         assert early.code == Exit.OK
         assert product.changing() == []
         assert not (trees / "node-1/etc/hiera/override/common.yaml").exists()
-        assert product("get", *OVERRIDE, "--values").out == "true\n"
+        assert product("config", "get", *OVERRIDE, "--values").out == "true\n"
         # It came back before main: nothing was lost, nothing is to be done for it.
         gone.write_text(kept)
         assert sync("--stage", "main").code == Exit.OK
@@ -258,7 +258,7 @@ class TestStages:
         gone.unlink()
         assert sync("--stage", "main").code == Exit.OK
         whole = ("--env", 5, "-r", "globals", "--level", "nodes=2")
-        assert product("get", *whole, "--values").out == "{}\n"
+        assert product("config", "get", *whole, "--values").out == "{}\n"
 
     def test_what_counts_is_a_setting(self, sync: Sync, trees: Path) -> None:
         (trees / "node-2/etc/hiera/globals.yaml").write_text("- no mapping\n")
@@ -307,9 +307,9 @@ class TestStages:
 class TestPastRuns:
     def test_on_either_database(self, product: Product, sync: Sync, own_url: str) -> None:
         assert sync("--database", own_url).code == Exit.OK
-        listed = product("runs", "--database", own_url, "--format", "json").json["runs"]
+        listed = product("history", "list", "--database", own_url, "--format", "json").json["runs"]
         assert [run["outcome"] for run in listed] == ["OK"]
-        assert "all in step" in product("runs", "last", "--database", own_url).out
+        assert "all in step" in product("history", "show", "last", "--database", own_url).out
 
     def test_are_listed_and_shown(self, product: Product, sync: Sync, trees: Path) -> None:
         assert sync().code == Exit.OK
@@ -317,26 +317,26 @@ class TestPastRuns:
         path.write_text(path.read_text().replace("CANARY-hash", "CANARY-new"))
         assert sync("--stage", "main").code == Exit.OK
         sync("--digest", "0" * 16)
-        listed = product("runs", "--env", 5, "--format", "json").json["runs"]
+        listed = product("history", "list", "--env", 5, "--format", "json").json["runs"]
         assert [(run["outcome"], run["stage"], run["uploads"]) for run in listed] == [
             ("CHANGED", None, None),
             ("OK", "main", 1),
             ("OK", None, 6),
         ]
-        assert product("runs", "--env", 6).out == "No run of environment 6 is remembered.\n"
-        assert len(product("runs").out.splitlines()) == 3
+        assert product("history", "list", "--env", 6).out == "No run of environment 6 is remembered.\n"
+        assert len(product("history", "list").out.splitlines()) == 3
         main = listed[1]["run"]
-        shown = product("runs", main[:14])
+        shown = product("history", "show", main[:14])
         assert f"Run {main}: OK" in shown.out
         assert '~ glance.user_password: "<masked' in shown.out
-        report = product("runs", main, "--format", "json").json
+        report = product("history", "show", main, "--format", "json").json
         assert report["report"]["run"] == main
         assert [node["outcome"] for node in report["done"]] == ["done"] * 3
-        assert product("runs", "last", "--format", "markdown").out.startswith("## Run")
+        assert product("history", "show", "last", "--format", "markdown").out.startswith("## Run")
         assert "CANARY" not in shown.out + json.dumps(report)
-        assert product("runs", "nothing").code == Exit.USAGE
+        assert product("history", "show", "nothing").code == Exit.USAGE
 
     def test_as_many_as_set_are_kept(self, product: Product, sync: Sync) -> None:
         for _ in range(4):
             assert sync("--keep-runs", 2).code == Exit.OK
-        assert len(product("runs", "--format", "json").json["runs"]) == 2
+        assert len(product("history", "list", "--format", "json").json["runs"]) == 2

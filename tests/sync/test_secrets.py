@@ -66,7 +66,7 @@ def test_a_secret_shows_nowhere(product: Product, tmp_path: Path, trees: Path, *
     secret = tmp_path / "secret"
     secret.write_text("CANARY-override")
     place = ("--env", 5, "-r", "astute", "--level", "nodes=1", "--key", "nova.db_password", "--type", "str")
-    assert run("override", *place, "--value-file", secret) == 0
+    assert run("config", "override", *place, "--value-file", secret) == 0
     reports("plan")
     assert run("sync", *shared, "--stage", "main") == 3
     reports("sync")
@@ -76,7 +76,7 @@ def test_a_secret_shows_nowhere(product: Product, tmp_path: Path, trees: Path, *
     assert killed.returncode < 0
     said.append(killed.stdout + killed.stderr)
     for more in ((), ("last",), ("last", "--format", "json")):
-        assert run("runs", *more) == 0
+        assert run("history", "list", *more) == 0
     found = "\n".join(said)
     assert CANARY not in found
     assert "db_password" in found

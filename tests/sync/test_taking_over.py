@@ -73,7 +73,9 @@ def test_an_override_of_a_file_in_a_folders_document_reaches_the_file(
     assert cloud.paths() == paths
     cloud.at_rest()
     assert (
-        cloud.product("rm-override", "--env", cloud.env, "-r", data_source, "--level", "nodes=1", "--all-keys").code
+        cloud.product(
+            "config", "rm-override", "--env", cloud.env, "-r", data_source, "--level", "nodes=1", "--all-keys"
+        ).code
         == Exit.OK
     )
     assert cloud.sync().code == Exit.OK
@@ -245,7 +247,7 @@ def test_two_overrides_that_contradict_each_other_are_named_and_left(cloud: Clou
     assert cloud.overrides("plugins/ldap") == {"ldap": "one", "more": 2}
     assert cloud.file("plugins/ldap") == FILES["plugins/ldap"]
     assert cloud.file("plugins/backup") == {"backup": 0}
-    gone = ("rm-override", "--env", 5, "--level", "nodes=1", "-r")
+    gone = ("config", "rm-override", "--env", 5, "--level", "nodes=1", "-r")
     assert cloud.product(*gone, "plugins/ldap", "--key", "ldap").code == Exit.OK
     assert cloud.sync().code == Exit.OK
     assert cloud.file("plugins/ldap") == {"ldap": "other", "more": 2}
@@ -339,7 +341,10 @@ def test_the_single_files_own_overrides_are_no_folders(product: Product, tmp_pat
 def test_after_the_takeover_an_override_of_the_nodes_own_file_works(cloud: Cloud) -> None:
     assert cloud.sync().code == Exit.OK
     where = ("--env", 5, "-r", "override/node", "--level", "nodes=1")
-    assert cloud.product("override", *where, "--key", "nova.debug", "--type", "bool", "--value", "false").code == 0
+    assert (
+        cloud.product("config", "override", *where, "--key", "nova.debug", "--type", "bool", "--value", "false").code
+        == 0
+    )
     assert cloud.sync().code == Exit.OK
     assert cloud.file(f"override/node/{FQDN}") == {"debug": True, "nova": {"debug": False}}
     cloud.at_rest()
@@ -396,7 +401,7 @@ def test_the_history_says_where_an_override_was_and_who_had_set_it(product: Prod
     assert "moved from plugins.ldap, set by Zoë on" in shown
     assert "ticket 7" in shown
     assert "moved to plugins/ldap" in product("history", *where, "-r", "plugins").out
-    assert "moved from plugins.ldap" in product("overrides", "--env", 5).out
+    assert "moved from plugins.ldap" in product("override", "list", "--env", 5).out
 
 
 def test_each_form_of_a_plan_tells_of_it(cloud: Cloud) -> None:

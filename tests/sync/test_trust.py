@@ -182,13 +182,13 @@ class Trust(RuleBasedStateMachine):
         return self.held(node, source, "--values")
 
     def held(self, node: str, source: str, kind: str) -> dict[str, Any]:
-        found = self.product("get", *self.where(node, source), kind, "--format", "json")
+        found = self.product("config", "get", *self.where(node, source), kind, "--format", "json")
         document: dict[str, Any] = found.json if found.code == 0 else {}
         return document
 
     @property
     def there(self) -> bool:
-        return self.product("get", *self.where("1", "globals")).code == 0
+        return self.product("config", "get", *self.where("1", "globals")).code == 0
 
     @precondition(lambda self: self.there)
     @rule(
@@ -198,13 +198,13 @@ class Trust(RuleBasedStateMachine):
     )
     def someone_overrides(self, node: str, source: str, key: str) -> None:
         value = "".join(chr(ord("a") + int(digit)) for digit in str(next(self.numbers)))
-        self.product("override", *self.where(node, source), "--key", key, "--type", "str", "--value", value)
+        self.product("config", "override", *self.where(node, source), "--key", key, "--type", "str", "--value", value)
         self.overrides_changed()
 
     @precondition(lambda self: self.there)
     @rule(node=st.sampled_from(NODES), source=st.sampled_from(SOURCES))
     def someone_takes_overrides_away(self, node: str, source: str) -> None:
-        self.product("rm-override", *self.where(node, source), "--all-keys")
+        self.product("config", "rm-override", *self.where(node, source), "--all-keys")
         self.overrides_changed()
 
     def overrides_changed(self) -> None:
@@ -334,7 +334,7 @@ class Trust(RuleBasedStateMachine):
         self.forget_bytes()
         if not digests and self.there:
             for node in NODES:
-                self.product("del", "--env", ENV, "-r", "records", "--level", f"nodes={node}", "--all-keys")
+                self.product("config", "del", "--env", ENV, "-r", "records", "--level", f"nodes={node}", "--all-keys")
 
     def forget_bytes(self) -> None:
         for key, own in self.own.items():

@@ -55,7 +55,6 @@ def test_the_oldest_versions_allowed_do(tmp_path: Path) -> None:
     where = ("--env", 1, "--state", tmp_path / "state")
     product = (python, "-m", "configdb_sync")
     run(*product, "sync", *where, "--from", nodes)
-    key = ("--level", "nodes=2", "--data-source", "astute", "--key", "debug", "--type", "bool", "--value", "true")
-    run(*product, "override", *where, *key)
+    run(*product, "override", "set", "debug=true", "--node", 2, *where)
     run(*product, "sync", *where, "--from", nodes)
     assert "debug: true" in (nodes / "node-2/etc/astute.yaml").read_text()
