@@ -96,7 +96,7 @@ def test_the_last_line_says_what_to_do_and_every_line_is_short_and_plain() -> No
     assert len(lines) < 20
     assert all(line.isprintable() and len(line) < 700 for line in lines)
     assert lines[-1].startswith("failed: nodes 2, 3")
-    assert "configdb-sync runs req-1" in lines[-1]
+    assert "configdb-sync history show req-1" in lines[-1]
     assert list(stage_lines(found, WARNS))[-1].startswith("warning: ")
     assert list(stage_lines(report(("1", None)), DeploymentResult(Exit.OK)))[-1] == "ok: all in step, nothing to do"
     assert next(error_lines(hostile, WARNS)).startswith("warning: a\\u000a")

@@ -92,7 +92,7 @@ def test_what_runs_remember_is_nobody_elses_to_set(product: Product, trees: Path
     product.changing()
     for command in ("set", "override"):
         result = product("config", command, *place)
-        assert (result.code, "the runs' records of the nodes" in result.err) == (Exit.USAGE, True)
+        assert (result.code, "not a data source of the nodes" in result.err) == (Exit.USAGE, True)
     assert product.changing() == []
 
 

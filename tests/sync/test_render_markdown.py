@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from datetime import UTC, datetime
 
-from configdb_sync.sync.ineffective_overrides import IneffectiveOverride, IneffectiveReason
 from hypothesis import given
 from hypothesis import strategies as st
 from markdown_it import MarkdownIt
@@ -12,6 +11,7 @@ from markdown_it.token import Token
 
 from configdb_sync import errors
 from configdb_sync.names import one_line
+from configdb_sync.overrides.warnings import OverrideWarning, WarningKind
 from configdb_sync.sync.decide import Write
 from configdb_sync.sync.diff import LeafChange
 from configdb_sync.sync.plan import Digests, DocumentChange, EnvironmentChange, NodePlan, Plan
@@ -60,7 +60,7 @@ def test_nothing_from_outside_becomes_markup(key: str, value: str, name: str) ->
         undeclared=(name,),
         notes=(value,),
         problems=(problem,),
-        ineffective=(IneffectiveOverride(name, "/", key, IneffectiveReason.EQUAL),),
+        warnings=(OverrideWarning(WarningKind.SHADOWED, (key,), value, data_source=name),),
     )
     environment = EnvironmentChange(True, name, (key,))
     done = NodeReport(node, (name,), (name,), (problem,))

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import itertools
 import os
+import re
 import shutil
 import signal
 import tempfile
@@ -29,15 +30,26 @@ from hypothesis.stateful import (
 
 from configdb_sync import failpoints
 from configdb_sync.configdb.level_merge import effective
+from configdb_sync.exits import Exit
 from configdb_sync.hiera.documents import Reader
 from configdb_sync.http.transport import HttpAnswer, HttpRequest
+from configdb_sync.inventory.keys import get_value, parse_key
 from configdb_sync.jsonvalues import same
-from tests.support.product import Product, make_product
+from tests.support.product import MEANT, Product, Result, make_product
 from tests.sync.editing import EMPTY, commented, reordered, restyled
 
 ENV, OTHER = 5, 6
 SOURCES = ("globals", "override/common")
 NODES = ("1", "2")
+NOT_SYNCED = re.compile(r"\bno (environment|data source|node)\b")
+
+
+def check_result(result: Result) -> bool:
+    """Return whether a ``config`` command succeeded. It may fail only because no run has created its target yet."""
+    if result.code != Exit.OK:
+        assert result.code == Exit.USAGE, result.out + result.err
+        assert NOT_SYNCED.search(result.err), result.err
+    return result.code == Exit.OK
 
 
 @dataclass
@@ -182,13 +194,13 @@ class Trust(RuleBasedStateMachine):
         return self.held(node, source, "--values")
 
     def held(self, node: str, source: str, kind: str) -> dict[str, Any]:
-        found = self.product("config", "get", *self.where(node, source), kind, "--format", "json")
-        document: dict[str, Any] = found.json if found.code == 0 else {}
+        result = self.product("config", "get", *self.where(node, source), kind, "--format", "json")
+        document: dict[str, Any] = result.json if check_result(result) else {}
         return document
 
     @property
     def there(self) -> bool:
-        return self.product("config", "get", *self.where("1", "globals")).code == 0
+        return check_result(self.product("config", "get", *self.where("1", "globals")))
 
     @precondition(lambda self: self.there)
     @rule(
@@ -198,13 +210,19 @@ class Trust(RuleBasedStateMachine):
     )
     def someone_overrides(self, node: str, source: str, key: str) -> None:
         value = "".join(chr(ord("a") + int(digit)) for digit in str(next(self.numbers)))
-        self.product("config", "override", *self.where(node, source), "--key", key, "--type", "str", "--value", value)
+        if "." in key and isinstance(self.overrides(node, source).get("block"), str):
+            return  # A string has no keys to override.
+        assignment = ("--key", key, "--type", "str", "--value", value)
+        if check_result(self.product("config", "override", *MEANT, *self.where(node, source), *assignment)):
+            assert get_value(self.overrides(node, source), parse_key(key)) == value
         self.overrides_changed()
 
     @precondition(lambda self: self.there)
     @rule(node=st.sampled_from(NODES), source=st.sampled_from(SOURCES))
     def someone_takes_overrides_away(self, node: str, source: str) -> None:
-        self.product("config", "rm-override", *self.where(node, source), "--all-keys")
+        if self.overrides(node, source):
+            result = self.product("config", "rm-override", *self.where(node, source), "--all-keys")
+            assert result.code == Exit.OK, result.err
         self.overrides_changed()
 
     def overrides_changed(self) -> None:
@@ -334,7 +352,9 @@ class Trust(RuleBasedStateMachine):
         self.forget_bytes()
         if not digests and self.there:
             for node in NODES:
-                self.product("config", "del", "--env", ENV, "-r", "records", "--level", f"nodes={node}", "--all-keys")
+                if self.values(node, "records"):
+                    result = self.product("config", "del", *self.where(node, "records"), "--all-keys")
+                    assert result.code == Exit.OK, result.err
 
     def forget_bytes(self) -> None:
         for key, own in self.own.items():
