@@ -54,7 +54,7 @@ def test_after_the_move_nothing_is_sent_and_no_override_is_lost(
 
     good(other, "restore", archive)
     other.changing()
-    for command in (("override", "list"), ("history", "list"), ("diff", *PLACE[2:6])):
+    for command in (("override", "list"), ("history", "list"), ("history", "list", *PLACE[2:6])):
         assert good(other, *command, "--env", 5) == good(product, *command, "--env", 5)
     assert "ticket 4711" in good(other, "override", "list", "--env", 5)
     assert "blue" in good(other, "tenants", "list")

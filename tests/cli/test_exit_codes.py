@@ -29,17 +29,24 @@ COMMANDS: dict[str, tuple[str, ...]] = {
     "lookup": ("use_syslog", "--node", "1"),
     "find": ("use_syslog",),
     "compare": (),
-    "get": DOCUMENT,
-    "override": (*MEANT, *VALUE),
-    "rm-override": KEY,
-    "overrides list": (),
-    "overrides export": (),
-    "overrides apply": ("--file", "FILE"),
-    "set": VALUE,
-    "del": KEY,
-    "history": DOCUMENT,
+    "config get": DOCUMENT,
+    "config override": (*MEANT, *VALUE),
+    "config rm-override": KEY,
+    "config set": VALUE,
+    "config del": KEY,
+    "override set": ("use_syslog=false", "--all"),
+    "override unset": ("use_syslog", "--all"),
+    "override list": (),
+    "override adopt": (),
+    "override export": (),
+    "override apply": ("FILE",),
+    "node list": (),
+    "node show": ("1",),
+    "node replace": ("1", "2"),
+    "history list": DOCUMENT,
+    "history show": ("1",),
+    "history undo": ("last",),
     "diff": DOCUMENT,
-    "revert": DOCUMENT,
     "dump": ("FOLDER",),
     "tenants adopt": ("admin",),
 }
@@ -62,7 +69,9 @@ def cloud(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Product]:
     with pytest.MonkeyPatch.context() as patch:
         product = make_product(folder / "state", patch)
         assert product("sync", "--env", 5, "--from", make_trees(folder / "TREES", "1")).code == Exit.OK
-        (folder / "FILE").write_text("{version: 1, overrides: [{data_source: globals, key: use_syslog, value: false}]}")
+        (folder / "FILE").write_text(
+            "{version: 2, name: site, overrides: [{all: true, key: use_syslog, value: false}]}"
+        )
         yield product
 
 
@@ -102,23 +111,31 @@ def test_a_mistake_has_its_code(cloud: Product, name: str) -> None:
 
 
 NOT_THERE = [
-    *[
-        ("config", "get", "--env", "5", "-r", "none"),
-        ("config", "override", *MEANT, "--env", "5", "-r", "none", "-k", "a", "-t", "null"),
-    ],
-    *[("history", "--env", "5", "-r", "none"), ("config", "get", "--env", "5", "-r", "globals", "-k", "none")],
-    *[
-        ("config", "rm-override", "--env", "5", "-r", "globals", "-k", "none"),
-        ("config", "del", "--env", "5", "-r", "globals", "-k", "none"),
-    ],
-    *[("lookup", "none", "--env", "5", "--node", "1"), ("lookup", "debug", "--env", "5", "--node", "none")],
-    *[("compare", "--env", "5", "--key", "none"), ("compare", "--env", "5", "--node", "1,none")],
-    *[
-        ("find", "debug", "--env", "5", "--node", "none"),
-        ("config", "get", "--env", "5", "-r", "globals", "--level", "none=1"),
-    ],
-    *[("revert", "--env", "5", *DOCUMENT, "--to", "77"), ("history", "show", "none"), ("status", "--env", "77")],
-    *[("tenants", "show", "none"), ("tenants", "delete", "none"), ("tenants", "show", "admin", "--env", "77")],
+    ("override", "set", "none=1", "--env", "5", "--all"),
+    ("override", "set", "debug=true", "--env", "5", "--node", "none"),
+    ("override", "set", "debug=true", "--env", "5", "--role", "none"),
+    ("override", "unset", "none", "--env", "5", "--all"),
+    ("override", "list", "--env", "5", "--node", "none"),
+    ("node", "show", "none", "--env", "5"),
+    ("history", "undo", "77", "--env", "5"),
+    ("config", "get", "--env", "5", "-r", "none"),
+    ("config", "override", *MEANT, "--env", "5", "-r", "none", "-k", "a", "-t", "null"),
+    ("history", "list", "--env", "5", "-r", "none"),
+    ("config", "get", "--env", "5", "-r", "globals", "-k", "none"),
+    ("config", "rm-override", "--env", "5", "-r", "globals", "-k", "none"),
+    ("config", "del", "--env", "5", "-r", "globals", "-k", "none"),
+    ("lookup", "none", "--env", "5", "--node", "1"),
+    ("lookup", "debug", "--env", "5", "--node", "none"),
+    ("compare", "--env", "5", "--key", "none"),
+    ("compare", "--env", "5", "--node", "1,none"),
+    ("find", "debug", "--env", "5", "--node", "none"),
+    ("config", "get", "--env", "5", "-r", "globals", "--level", "none=1"),
+    ("history", "undo", "--env", "5", *DOCUMENT, "--to", "77"),
+    ("history", "show", "none"),
+    ("status", "--env", "77"),
+    ("tenants", "show", "none"),
+    ("tenants", "delete", "none"),
+    ("tenants", "show", "admin", "--env", "77"),
 ]
 
 

@@ -90,7 +90,7 @@ def story(product: Product, trees: Path) -> dict[str, tuple[object, ...]]:
     good(product, *run)
     assert contents(trees) == start
     assert "0 documents uploaded, 0 files written" in good(product, *run, "--stage", "main")
-    good(product, "diff", *OVERRIDE[:-2])
+    good(product, "history", "list", *OVERRIDE[:-2])
     good(product, "history", "list", "--env", 5)
     return start
 
@@ -144,7 +144,7 @@ def test_on_a_server_without_versions_they_are_encrypted_too(sealed: Product, tr
         addresses = [address for (address,) in connection.execute("SELECT address FROM document_blobs")]
     assert addresses
     assert all(address.startswith("k") for address in addresses)
-    assert "3" in good(sealed, "diff", *OVERRIDE[:-2])
+    assert "3" in good(sealed, "history", "list", *OVERRIDE[:-2])
 
 
 @pytest.mark.parametrize("point", ["database-marked:1", "rows-converted:1", "rows-converted:4", "database-converted:1"])

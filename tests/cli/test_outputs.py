@@ -17,7 +17,7 @@ from tests.support import outputs
 from tests.support.product import MEANT, Product, make_product
 from tests.support.trees import make_trees
 
-VALUES = {"get", "lookup"}
+VALUES = {"config get", "lookup"}
 """Commands that print a value of any type, which is no form of ours."""
 
 
@@ -31,7 +31,7 @@ PRINTING = {" ".join(path) for path, command in LEAVES.items() if "json" in choi
 
 @pytest.fixture(scope="module")
 def filled(tmp_path_factory: pytest.TempPathFactory) -> Any:
-    """Two nodes with a run and an override behind them, which two tenants own."""
+    """Two nodes with a run, a raw override and a rule behind them, which two tenants own."""
     folder = tmp_path_factory.mktemp("outputs")
     make_trees(folder / "trees", "1", "2")
     with pytest.MonkeyPatch.context() as patch:
@@ -39,7 +39,8 @@ def filled(tmp_path_factory: pytest.TempPathFactory) -> Any:
         place = ("--env", 5, "-r", "globals", "--level", "nodes=1", "-k", "use_syslog", "-t", "bool", "-v", "false")
         for command in (
             ("sync", "--env", 5, "--from", folder / "trees"),
-            ("override", *MEANT, *place, "--reason", "why", "--for", "8h"),
+            ("config", "override", *MEANT, *place, "--comment", "why"),
+            ("override", "set", "debug=true", "--env", 5, "--all", "--reason", "why", "--for", "8h"),
             ("tenants", "create", "acme"),
         ):
             assert product(*command).code == Exit.OK
@@ -54,7 +55,8 @@ def commands(folder: Path) -> dict[str, tuple[object, ...]]:
         "sync": run,
         "watch": ("--last",),
         "status": (),
-        "runs": (),
+        "history list": (),
+        "history show": (1, "--env", 5),
         "node forget": run,
         "node list": ("--env", 5),
         "node show": (1, "--env", 5),
@@ -62,10 +64,9 @@ def commands(folder: Path) -> dict[str, tuple[object, ...]]:
         "lookup --explain": ("use_syslog", "--env", 5, "--node", 1),
         "find": ("use_syslog", "--env", 5),
         "compare": ("--env", 5, "--key", "use_syslog"),
-        "get": document,
-        "overrides list": ("--env", 5),
-        "overrides apply": ("--file", folder / "overrides.yaml"),
-        "history": document,
+        "config get": document,
+        "override list": ("--env", 5),
+        "override apply": (folder / "overrides.yaml",),
         "diff": document,
         "doctor": (),
         "hiera-backend remove": ("--env", 5, "--from", folder / "trees", "--dry-run"),
@@ -89,7 +90,7 @@ def test_every_command_that_prints_json_has_a_schema() -> None:
 def test_a_real_output_is_as_the_schema_says(filled: Product, name: str) -> None:
     folder = filled.state.parent
     (folder / "overrides.yaml").write_text(
-        "{version: 1, environment: 5, overrides: [{data_source: globals, key: use_syslog, value: false}]}"
+        "{version: 2, name: site, environment: 5, overrides: [{all: true, key: nova.debug, value: true}]}"
     )
     done = filled(*name.split(), *commands(folder)[name], "--format", "json")
     assert done.code == Exit.OK, done.err
@@ -100,7 +101,9 @@ def test_a_real_output_is_as_the_schema_says(filled: Product, name: str) -> None
 
 
 def test_one_run_and_the_parts_of_a_tenant_are_as_the_schema_says(filled: Product) -> None:
-    assert filled("runs", "last", "--format", "json").json["report"]["version"] == OUTPUT_VERSION
+    run_id = filled("history", "list", "--format", "json").json["entries"][-1]["run"]
+    assert filled("history", "show", run_id, "--format", "json").json["report"]["version"] == OUTPUT_VERSION
+    assert filled("history", "list", "-r", "globals", "--level", "nodes=1", "--format", "json").json["versions"]
     for more in (("--env", 5), ("--env", 5, "-r", "globals")):
         assert filled("tenants", "show", "admin", *more, "--format", "json").code == Exit.OK
 
@@ -108,6 +111,6 @@ def test_one_run_and_the_parts_of_a_tenant_are_as_the_schema_says(filled: Produc
 def test_yaml_has_the_same_fields(filled: Product) -> None:
     from configdb_sync.configdb import typed
 
-    for name in ("history", "overrides list"):
+    for name in ("history list", "override list"):
         asked = (*name.split(), *commands(filled.state.parent)[name])
         assert typed.load_yaml(filled(*asked, "-f", "yaml").out) == filled(*asked, "-f", "json").json

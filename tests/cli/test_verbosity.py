@@ -93,13 +93,13 @@ def test_colours_are_the_environments_choice(
         monkeypatch.setenv(name, value)
     assert product("sync", "--env", 5, "--from", make_trees(tmp_path / "trees", "1")).code == Exit.OK
     file = tmp_path / "overrides.yaml"
-    file.write_text("{version: 1, environment: 5, overrides: [{data_source: globals, key: more, value: 1}]}")
+    file.write_text("{version: 2, name: site, environment: 5, overrides: [{all: true, key: more, value: 1}]}")
     reader, writer = pty.openpty()
     with os.fdopen(writer, "w", encoding="utf-8") as terminal:
         monkeypatch.setattr(sys, "stdout", terminal)
         monkeypatch.setattr(sys, "stderr", io.StringIO())
         with pytest.raises(SystemExit):
-            main(["overrides", "apply", "--new-key", "--dry-run", "-f", str(file), "--state", str(product.state)])
+            main(["override", "apply", "--new-key", "--dry-run", str(file), "--state", str(product.state)])
         terminal.flush()
         shown = b""
         while b"Nothing was written" not in shown:

@@ -55,7 +55,7 @@ def test_a_killed_first_sync_is_gone_on_with(product: Product, tmp_path: Path) -
     trees = make_trees(tmp_path / "trees", *map(str, range(1, 21)))
     before = contents(trees)
     killed(product, trees, "after-upload:25", "--parallel", 4)
-    assert product("history", "list", "--format", "json").json["runs"][0]["outcome"] == "DIED"
+    assert product("history", "list", "--format", "json").json["entries"][0]["outcome"] == "DIED"
     arguments = ("sync", "--env", 5, "--from", trees, "--wait", 0)
     rest = product(*arguments, "--format", "json")
     assert rest.code == Exit.OK
@@ -65,7 +65,7 @@ def test_a_killed_first_sync_is_gone_on_with(product: Product, tmp_path: Path) -
     assert product(*arguments).code == Exit.OK
     assert puts(product) == []
     assert contents(trees) == before
-    outcomes = [run["outcome"] for run in product("history", "list", "--format", "json").json["runs"]]
+    outcomes = [run["outcome"] for run in product("history", "list", "--format", "json").json["entries"]]
     assert outcomes == ["OK", "OK", "DIED"]
 
 
@@ -118,12 +118,12 @@ def test_a_run_at_work_is_waited_for_and_shown(product: Product, tmp_path: Path)
         assert (busy.code, time.monotonic() - began > 0.9) == (Exit.BUSY, True)
         assert "--wait" in busy.err
         assert product(*arguments, "--wait", 600, "--time-limit", 1).code == Exit.BUSY
-        assert product("history", "list", "--format", "json").json["runs"][0]["outcome"] == "AT WORK"
+        assert product("history", "list", "--format", "json").json["entries"][0]["outcome"] == "AT WORK"
         assert product("plan", "--env", 5, "--from", trees).code == Exit.OK
         process.send_signal(signal.SIGCONT)
         assert product(*arguments, "--wait", 100).code == Exit.OK
         assert process.wait(processes.LIMIT_S) == Exit.OK
-    assert [run["outcome"] for run in product("history", "list", "--format", "json").json["runs"]] == ["OK", "OK"]
+    assert [run["outcome"] for run in product("history", "list", "--format", "json").json["entries"]] == ["OK", "OK"]
 
 
 def test_masters_that_share_the_database_wait_for_each_other(
@@ -185,5 +185,5 @@ def test_an_interrupted_run_says_so(product: Product, tmp_path: Path) -> None:
         _, err = process.communicate(timeout=processes.LIMIT_S)
         assert process.returncode == Exit.INTERNAL
         assert "run again to continue" in err
-    assert product("history", "list", "--format", "json").json["runs"][0]["outcome"] == "INTERRUPTED"
+    assert product("history", "list", "--format", "json").json["entries"][0]["outcome"] == "INTERRUPTED"
     assert product("sync", "--env", 5, "--from", trees, "--wait", 0).code == Exit.OK

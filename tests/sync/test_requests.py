@@ -77,7 +77,7 @@ def test_a_first_run_asks_nothing_of_an_environment_that_it_has_made(product: Pr
     product.plain = True
     assert sync(product, trees, "--parallel", 1).code == Exit.OK
     files = (DOCUMENTS - 1) * len(NODES)
-    assert counted(product) == {"PUT values": files + len(NODES), "GET values?effective": files, "other": 8}
+    assert counted(product) == {"PUT values": files + len(NODES), "GET values?effective": files, "other": 10}
     assert len(product.requests) <= 2 * DOCUMENTS * len(NODES) + 10
 
 
@@ -89,14 +89,14 @@ def test_a_run_with_nothing_to_do_asks_for_effective_data_alone(product: Product
     assert counted(product) == {
         "GET values?effective": (DOCUMENTS - 1 + ABSENT) * len(NODES),
         "GET values": len(NODES),  # the records
-        "other": 5,
+        "other": 6,
     }
     assert contents(trees) == before
 
 
 def test_with_digests_one_request_a_node_tells(product: Product, trees: Path) -> None:
     sync(product, trees)
-    assert counted(product) == {"PUT values": DOCUMENTS * len(NODES), "GET etags": len(NODES), "other": 10}
+    assert counted(product) == {"PUT values": DOCUMENTS * len(NODES), "GET etags": len(NODES), "other": 9}
     assert sync(product, trees).code == Exit.OK
     assert counted(product) == {"GET etags": len(NODES), "other": 7}
 
@@ -108,7 +108,7 @@ def test_values_and_overrides_are_asked_for_what_changed_alone(product: Product,
     assert sync(product, trees).code == Exit.OK
     found = counted(product)
     assert (found["GET values"], found["GET overrides"], found["PUT values"]) == (len(NODES) + 1, 1, 1)
-    assert found["other"] == 5 + 2  # the level above
+    assert found["other"] == 6 + 2  # the level above
 
 
 def test_an_override_reaches_its_file_and_leaves_it_again(product: Product, trees: Path) -> None:
@@ -123,7 +123,8 @@ def test_an_override_reaches_its_file_and_leaves_it_again(product: Product, tree
     assert sync(product, trees).code == Exit.OK
     assert "debug: true" in file(trees, "3").read_text()
     assert sync(product, trees).code == Exit.OK
-    assert (counted(product)["GET values"], counted(product)["GET overrides"]) == (len(NODES) + 1, 1)
+    # Each node's records and ledger, and the overridden document.
+    assert (counted(product)["GET values"], counted(product)["GET overrides"]) == (len(NODES) + 1, len(NODES) + 1)
     assert product("config", "rm-override", "--key", "debug", *where).code == Exit.OK
     assert sync(product, trees).code == Exit.OK
     assert contents(trees) == before

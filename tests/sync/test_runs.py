@@ -99,21 +99,22 @@ class TestPlan:
         assert product(*root, "--value", "false").code == Exit.OK
         assert product(*root, "--value", "true", "--level", "nodes=2").code == Exit.OK
         plan = sync(command="plan")
-        assert "use_syslog of globals at /: a deeper level has the key too and hides it (nodes 1, 2, 3)" in plan.out
-        assert "use_syslog of globals at /nodes/2/: it equals the value that it covers (node 2)" in plan.out
-        found = sync("--format", "json", command="plan").json["nodes"][1]["without_effect"]
-        assert {(one["level"], one["why"]) for one in found} == {("/", "hidden"), ("/nodes/2/", "equal")}
+        assert "(nodes 1, 2, 3)" in next(line for line in plan.out.splitlines() if "is shadowed" in line)
+        # Node 2's override equals its own value. That pins the value, so it gets no warning.
+        (warning,) = sync("--format", "json", command="plan").json["nodes"][1]["warnings"]
+        assert (warning["kind"], warning["key"]) == ("shadowed", ["use_syslog"])
+        assert "the node's own level" in warning["message"]
 
     def test_names_overrides_that_another_data_source_hides(self, product: Product, sync: Sync) -> None:
         assert sync().code == Exit.OK
         override = ("config", "override", *MEANT, "--env", 5, "-r", "astute", "--type", "bool", "--value", "false")
         assert product(*override, "--key", "use_syslog", "--level", "nodes=2").code == Exit.OK
         plan = sync(command="plan")
-        assert "use_syslog of astute at /nodes/2/: Puppet reads it from globals (node 2)" in plan.out
-        (found,) = sync("--format", "json", command="plan").json["nodes"][1]["without_effect"]
-        assert (found["why"], found["by"]) == ("other data source", "globals")
-        assert "Puppet reads it from globals" in sync().out
-        assert "Puppet reads it from globals" in sync().out  # also where there is nothing to do any more
+        assert "shadowed by globals (node 2)" in plan.out
+        warnings = sync("--format", "json", command="plan").json["nodes"][1]["warnings"]
+        assert [warning["key"] for warning in warnings if warning["kind"] == "shadowed"] == [["use_syslog"]]
+        assert "shadowed by globals" in sync().out
+        assert "shadowed by globals" in sync().out  # also where there is nothing to do any more
 
     def test_a_summary_has_the_documents_of_all_nodes_once(self, sync: Sync) -> None:
         text = sync("--summary", command="plan").out
@@ -307,7 +308,7 @@ class TestStages:
 class TestPastRuns:
     def test_on_either_database(self, product: Product, sync: Sync, own_url: str) -> None:
         assert sync("--database", own_url).code == Exit.OK
-        listed = product("history", "list", "--database", own_url, "--format", "json").json["runs"]
+        listed = product("history", "list", "--database", own_url, "--format", "json").json["entries"]
         assert [run["outcome"] for run in listed] == ["OK"]
         assert "all in step" in product("history", "show", "last", "--database", own_url).out
 
@@ -317,13 +318,13 @@ class TestPastRuns:
         path.write_text(path.read_text().replace("CANARY-hash", "CANARY-new"))
         assert sync("--stage", "main").code == Exit.OK
         sync("--digest", "0" * 16)
-        listed = product("history", "list", "--env", 5, "--format", "json").json["runs"]
+        listed = product("history", "list", "--env", 5, "--format", "json").json["entries"]
         assert [(run["outcome"], run["stage"], run["uploads"]) for run in listed] == [
             ("CHANGED", None, None),
             ("OK", "main", 1),
             ("OK", None, 6),
         ]
-        assert product("history", "list", "--env", 6).out == "No run of environment 6 is remembered.\n"
+        assert product("history", "list", "--env", 6).out == "No runs or changes were found.\n"
         assert len(product("history", "list").out.splitlines()) == 3
         main = listed[1]["run"]
         shown = product("history", "show", main[:14])
@@ -339,4 +340,4 @@ class TestPastRuns:
     def test_as_many_as_set_are_kept(self, product: Product, sync: Sync) -> None:
         for _ in range(4):
             assert sync("--keep-runs", 2).code == Exit.OK
-        assert len(product("history", "list", "--format", "json").json["runs"]) == 2
+        assert len(product("history", "list", "--format", "json").json["entries"]) == 2

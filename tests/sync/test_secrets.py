@@ -75,8 +75,8 @@ def test_a_secret_shows_nowhere(product: Product, tmp_path: Path, trees: Path, *
     killed = processes.run(state, "sync", *shared, **{VARIABLE: "after-upload"})
     assert killed.returncode < 0
     said.append(killed.stdout + killed.stderr)
-    for more in ((), ("last",), ("last", "--format", "json")):
-        assert run("history", "list", *more) == 0
+    for more in (("list",), ("show", "1"), ("show", "last"), ("show", "last", "--format", "json")):
+        assert run("history", *more) == 0
     found = "\n".join(said)
     assert CANARY not in found
     assert "db_password" in found

@@ -177,7 +177,7 @@ def test_on_pypis_tuning_box(product: Product, tmp_path: Path, legacy_url: str) 
     assert cloud.overrides("override/configuration") == {}
     second = cloud.report()
     assert (second["uploads"], second["writes"]) == (0, 0)
-    shown = product("history", "--env", 117, "-r", "override/plugins", "--level", "nodes=1", *cloud.more)
+    shown = product("history", "list", "--env", 117, "-r", "override/plugins", "--level", "nodes=1", *cloud.more)
     assert "moved from override.plugins" in shown.out
 
 
@@ -397,10 +397,10 @@ def test_the_history_says_where_an_override_was_and_who_had_set_it(product: Prod
     cloud.override("plugins", {"ldap": {"more": 7}}, author="Zoë", comment="ticket 7")
     assert cloud.sync().code == Exit.OK
     where = ("--env", 5, "--level", "nodes=1")
-    shown = product("history", *where, "-r", "plugins/ldap").out
+    shown = product("history", "list", *where, "-r", "plugins/ldap").out
     assert "moved from plugins.ldap, set by Zoë on" in shown
     assert "ticket 7" in shown
-    assert "moved to plugins/ldap" in product("history", *where, "-r", "plugins").out
+    assert "moved to plugins/ldap" in product("history", "list", *where, "-r", "plugins").out
     assert "moved from plugins.ldap" in product("override", "list", "--env", 5).out
 
 
