@@ -90,7 +90,8 @@ def free(overrides: Document, beneath: Document, path: KeyPath) -> dict[str, Jso
                 way_out=f"config rm-override --key {format_key((top,))} takes that override",
             ) from None
     elif has(beneath, path):
-        if same(get(overrides, path), get(beneath, path)):
+        # A block that changes nothing can be removed by any of its keys, such as the one it was set with.
+        if same(get(overrides, path), get(beneath, path)) and not same(overrides[top], beneath[top]):
             raise NotOverriddenError(
                 f"the override of {top} leaves {format_key(path)} as it is",
                 way_out=_leaves(overrides[top], beneath.get(top), top),
@@ -179,6 +180,4 @@ def _overridden(overrides: Document) -> str:
 
 def _leaves(block: Json, beneath: Json, top: str) -> str:
     leaves = [format_key((top, *leaf)) for leaf in changed_leaves(beneath, block)]
-    return (
-        f"overridden there: {', '.join(leaves[:12])}" if leaves else f"config rm-override --key {top} takes the block"
-    )
+    return f"overridden there: {', '.join(leaves[:12])}"

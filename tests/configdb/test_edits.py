@@ -122,6 +122,12 @@ def test_the_leaves_of_a_block_are_freed_one_by_one() -> None:
     assert edits.free(overrides, values, ("block", "x")) == {}
 
 
+def test_an_override_that_changes_nothing_is_removed_by_the_key_it_was_set_with() -> None:
+    values = {"block": {"x": 1, "y": 2}}
+    overrides = edits.put({}, values, ("block", "x"), 1)
+    assert edits.free(overrides, values, ("block", "x")) == {}
+
+
 def test_a_leaf_that_the_override_left_out_comes_back() -> None:
     values = {"block": {"x": 1, "y": 2}}
     assert edits.free({"block": {"x": 9}}, values, ("block", "y")) == {"block": {"y": 2, "x": 9}}
