@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from pathlib import Path
 
 import pytest
 
@@ -22,10 +21,8 @@ COMMANDS: dict[str, tuple[str, ...]] = {
     "plan": ("--from", TREES),
     "sync": ("--from", TREES),
     "node forget": ("--from", TREES),
-    "node list": (),
-    "node show": ("1",),
-    "node replace": ("1", "2"),
     "ping": ("--role", "compute"),
+    "hiera-backend remove": ("--role", "compute", "--from", TREES),
     "lookup": ("use_syslog", "--node", "1"),
     "find": ("use_syslog",),
     "compare": (),
@@ -55,7 +52,7 @@ OTHERS = {
     *("load", "tenants move"),  # they need a dump, and a second tenant
     *("status", "doctor", "tenants show", "watch"),  # they show what is wrong, or what they know without ConfigDB
 }
-OF_RUNS = {"plan", "sync"}
+OF_RUNS = {"plan", "sync", "ping", "hiera-backend remove"}
 """Commands for which an environment may be new."""
 
 
@@ -146,7 +143,9 @@ def test_what_is_named_and_not_there_is_2_and_named(cloud: Product, words: tuple
     assert "none" in done.err.splitlines()[-1] or "77" in done.err.splitlines()[-1]
 
 
-def test_a_node_that_a_run_was_told_of_and_is_not_there(cloud: Product, tmp_path: Path) -> None:
-    """The others are worked on, so it is the report that names it."""
-    done = cloud("plan", "--env", 5, "--from", cloud.state.parent / "TREES", "--node", "1,77")
-    assert (done.code, "77" in done.out) == (Exit.PARTIAL, True)
+@pytest.mark.parametrize("command", ["plan", "sync"])
+def test_a_run_refuses_an_unknown_node(cloud: Product, command: str) -> None:
+    cloud.changing()
+    code, message = call(cloud, command, "--env", 5, "--node", "1,77")
+    assert (code, "77" in message) == (Exit.USAGE, True)
+    assert cloud.changing() == []

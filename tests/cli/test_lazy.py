@@ -18,26 +18,15 @@ HEAVY = ("alembic", "gunicorn", "keystoneauth1", "mako", "requests", "rich", "sq
 
 NEVER = (
     *("alembic", "mako", "requests", "keystoneauth1", "gunicorn", "rich", "jinja2", "stomp", "psycopg"),
-    *("sqlalchemy.dialects.postgresql", "sqlalchemy.orm", "configdb_sync.store.tenant_schema"),
-    *(f"configdb_sync.{room}" for room in ("tenants", "status_page", "mcollective", "nailgun", "backup")),
+    *("sqlalchemy.dialects.postgresql", "sqlalchemy.orm"),
+    *(f"configdb_sync.{room}" for room in ("status_page", "mcollective", "nailgun", "backup")),
 )
 """What a command on single values needs none of."""
+TENANTS = ("configdb_sync.tenants", "configdb_sync.store.tenant_schema")
+"""Only a command that writes needs these, to check who owns the data source."""
 ON_VALUES = (
     ("config", "get", "--level", "nodes=1", "--resource", "globals", "--key", "debug"),
-    (
-        "config",
-        "override",
-        "--level",
-        "nodes=1",
-        "--resource",
-        "globals",
-        "--key",
-        "debug",
-        "--type",
-        "bool",
-        "--value",
-        "true",
-    ),
+    ("config", "override", "--level", "nodes=1", "--resource", "globals", "--set", "debug=true"),
     ("override", "set", "--node", "1", "--new-key", "workers=4"),
     ("lookup", "--node", "1", "debug"),
 )
@@ -104,5 +93,6 @@ def test_a_command_on_single_values_loads_nothing_else(state: Path) -> None:
     for arguments in ON_VALUES:
         found = modules(*arguments, "--env", "5", "--state", str(state))
         assert "sqlalchemy.dialects.sqlite" in found  # it did its work
-        wrong = {name for name in found for never in NEVER if name == never or name.startswith(f"{never}.")}
+        unneeded = NEVER if "override" in arguments else (*NEVER, *TENANTS)
+        wrong = {name for name in found for never in unneeded if name == never or name.startswith(f"{never}.")}
         assert not wrong, arguments

@@ -27,15 +27,16 @@ def run(product: Product, tmp_path: Path) -> tuple[object, ...]:
 
 
 @pytest.mark.parametrize("flag", ["-q", "--quiet"])
-def test_quiet_leaves_results_and_errors(product: Product, run: tuple[object, ...], flag: str) -> None:
+def test_quiet_leaves_results_and_errors(product: Product, run: tuple[object, ...], tmp_path: Path, flag: str) -> None:
     loud = product("sync", *run)
     assert "11 of 11 nodes done" in loud.err
     for words in ((flag, "plan", *run), ("plan", *run, flag), ("plan", flag, *run)):
         done = product(*words)
         assert (done.code, done.err, "Digest of this plan" in done.out) == (Exit.OK, "", True)
-    failed = product("plan", flag, *run, "--node", 77)
+    (tmp_path / "trees/node-7/etc/hiera/globals.yaml").write_text("[")
+    failed = product("plan", flag, *run)
     assert (failed.code, failed.err) == (Exit.PARTIAL, "")
-    assert "77" in failed.out
+    assert "globals.yaml" in failed.out
     assert "no key in environment 5" in product("find", "none", "--env", 5).err
     assert product(flag, "find", "none", "--env", 5).err == ""
     assert "there is no node" in product(flag, "find", "none", "--env", 5, "--node", "x").err

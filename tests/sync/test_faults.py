@@ -600,7 +600,7 @@ def test_an_override_never_hides_who_a_node_is(product: Product, trees: Path, ke
         assert code == Exit.PARTIAL
         assert "node 2, file astute.yaml" in shown
         assert contents(trees) == before
-    assert product("config", "rm-override", *where, "--key", json.dumps([key])).code == 0
+    assert product("config", "rm-override", *where, "--key", key).code == 0
     assert sync(product, trees, *levels)[0] == Exit.OK
     assert "debug: true" in (trees / "node-2/etc/astute.yaml").read_text()
 
@@ -674,7 +674,7 @@ def test_a_node_may_be_named_by_its_fqdn(product: Product, trees: Path) -> None:
     assert product("config", "get", *where, "nodes=node-2.example.com").out == "true\n"
     unknown = product("config", "get", *where, "nodes=node-9.example.com")
     assert unknown.code == Exit.USAGE
-    assert "no run has seen" in unknown.err
+    assert "no node 'node-9.example.com'" in unknown.err
 
 
 def test_what_others_put_at_a_nodes_level_is_reported_and_replaced(product: Product, trees: Path) -> None:

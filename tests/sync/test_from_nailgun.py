@@ -198,7 +198,10 @@ class TestFuel9:
         from_nailgun(product, old, "--node", "47")  # makes the environment
         content = json.dumps({"debug": "someone's", "deployment_id": 16})
         where = ("--env", 16, "-r", "astute", "--level", "nodes=46")
-        assert product("config", "set", *where, "--type", "json", "--value-file", "-", stdin=content).code == 0
+        assert (
+            product("config", "set", "--new-node", *where, "--type", "json", "--value-file", "-", stdin=content).code
+            == 0
+        )
         run = ("sync", "--env", 16, "--from", "nailgun", "--nailgun", old.url, "--node", "46")
         result = product(*run)
         assert result.code == Exit.PARTIAL

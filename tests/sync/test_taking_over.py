@@ -269,7 +269,7 @@ def test_overrides_of_one_nodes_file_over_the_nodes_go_to_that_node(product: Pro
     cloud.override("override/configuration", hidden, None)
     found = cloud.sync()
     assert found.code == Exit.OK, found.out
-    assert '["override/node", "node-9.x"] at / stays, and reaches no node' in found.out
+    assert 'override/node."node-9.x" at / stays, and reaches no node' in found.out
     assert cloud.file(f"override/node/{FQDN}") == {"one": 1}
     assert cloud.file("override/node/node-2.example.com", "2") == {"two": 2}
     assert cloud.file("override/configuration/node-2.example.com", "2") == {"seen": 2}
