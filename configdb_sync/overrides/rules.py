@@ -113,6 +113,11 @@ class Rule:
         """The SHA-256 of the fields that equality compares. Unlike ``==`` on values, it tells 1 from true."""
         return value_digest(msgspec.to_builtins(self) | {"author": None, "created_at": None})
 
+    @cached_property
+    def effect_digest(self) -> str:
+        """Like ``digest``, but without the reason, which changes nothing on a node."""
+        return value_digest(msgspec.to_builtins(self) | {"author": None, "created_at": None, "reason": None})
+
     @property
     def id(self) -> RuleID:
         """The rule's identity."""
@@ -166,6 +171,11 @@ class BlockChange:
 
     def __str__(self) -> str:
         return f"{format_key([self.key])} in the {self.kind} of {self.data_source} at {place_of(self.levels)}"
+
+    @cached_property
+    def effect_digest(self) -> str:
+        """Like ``digest``, but without the reason, which changes nothing on a node."""
+        return value_digest(msgspec.to_builtins(self) | {"author": None, "created_at": None, "reason": None})
 
     @property
     def id(self) -> tuple[str, LevelPath, str, str]:

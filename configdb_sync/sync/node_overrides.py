@@ -69,7 +69,8 @@ class RunRules:
 
     def compute_digest(self, node: Node, rule_set: RuleSet | None = None) -> str:
         """Return a digest of the rules in force on a node, for its fingerprint."""
-        return value_digest([rule.digest for rule in select_rules((rule_set or self.rule_set).rules, node, self.now)])
+        rules = select_rules((rule_set or self.rule_set).rules, node, self.now)
+        return value_digest([rule.effect_digest for rule in rules])
 
 
 def track_stale_values(data: NodeData, previous: Documents, records: Mapping[str, Record]) -> Ledger:

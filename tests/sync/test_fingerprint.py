@@ -10,15 +10,24 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from configdb_sync.hiera.documents import Reader
+from configdb_sync.inventory.nodes import Node
+from configdb_sync.overrides.rules import Scope
+from configdb_sync.overrides.warnings import OverrideWarning, WarningKind
 from configdb_sync.sync.fingerprint import UnchangedNode, decode, encode
 from tests.support.product import MEANT, Product
 from tests.support.trees import make_node, make_trees
 
 texts = st.lists(st.text(max_size=4), max_size=2).map(tuple)
 levels = st.lists(st.tuples(st.text(), st.text()), max_size=2).map(tuple)
+names = st.none() | st.text(max_size=4)
+nodes = st.builds(Node, st.text(), levels, names, names, texts)
+scopes = levels | st.sampled_from([Scope("all"), Scope("role", "compute"), Scope("node", "2")])
+warnings = st.lists(
+    st.builds(OverrideWarning, st.sampled_from(WarningKind), texts, st.text(), scopes, names), max_size=2
+)
 
 
-@given(st.builds(UnchangedNode, st.text(), levels, st.one_of(st.none(), st.text()), texts, texts, texts, texts))
+@given(st.builds(UnchangedNode, st.text(), nodes, st.text(), texts, texts, texts, texts, warnings.map(tuple)))
 def test_it_comes_back_as_it_was(quiet: Any) -> None:
     assert decode(encode(quiet)) == quiet
 
