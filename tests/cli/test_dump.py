@@ -9,8 +9,11 @@ from pathlib import Path
 import pytest
 
 from configdb_sync.api.embedded import connect_embedded
+from configdb_sync.configdb import changes
 from configdb_sync.errors import ConflictError, DocumentError, EnvironmentMismatchError, MissingError, SettingsError
 from tests.cli.support import Run
+from tests.support.product import Product, make_product
+from tests.support.trees import make_trees
 
 
 @pytest.fixture
@@ -20,9 +23,11 @@ def other(tmp_path: Path) -> Run:
 
 
 @pytest.fixture
-def dumped(run: Run, tmp_path: Path) -> Path:
+def dumped(run: Run, database: str, tmp_path: Path) -> Path:
     run("config override", "-k", "debug", "-t", "int", "-v", "1")
-    run("config set", "--new-node", "-k", "é/☃", "-t", "null", node="node 47", source="override/plugins")
+    with connect_embedded(database) as client:  # Only another tool can create a level that is not a node's ID.
+        address = changes.find(client, 7, (("nodes", "node 47"),), "override/plugins")
+        client.put_values(7, address.levels, address.definition, {"é/☃": None})
     result = run.bare("dump", "--env", "7", str(tmp_path / "dump"))
     assert result.stdout == f"environment 7: 3 documents are in {tmp_path / 'dump'}.\n"
     return tmp_path / "dump"
@@ -37,15 +42,20 @@ def contents(run: Run, env: str = "7") -> list[str]:
     ]
 
 
-@pytest.fixture(autouse=True)
-def names_are_ids(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("configdb_sync.addresses.Addresses.named", lambda _self, given, _seen: given)
-
-
 def test_what_was_dumped_is_loaded_elsewhere(run: Run, other: Run, dumped: Path) -> None:
     assert other.bare("load", str(dumped)).stdout == "environment 7: 4 documents written, 0 unchanged.\n"
     assert contents(other) == contents(run)
     assert other.bare("load", str(dumped)).stdout == "environment 7: 0 documents written, 4 unchanged.\n"
+
+
+def test_rules_are_loaded_as_rules(product: Product, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """U32: without the ledgers, the rendered blocks would arrive as raw overrides."""
+    assert product("sync", "--env", 5, "--from", make_trees(tmp_path / "trees", "1")).code == 0
+    assert product("override", "set", "nova.debug=true", "--all", "--reason", "ticket 4711").code == 0
+    assert product("dump", "--env", 5, tmp_path / "dump").code == 0
+    new_master = make_product(tmp_path / "new-state", monkeypatch)
+    assert new_master("load", tmp_path / "dump").code == 0
+    assert new_master("override", "list", "-f", "json").json == product("override", "list", "-f", "json").json
 
 
 def test_a_dump_is_for_its_owner_alone(dumped: Path) -> None:

@@ -103,11 +103,11 @@ def test_colours_are_the_environments_choice(
             main(["override", "apply", "--new-key", "--dry-run", str(file), "--state", str(product.state)])
         terminal.flush()
         shown = b""
-        while b"Nothing was written" not in shown:
+        while b"Dry run" not in shown:
             assert select.select([reader], [], [], 5)[0]
             shown += os.read(reader, 1 << 16)
     os.close(reader)
-    assert b"+ more: 1" in shown
+    assert re.search(rb"\+ more: .* -> 1", shown)
     assert (b"\x1b[" in shown) is coloured
 
 

@@ -9,6 +9,8 @@ from pathlib import Path
 import pytest
 
 from configdb_sync.api import session
+from configdb_sync.api.embedded import connect_embedded
+from configdb_sync.configdb import changes
 from configdb_sync.errors import BusyError
 from configdb_sync.exits import Exit
 from configdb_sync.http.transport import HttpAnswer, HttpRequest
@@ -84,7 +86,10 @@ class TestPlan:
             elif "/nodes/3/" in request.path and len(asked) == 1:
                 asked.append(request.path)
                 product.fault = None
-                assert product("config", "override", *MEANT, *OVERRIDE, "--type", "int", "--value", "7").code == Exit.OK
+                # Another tool: our own commands would wait for the run's lock.
+                with connect_embedded(f"sqlite:///{product.state}/configdb.sqlite") as client:
+                    address = changes.find(client, 5, (("nodes", "2"),), "globals")
+                    client.put_overrides(5, address.levels, address.definition, {"use_syslog": 7})
             return None
 
         product.fault = meddle
