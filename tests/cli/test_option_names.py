@@ -13,10 +13,10 @@ OPTIONS = [
 ]
 KINDS = {
     "--env": {"N", "N[,M]"},  # compare takes two
-    "--node": {"LIST", "NAME"},  # lookup takes one
+    "--remove": {"KEY", "flag"},  # a key for override set; node forget only previews without it
     "--from": {"mcollective|DIR|nailgun", "mcollective|DIR", "DIR"},  # where nodes are read, as far as the command can
     "--since": {"DURATION", "TIME"},  # of runs how long ago, of the audit from when
-    "-f": {"choice", "FILE"},  # of clients of OpenStack a format, of `apply` a file, as other tools have it
+    "--force": {"DIGEST", "flag"},  # sync names the unsafe changes; override apply has no digest
 }
 """Options that take different things, with why."""
 THINGS = {
@@ -26,7 +26,7 @@ THINGS = {
     "DURATION": {"--for", "--expiring", "--interval", "--jitter", "--run-age", "--since"},
     "DIGEST": {"--digest", "--force"},
     "N[,M]": {"--env"},
-    "LIST": {"--node", "--data-sources", "--writable", "--failure-policy", "--drivers"},
+    "LIST": {"--node", "--role", "--data-sources", "--writable", "--failure-policy", "--drivers"},
 }
 """What an option takes, and the options that may take it."""
 
@@ -56,7 +56,7 @@ def test_a_short_name_stands_for_one_long_name() -> None:
         for name in one.opts:
             if not name.startswith("--"):
                 found[name].add(one.opts[0] if one.opts[0].startswith("--") else one.opts[1])
-    assert {name: long for name, long in found.items() if len(long) > 1} == {"-f": {"--format", "--file"}}
+    assert {name: long for name, long in found.items() if len(long) > 1} == {}
 
 
 def test_every_format_has_its_short_name() -> None:
