@@ -70,7 +70,7 @@ def _with_history(*setting_names: str) -> Callable[[F], F]:
                 document = None if data_source is None else log.document(data_source, level=level, values=values)
                 return function(log, document, **options)
 
-        return wrapped  # type: ignore[no-any-return]
+        return wrapped  # type: ignore[return-value]
 
     return decorate
 
