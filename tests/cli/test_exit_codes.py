@@ -49,7 +49,6 @@ COMMANDS: dict[str, tuple[str, ...]] = {
 }
 """Commands on an environment of ConfigDB, with what else they need."""
 OTHERS = {
-    "hiera-backend remove",  # it needs ConfigDB only to resolve names
     *("load", "tenants move"),  # they need a dump, and a second tenant
     *("status", "doctor", "tenants show", "watch"),  # they show what is wrong, or what they know without ConfigDB
 }
