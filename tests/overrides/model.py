@@ -1,0 +1,84 @@
+"""What the nodes' files should hold, computed naively from the specified behaviour (U32).
+
+This is the oracle of ``test_machine.py``, so it must import nothing from the product. A node has one role here, so
+rules never conflict.
+"""
+
+from __future__ import annotations
+
+from copy import deepcopy
+from dataclasses import dataclass, field
+from typing import Any, NamedTuple
+
+HIERARCHY = ("override/node", "globals", "astute")
+REMOVED = "<removed>"
+
+Files = dict[str, dict[str, Any]]
+"""The contents of a node's files, by data source."""
+
+
+class Rule(NamedTuple):
+    """A rule. ``scope`` is ``all``, a role or a node ID, and ``expiry`` is in seconds."""
+
+    scope: str | int
+    key: str
+    value: Any
+    source: str | None = None
+    expiry: float | None = None
+    manager: str | None = None
+
+    @property
+    def identity(self) -> tuple[str | int, str, bool]:
+        return self.scope, self.key, self.expiry is not None
+
+    @property
+    def order(self) -> tuple[bool, bool, int, bool]:
+        return self.scope != "all", isinstance(self.scope, int), self.key.count("."), self.expiry is not None
+
+
+@dataclass
+class Model:
+    """Fuel's latest files by node, the rules, and raw overrides by node (None: environment), data source and key."""
+
+    fuel: dict[int, Files] = field(default_factory=dict)
+    rules: list[Rule] = field(default_factory=list)
+    raw: dict[tuple[int | None, str, str], Any] = field(default_factory=dict)
+
+    def predict(self, node: int, now: float) -> Files:
+        """Return what a node's files hold after a sync."""
+        files = {source: deepcopy(self.fuel[node].get(source, {})) for source in HIERARCHY}
+        blocked = set()
+        for level in (node, None):
+            for (raw_level, source, key), value in self.raw.items():
+                if raw_level == level and (level == node or key not in files[source]):
+                    files[source][key] = value
+                    blocked.add(key)
+        scopes = ("all", files["astute"]["role"].removeprefix("primary-"), node)
+        for rule in sorted(self.rules, key=lambda rule: rule.order):
+            is_in_force = rule.scope in scopes and (rule.expiry is None or now < rule.expiry)
+            if is_in_force and rule.key.split(".")[0] not in blocked:
+                _apply(files, rule)
+        return files
+
+
+def _apply(files: Files, rule: Rule) -> None:
+    path = rule.key.split(".")
+    first = next((source for source in HIERARCHY if path[0] in files[source]), "override/node")
+    automatic = {first, *(source for source in HIERARCHY if _has(files[source], path))}
+    for source in [rule.source] if rule.source else automatic:
+        below = [files[lower] for lower in HIERARCHY[HIERARCHY.index(source) :]]
+        base = next(({path[0]: deepcopy(file[path[0]])} for file in below if path[0] in file), {})
+        if rule.value == REMOVED and not _has(base, path):
+            continue
+        mapping = base
+        for name in path[:-1]:
+            mapping = mapping.setdefault(name, {})
+        if rule.value == REMOVED:
+            del mapping[path[-1]]
+        else:
+            mapping[path[-1]] = deepcopy(rule.value)
+        files[source] |= base
+
+
+def _has(value: Any, path: list[str]) -> bool:
+    return not path or (path[0] in value and _has(value[path[0]], path[1:]))

@@ -1,0 +1,378 @@
+"""After any history, a sync gives each file Fuel's latest values plus the overrides in force (U18, U28, U32).
+
+Fuel's values never equal those of overrides here. A file cannot show who wrote a value that both sides have.
+"""
+
+from __future__ import annotations
+
+import json
+import shutil
+import tempfile
+from collections.abc import Callable
+from contextlib import ExitStack
+from datetime import timedelta
+from itertools import count
+from pathlib import Path
+from typing import Any
+
+import pytest
+from hypothesis import HealthCheck, settings
+from hypothesis import strategies as st
+from hypothesis.stateful import RuleBasedStateMachine, initialize, precondition, rule, run_state_machine_as_test
+
+from configdb_sync import failpoints
+from configdb_sync.api import REMOVE, embedded
+from configdb_sync.configdb_server.app import create_app
+from configdb_sync.errors import AmbiguousError
+from configdb_sync.http.transport import InProcessTransport
+from configdb_sync.overrides.node_data import RawOverride
+from configdb_sync.overrides.states import State
+from tests.overrides.interruptions import run_until_killed
+from tests.overrides.model import HIERARCHY, REMOVED, Model, Rule
+from tests.support.cloud import DEFAULT_SETTINGS, Cloud
+from tests.support.product import Product
+
+MAX_NODES = 3
+VALUES: dict[str, list[Any]] = {
+    "nova.port": [-1, -2, REMOVED],
+    "workers": [-1, -2, None],
+    "nova": [{"port": -3}, {"db": {"host": "block"}, "ips": []}],
+    "nova.db": [{"host": "inner"}, {}, REMOVED],
+    "nova.db.host": ["a", "b", REMOVED],
+    "nova.ips": [["a"], ["a", "b"]],
+    "new.leaf": ["a", "b"],
+}
+RAW_VALUES = {"nova": {"port": -9, "db": {"host": "raw"}}, "workers": -9, "new": {"raw": True}}
+
+# An index picks one of the nodes or rules that exist when the step runs.
+INDEXES = st.integers(0, 5)
+KILLS = st.none() | st.integers(0, 10)
+RULES = st.sampled_from(list(VALUES)).flatmap(
+    lambda key: st.builds(
+        Rule,
+        scope=st.sampled_from(["all", "compute", "controller", 0, 1, 2]),
+        key=st.just(key),
+        value=st.sampled_from(VALUES[key]),
+        source=st.sampled_from([None, None, None, *HIERARCHY]),
+        expiry=st.sampled_from([None, None, 60, 120]),
+        manager=st.none(),
+    )
+)
+
+
+def pick(items: Any, index: int) -> Any:
+    return list(items)[index % len(items)]
+
+
+def build_scope(scope: str | int, all_nodes: str = "all_nodes") -> dict[str, Any]:
+    return {all_nodes: True} if scope == "all" else {"node" if isinstance(scope, int) else "role": scope}
+
+
+class OverridesMachine(RuleBasedStateMachine):
+    """Drives the product and the model together. With ``sync``, a step ends by syncing and comparing them."""
+
+    def __init__(self, parent: Path) -> None:
+        super().__init__()
+        self.directory = Path(tempfile.mkdtemp(dir=parent))
+        self.resources = ExitStack()
+        self.resources.callback(shutil.rmtree, self.directory)
+        # One server for all commands: it outlives the state directory, and starting one for each would be slow.
+        server = create_app(f"sqlite:///{self.directory}/configdb.sqlite")
+        self.resources.callback(server.close)
+        patch = self.resources.enter_context(pytest.MonkeyPatch.context())
+        patch.setattr(embedded, "_create_transport", lambda *_: InProcessTransport(server))
+        self.cloud = Cloud(self.directory / "nodes", Product(self.directory / "state"), dict(DEFAULT_SETTINGS))
+        self.model = Model()
+        self.previous_rules: list[Rule] = []
+        self.synced_nodes: list[int] = []
+        self.node_ids, self.fresh_values = count(1), count(100)
+        self.was_state_ever_lost = self.are_records_in_doubt = self.has_fuel_written = False
+
+    def teardown(self) -> None:
+        self.cloud.close()
+        self.resources.close()
+
+    @initialize(rules=st.lists(RULES, min_size=2, max_size=4))
+    def deploy(self, rules: list[Rule]) -> None:
+        self.create_node("primary-controller")
+        self.create_node("compute")
+        self.run_globals(0, ["nova", "workers"], sync=True)
+        for draft in rules:
+            self.set_rule(draft, kill=None, sync=False)
+        self.finish(sync=True)
+
+    # Operators
+
+    @rule(draft=RULES, kill=KILLS, sync=st.booleans())
+    def set_rule(self, draft: Rule, kill: int | None, sync: bool) -> None:
+        new = self.resolve(draft)
+        replaced = {new.identity, (new.scope, new.key, True)}
+        self.change_rules(
+            lambda: self.cloud.env.overrides.set(
+                new.key,
+                REMOVE if new.value == REMOVED else new.value,
+                data_source=new.source,
+                until=self.format_expiry(new),
+                new_key=True,
+                new_node=True,
+                **build_scope(new.scope),
+            ),
+            [*(old for old in self.model.rules if old.identity not in replaced), new],
+            kill,
+        )
+        self.finish(sync)
+
+    @precondition(lambda self: self.model.rules)
+    @rule(index=INDEXES, draft=RULES, value_index=INDEXES, kill=KILLS, sync=st.booleans())
+    def set_same_key_again(self, index: int, draft: Rule, value_index: int, kill: int | None, sync: bool) -> None:
+        old = pick(self.model.rules, index)
+        scope = list(self.model.fuel).index(old.scope) if old.scope in self.model.fuel else old.scope
+        self.set_rule(draft._replace(scope=scope, key=old.key, value=pick(VALUES[old.key], value_index)), kill, sync)
+
+    @precondition(lambda self: self.model.rules)
+    @rule(index=INDEXES, kill=KILLS, sync=st.booleans())
+    def unset_rule(self, index: int, kill: int | None, sync: bool) -> None:
+        scope, key, _ = pick(self.model.rules, index).identity
+        remaining = [old for old in self.model.rules if (old.scope, old.key) != (scope, key)]
+        self.change_rules(lambda: self.cloud.env.overrides.unset(key, **build_scope(scope)), remaining, kill)
+        self.finish(sync)
+
+    @rule(kill=KILLS, sync=st.booleans())
+    def undo(self, kill: int | None, sync: bool) -> None:
+        self.change_rules(self.cloud.env.history.undo, self.previous_rules, kill)
+        self.finish(sync)
+
+    @rule(
+        name=st.sampled_from(["a", "b"]),
+        drafts=st.lists(RULES, max_size=2),
+        taken_over=st.lists(INDEXES, max_size=2),
+        prune=st.booleans(),
+        kill=KILLS,
+        sync=st.booleans(),
+    )
+    def apply_file(
+        self, *, name: str, drafts: list[Rule], taken_over: list[int], prune: bool, kill: int | None, sync: bool
+    ) -> None:
+        permanent = [old for old in self.model.rules if old.expiry is None]
+        entries = [*(pick(permanent, index) for index in taken_over if permanent), *map(self.resolve, drafts)]
+        declared = {entry.identity: entry._replace(manager=name) for entry in entries}
+        path = self.directory / "overrides.yaml"
+        overrides = list(map(self.build_entry, declared.values()))
+        path.write_text(json.dumps({"version": 2, "name": name, "overrides": overrides}))
+        kept = [old for old in self.model.rules if old.identity not in declared and not (prune and old.manager == name)]
+        self.change_rules(
+            lambda: self.cloud.env.overrides.apply(path, prune=prune, force=True, new_key=True, new_node=True),
+            [*kept, *declared.values()],
+            kill,
+        )
+        self.finish(sync)
+
+    @rule(index=INDEXES, kill=KILLS, is_deployed_first=st.booleans())
+    def replace_node(self, index: int, kill: int | None, is_deployed_first: bool) -> None:
+        old_node = pick(self.model.fuel, index)
+        self.cloud.remove_node(old_node)
+        new_node = self.create_node(self.model.fuel.pop(old_node)["astute"]["role"])
+        self.finish(sync=is_deployed_first)
+        moved = [old._replace(scope=new_node) if old.scope == old_node else old for old in self.model.rules]
+        if moved != self.model.rules:
+            self.change_rules(lambda: self.cloud.env.nodes.replace(old_node, new_node, new_node=True), moved, kill)
+        self.finish(sync=True)
+
+    # Other tools
+
+    @rule(
+        index=st.none() | INDEXES,
+        source=st.sampled_from(HIERARCHY),
+        key=st.sampled_from(list(RAW_VALUES)),
+        sync=st.booleans(),
+    )
+    def put_raw_override(self, index: int | None, source: str, key: str, sync: bool) -> None:
+        node = None if index is None else pick(self.synced_nodes, index)
+        self.cloud.put_overrides(node, source, self.cloud.read_overrides(node, source) | {key: RAW_VALUES[key]})
+        self.model.raw[node, source, key] = RAW_VALUES[key]
+        self.finish(sync)
+
+    @precondition(lambda self: self.model.raw)
+    @rule(index=INDEXES, sync=st.booleans())
+    def delete_raw_override(self, index: int, sync: bool) -> None:
+        node, source, key = pick(self.model.raw, index)
+        document = self.cloud.read_overrides(node, source)
+        assert document.pop(key) == self.model.raw.pop((node, source, key))
+        self.cloud.put_overrides(node, source, document)
+        self.finish(sync)
+
+    # Fuel
+
+    @rule(index=INDEXES, changed=st.sampled_from(["password", "optional", "all", "nothing"]), sync=st.booleans())
+    def rewrite_astute(self, index: int, changed: str, sync: bool) -> None:
+        node = pick(self.model.fuel, index)
+        astute = self.model.fuel[node]["astute"]
+        if changed == "all":
+            astute |= self.generate_values()
+        elif changed == "optional" and changed in astute["nova"]:
+            del astute["nova"][changed]
+        elif changed != "nothing":
+            astute["nova"][changed] = next(self.fresh_values)
+        self.write_file(node, "astute", astute)
+        self.finish(sync)
+
+    @rule(index=INDEXES, keys=st.lists(st.sampled_from(["nova", "workers"]), unique=True), sync=st.booleans())
+    def run_globals(self, index: int, keys: list[str], sync: bool) -> None:
+        values = self.generate_values()
+        # The constant keys keep the file from losing so much that the safety check stops the sync.
+        document = dict.fromkeys("abcd", 0) | {key: values[key] for key in keys}
+        self.write_file(pick(self.model.fuel, index), "globals", document)
+        self.finish(sync)
+
+    @precondition(lambda self: len(self.model.fuel) < MAX_NODES)
+    @rule(role=st.sampled_from(["compute", "controller"]), sync=st.booleans())
+    def add_node(self, role: str, sync: bool) -> None:
+        self.create_node(role)
+        self.finish(sync)
+
+    # Time and accidents
+
+    @rule(seconds=st.sampled_from([60, 120, -60]), is_idle=st.booleans(), sync=st.booleans())
+    def move_clock(self, seconds: int, is_idle: bool, sync: bool) -> None:
+        self.finish(sync=is_idle)
+        self.cloud.clock.advance(seconds)
+        self.finish(sync)
+
+    @rule(draft=RULES, kill=st.integers(0, 14), sync=st.booleans())
+    def kill_sync(self, draft: Rule, kill: int, sync: bool) -> None:
+        # A rule that was stored but not rendered gives the sync work in every phase.
+        self.set_rule(draft, kill=1, sync=False)
+        self.sync_until_killed(kill)
+        self.finish(sync)
+
+    @rule(sync=st.booleans())
+    def lose_state(self, sync: bool) -> None:
+        self.cloud.close()
+        shutil.rmtree(self.cloud.product.state, ignore_errors=True)
+        self.was_state_ever_lost = self.are_records_in_doubt = True
+        self.finish(sync)
+
+    # Helpers
+
+    def generate_values(self) -> dict[str, Any]:
+        number = next(self.fresh_values)
+        nova = {"port": number, "password": number, "db": {"host": f"h{number}", "user": "u"}, "ips": [f"i{number}"]}
+        return {"workers": number, "nova": nova}
+
+    def create_node(self, role: str) -> int:
+        node = next(self.node_ids)
+        self.cloud.add_node(node, role, **self.generate_values())
+        self.model.fuel[node] = {"astute": self.cloud.read(node)}
+        return node
+
+    def write_file(self, node: int, source: str, document: dict[str, Any]) -> None:
+        self.cloud.write(node, source, document)
+        self.model.fuel[node][source] = document
+        self.has_fuel_written = True
+
+    def resolve(self, draft: Rule) -> Rule:
+        """Turn a generated rule's node index into an ID, and its duration into a time."""
+        scope = pick(self.model.fuel, draft.scope) if isinstance(draft.scope, int) else draft.scope
+        return draft._replace(scope=scope, expiry=draft.expiry and self.cloud.clock.passed + draft.expiry)
+
+    def format_expiry(self, new: Rule) -> str | None:
+        clock = self.cloud.clock
+        return None if new.expiry is None else (clock.now() + timedelta(seconds=new.expiry - clock.passed)).isoformat()
+
+    def build_entry(self, new: Rule) -> dict[str, Any]:
+        target = {"remove": True} if new.value == REMOVED else {"value": new.value}
+        terms = {"key": new.key, "data_source": new.source, "until": self.format_expiry(new)}
+        return terms | target | build_scope(new.scope, all_nodes="all")
+
+    def change_rules(self, command: Callable[[], object], rules: list[Rule], kill: int | None) -> None:
+        """Run a command. Its first write must store the whole change, whatever happens afterwards."""
+        run_until_killed(command, kill)
+        if kill != 0 and sorted(rules, key=repr) != sorted(self.model.rules, key=repr):
+            self.previous_rules, self.model.rules = self.model.rules, rules
+
+    def sync_until_killed(self, kill: int) -> list[str]:
+        steps = run_until_killed(self.cloud.env.sync, kill)
+        # The request may have been the one that copies the local records to ConfigDB.
+        self.are_records_in_doubt |= steps[kill:] == ["PUT"]
+        return steps
+
+    def finish(self, sync: bool) -> None:
+        if not sync:
+            return
+        report = self.cloud.env.sync()
+        if report.exit and self.are_records_in_doubt and self.has_fuel_written:
+            # Without reliable records, the product asks who changed an overridden block rather than guess (U18).
+            assert {type(problem) for node in report.nodes for problem in node.problems} == {AmbiguousError}
+            report = self.cloud.env.sync(accept="node")
+        assert report.exit == 0, str(report)
+        self.are_records_in_doubt = self.has_fuel_written = False
+        self.synced_nodes = list(self.model.fuel)
+        self.check_files()
+        self.check_listing()
+
+    def check_files(self) -> None:
+        cloud = self.cloud
+        with cloud.env.session.client() as client:
+            definitions = client.definitions(client.environments()[0])
+            for node, fuel_files in self.model.fuel.items():
+                for source, expected in self.model.predict(node, cloud.clock.passed).items():
+                    address = cloud.environment_id, (("nodes", str(node)),), definitions[source].id
+                    assert cloud.read(node, source) == expected, (node, source)
+                    assert client.effective(*address) == expected, (node, source)
+                    assert client.values(*address) == fuel_files.get(source, {}), (node, source)
+                    assert cloud.path(node, source).exists() == bool(expected), (node, source)
+                    if expected == fuel_files.get(source) and not self.was_state_ever_lost:
+                        assert cloud.path(node, source).read_bytes() == cloud.read_original(node, source)
+
+    def check_listing(self) -> None:
+        statuses = self.cloud.env.overrides.list()
+        raw_count = sum(isinstance(status.override, RawOverride) for status in statuses)
+        assert (len(statuses) - raw_count, raw_count) == (len(self.model.rules), len(self.model.raw))
+        states = [state for status in statuses for node, state in status.nodes.items() if int(node) in self.model.fuel]
+        assert State.PENDING not in {state.state for state in states}
+
+
+@pytest.mark.parametrize(
+    ("examples", "derandomize"),
+    [pytest.param(7, True, id="short"), pytest.param(100, False, id="long", marks=pytest.mark.long)],
+)
+def test_files_equal_the_model(tmp_path: Path, examples: int, derandomize: bool) -> None:
+    options = settings(
+        max_examples=examples,
+        stateful_step_count=20,
+        derandomize=derandomize,
+        database=None,
+        report_multiple_bugs=False,
+        suppress_health_check=list(HealthCheck),
+    )
+    run_state_machine_as_test(lambda: OverridesMachine(tmp_path), settings=options)  # type: ignore[arg-type]
+
+
+@pytest.mark.parametrize(
+    "sequel",
+    [
+        "undo",
+        *(pytest.param(name, marks=pytest.mark.long) for name in ("rewrite", "lose", "lose undo", "lose rewrite undo")),
+    ],
+)
+def test_sync_killed_at_every_step(tmp_path: Path, sequel: str, request: pytest.FixtureRequest) -> None:
+    """Random histories rarely hit one particular step, so try them all."""
+    machine = OverridesMachine(tmp_path)
+    request.addfinalizer(machine.teardown)
+    machine.create_node("compute")
+    machine.finish(sync=True)
+    machine.set_rule(Rule("all", "nova.db.host", "a", "override/node"), kill=None, sync=True)
+    for kill in count():
+        machine.set_rule(Rule("all", "nova.port", -1 - kill), kill=1, sync=False)
+        machine.rewrite_astute(0, "password", sync=False)
+        steps = machine.sync_until_killed(kill)
+        if "lose" in sequel:
+            machine.lose_state(sync=False)
+        if "rewrite" in sequel:
+            machine.rewrite_astute(0, "all", sync=False)
+        if "undo" in sequel:
+            machine.undo(kill=None, sync=False)
+        machine.finish(sync=True)
+        if len(steps) <= kill:
+            break
+    assert failpoints.RULES_NAMES - set(steps) == {"rules-written"}
