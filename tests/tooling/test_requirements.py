@@ -46,7 +46,7 @@ def test_no_id_is_there_twice() -> None:
 
 
 def test_the_requirements_have_no_gaps() -> None:
-    last = {"U": 31, "T": 15, "S": 8, "R": 7, "F": 6}
+    last = {"U": 32, "T": 15, "S": 8, "R": 7, "F": 6}
     wanted = {f"{letter}{number}" for letter, count in last.items() for number in range(1, count + 1)}
     assert wanted - set(listed()) == set()
 

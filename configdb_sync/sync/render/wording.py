@@ -21,7 +21,7 @@ def count(number: int, noun: str) -> str:
 
 
 def key_text(path: Sequence[str]) -> str:
-    """Return the name of a key, as ``--key`` takes it, on one line: ``rabbit.user``, or a JSON list of its parts."""
+    """Return the name of a key, as ``--key`` takes it, on one line: ``rabbit.user`` or ``a."b.c"``."""
     return one_line(format_key(path))
 
 

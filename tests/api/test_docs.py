@@ -1,0 +1,33 @@
+"""U35: the examples of ``docs/python-api.md`` run as printed."""
+
+from __future__ import annotations
+
+import re
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+from tests.support import processes
+from tests.support.fixtures import ROOT
+
+
+def test_python_examples_run_in_order(tmp_path: Path) -> None:
+    page = (ROOT / "docs/python-api.md").read_text(encoding="utf-8")
+    examples = re.findall(r"^```python\n(.*?)^```$", page, flags=re.MULTILINE | re.DOTALL)
+    cloud = shutil.copytree(ROOT / "examples/small-cloud", tmp_path / "my-cloud", symlinks=True)
+    output = ""
+    for example in examples:
+        process = subprocess.run(
+            [sys.executable, "-c", example],
+            cwd=tmp_path,
+            env=processes.environ(tmp_path / "state"),
+            capture_output=True,
+            text=True,
+            check=False,
+            timeout=processes.LIMIT_S,
+        )
+        assert (process.returncode, process.stderr) == (0, ""), example
+        output += process.stdout
+    assert "debug: false -> true" in output
+    assert " debug: true\n" in (cloud / "node-2/etc/hiera/globals.yaml").read_text(encoding="utf-8")
