@@ -27,8 +27,8 @@ from keystoneauth1.identity import v3
 from requests.adapters import HTTPAdapter
 
 PLUGIN = "configdb-sync"
-OVERRIDE_KEY = "configdb_acceptance"
-"""No manifest reads this key, so the override changes no service."""
+OVERRIDE_KEY = f"configdb_acceptance_{secrets.token_hex(4)}"
+"""No manifest reads this key, so the override changes no service. It is random so that no existing rule has it."""
 CERTIFICATE = "/var/lib/fuel/keys/master/nginx/nginx.crt"
 POLL_SECONDS = 5
 COMMAND_SECONDS = 600
@@ -89,10 +89,10 @@ class Master:
         except (ValueError, KeyError, TypeError):
             raise CheckError(f"cannot read /etc/hiera on node {node['id']}; check its files and `mco ping`") from None
 
-    def run_on_document(self, verb: str, node: JSONObject, data_source: str, *options: str) -> str:
-        """Run a ``configdb-sync`` command on one of a node's documents in ConfigDB, and return its output."""
+    def read_effective_data(self, node: JSONObject, data_source: str) -> JSONObject:
+        """Return the effective data of one of a node's data sources in ConfigDB."""
         address = ("--env", str(node["cluster"]), "--level", f"nodes={node['id']}", "--data-source", data_source)
-        return self.run(PLUGIN, verb, *address, *options)
+        return dict(json.loads(self.run(PLUGIN, "config", "get", *address, "--format", "json")))
 
 
 class PinnedAdapter(HTTPAdapter):
@@ -225,8 +225,8 @@ def compare(master: Master, nodes: Sequence[JSONObject], overrides: Mapping[int,
             fault = "did not get" if node["id"] in overrides else "must not have"
             problems.append(f"node {node['id']}: globals.yaml {fault} the override of {OVERRIDE_KEY}")
         for path, values in files.items():
-            effective = master.run_on_document("get", node, get_data_source(path, node["fqdn"]), "--format", "json")
-            if keys := find_differing_keys(values, json.loads(effective)):
+            effective = master.read_effective_data(node, get_data_source(path, node["fqdn"]))
+            if keys := find_differing_keys(values, effective):
                 problems.append(f"node {node['id']}: {path} differs from ConfigDB in {', '.join(keys)}")
     if problems:
         raise CheckError("\n".join(problems))
@@ -238,18 +238,17 @@ def set_override(master: Master, node: JSONObject) -> Iterator[str]:
     """Override a key of the node in ConfigDB and yield its value. On exit, remove it from ConfigDB and the node."""
     value = f"check-{secrets.token_hex(4)}"
     click.echo(f"Overriding {OVERRIDE_KEY} on node {node['id']} ...")
-    master.run_on_document(
-        "override", node, "globals", "--key", OVERRIDE_KEY, "--value", value, "--type", "str", "--new-key"
-    )
+    scope = ("--env", str(node["cluster"]), "--node", str(node["id"]))
+    options = ("--data-source", "globals", "--new-key", "--reason", "script/acceptance")
     try:
+        # The command can fail after it has stored the rule.
+        master.run(PLUGIN, "override", "set", f"{OVERRIDE_KEY}={value}", *scope, *options)
         yield value
     finally:
         click.echo("Removing the override ...")
         try:
-            master.run_on_document("rm-override", node, "globals", "--key", OVERRIDE_KEY)
-            master.run(
-                PLUGIN, "sync", "--env", str(node["cluster"]), "--from", "mcollective", "--node", str(node["id"])
-            )
+            master.run(PLUGIN, "override", "unset", OVERRIDE_KEY, *scope)
+            master.run(PLUGIN, "sync", *scope, "--from", "mcollective")
         except CheckError as error:
             # Raising would hide an earlier failure. If there was none, the last comparison finds what is left.
             error.show()

@@ -68,22 +68,16 @@ class DemoError(Exception):
 
 @dataclass(frozen=True)
 class Choice:
-    """The setting to override: on which node, in which data source, and the value to give it."""
+    """The boolean setting to override on a node, and its new value."""
 
     environment: str
     node: str
-    data_source: str
     key: str
-    before: Any
-    after: Any
-
-    @property
-    def kind(self) -> str:
-        return {bool: "bool", int: "int", float: "float"}.get(type(self.after), "str")
+    value: bool
 
     @property
     def text(self) -> str:
-        return self.after if isinstance(self.after, str) else json.dumps(self.after)
+        return json.dumps(self.value)
 
 
 class Stage:
@@ -222,7 +216,7 @@ def choose(stage: Stage, environment: str, ids: list[str]) -> Choice:
     ]
     for key, data_source, value in sorted(candidates, key=lambda candidate: candidate[0] not in WELL_KNOWN):
         if _read_from(stage, environment, node, key) == data_source:
-            return Choice(environment, node, data_source, key, value, not value)
+            return Choice(environment, node, key, not value)
     raise DemoError(f"node {node} has no setting that is true or false, which this demonstration would turn over")
 
 
@@ -283,20 +277,18 @@ def run(stage: Stage, source: Path) -> None:
     stage.command("configdb-sync", "sync", *where)
 
     choice = choose(stage, environment, ids)
-    target = ("--env", environment, "--level", f"nodes={choice.node}", "--data-source", choice.data_source)
+    scope = ("--env", environment, "--node", choice.node)
     stage.heading("3. An override")
     stage.say(
         f"Now `{choice.key}` is set to {choice.text} for node {choice.node} only. "
-        "ConfigDB keeps the value that the node uploaded, and stores the override beside it."
+        "ConfigDB keeps the value that the node uploaded, and stores the override beside it as a rule."
     )
     stage.say("Before that, Puppet reads:")
     show_answers(stage, choice)
-    stage.command(
-        "configdb-sync", "override", *target, "--key", choice.key, "--value", choice.text, "--type", choice.kind
-    )
+    stage.command("configdb-sync", "override", "set", f"{choice.key}={choice.text}", *scope)
 
     stage.heading("4. The second run writes it to the node")
-    stage.say("It writes only the file that holds the setting, and changes only this setting in it.")
+    stage.say("It writes only the files that hold the setting, and changes only this setting in them.")
     stage.command("configdb-sync", "sync", *where)
     stage.say("These lines changed in the files:")
     stage.changes(start)
@@ -304,7 +296,7 @@ def run(stage: Stage, source: Path) -> None:
     show_answers(stage, choice)
 
     stage.heading("5. The override is removed")
-    stage.command("configdb-sync", "rm-override", *target, "--key", choice.key)
+    stage.command("configdb-sync", "override", "unset", choice.key, *scope)
     stage.say("The third run restores the node's own value:")
     stage.command("configdb-sync", "sync", *where)
 

@@ -102,10 +102,21 @@ def run_task(
     return lambda: product("sync", "--env", 5, "--from", "mcollective", "--node", node_id, "--stage", "main")
 
 
-def test_a_working_plugin_passes(master: FakeMaster, run_task: Callable[[], object]) -> None:
+def list_overrides(product: Product) -> list[object]:
+    return list(json.loads(product("override", "list", "--env", 5, "--format", "json").out)["overrides"])
+
+
+def test_a_working_plugin_passes_and_keeps_existing_rules(
+    master: FakeMaster, run_task: Callable[[], object], product: Product
+) -> None:
+    run_task()
+    product("override", "set", "configdb_acceptance=mine", "--node", master.nailgun.nodes[0]["id"], "--new-key")
+    run_task()
+    (rule,) = list_overrides(product)
     master.deployments = [run_task, run_task]
     result = master.check()
     assert result.exit_code == 0, result.output
+    assert list_overrides(product) == [rule]
     assert master.changes == ["PATCH attributes", "PUT changes", "PUT changes"]
     metadata = master.nailgun.attributes["editable"]["configdb-sync"]["metadata"]
     assert (metadata["enabled"], metadata["versions"][0]["configdb"]["value"]) == (True, "embedded")
@@ -119,7 +130,7 @@ def test_a_deployment_without_the_task_fails(
     assert result.exit_code == 1
     assert "globals.yaml did not get the override" in result.output
     assert "globals.yaml differs from ConfigDB in configdb_acceptance" in result.output
-    assert acceptance.OVERRIDE_KEY not in product("overrides", "--env", 5).out
+    assert list_overrides(product) == []
 
 
 def test_stopped_nodes_fail_even_if_the_transaction_is_ready(master: FakeMaster) -> None:

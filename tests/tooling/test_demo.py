@@ -12,10 +12,6 @@ from pathlib import Path
 
 import pytest
 
-from configdb_sync.hiera.data_source_config import DEFAULT
-from configdb_sync.hiera.data_sources import map_node
-from configdb_sync.hiera.documents import Reader
-from configdb_sync.hiera.layouts import Layout
 from tests.hiera_backend.backend import require
 from tests.support import fixtures
 
@@ -69,18 +65,18 @@ def check_demo(source: Path, scratch: Path, *, with_hiera: bool) -> None:
     summary = f"environment {environment}: {len(list(source.glob('node-*')))} nodes"
     file_count = sum("/etc/hiera/" in path for path in original)
     assert find_lines(f"Plan for {summary}, {file_count} documents to upload, 0 files to write.*")
-    assert find_lines(f"Synchronised {summary}, (.*) in .*") == [
-        f"{file_count} documents uploaded, 0 files written",
-        *["0 documents uploaded, 1 file written"] * 2,
-    ]
     (node,) = find_lines(r"Now `debug` is set to \w+ for node (\d+) only.*")
     before, after = find_lines(rf"debug on node {node}: (\w+)")
     assert {before, after} == {"true", "false"}
     assert find_lines(r"\$ .* hiera --config hiera.yaml debug.*\n(.*)") == ([before, after] if with_hiera else [])
-    (changed,) = find_lines(
-        rf"nodes/(node-{node}/\S+)\n  - +debug: {before}\n  \+ +debug: {after}\n\({len(original) - 1} other files.*"
-    )
-    assert f"debug: {before}\n" in (source / changed).read_text(encoding="utf-8")
+    changed = find_lines(rf"nodes/(node-{node}/\S+)\n  - +debug: {before}\n  \+ +debug: {after}")
+    assert changed
+    assert find_lines(rf"\({len(original) - len(changed)} other files.*")
+    assert all(f"debug: {before}\n" in (source / path).read_text(encoding="utf-8") for path in changed)
+    assert find_lines(rf"Synchronised {summary}, (.*) files? written in .*") == [
+        f"{file_count} documents uploaded, 0",
+        *[f"0 documents uploaded, {len(changed)}"] * 2,
+    ]
     assert "byte for byte the same as at the start" in result.stdout
 
 
@@ -101,19 +97,6 @@ def test_absolute_links_and_the_nodes_own_hierarchy(tmp_path: Path, *, with_hier
     (source / "node-2/etc/hiera/plugins").mkdir()
     (source / "node-2/etc/hiera/plugins/disabled.yaml").write_text("debug: false\n", encoding="utf-8")
     check_demo(source, tmp_path / "scratch", with_hiera=with_hiera)
-
-
-def test_the_example_overrides_what_puppet_reads() -> None:
-    """U25: of the data sources that have the key, in Hiera's order, the first is the one that the README overrides."""
-    key, named = "debug", "globals"
-    hiera = ROOT / "examples/small-cloud/node-2/etc/hiera"
-    files = {path.relative_to(hiera).as_posix(): path for path in hiera.rglob("*.yaml")}
-    read = {path: Reader().read(file.read_bytes()).values for path, file in files.items()}
-    order = map_node(DEFAULT[Layout.FUEL9], read["astute.yaml"], files).sources
-    having = [name for name, path in order.items() if key in read.get(path, {})]
-    assert having == [named, "astute"]
-    readme = (ROOT / "README.md").read_text(encoding="utf-8")
-    assert set(re.findall(r"--data-source (\S+) --key (\S+)", readme)) == {(named, key)}
 
 
 def test_the_copy_can_be_kept(tmp_path: Path) -> None:
