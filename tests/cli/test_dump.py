@@ -84,8 +84,11 @@ def test_another_number(run: Run, dumped: Path) -> None:
     assert contents(run, "8") != contents(run, "7")
 
 
-def test_to_0_1_0_and_back(run: Run, other: Run, dumped: Path, legacy_url: str, tmp_path: Path) -> None:
+def test_to_0_1_0_and_back(
+    run: Run, other: Run, dumped: Path, legacy_url: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """0.1.0 doesn't list its nodes: they are named."""
+    monkeypatch.setattr("configdb_sync.addresses.Addresses.is_node_value", lambda *_: True)  # Accept "node 47".
     legacy = Run(run.state, ("--configdb", legacy_url))
     assert "4 documents written" in legacy.bare("load", str(dumped)).stdout
     with pytest.raises(SettingsError, match="name them: --level"):

@@ -34,7 +34,7 @@ COMMANDS: dict[str, tuple[str, ...]] = {
     "override set": ("use_syslog=false", "--all"),
     "override unset": ("use_syslog", "--all"),
     "override list": (),
-    "override adopt": (),
+    "override adopt": ("--yes",),
     "override export": (),
     "override apply": ("FILE",),
     "node list": (),

@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 
 from configdb_sync.hiera.documents import Reader
+from configdb_sync.hiera.keys import format_key
 from configdb_sync.jsonvalues import same
 from tests.support.product import MEANT, Product, contents, snapshot
 
@@ -97,7 +98,7 @@ def test_an_override_reaches_its_file_alone_and_goes_without_a_trace(
             continue
         done.add(path)
         key = next(key for key in values if key not in {"uid", "deployment_id", "fqdn"})
-        where = ("--env", number, "-r", names[node, path], "--level", f"nodes={node}", "--key", f'["{key}"]')
+        where = ("--env", number, "-r", names[node, path], "--level", f"nodes={node}", "--key", format_key([key]))
         assert (
             product(
                 "config", "override", *MEANT, *where, "--type", "json", "--value-file", "-", stdin='{"over": [1, "x"]}'

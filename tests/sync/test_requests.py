@@ -98,7 +98,7 @@ def test_with_digests_one_request_a_node_tells(product: Product, trees: Path) ->
     sync(product, trees)
     assert counted(product) == {"PUT values": DOCUMENTS * len(NODES), "GET etags": len(NODES), "other": 9}
     assert sync(product, trees).code == Exit.OK
-    assert counted(product) == {"GET etags": len(NODES), "other": 7}
+    assert counted(product) == {"GET etags": len(NODES), "other": 5}
 
 
 def test_values_and_overrides_are_asked_for_what_changed_alone(product: Product, trees: Path) -> None:

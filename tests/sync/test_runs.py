@@ -220,7 +220,7 @@ class TestTimeLimit:
             path.write_text(path.read_text() + "new: 1\n")
         product.changing()
         assert product(*arguments).code == Exit.OK
-        order = [request.path.split("/")[4] for request in product.changing() if request.method == "PUT"]
+        order = [request.path.split("/")[4] for request in product.changing() if "/nodes/" in request.path]
         assert list(dict.fromkeys(order)) == ["6", "7", "8", "1", "2", "3", "4", "5"]
 
     def test_a_lost_lock_begins_nothing_more(

@@ -12,6 +12,7 @@ import re
 import shutil
 import signal
 import tempfile
+import traceback
 from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
@@ -41,7 +42,7 @@ from tests.sync.editing import EMPTY, commented, reordered, restyled
 ENV, OTHER = 5, 6
 SOURCES = ("globals", "override/common")
 NODES = ("1", "2")
-NOT_SYNCED = re.compile(r"\bno (environment|data source|node)\b")
+NOT_SYNCED = re.compile(r"environment \d+ isn't in ConfigDB|\bno (data source|node)\b")
 
 
 def check_result(result: Result) -> bool:
@@ -324,11 +325,14 @@ class Trust(RuleBasedStateMachine):
     @rule()
     def two_runs_at_once(self) -> None:
         children = [self.fork(self.every_sync, None) for _ in range(2)]
-        for child in children:
-            os.waitpid(child, 0)
+        self.wait_for(*children)
 
     def forked(self, work: Any, point: str | None) -> None:
-        os.waitpid(self.fork(work, point), 0)
+        self.wait_for(self.fork(work, point))
+
+    def wait_for(self, *children: int) -> None:
+        codes = {os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]) for child in children}
+        assert codes == {-signal.SIGKILL}, "a run raised an exception; see standard error"
 
     def fork(self, work: Any, point: str | None) -> int:
         child = os.fork()
@@ -337,6 +341,9 @@ class Trust(RuleBasedStateMachine):
                 if point is not None:
                     failpoints._failpoint = failpoints.Failpoint(point)
                 work()
+            except Exception:
+                traceback.print_exc()
+                os._exit(1)
             finally:
                 os.kill(os.getpid(), signal.SIGKILL)
         return child
