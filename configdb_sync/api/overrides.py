@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import closing
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from datetime import date, datetime, timedelta
+from functools import cache
 from pathlib import Path
 from typing import TypedDict, Unpack
 
@@ -13,21 +14,26 @@ from configdb_sync.api.arguments import Key, Names, parse_names, resolve_scopes
 from configdb_sync.api.override_file import ApplyOptions, apply_file, export_file, read_file
 from configdb_sync.api.override_manager import open_manager
 from configdb_sync.api.session import Session
+from configdb_sync.configdb.model import OVERRIDES, DocumentVersion
 from configdb_sync.errors import SettingsError
 from configdb_sync.hiera.keys import format_key
 from configdb_sync.inventory.keys import parse_key
 from configdb_sync.jsonvalues import ABSENT, Json
+from configdb_sync.names import LevelPath
 from configdb_sync.overrides import edits
 from configdb_sync.overrides.adoption import Adoption
 from configdb_sync.overrides.expiry import format_time, parse_duration, parse_expiry
 from configdb_sync.overrides.file import OverridesFile
 from configdb_sync.overrides.legacy import LegacyStore
 from configdb_sync.overrides.manager import ChangeRequest
+from configdb_sync.overrides.raw_documents import RawDocuments
 from configdb_sync.overrides.results import AdoptionResult, ApplyResult, ChangeResult, ExportResult, OverrideStatus
 from configdb_sync.overrides.rules import Rule
 from configdb_sync.overrides.storage import OverrideStorage
 from configdb_sync.overrides.validation import Proposal, Secret, unwrap_value
 from configdb_sync.overrides.warnings import OverrideWarning
+from configdb_sync.store.versions import BY_OTHERS
+from configdb_sync.sync.history import Histories, histories
 
 REMOVE = ABSENT
 """The value of a rule that removes its key."""
@@ -249,11 +255,31 @@ class Overrides:
             deadline = _compute_expiry(None, expiring, manager.now)
             nodes = manager.inventory.select(names, roles) if names or roles else None
             statuses = manager.list_overrides(nodes, data_sources)
-        if deadline is None:
-            return statuses
+            if deadline is None:
+                versions = histories(manager.storage.client, self.session.versions)
+                return _add_last_writes(statuses, RawDocuments(manager), versions)
         return [
             status for status in statuses if isinstance(status.override, Rule) and status.override.is_expired(deadline)
         ]
+
+
+def _add_last_writes(
+    statuses: Sequence[OverrideStatus], documents: RawDocuments, versions: Histories
+) -> list[OverrideStatus]:
+    """Add who last wrote the document of each raw override, which has no author or reason of its own (U27)."""
+
+    @cache
+    def read_last_write(source: str, levels: LevelPath) -> DocumentVersion | None:
+        newest = next(iter(versions.history(documents.locate(levels, source), OVERRIDES)), None)
+        return newest if newest and newest.comment != BY_OTHERS else None
+
+    def add_last_write(status: OverrideStatus) -> OverrideStatus:
+        if isinstance(status.override, Rule):
+            return status
+        source, levels, _ = status.override.address
+        return replace(status, last_write=read_last_write(source, levels))
+
+    return list(map(add_last_write, statuses))
 
 
 def _compute_expiry(until: str | date | None, duration: str | timedelta | None, now: datetime) -> datetime | None:

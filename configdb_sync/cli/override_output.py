@@ -117,6 +117,9 @@ def format_status(status: OverrideStatus) -> Iterator[str]:
         yield f"  {format_origin(override)}"
     else:
         yield f"{format_key(status.key)} = {format_value(status.value)} {override.address.location} (raw)"
+        if version := status.last_write:
+            comment = f": {version.comment}" if version.comment else ""
+            yield f"  document last written by {version.author or 'someone'}, {version.time}{comment}"
     yield from (f"  {state}" for state in _format_states(status))
 
 

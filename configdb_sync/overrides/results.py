@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
+from configdb_sync.configdb.model import DocumentVersion
 from configdb_sync.errors import ProductError
 from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.jsonvalues import ABSENT, Json, Slot
@@ -23,12 +24,14 @@ class OverrideStatus:
     Attributes:
         value: The value with secrets masked, or ``ABSENT`` for a rule that removes its key.
         nodes: The state by node ID. Empty if the rule has expired, or if the override applies to no known node.
+        last_write: For a raw override in ``Overrides.list``, the newest version of its document, if one is recorded.
     """
 
     override: Rule | RawOverride
     value: Slot
     nodes: Mapping[str, NodeState]
     is_expired: bool = False
+    last_write: DocumentVersion | None = None
 
     @property
     def key(self) -> KeyPath:

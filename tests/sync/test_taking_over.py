@@ -401,7 +401,7 @@ def test_the_history_says_where_an_override_was_and_who_had_set_it(product: Prod
     assert "moved from plugins.ldap, set by Zoë on" in shown
     assert "ticket 7" in shown
     assert "moved to plugins/ldap" in product("history", "list", *where, "-r", "plugins").out
-    assert "moved from plugins.ldap" in product("override", "list", "--env", 5).out
+    assert "moved from plugins.ldap" in " ".join(product("override", "list", "--env", 5).out.split())
 
 
 def test_each_form_of_a_plan_tells_of_it(cloud: Cloud) -> None:
