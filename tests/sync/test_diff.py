@@ -3,18 +3,17 @@
 from __future__ import annotations
 
 import json
-from dataclasses import replace
-from datetime import UTC, datetime
 from typing import Any
 
-from configdb_sync.overrides.notes import Note
 from hypothesis import given
 from hypothesis import strategies as st
 
-from configdb_sync.jsonvalues import same, value_digest
+from configdb_sync.jsonvalues import same
 from configdb_sync.masking import Masker
-from configdb_sync.sync.diff import LONGEST_SHOWN, changes, new_keys, noted, shown_value
+from configdb_sync.overrides.rendering import render
+from configdb_sync.sync.diff import LONGEST_SHOWN, add_provenance, changes, new_keys, shown_value
 from configdb_sync.sync.render.wording import change_text
+from tests.overrides.builders import NODE_1, NOW, build_data, build_rule
 
 MASKER = Masker(b"k" * 32)
 leaf = st.one_of(st.none(), st.booleans(), st.integers(0, 2), st.text(max_size=3))
@@ -65,7 +64,7 @@ def test_a_first_upload_is_counted_by_its_blocks() -> None:
 
 
 def test_keys_show_as_the_options_take_them() -> None:
-    assert shown({}, {"a.b": {"c": 1}, "d\n": 2}) == ['+ ["a.b", "c"]: 1', "+ d\\u000a: 2"]
+    assert shown({}, {"a.b": {"c": 1}, "d\n": 2}) == ['+ "a.b".c: 1', '+ "d\\u000a": 2']
 
 
 def test_secrets_do_not_show_but_their_change_does() -> None:
@@ -88,18 +87,14 @@ def test_long_and_hostile_texts_are_made_harmless() -> None:
     assert line.isprintable()
 
 
-def test_a_change_has_the_note_of_the_override_that_gives_it() -> None:
-    made = datetime(2026, 1, 1, tzinfo=UTC)
-
-    def note(place: str, *path: str, value: Any = 1) -> Note:
-        return Note(place, "globals", path, value_digest(value), "anna", made)
-
-    upper, block = note("/", "a"), note("/nodes/1/", "b", value={"c": 1})
-    notes = [upper, block, note("/", "own"), note("/", "old", value=2), replace(upper, data_source="astute")]
-    root: tuple[str, dict[str, Any], dict[str, Any]] = ("/", {}, {"a": 1, "own": 1, "old": 1, "b": 1})
-    node = ("/nodes/1/", {"own": 3}, {"b": {"c": 1}})
-    found = changes({}, {"a": 1, "own": 3, "old": 1, "b": {"c": 1}, "free": 1}, MASKER)
-    assert [change.note for change in noted(found, notes, "globals", [root, node])] == [upper, None, None, block, None]
+def test_a_change_has_the_provenance_of_the_rule_that_makes_it() -> None:
+    general, specific = build_rule("a", 1, reason="general"), build_rule("b", {"c": 1}, NODE_1, reason="specific")
+    rules = [general, specific, build_rule("b.c", 2), build_rule("own", 1, data_source="astute")]
+    values = {"a": 0, "own": 0, "b": {"c": 0}}
+    rendering = render(build_data({"globals": values, "astute": values}), rules, NOW)
+    file_changes = changes(values, {"a": 1, "own": 3, "b": {"c": 1}, "free": 1}, MASKER)
+    annotated = add_provenance(file_changes, "globals", rendering)
+    assert [change.provenance for change in annotated] == [general.provenance, None, specific.provenance, None]
 
 
 @given(
