@@ -18,7 +18,7 @@ from configdb_sync.clock import SystemClock
 from configdb_sync.state import StateFolder
 from configdb_sync.status_page.api import StatusApi
 from configdb_sync.status_page.pages import Pages
-from configdb_sync.status_page.queries import History
+from configdb_sync.status_page.queries import StatusHistory
 from configdb_sync.tenants.app import TenantsApplication
 from configdb_sync.tenants.policy import Policy
 from configdb_sync.tenants.registry import Registry, open_registry
@@ -73,7 +73,7 @@ def anew(state: Path, rounds: int) -> Measure:
     def ask(number: int) -> None:
         clock = SystemClock()
         context = Context(registry)
-        history = History(session, registry.database)
+        history = StatusHistory(session, registry.database)
         pages = Pages(StatusApi(context, history), OpenAccess(), None, clock)
         application = TenantsApplication(context, OpenAccess(), clock, Policy(clock), pages=pages)
         environ: Any = {"REQUEST_METHOD": "GET", "RAW_URI": page(number), "HTTP_HOST": "localhost"}

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Literal
 from configdb_sync.api.arguments import Key, Names, parse_selection
 from configdb_sync.api.config import Config
 from configdb_sync.api.history import History
-from configdb_sync.api.nodes import Nodes
+from configdb_sync.api.nodes import EnvironmentNodes
 from configdb_sync.api.overrides import Overrides
 from configdb_sync.api.queries import Queries
 from configdb_sync.api.session import Session
@@ -43,9 +43,9 @@ class Environment:
     source: str | Path | None = None
 
     @property
-    def nodes(self) -> Nodes:
+    def nodes(self) -> EnvironmentNodes:
         """The environment's nodes."""
-        return Nodes(self.id, self.session, self.source)
+        return EnvironmentNodes(self.id, self.session, self.source)
 
     @property
     def overrides(self) -> Overrides:

@@ -56,7 +56,7 @@ class Replacement:
 
 
 @dataclass(frozen=True)
-class Nodes:
+class EnvironmentNodes:
     """The nodes of one environment, as of their last sync.
 
     Every method raises ``SettingsError`` for invalid arguments, in which case nothing has changed, and

@@ -37,7 +37,7 @@ class _StoredNodes:
     """The selected nodes of an environment in ConfigDB. ``notes`` collects those that have no usable settings."""
 
     client: ConfigDBClient
-    environment: model.Environment
+    environment: model.StoredEnvironment
     nodes: Sequence[Node]
     arrangement: Arrangement
     parallel: int

@@ -58,7 +58,7 @@ def status(
     """
     from configdb_sync.overrides.expiry import parse_duration
     from configdb_sync.status_page.api import StatusApi
-    from configdb_sync.status_page.queries import History
+    from configdb_sync.status_page.queries import StatusHistory
     from configdb_sync.tenants.requests import ApiLimits, Context
 
     if since is not None and report is None:
@@ -66,7 +66,7 @@ def status(
     reach = parse_duration(since or "7d", "--since")
     session.records().close()
     with closing(session.registry()) as registry, session.client() as client:
-        history = History(session, registry.database)
+        history = StatusHistory(session, registry.database)
         api = StatusApi(Context(registry, ApiLimits(longest=_ALL), client=lambda: client), history)
         with closing(session.versions):
             found = _listed(api, environment)

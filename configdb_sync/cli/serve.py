@@ -209,7 +209,7 @@ def serve_tenants(
     from configdb_sync.api.service import ServiceApi
     from configdb_sync.http.session import RetryPolicy
     from configdb_sync.status_page.pages import StatusPage
-    from configdb_sync.status_page.queries import History
+    from configdb_sync.status_page.queries import StatusHistory
     from configdb_sync.tenants import service
     from configdb_sync.tenants.policy import Policy
     from configdb_sync.tenants.requests import DAY, ApiLimits
@@ -265,7 +265,7 @@ def serve_tenants(
         drivers=chain,
         documents=lambda client: ServiceApi(session, client),
         site=lambda registry: StatusPage(
-            history=History(session, registry.database),
+            history=StatusHistory(session, registry.database),
             sessions=accesses.sessions,
             public_sessions=accesses.public_sessions if public_page else None,
             secure=transport.certificate is not None or transport.behind_proxy,

@@ -11,8 +11,8 @@ from configdb_sync.configdb.model import (
     Definition,
     DocumentAddress,
     DocumentEdit,
-    Environment,
     ServerKind,
+    StoredEnvironment,
 )
 from configdb_sync.errors import ConflictError, PreconditionError, ProductError, SettingsError, UnknownNameError
 from configdb_sync.jsonvalues import Json, Loads, loads, same
@@ -24,7 +24,7 @@ Make: TypeAlias = Callable[[dict[str, Json]], dict[str, Json]]
 """Makes another document of the one that is there. It may be called several times."""
 
 
-def existing(client: ConfigDBClient, env: int) -> Environment:
+def existing(client: ConfigDBClient, env: int) -> StoredEnvironment:
     """Return an environment. Raises ``UnknownNameError`` if ConfigDB doesn't have it."""
     environment = client.environment(env)
     if environment is None:
@@ -49,7 +49,7 @@ def find(client: ConfigDBClient, env: int, levels: LevelPath, data_source: str) 
 
 def find_in(
     client: ConfigDBClient,
-    environment: Environment,
+    environment: StoredEnvironment,
     definitions: Mapping[str, Definition],
     levels: LevelPath,
     data_source: str,
@@ -66,7 +66,7 @@ def find_in(
     return DocumentAddress(env, inner, data_source, definitions[data_source].id, innermost=last)
 
 
-def order_levels(client: ConfigDBClient, environment: Environment, levels: LevelPath) -> LevelPath:
+def order_levels(client: ConfigDBClient, environment: StoredEnvironment, levels: LevelPath) -> LevelPath:
     """Return ``levels`` outermost first. Raises ``SettingsError`` unless the hierarchy starts with them."""
     values = dict(levels)
     names = environment.levels[: len(values)]

@@ -18,10 +18,10 @@ from configdb_sync.configdb.model import (
     Definition,
     DocumentEdit,
     DocumentVersion,
-    Environment,
     Etags,
     OverrideNote,
     ServerKind,
+    StoredEnvironment,
 )
 from configdb_sync.errors import (
     ConfigDBError,
@@ -117,7 +117,7 @@ class ConfigDBClient:
         return True
 
     def definitions(
-        self, environment: Environment, components: Sequence[Component] | None = None
+        self, environment: StoredEnvironment, components: Sequence[Component] | None = None
     ) -> dict[str, Definition]:
         """Return the environment's definitions by name; ``components``: those of the server, if known, else asked.
 
@@ -186,15 +186,15 @@ class ConfigDBClient:
         self._connection.refuse_legacy(f"definition {definition} can't be deleted")
         self._delete(f"/resource_definitions/{definition}")
 
-    def environments(self) -> list[Environment]:
+    def environments(self) -> list[StoredEnvironment]:
         """Return all environments."""
         return self._connection.get("/environments", model.environments)
 
-    def environment(self, env: int) -> Environment | None:
+    def environment(self, env: int) -> StoredEnvironment | None:
         """Return an environment, or None if the server says that there is none."""
         return self._connection.environment(env)
 
-    def create_environment(self, env: int, components: Sequence[int], levels: Sequence[str]) -> Environment:
+    def create_environment(self, env: int, components: Sequence[int], levels: Sequence[str]) -> StoredEnvironment:
         """Create an environment and return it; one that is there already must be equal, else ``ConflictError``
         (S04)."""
         for level in levels:
@@ -213,14 +213,14 @@ class ConfigDBClient:
             )
         return made
 
-    def attach_component(self, environment: Environment, component: int) -> Environment:
+    def attach_component(self, environment: StoredEnvironment, component: int) -> StoredEnvironment:
         """Add a component to an environment and return the environment as it then is.
 
         Others may do the same at once: what they attached stays. Raises ``UnsupportedError`` on 0.1.0.
         """
         self._connection.refuse_legacy(f"component {component} can't be added to environment {environment.id}")
 
-        def attached(current: Environment) -> dict[str, Json] | None:
+        def attached(current: StoredEnvironment) -> dict[str, Json] | None:
             return None if component in current.components else {"components": [*current.components, component]}
 
         return self._patch_environment(
@@ -229,7 +229,7 @@ class ConfigDBClient:
             f"component {component} doesn't stay in environment {environment.id}: others change it",
         )
 
-    def extend_levels(self, environment: Environment, levels: Sequence[str]) -> Environment:
+    def extend_levels(self, environment: StoredEnvironment, levels: Sequence[str]) -> StoredEnvironment:
         """Append hierarchy levels to an environment, so that they are ``levels``, and return it as it then is.
 
         Only appending is done: taking a level out would take its documents away. Raises
@@ -240,7 +240,7 @@ class ConfigDBClient:
             api_paths.segment(level, "the level")
         refusal = f"environment {environment.id} can't get the levels {list(levels)} by appending"
 
-        def extended(current: Environment) -> dict[str, Json] | None:
+        def extended(current: StoredEnvironment) -> dict[str, Json] | None:
             if current.levels != tuple(levels[: len(current.levels)]):
                 raise ConflictError(refusal)
             return None if len(current.levels) == len(levels) else {"hierarchy_levels": list(levels)}
@@ -383,8 +383,8 @@ class ConfigDBClient:
         self._connection.call(ApiCall("DELETE", path, repeatable=repeatable, accept=frozenset({404})))
 
     def _patch_environment(
-        self, env: int, patch: Callable[[Environment], dict[str, Json] | None], refusal: str
-    ) -> Environment:
+        self, env: int, patch: Callable[[StoredEnvironment], dict[str, Json] | None], refusal: str
+    ) -> StoredEnvironment:
         """PATCH an environment with what ``patch`` makes of it, until that is None; ``ConflictError`` if it never is.
 
         PATCH replaces whole lists: only a second look shows whether another writer's came after ours.

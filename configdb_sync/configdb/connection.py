@@ -10,7 +10,7 @@ from typing import TypeVar
 
 from configdb_sync import jsonvalues
 from configdb_sync.configdb import api_paths, model
-from configdb_sync.configdb.model import Environment, ServerKind
+from configdb_sync.configdb.model import ServerKind, StoredEnvironment
 from configdb_sync.errors import (
     ConfigDBError,
     MissingError,
@@ -93,7 +93,7 @@ class ServerConnection:
         answer = self.call(call)
         return found[-1] if found else self._session.parsed(call, answer, parse)
 
-    def environment(self, env: int) -> Environment | None:
+    def environment(self, env: int) -> StoredEnvironment | None:
         """Return an environment, or None if the server says that there is none."""
         path = api_paths.environment_path(env)
         try:

@@ -23,8 +23,8 @@ from configdb_sync.configdb.model import (
     Component,
     DocumentAddress,
     DocumentEdit,
-    Environment,
     ServerKind,
+    StoredEnvironment,
 )
 from configdb_sync.errors import ConfigDBError, ConflictError, DocumentError, EnvironmentMismatchError, SettingsError
 from configdb_sync.jsonvalues import EMPTY_DIGEST, Document, Json, same
@@ -157,7 +157,7 @@ class EnvironmentImport:
             if changed or wanted:
                 yield changed
 
-    def _check_levels(self, environment: Environment) -> None:
+    def _check_levels(self, environment: StoredEnvironment) -> None:
         there, wanted = environment.levels, self._outline.levels
         if self._client.server() is ServerKind.LEGACY:
             there, wanted = tuple(sorted(there)), tuple(sorted(wanted))
@@ -168,7 +168,7 @@ class EnvironmentImport:
                 way_out="load it under another number with --env",
             )
 
-    def _check_free(self, environment: Environment, documents: Iterable[StoredDocuments]) -> None:
+    def _check_free(self, environment: StoredEnvironment, documents: Iterable[StoredDocuments]) -> None:
         ids = {name: definition.id for name, definition in self._client.definitions(environment).items()}
         for stored in documents:
             definition = ids.get(stored.data_source)
@@ -183,7 +183,7 @@ class EnvironmentImport:
                         way_out="--replace overwrites what differs",
                     )
 
-    def _make(self, environment: Environment | None) -> Environment:
+    def _make(self, environment: StoredEnvironment | None) -> StoredEnvironment:
         existing = {component.name: component for component in self._client.components()}
         components = [self._component(name, names, existing) for name, names in self._outline.components.items()]
         if environment is None:
@@ -214,14 +214,14 @@ def renumbered(outline: Outline, env: int) -> Outline:
     return Outline(env, outline.levels, components)
 
 
-def _listed(client: ConfigDBClient, environment: Environment) -> dict[str, tuple[str, ...]] | None:
+def _listed(client: ConfigDBClient, environment: StoredEnvironment) -> dict[str, tuple[str, ...]] | None:
     """Return the values of each level, None where the server doesn't tell."""
     if client.server() is ServerKind.LEGACY:
         return None
     return {level: client.level_values(environment.id, level) for level in environment.levels}
 
 
-def _places(environment: Environment, listed: Mapping[str, Sequence[str]]) -> Iterator[LevelPath]:
+def _places(environment: StoredEnvironment, listed: Mapping[str, Sequence[str]]) -> Iterator[LevelPath]:
     """Yield a path to each value of each level; a document belongs to its own level, so any path to it will do."""
     above: LevelPath = ()
     for name in environment.levels:

@@ -47,7 +47,7 @@ class Component:
 
 
 @dataclass(frozen=True)
-class Environment:
+class StoredEnvironment:
     """An environment: the ids of its components and its hierarchy levels, the first nearest the root.
 
     ``made``: the server has just created it at our request, so it holds no document yet.
@@ -185,21 +185,21 @@ def definitions(value: Json) -> list[Definition]:
     return [definition(item) for item in a_list(value, "the list of resource definitions")]
 
 
-def environment(value: Json) -> Environment:
+def environment(value: Json) -> StoredEnvironment:
     """Return an environment."""
     ids = a_list(an_object(value, "an environment").get("components"), "components")
     levels = texts(value.get("hierarchy_levels"), "hierarchy_levels")
     if not all(_is_id(item) for item in ids):
         raise ValueError("components holds something else than ids")
-    return Environment(_id(value, "id"), tuple(ids), levels)
+    return StoredEnvironment(_id(value, "id"), tuple(ids), levels)
 
 
-def made_environment(value: Json) -> Environment:
+def made_environment(value: Json) -> StoredEnvironment:
     """Return an environment from the answer to the request that created it."""
     return replace(environment(value), made=True)
 
 
-def environments(value: Json) -> list[Environment]:
+def environments(value: Json) -> list[StoredEnvironment]:
     """Return a list of environments."""
     return [environment(item) for item in a_list(value, "the list of environments")]
 

@@ -15,7 +15,7 @@ import msgspec
 from configdb_sync.addresses import Addresses, Seen, from_records
 from configdb_sync.configdb import changes
 from configdb_sync.configdb.client import ConfigDBClient
-from configdb_sync.configdb.model import Definition, DocumentAddress, Environment
+from configdb_sync.configdb.model import Definition, DocumentAddress, StoredEnvironment
 from configdb_sync.errors import NodeError, UnsupportedError
 from configdb_sync.hiera.arrangement import BASE_SOURCES, identify_node
 from configdb_sync.inventory.nodes import Inventory, Node
@@ -109,7 +109,7 @@ def _sort_nodes(nodes: Iterable[Node]) -> tuple[Node, ...]:
 
 
 def _list_levels(
-    client: ConfigDBClient, environment: Environment, addresses: Addresses, fqdns: Seen
+    client: ConfigDBClient, environment: StoredEnvironment, addresses: Addresses, fqdns: Seen
 ) -> list[LevelPath]:
     """Return a path to every level value of the environment."""
     paths: list[LevelPath] = []

@@ -13,8 +13,8 @@ from configdb_sync.configdb.model import (
     Definition,
     DocumentAddress,
     DocumentEdit,
-    Environment,
     ServerKind,
+    StoredEnvironment,
 )
 from configdb_sync.configdb.preview import PreviewClient
 from configdb_sync.errors import ProductError, SettingsError
@@ -67,7 +67,7 @@ class RawDocuments:
     manager: OverrideManager
 
     @cached_property
-    def _environment(self) -> Environment:
+    def _environment(self) -> StoredEnvironment:
         return changes.existing(self.manager.storage.client, self.manager.storage.environment_id)
 
     @cached_property

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field, replace
 
 from configdb_sync.configdb import edits
 from configdb_sync.configdb.client import ConfigDBClient
-from configdb_sync.configdb.model import OVERRIDES, VALUES, Environment
+from configdb_sync.configdb.model import OVERRIDES, VALUES, StoredEnvironment
 from configdb_sync.hiera.arrangement import NodeSettings
 from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.hiera.lookup import Answer, Key, Merge, lookup
@@ -58,7 +58,7 @@ def look_up(settings: NodeSettings, path: KeyPath, merge: Merge) -> Answer:
 
 
 def explain(
-    client: ConfigDBClient | None, environment: Environment | None, settings: NodeSettings, key: Key, merge: Merge
+    client: ConfigDBClient | None, environment: StoredEnvironment | None, settings: NodeSettings, key: Key, merge: Merge
 ) -> Explanation:
     """Look a key up on a node and say why. Without a client the layers are a node's files, each one document.
 

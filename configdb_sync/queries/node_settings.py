@@ -8,7 +8,7 @@ from itertools import islice
 
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.document_cache import DocumentCache
-from configdb_sync.configdb.model import Environment
+from configdb_sync.configdb.model import StoredEnvironment
 from configdb_sync.errors import NodeError
 from configdb_sync.hiera.arrangement import Arrangement, NodeSettings
 from configdb_sync.hiera.hierarchy import from_json
@@ -17,7 +17,7 @@ from configdb_sync.names import HIERARCHY, RECORDS, LevelPath
 
 def read_settings(
     client: ConfigDBClient,
-    environment: Environment,
+    environment: StoredEnvironment,
     nodes: Mapping[str, LevelPath],
     arrangement: Arrangement,
     *,

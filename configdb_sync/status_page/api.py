@@ -23,7 +23,7 @@ from configdb_sync.hiera.keys import format_key
 from configdb_sync.hiera.lookup import Merge
 from configdb_sync.overrides.results import OverrideStatus
 from configdb_sync.status_page import environment_lists, queries, representations
-from configdb_sync.status_page.queries import EnvironmentRuns, History, SourceOwner
+from configdb_sync.status_page.queries import EnvironmentRuns, SourceOwner, StatusHistory
 from configdb_sync.store.findings import Findings
 from configdb_sync.store.records import names_seen
 from configdb_sync.store.runs import PastRun
@@ -85,7 +85,7 @@ class StatusApi:
     """Environments, nodes, runs and documents, for an operator (``scope`` None) or a tenant (its ID)."""
 
     context: Context
-    history: History
+    history: StatusHistory
     clock: Clock = field(default_factory=SystemClock)
 
     def answer(self, request: TenantRequest) -> ApiResponse:

@@ -26,7 +26,7 @@ from configdb_sync.status_page.api import (
     StatusView,
 )
 from configdb_sync.status_page.page_urls import SIGN_IN, SIGN_OUT, Links, environments_page, page_url
-from configdb_sync.status_page.queries import History, StampedCache
+from configdb_sync.status_page.queries import StampedCache, StatusHistory
 from configdb_sync.status_page.sessions import Sessions
 from configdb_sync.status_page.sign_in import SAFE, SignIn, form_parameters, page_answer
 from configdb_sync.tenants.api_calls import audit_view, tenants_view
@@ -49,7 +49,7 @@ class StatusPage:
     if it is None. ``secure``: browsers connect over TLS.
     """
 
-    history: History
+    history: StatusHistory
     sessions: Callable[[Access], Sessions | None]
     public_sessions: Callable[[Access], Sessions | None] | None = None
     secure: bool = False

@@ -70,7 +70,7 @@ class StampedCache:
 
 
 @dataclass(frozen=True)
-class History:
+class StatusHistory:
     """The product's own records in ``database``: runs, versions, and a cache of what was computed from them."""
 
     session: Session = field(repr=False)
@@ -176,7 +176,9 @@ def sources(connection: Connection, environment: int, scope: str | None) -> dict
     return {row.name: SourceOwner(row.name, row.owner, resource_of(row[:-1])) for row in connection.execute(statement)}
 
 
-def node_matrix(history: History, owned: dict[str, SourceOwner], environment: int, scope: str | None) -> NodeMatrix:
+def node_matrix(
+    history: StatusHistory, owned: dict[str, SourceOwner], environment: int, scope: str | None
+) -> NodeMatrix:
     """Return an environment's nodes by data sources. ``owned``: the result of ``sources``."""
     stamp = stamp_of(history.database, history.past, environment)
     names = tuple(sorted(owned))
@@ -215,7 +217,7 @@ def chosen_rows(found: Matrix, node: str, status: str) -> tuple[NodeRow, ...]:
 
 
 def version_changes(
-    history: History,
+    history: StatusHistory,
     client: ConfigDBClient,
     document: Document,
     kind: str,

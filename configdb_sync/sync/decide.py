@@ -21,7 +21,7 @@ Level = tuple[Document, Document]
 """A level's values and overrides."""
 
 
-class FileContent(Protocol):
+class ParsedFile(Protocol):
     """The content of a file, as ``hiera.HieraDocument`` gives it."""
 
     @property
@@ -71,13 +71,13 @@ class Meant:
         return tuple(self.open)
 
 
-def needs_stored(file: FileContent | None, record: Record | None) -> bool:
+def needs_stored(file: ParsedFile | None, record: Record | None) -> bool:
     """Tell whether ConfigDB's own documents must be asked what the node means: no record, or keys open in it."""
     return file is not None and (record is None or bool(record.unsettled))
 
 
 def what_node_means(
-    file: FileContent | None,
+    file: ParsedFile | None,
     record: Record | None,
     stored: Document | None,
     effective: Document,
@@ -115,7 +115,7 @@ def _only(found: Mapping[str, T], keys: Collection[str]) -> dict[str, T]:
     return {key: value for key, value in found.items() if key in keys}
 
 
-def key_digests(values: Document, file: FileContent | None) -> dict[str, str]:
+def key_digests(values: Document, file: ParsedFile | None) -> dict[str, str]:
     """Return the digest of each key of ``values``, taken from the file's where the value is the very same object."""
     known = {} if file is None else file.key_digests
     originals = {} if file is None else file.values
@@ -143,7 +143,7 @@ class Decision:
 
 
 def decide(
-    file: FileContent | None, meant: Meant, above: Sequence[Level], overrides: Document, record: Record | None
+    file: ParsedFile | None, meant: Meant, above: Sequence[Level], overrides: Document, record: Record | None
 ) -> Decision:
     """Return the decision for one document.
 
@@ -177,7 +177,7 @@ def decide(
     )
 
 
-def _plain(file: FileContent, meant: Meant, above: Sequence[Level], overrides: Document) -> bool:
+def _plain(file: ParsedFile, meant: Meant, above: Sequence[Level], overrides: Document) -> bool:
     """Tell whether nothing lies over the file's data or under it: nearly every document, and worth the short way."""
     return bool(meant.values) and meant.values is file.values and not overrides and not any(map(any, above))
 

@@ -65,7 +65,7 @@ class _Node:
         return self.records.unknown and self.remote.has_values
 
 
-class _Source(NamedTuple):
+class _SourceValues(NamedTuple):
     """A document that the run works on, and the node's own values in it."""
 
     examined: ExaminedDocument
@@ -222,7 +222,7 @@ class Examiner:
                 self._run.breaker.worked()
         return results
 
-    def _read_source(self, node: _Node, name: str, path: str) -> _Source | None:
+    def _read_source(self, node: _Node, name: str, path: str) -> _SourceValues | None:
         """Return a document with the node's own values in it, or None if this run must leave it alone."""
         read, remote = node.read, node.remote
         self._run.remote.check_owner(name)
@@ -252,7 +252,7 @@ class Examiner:
         # Fetch these now, so that a failure counts against this document alone.
         remote.above(name)
         remote.overrides(name)
-        return _Source(examined, meant)
+        return _SourceValues(examined, meant)
 
     def _look(self, examined: ExaminedDocument, remote: RemoteNode) -> None:
         """Let a server without digests say by the effective data alone whether there is anything to do, if it can."""
@@ -267,7 +267,7 @@ class Examiner:
             remote.look(name, None if has_rules or has_blocks else record.values)
 
     def _render(
-        self, node: _Node, details: Node, names: Collection[str], readable: Mapping[str, _Source | None]
+        self, node: _Node, details: Node, names: Collection[str], readable: Mapping[str, _SourceValues | None]
     ) -> tuple[RuleSet, Rendering | None]:
         """Render the rules on the values that this run uploads. The rendering is None if nothing is overridden."""
         rules, remote = self._run.rules, node.remote
@@ -330,7 +330,7 @@ class Examiner:
         except DocumentError as error:
             raise error.located(node=read.identity, file=path) from error
 
-    def _decide(self, node: _Node, source: _Source, rendering: Rendering | None) -> DocumentWork:
+    def _decide(self, node: _Node, source: _SourceValues, rendering: Rendering | None) -> DocumentWork:
         run, remote, plan = self._run, node.remote, node.plan
         examined, meant = source
         name, document = examined.data_source, examined.document

@@ -14,7 +14,7 @@ from dataclasses import dataclass, replace
 
 from configdb_sync.addresses import Addresses, from_records
 from configdb_sync.configdb.client import ConfigDBClient
-from configdb_sync.configdb.model import Definition, Environment, ServerKind
+from configdb_sync.configdb.model import Definition, ServerKind, StoredEnvironment
 from configdb_sync.errors import NodeError
 from configdb_sync.jsonvalues import ABSENT, EMPTY_DIGEST, Document, Json, same
 from configdb_sync.names import RECORDS, LevelPath, records_component
@@ -212,7 +212,11 @@ class Elsewhere:
 
 class _Other:
     def __init__(
-        self, client: ConfigDBClient, environment: Environment, records: Definition, known: Mapping[str, Definition]
+        self,
+        client: ConfigDBClient,
+        environment: StoredEnvironment,
+        records: Definition,
+        known: Mapping[str, Definition],
     ) -> None:
         self._client = client
         self._environment = environment

@@ -9,7 +9,7 @@ from functools import partial
 from configdb_sync import addresses
 from configdb_sync.configdb import changes
 from configdb_sync.configdb.client import ConfigDBClient
-from configdb_sync.configdb.model import Component, Definition, DocumentAddress, Environment, Etags, ServerKind
+from configdb_sync.configdb.model import Component, Definition, DocumentAddress, Etags, ServerKind, StoredEnvironment
 from configdb_sync.errors import ConfigDBError, EnvironmentMismatchError, NodeError, ProductError, UnsupportedError
 from configdb_sync.inventory.nodes import Node
 from configdb_sync.inventory.storage import add_to_index
@@ -42,7 +42,7 @@ class RemoteEnvironment:
         self._lock = threading.Lock()
         self.moving = threading.Lock()
         """Held while an override is moved: a document over the nodes' is changed for all of them."""
-        self._environment: Environment | None = None
+        self._environment: StoredEnvironment | None = None
         self._definitions: dict[str, Definition] = {}
         self._refused: dict[str, ConfigDBError] = {}
         self._absent_at_start = False
@@ -101,7 +101,7 @@ class RemoteEnvironment:
         changes.rewrite(self._client, root, lambda records: addresses.to_records(records, levels))
         self._recorded = levels
 
-    def _know(self, environment: Environment, components: Sequence[Component] | None = None) -> None:
+    def _know(self, environment: StoredEnvironment, components: Sequence[Component] | None = None) -> None:
         listed = self._client.components() if components is None else components
         definitions = self._client.definitions(environment, listed)
         self._components = {component.id: component.name for component in listed}
@@ -255,7 +255,7 @@ class RemoteEnvironment:
         """Return why the server can't hold a data source, None if it can."""
         return self._refused.get(data_source)
 
-    def _existing(self) -> Environment:
+    def _existing(self) -> StoredEnvironment:
         assert self._environment is not None
         return self._environment
 
@@ -274,7 +274,7 @@ class RemoteEnvironment:
             self._client.put_values(self._number, (), self._records, document)
             self._recorded = self._addresses.levels
 
-    def _add(self, environment: Environment, data_sources: Collection[str]) -> None:
+    def _add(self, environment: StoredEnvironment, data_sources: Collection[str]) -> None:
         try:
             component = self._client.create_component(self._component(), list(data_sources))
             if component.id not in environment.components:
@@ -291,7 +291,7 @@ class RemoteEnvironment:
                     self._refused[name] = error
         self._know(self._existing())
 
-    def _add_records(self, environment: Environment) -> None:
+    def _add_records(self, environment: StoredEnvironment) -> None:
         # A server that can't attach a component to an existing environment keeps none: then only this master's own
         # records hold.
         try:

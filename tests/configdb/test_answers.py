@@ -12,7 +12,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from configdb_sync.configdb import model
-from configdb_sync.configdb.model import Component, Definition, Environment, Etags
+from configdb_sync.configdb.model import Component, Definition, Etags, StoredEnvironment
 from configdb_sync.http import json_bodies
 from configdb_sync.http.transport import HttpAnswer
 from tests.configdb import support
@@ -68,7 +68,7 @@ def test_objects_of_the_api() -> None:
         ],
     }
     assert model.component(component) == Component(1, "fuel9.0", (Definition(1, "globals", 1), Definition(2, "b", 1)))
-    assert model.environment({"id": 5, "components": [1], "hierarchy_levels": ["nodes"]}) == Environment(
+    assert model.environment({"id": 5, "components": [1], "hierarchy_levels": ["nodes"]}) == StoredEnvironment(
         5, (1,), ("nodes",)
     )
     assert model.lookup({"a": [1, "/"]}) == {"a": (1, "/")}

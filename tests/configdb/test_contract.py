@@ -19,7 +19,7 @@ from typing import Any
 import pytest
 
 from configdb_sync.configdb.client import ConfigDBClient
-from configdb_sync.configdb.model import Component, Environment, ServerKind
+from configdb_sync.configdb.model import Component, ServerKind, StoredEnvironment
 from configdb_sync.errors import (
     ConflictError,
     DocumentError,
@@ -65,7 +65,7 @@ def test_of_many_that_make_an_environment_at_once_all_get_the_one(client: Config
     """S04: losers of the race read again and go on."""
     env = next(_NUMBERS)
     component = client.create_component(f"c-{env}", ["a"])
-    made: list[Environment] = []
+    made: list[StoredEnvironment] = []
     faults: list[Exception] = []
 
     def make() -> None:
@@ -80,7 +80,7 @@ def test_of_many_that_make_an_environment_at_once_all_get_the_one(client: Config
     for thread in threads:
         thread.join()
     assert faults == []
-    assert set(made) == {Environment(env, (component.id,), ("nodes",))}
+    assert set(made) == {StoredEnvironment(env, (component.id,), ("nodes",))}
 
 
 def test_an_environment_that_is_other_than_wanted_is_no_success(client: ConfigDBClient) -> None:

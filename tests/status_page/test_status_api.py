@@ -15,7 +15,7 @@ import sqlalchemy as sa
 from configdb_sync.api.session import open_session
 from configdb_sync.status_page import queries
 from configdb_sync.status_page.api import StatusApi
-from configdb_sync.status_page.queries import History
+from configdb_sync.status_page.queries import StatusHistory
 from configdb_sync.store.database import Database
 from configdb_sync.store.findings import Finding, FindingKind, Findings
 from configdb_sync.store.opening import open_store
@@ -43,9 +43,9 @@ def database(database_url: str) -> Iterator[Database]:
         yield found
 
 
-def history(database: Database, levels: tuple[tuple[str, str], ...] = LEVELS) -> History:
+def history(database: Database, levels: tuple[tuple[str, str], ...] = LEVELS) -> StatusHistory:
     session = open_session({})
-    return History(replace(session, settings=replace(session.settings, levels=levels)), database)
+    return StatusHistory(replace(session, settings=replace(session.settings, levels=levels)), database)
 
 
 @pytest.fixture
