@@ -6,7 +6,7 @@ from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import cached_property, partial
-from typing import Any, NamedTuple, TypeVar
+from typing import NamedTuple, TypeVar
 
 from configdb_sync.errors import DocumentError, NodeError, ProductError
 from configdb_sync.hiera import hierarchy
@@ -16,7 +16,6 @@ from configdb_sync.hiera.documents import HieraDocument, Reader
 from configdb_sync.hiera.layouts import NodeFacts, facts_of, layout_of
 from configdb_sync.inventory.nodes import Node
 from configdb_sync.jsonvalues import EMPTY_DIGEST, Json
-from configdb_sync.masking import Masker
 from configdb_sync.names import LevelPath
 from configdb_sync.nodes.node_files import NodeRead, SkippedNode
 from configdb_sync.overrides.derived_values import GLOBALS
@@ -31,15 +30,15 @@ from configdb_sync.overrides.warnings import (
     check_stale_values,
     check_states,
 )
-from configdb_sync.store.approvals import UnsafeChange
 from configdb_sync.sync.decide import Decision, Meant, Write, decide, needs_stored, what_node_means
-from configdb_sync.sync.diff import LeafChange, add_provenance, changes, new_keys
+from configdb_sync.sync.diff import add_provenance
 from configdb_sync.sync.fingerprint import decode, files_digest
-from configdb_sync.sync.folder_documents import HeldOverride, OverrideMove, folder_documents
+from configdb_sync.sync.folder_documents import folder_documents
 from configdb_sync.sync.node_identity import IdentityGuard, NodeIdentifier
 from configdb_sync.sync.node_overrides import track_stale_values
 from configdb_sync.sync.node_work import DocumentWork, ExaminedDocument, NodeWork, RunContext
-from configdb_sync.sync.plan import Digests, DocumentChange, NodePlan
+from configdb_sync.sync.plan import DocumentChange, NodePlan
+from configdb_sync.sync.plan_builder import PlanBuilder, describe_change
 from configdb_sync.sync.record_recovery import Elsewhere, NodeRecords, changed_by_others
 from configdb_sync.sync.remote_node import RemoteNode, RemoteNodeWithFolders
 from configdb_sync.sync.run_options import Stage
@@ -150,7 +149,7 @@ class Examiner:
         run.remote.claim(levels, read.identity)
         if remote is None or remote.levels != levels:
             remote = self._remote(levels)
-        plan = PlanBuilder.begun(read.identity, facts.fqdn, mapped)
+        plan = PlanBuilder.from_map(read.identity, facts.fqdn, mapped)
         own, elsewhere = run.records.of_node(read.identity), run.records.left_elsewhere(read.identity)
         if run.source is None:
             folders = folder_documents(mapped, sources, paths, run.remote.names)
@@ -354,7 +353,7 @@ class Examiner:
                 plan.notes += [f"{examined.path}: {warning}" for warning in document.warnings]
         change = None
         if before_digest != meant.digest or decision.write is not Write.NONE or renders:
-            change = change_of(examined, remote, before_digest, decision, run.rules.masker)
+            change = describe_change(examined, remote, before_digest, decision, run.rules.masker)
             if rendering is not None:
                 change = replace(change, written=add_provenance(change.written, name, rendering), renders=renders)
             if document is not None:
@@ -400,62 +399,3 @@ def _hierarchy(read: NodeRead, plan: PlanBuilder) -> Json:
     except DocumentError as error:
         plan.notes.append(f"lookups don't follow its hiera.yaml: {error.what}")
         return None
-
-
-@dataclass
-class PlanBuilder:
-    """Collects one node's plan while its documents are examined."""
-
-    node: str
-    fqdn: str | None
-    undeclared: tuple[str, ...]
-    notes: list[str]
-    problems: list[ProductError]
-    changes: list[DocumentChange] = field(default_factory=list)
-    unchanged: list[str] = field(default_factory=list)
-    unsafe: list[UnsafeChange] = field(default_factory=list)
-    warnings: list[OverrideWarning] = field(default_factory=list)
-    details: Node | None = None
-    moves: tuple[OverrideMove, ...] = ()
-    held: tuple[HeldOverride, ...] = ()
-
-    @classmethod
-    def begun(cls, node: str, fqdn: str | None, mapped: NodeMap) -> PlanBuilder:
-        """Return a plan with what the mapping of the node's files says."""
-        notes = [f"{name}: {note}" for name, note in mapped.notes.items()]
-        return cls(node, fqdn, mapped.undeclared, notes, [fault.located(node=node) for fault in mapped.faults.values()])
-
-    def build(self) -> NodePlan:
-        """Return the plan."""
-        built: Any = {name: tuple(value) if isinstance(value, list) else value for name, value in vars(self).items()}
-        return NodePlan(**built)
-
-
-def change_of(
-    examined: ExaminedDocument, remote: RemoteNode, before_digest: str, decision: Decision, masker: Masker
-) -> DocumentChange:
-    """Return what the plan says of a document; ``before_digest`` is the one of its stored values."""
-    name, meant = examined.data_source, decision.meant
-    upload: tuple[LeafChange, ...] = ()
-    written: tuple[LeafChange, ...] = ()
-    first = before_digest == EMPTY_DIGEST
-    if before_digest != meant.digest:
-        upload = new_keys(meant.values, masker) if first else changes(remote.raw_values(name), meant.values, masker)
-    if decision.write is not Write.NONE:
-        found = {} if examined.document is None else examined.document.values
-        written = changes(found, decision.target, masker)
-    return DocumentChange(
-        data_source=name,
-        path=examined.path,
-        first=first,
-        upload=upload,
-        write=decision.write,
-        written=written,
-        digests=Digests(
-            file=None if examined.file is None else examined.file.sha256,
-            stored=before_digest,
-            effective_before=remote.effective_digest(name),
-            values=meant.digest,
-            target=decision.effective_digest,
-        ),
-    )
