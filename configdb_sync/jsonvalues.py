@@ -279,3 +279,14 @@ def document_digest(document: Document) -> str:
 
 
 EMPTY_DIGEST = document_digest({})
+
+
+def find_changed_paths(before: Slot, after: Slot, path: tuple[str, ...] = ()) -> Iterator[tuple[str, ...]]:
+    """Yield the deepest paths at which two values differ. Lists are compared whole."""
+    if same(before, after):
+        return
+    if isinstance(before, dict) and isinstance(after, dict):
+        for key in {**before, **after}:
+            yield from find_changed_paths(before.get(key, ABSENT), after.get(key, ABSENT), (*path, key))
+    else:
+        yield path

@@ -13,7 +13,7 @@ import re
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
-from configdb_sync.jsonvalues import Json, canonical
+from configdb_sync.jsonvalues import ABSENT, Json, canonical
 
 _SECRET_NAME = re.compile(
     # What precedes `key` makes it a secret: `api_key`, `fernet_keys`; a bare `key` is any key of a mapping.
@@ -84,7 +84,7 @@ class Masker:
     def shown(self, path: Sequence[str], value: Json) -> Json:
         """Return ``value`` (found at ``path``) with each secret leaf replaced by its token.
 
-        Null and booleans are shown as they are: they reveal nothing.
+        Null, booleans and ``ABSENT`` are shown as they are: they reveal nothing.
         """
         return self._mask(tuple(path), value, secret=self.is_secret(path))
 
@@ -105,7 +105,7 @@ class Masker:
             }
         if isinstance(value, list):
             return [self._mask(path, child, secret=secret) for child in value]
-        if value is None or isinstance(value, bool):
+        if value is None or value is ABSENT or isinstance(value, bool):
             return value
         if secret or (isinstance(value, str) and (self._contains_secret_value(value) or _SECRET_TEXT.search(value))):
             return self.token(value) if value != "" else value

@@ -20,7 +20,7 @@ from configdb_sync.hiera.lookup import HieraLookupError, Merge
 from configdb_sync.inventory.discovery import select_in_source
 from configdb_sync.inventory.keys import is_overlapping, suggest_keys
 from configdb_sync.inventory.nodes import Node
-from configdb_sync.jsonvalues import ABSENT, same
+from configdb_sync.jsonvalues import same
 from configdb_sync.masking import Masker
 from configdb_sync.names import LevelPath
 from configdb_sync.nodes.directory import DirectoryNodes
@@ -227,8 +227,5 @@ def _read_hierarchy(path: Path) -> hierarchy.Hierarchy:
 
 
 def _mask(difference: Difference, masker: Masker) -> Difference:
-    groups = tuple(
-        group if group.value is ABSENT else replace(group, value=masker.shown(difference.path, group.value))
-        for group in difference.groups
-    )
+    groups = tuple(replace(group, value=masker.shown(difference.path, group.value)) for group in difference.groups)
     return replace(difference, groups=groups)

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from configdb_sync.errors import SettingsError
 from configdb_sync.hiera.keys import KeyPath, format_key
-from configdb_sync.jsonvalues import Document, Json, same
+from configdb_sync.jsonvalues import Document, Json, find_changed_paths, same
 from configdb_sync.names import did_you_mean
 
 ALL_OVERRIDES = "`configdb-sync override list` lists the overrides of an environment"
@@ -104,22 +104,6 @@ def free(overrides: Document, beneath: Document, path: KeyPath) -> dict[str, Jso
     return {**overrides, top: freed}
 
 
-def changed_leaves(before: Json, after: Json, path: KeyPath = ()) -> list[KeyPath]:
-    """Return the paths at which two values differ, as deep as both are mappings, in the order of their keys."""
-    if isinstance(before, dict) and isinstance(after, dict):
-        keys = [*before, *(key for key in after if key not in before)]
-        return [
-            leaf
-            for key in keys
-            for leaf in (
-                changed_leaves(before[key], after[key], (*path, key))
-                if key in before and key in after
-                else [(*path, key)]
-            )
-        ]
-    return [] if same(before, after) else [path]
-
-
 def _set(block: Json, rest: KeyPath, value: Json, path: KeyPath) -> Json:
     if not rest:
         return value
@@ -179,5 +163,5 @@ def _overridden(overrides: Document) -> str:
 
 
 def _leaves(block: Json, beneath: Json, top: str) -> str:
-    leaves = [format_key((top, *leaf)) for leaf in changed_leaves(beneath, block)]
+    leaves = [format_key((top, *leaf)) for leaf in find_changed_paths(beneath, block)]
     return f"overridden there: {', '.join(leaves[:12])}"

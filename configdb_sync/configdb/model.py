@@ -10,10 +10,9 @@ from dataclasses import dataclass, field, replace
 from enum import Enum
 from typing import Any, TypeAlias
 
-from configdb_sync.configdb import edits
 from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.http.json_bodies import a_list, an_object, kind_of, texts
-from configdb_sync.jsonvalues import Json
+from configdb_sync.jsonvalues import Json, find_changed_paths
 from configdb_sync.names import LevelPath, place_of
 
 VALUES = "values"
@@ -137,7 +136,7 @@ class DocumentEdit:
     @property
     def leaves(self) -> list[KeyPath]:
         """The keys that changed."""
-        return edits.changed_leaves(self.before, self.after)
+        return list(find_changed_paths(self.before, self.after))
 
 
 ChangeObserver: TypeAlias = Callable[[DocumentEdit], None]

@@ -8,7 +8,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from configdb_sync.errors import SettingsError
 from configdb_sync.hiera.keys import KeyPath, format_key, split_key
-from configdb_sync.jsonvalues import ABSENT, Document, Json, Slot, is_unicode, same
+from configdb_sync.jsonvalues import ABSENT, Document, Json, Slot, is_unicode
 
 _SYNTAX_HINT = 'write a.b, or a."b.c" if a segment contains a dot'
 _ASSIGNMENT = re.compile(r"""((?:"[^"]*"|'[^']*'|[^='"])+)=(.*)""", re.DOTALL)
@@ -85,17 +85,6 @@ def replace_value(data: Slot, path: KeyPath, value: Slot) -> Slot:
     if child is ABSENT:
         return {key: sibling for key, sibling in data.items() if key != path[0]}
     return {**data, path[0]: child}
-
-
-def find_changed_paths(before: Slot, after: Slot, path: KeyPath = ()) -> Iterator[KeyPath]:
-    """Yield the deepest paths at which two values differ. Lists are compared whole."""
-    if same(before, after):
-        return
-    if isinstance(before, dict) and isinstance(after, dict):
-        for key in {**before, **after}:
-            yield from find_changed_paths(before.get(key, ABSENT), after.get(key, ABSENT), (*path, key))
-    else:
-        yield path
 
 
 def iter_leaves(data: Json, path: KeyPath = ()) -> Iterator[tuple[KeyPath, Json]]:

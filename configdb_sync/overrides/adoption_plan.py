@@ -13,8 +13,8 @@ from functools import cached_property
 
 from configdb_sync.errors import SettingsError
 from configdb_sync.hiera.keys import KeyPath, format_key
-from configdb_sync.inventory.keys import find_changed_paths, get_value, is_overlapping, is_prefix, iter_leaves
-from configdb_sync.jsonvalues import ABSENT, Slot, same
+from configdb_sync.inventory.keys import get_value, is_overlapping, is_prefix, iter_leaves
+from configdb_sync.jsonvalues import ABSENT, Slot, find_changed_paths, same
 from configdb_sync.overrides.ledger import compute_digest
 from configdb_sync.overrides.legacy import Entry, Note, StandingOverride
 from configdb_sync.overrides.node_data import NodeData, RawAddress, RawOverride

@@ -16,9 +16,8 @@ from typing import Annotated, TypeAlias
 import msgspec
 import sqlalchemy as sa
 
-from configdb_sync.configdb import changes
+from configdb_sync.configdb import changes, edits
 from configdb_sync.hiera.keys import KeyPath
-from configdb_sync.inventory.keys import get_value
 from configdb_sync.jsonvalues import (
     ABSENT,
     Document,
@@ -149,9 +148,4 @@ def _parse(document: Document, name: str) -> Iterator[tuple[Entry, Json]]:
 
 def _look_up(override: RawOverride, key: KeyPath) -> Slot:
     """Return a value of a raw override. Unlike the keys of rules, these keys may contain list indexes."""
-    value = override.value
-    for segment in key[1:]:
-        if isinstance(value, list):
-            value = {str(index): item for index, item in enumerate(value)}
-        value = get_value(value, (segment,))
-    return value
+    return edits.get(override.value, key[1:]) if edits.has(override.value, key[1:]) else ABSENT

@@ -12,10 +12,9 @@ from configdb_sync import failpoints
 from configdb_sync.configdb.model import OVERRIDES
 from configdb_sync.errors import ConflictError, ProductError
 from configdb_sync.hiera.arrangement import Arrangement
-from configdb_sync.hiera.keys import KeyPath
-from configdb_sync.inventory.keys import find_changed_paths, get_value
+from configdb_sync.inventory.keys import get_value
 from configdb_sync.inventory.nodes import Inventory, Node
-from configdb_sync.jsonvalues import ABSENT, Document, Slot, same
+from configdb_sync.jsonvalues import ABSENT, Document, find_changed_paths, same
 from configdb_sync.masking import Masker, is_secret_path
 from configdb_sync.overrides import validation
 from configdb_sync.overrides.ledger import compute_digest
@@ -265,7 +264,7 @@ class OverrideManager:
             before, after = data.merge(data.rendered), rendering.effective
             for source in {**before, **after}:
                 for key in find_changed_paths(before.get(source, {}), after.get(source, {})):
-                    old, new = (_mask(masker, key, get_value(side, (source, *key))) for side in (before, after))
+                    old, new = (masker.shown(key, get_value(side, (source, *key))) for side in (before, after))
                     group = (source, key, compute_digest(old), compute_digest(new))
                     value_change = value_changes.setdefault(group, ValueChange(source, key, old, new, []))
                     value_change.node_ids.append(data.node.id)
@@ -285,7 +284,7 @@ class OverrideManager:
         return ChangeResult(None, statuses, tuple(value_changes.values()), dict(warnings), masker, covered=covered)
 
     def _build_status(self, rule: Rule, nodes: dict[str, NodeState], masker: Masker) -> OverrideStatus:
-        return OverrideStatus(rule, _mask(masker, rule.key, rule.target), nodes, rule.is_expired(self.now))
+        return OverrideStatus(rule, masker.shown(rule.key, rule.target), nodes, rule.is_expired(self.now))
 
     def _check_writable(self, rendering: Rendering) -> None:
         for source in filter(rendering.is_changed, rendering.data.values):
@@ -322,7 +321,3 @@ class OverrideManager:
 
 def _get_rule(entry: Rule | Proposal) -> Rule:
     return entry.rule if isinstance(entry, Proposal) else entry
-
-
-def _mask(masker: Masker, key: KeyPath, value: Slot) -> Slot:
-    return value if value is ABSENT else masker.shown(key, value)

@@ -148,7 +148,7 @@ class ApplyResult(ChangeResult):
         }
 
     def _describe(self, rule: Rule) -> dict[str, Json]:
-        fields = OverrideStatus(rule, ABSENT if rule.remove else self.masker.shown(rule.key, rule.value), {}).to_json()
+        fields = OverrideStatus(rule, self.masker.shown(rule.key, rule.target), {}).to_json()
         names = ("key", "value", "remove", "scope", "data_source", "reason", "expires_at", "manager")
         return {name: fields[name] for name in names}
 

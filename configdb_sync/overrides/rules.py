@@ -172,11 +172,6 @@ class BlockChange:
     def __str__(self) -> str:
         return f"{format_key([self.key])} in the {self.kind} of {self.data_source} at {place_of(self.levels)}"
 
-    @cached_property
-    def effect_digest(self) -> str:
-        """Like ``digest``, but without the reason, which changes nothing on a node."""
-        return value_digest(msgspec.to_builtins(self) | {"author": None, "created_at": None, "reason": None})
-
     @property
     def id(self) -> tuple[str, LevelPath, str, str]:
         """The block's identity."""

@@ -9,8 +9,8 @@ from functools import reduce
 from configdb_sync.hiera.arrangement import is_caller_specific
 from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.hiera.lookup import deep_merge
-from configdb_sync.inventory.keys import find_changed_paths, get_value, is_overlapping, is_prefix
-from configdb_sync.jsonvalues import ABSENT, Json, Slot, same
+from configdb_sync.inventory.keys import get_value, is_overlapping, is_prefix
+from configdb_sync.jsonvalues import ABSENT, Json, Slot, find_changed_paths, same
 from configdb_sync.names import place_of
 from configdb_sync.overrides.ledger import KeyDigest, compute_digest
 from configdb_sync.overrides.node_data import Documents, NodeData, RawOverride

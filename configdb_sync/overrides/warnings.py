@@ -9,8 +9,8 @@ from enum import StrEnum
 
 from configdb_sync.hiera.arrangement import BASE_SOURCES
 from configdb_sync.hiera.keys import KeyPath, format_key
-from configdb_sync.inventory.keys import find_changed_paths, get_value
-from configdb_sync.jsonvalues import ABSENT, Document, Json, same
+from configdb_sync.inventory.keys import get_value
+from configdb_sync.jsonvalues import ABSENT, Document, Json, find_changed_paths, same
 from configdb_sync.names import LevelPath
 from configdb_sync.overrides.derived_values import DERIVED_KEYS, GLOBALS, find_stale_copies
 from configdb_sync.overrides.expiry import format_time

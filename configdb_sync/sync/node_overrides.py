@@ -9,9 +9,9 @@ from datetime import datetime
 
 from configdb_sync.hiera.arrangement import BASE_SOURCES
 from configdb_sync.hiera.keys import format_key
-from configdb_sync.inventory.keys import find_changed_paths, get_value
+from configdb_sync.inventory.keys import get_value
 from configdb_sync.inventory.nodes import Inventory, Node
-from configdb_sync.jsonvalues import value_digest
+from configdb_sync.jsonvalues import find_changed_paths, value_digest
 from configdb_sync.masking import Masker
 from configdb_sync.names import format_names, place_of
 from configdb_sync.overrides.derived_values import GLOBALS, find_copies, is_present

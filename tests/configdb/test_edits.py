@@ -14,7 +14,7 @@ from configdb_sync.configdb.edits import NoSuchKeyError, NotOverriddenError
 from configdb_sync.errors import SettingsError
 from configdb_sync.hiera.keys import format_key
 from configdb_sync.inventory.keys import parse_key
-from configdb_sync.jsonvalues import same
+from configdb_sync.jsonvalues import find_changed_paths, same
 
 KEYS = st.sampled_from(["a", "b", "c", "a.b", "0", ""])
 VALUES = st.recursive(
@@ -76,7 +76,7 @@ def test_an_override_is_seen_and_only_it(
         )
         return
     assert same(edits.get(after, path), value)
-    assert all(leaf[: len(path)] == path or path[: len(leaf)] == leaf for leaf in edits.changed_leaves(before, after))
+    assert all(leaf[: len(path)] == path or path[: len(leaf)] == leaf for leaf in find_changed_paths(before, after))
     assert same(list(untouched), [values, overrides])
 
 
@@ -105,7 +105,7 @@ def test_a_freed_leaf_is_as_the_values_have_it(
     else:
         assert not edits.has(after, path) or isinstance(edits.get(seen(values, overrides), path[:-1]), list)
     before = seen(values, overrides)
-    for leaf in edits.changed_leaves(before, after):
+    for leaf in find_changed_paths(before, after):
         # Nothing is lost beside it: what changed is the leaf, on its way, or beneath it.
         assert leaf[: len(path)] == path[: len(leaf)]
 
