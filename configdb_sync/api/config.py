@@ -28,8 +28,8 @@ from configdb_sync.queries.key_places import KINDS, PlacedKey, find_places
 class Config:
     """The raw documents of one environment, with ConfigDB's meaning: a top-level key is replaced whole.
 
-    ``level`` defaults to the environment's own. A method that writes makes one history entry, with ``comment`` as its
-    reason, and renders the rules again. It raises ``SettingsError`` or ``UnknownNameError`` for invalid arguments, in
+    ``level`` defaults to the environment's own. A method that writes makes one history entry, which records
+    ``reason``, and renders the rules again. It raises ``SettingsError`` or ``UnknownNameError`` for invalid arguments, in
     which case nothing has changed, ``BusyError`` if a sync keeps the environment locked, and ``ConfigDBError``.
     """
 
@@ -122,7 +122,7 @@ class Config:
         value: Json,
         *,
         level: Level = None,
-        comment: str | None = None,
+        reason: str | None = None,
         new_key: bool = False,
         new_node: bool = False,
         change_type: bool = False,
@@ -137,7 +137,7 @@ class Config:
                 data_source,
                 VALUES,
                 [(key, value)],
-                comment=comment,
+                reason=reason,
                 new_key=new_key,
                 change_type=change_type,
                 dry_run=dry_run,
@@ -150,7 +150,7 @@ class Config:
         *,
         all_keys: bool = False,
         level: Level = None,
-        comment: str | None = None,
+        reason: str | None = None,
         dry_run: bool = False,
     ) -> RawResult:
         """Delete one of a level's values, or all of them."""
@@ -159,7 +159,7 @@ class Config:
         with self._open(lock=not dry_run) as documents:
             (levels,) = _resolve_targets(documents, level, new_node=not documents.can_list_levels)
             return raw_edits.delete_value(
-                documents, documents.locate(levels, data_source), path, reason=comment, dry_run=dry_run
+                documents, documents.locate(levels, data_source), path, reason=reason, dry_run=dry_run
             )
 
     def override(
@@ -170,7 +170,7 @@ class Config:
         level: Level = None,
         node: Names | None = None,
         role: Names | None = None,
-        comment: str | None = None,
+        reason: str | None = None,
         new_key: bool = False,
         new_node: bool = False,
         change_type: bool = False,
@@ -196,7 +196,7 @@ class Config:
                 data_source,
                 OVERRIDES,
                 pairs,
-                comment=comment,
+                reason=reason,
                 new_key=new_key,
                 change_type=change_type,
                 dry_run=dry_run,
@@ -210,7 +210,7 @@ class Config:
         level: Level = None,
         node: Names | None = None,
         role: Names | None = None,
-        comment: str | None = None,
+        reason: str | None = None,
         dry_run: bool = False,
     ) -> RawResult:
         """Remove raw overrides, never what a rule rendered. Raises ``NotOverriddenError`` for a key that has none."""
@@ -220,7 +220,7 @@ class Config:
         paths = [parse_key(key) for key in keys] or [()]
         with self._open(lock=not dry_run) as documents:
             levels = _resolve_targets(documents, level, node, role, new_node=not documents.can_list_levels)
-            return raw_edits.remove_overrides(documents, levels, data_source, paths, reason=comment, dry_run=dry_run)
+            return raw_edits.remove_overrides(documents, levels, data_source, paths, reason=reason, dry_run=dry_run)
 
     @contextmanager
     def _open(self, *, lock: bool = False) -> Iterator[RawDocuments]:
@@ -283,7 +283,7 @@ def _assign(
     kind: str,
     pairs: Sequence[tuple[Key | None, Json]],
     *,
-    comment: str | None,
+    reason: str | None,
     new_key: bool,
     change_type: bool,
     dry_run: bool,
@@ -299,7 +299,7 @@ def _assign(
                 raise SettingsError("both a whole data source and keys are given", way_out="keep one of them")
             source = _require_data_source(data_source)
             check_value((source,), value)
-            return raw_edits.replace_documents(documents, levels, source, kind, value, reason=comment, dry_run=dry_run)
+            return raw_edits.replace_documents(documents, levels, source, kind, value, reason=reason, dry_run=dry_run)
         path = parse_key(key)
         assignments.append(raw_edits.Assignment(path, *unwrap_value(path, value)))
     return raw_edits.set_keys(
@@ -310,6 +310,6 @@ def _assign(
         assignments,
         new_key=new_key,
         change_type=change_type,
-        reason=comment,
+        reason=reason,
         dry_run=dry_run,
     )

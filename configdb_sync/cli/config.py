@@ -14,7 +14,6 @@ from configdb_sync.cli.help import CommandGroup
 from configdb_sync.cli.options import (
     CONNECTION,
     F,
-    comment_option,
     data_source_option,
     file_option,
     format_option,
@@ -43,6 +42,7 @@ _KEY_HELP = 'A key: a.b, or a."b.c" if a segment contains a dot.'
 
 _key_option = click.option("--key", "-k", metavar="KEY", shell_complete=completion.keys, help=_KEY_HELP)
 _all_keys_option = click.option("--all-keys", "--yes", is_flag=True, help="All keys of the data source at this level.")
+_reason_option = click.option("--comment", "reason", metavar="TEXT", help="Reason for the change, for the history.")
 _dry_run_option = click.option("--dry-run", is_flag=True, help="Only show what would change on the nodes.")
 
 
@@ -113,7 +113,7 @@ def get_value(
 @level_option
 @_key_option
 @_value_options
-@comment_option
+@_reason_option
 @_dry_run_option
 def set_value(
     env: Environment,
@@ -138,7 +138,7 @@ def set_value(
 @level_option
 @_key_option
 @_all_keys_option
-@comment_option
+@_reason_option
 @_dry_run_option
 def delete_value(env: Environment, **options: Any) -> Exit:
     """Delete a value at a level of the hierarchy."""
@@ -153,7 +153,7 @@ def delete_value(env: Environment, **options: Any) -> Exit:
 @_key_option
 @click.option("--set", "assignments", multiple=True, metavar="KEY=VALUE", help="A key and its value; repeat it.")
 @_value_options
-@comment_option
+@_reason_option
 @_dry_run_option
 def override(
     env: Environment,
@@ -186,7 +186,7 @@ def override(
     "--key", "-k", "keys", multiple=True, metavar="KEY", shell_complete=completion.keys, help=f"{_KEY_HELP} Repeat it."
 )
 @_all_keys_option
-@comment_option
+@_reason_option
 @_dry_run_option
 def remove_override(env: Environment, *, keys: tuple[str, ...], **options: Any) -> Exit:
     """Remove raw overrides.
