@@ -1,8 +1,105 @@
 """The public Python API. It wires the other packages together, returns values and never prints."""
 
 from configdb_sync.api.environment import Environment
+from configdb_sync.api.nodes import NodeDetails, Replacement
 from configdb_sync.api.overrides import REMOVE
 from configdb_sync.api.workspace import Workspace
-from configdb_sync.overrides.validation import Secret
+from configdb_sync.configdb.edits import NoSuchKeyError, NotOverriddenError
+from configdb_sync.errors import (
+    BusyError,
+    ConfigDBError,
+    PlanChangedError,
+    ProductError,
+    SettingsError,
+    UnknownNameError,
+    UnsafeError,
+)
+from configdb_sync.exits import Exit
+from configdb_sync.history.entries import ChangeDetails, ChangeEntry, Log, RunDetails
+from configdb_sync.history.undo import NoSuchEntryError, UndoConflictError
+from configdb_sync.inventory.nodes import AmbiguousNodeError, Node, UnknownNodeError
+from configdb_sync.jsonvalues import ABSENT
+from configdb_sync.overrides.edits import NoSuchRuleError
+from configdb_sync.overrides.file import InvalidFileError
+from configdb_sync.overrides.file_edit import TakeoverError
+from configdb_sync.overrides.node_data import RawOverride
+from configdb_sync.overrides.raw_documents import RawResult
+from configdb_sync.overrides.results import (
+    AdoptionResult,
+    ApplyResult,
+    ChangeResult,
+    ExportResult,
+    OverrideStatus,
+    ValueChange,
+)
+from configdb_sync.overrides.rules import Change, DamagedRulesError, Rule, Scope
+from configdb_sync.overrides.states import NodeState, State
+from configdb_sync.overrides.validation import (
+    InvalidRuleError,
+    RuleConflictError,
+    Secret,
+    TypeMismatchError,
+    UnknownKeyError,
+)
+from configdb_sync.overrides.warnings import OverrideWarning, WarningKind
+from configdb_sync.queries.results import Comparison, LookupResult, MissingKeyError, SearchResult
+from configdb_sync.sync.plan import Plan
+from configdb_sync.sync.report import Report
 
-__all__ = ["REMOVE", "Environment", "Secret", "Workspace"]
+__all__ = [
+    "ABSENT",
+    "REMOVE",
+    "AdoptionResult",
+    "AmbiguousNodeError",
+    "ApplyResult",
+    "BusyError",
+    "Change",
+    "ChangeDetails",
+    "ChangeEntry",
+    "ChangeResult",
+    "Comparison",
+    "ConfigDBError",
+    "DamagedRulesError",
+    "Environment",
+    "Exit",
+    "ExportResult",
+    "InvalidFileError",
+    "InvalidRuleError",
+    "Log",
+    "LookupResult",
+    "MissingKeyError",
+    "NoSuchEntryError",
+    "NoSuchKeyError",
+    "NoSuchRuleError",
+    "Node",
+    "NodeDetails",
+    "NodeState",
+    "NotOverriddenError",
+    "OverrideStatus",
+    "OverrideWarning",
+    "Plan",
+    "PlanChangedError",
+    "ProductError",
+    "RawOverride",
+    "RawResult",
+    "Replacement",
+    "Report",
+    "Rule",
+    "RuleConflictError",
+    "RunDetails",
+    "Scope",
+    "SearchResult",
+    "Secret",
+    "SettingsError",
+    "State",
+    "TakeoverError",
+    "TypeMismatchError",
+    "UndoConflictError",
+    "UnknownKeyError",
+    "UnknownNameError",
+    "UnknownNodeError",
+    "UnsafeError",
+    "ValueChange",
+    "WarningKind",
+    "Workspace",
+]
