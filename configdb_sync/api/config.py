@@ -28,9 +28,9 @@ from configdb_sync.queries.key_places import KINDS, PlacedKey, find_places
 class Config:
     """The raw documents of one environment, with ConfigDB's meaning: a top-level key is replaced whole.
 
-    ``level`` defaults to the environment's own. A method that writes makes one history entry, which records
-    ``reason``, and renders the rules again. It raises ``SettingsError`` or ``UnknownNameError`` for invalid arguments, in
-    which case nothing has changed, ``BusyError`` if a sync keeps the environment locked, and ``ConfigDBError``.
+    ``level`` defaults to the environment's own. A method that writes makes one history entry, which records ``reason``,
+    and renders the rules again. It raises ``SettingsError`` or ``UnknownNameError`` for invalid arguments, in which
+    case nothing has changed, ``BusyError`` if a sync keeps the environment locked, and ``ConfigDBError``.
     """
 
     environment_id: int

@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 from configdb_sync.errors import SettingsError
 from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.inventory import keys
-from configdb_sync.jsonvalues import ABSENT
+from configdb_sync.jsonvalues import ABSENT, find_changed_paths
 
 CHARACTERS = st.sampled_from(""".='" 0\n""") | st.characters(codec="utf-8", min_codepoint=1)
 # Puppet's syntax has no escapes, so it cannot express a segment with both kinds of quotes.
@@ -34,7 +34,7 @@ def test_replacing_a_value_changes_only_its_path() -> None:
     for value in (True, ABSENT):
         changed = keys.replace_value(original, ("nova", "port"), value)
         assert keys.get_value(changed, ("nova", "port")) is value
-        assert list(keys.find_changed_paths(original, changed)) == [("nova", "port")]
+        assert list(find_changed_paths(original, changed)) == [("nova", "port")]
     with pytest.raises(keys.NotAMappingError):
         keys.replace_value(original, ("nova", "hosts", "0"), "b")
 
