@@ -89,7 +89,7 @@ class Config:
             if level is not None:
                 ends = [documents.resolve_levels(parse_level(level), allow_new=True)]
             levels = dict.fromkeys(end[:depth] for end in ends for depth in range(len(end) + 1))
-            masker = storage.read_rules().extend_masker(self.session.masker)
+            masker = storage.extend_masker(self.session.masker, ends)
             kinds = (kind,) if kind else KINDS
             matches = list(
                 find_places(

@@ -10,9 +10,9 @@ from typing import Annotated, Literal, TypeAlias, get_args
 
 import msgspec
 
+from configdb_sync.configdb import typed
 from configdb_sync.errors import ConfigDBError
 from configdb_sync.hiera.keys import KeyPath, format_key
-from configdb_sync.inventory.keys import iter_leaves
 from configdb_sync.inventory.nodes import Node
 from configdb_sync.jsonvalues import ABSENT, Document, Json, Slot, dumps, loads, value_digest
 from configdb_sync.masking import Masker
@@ -242,7 +242,7 @@ class RuleSet:
     def extend_masker(self, masker: Masker) -> Masker:
         """Return a masker that also hides the values of sensitive rules, and copies of them under other keys."""
         rules = [*self.rules, *(rule for change in self.history for rule in change.removed)]
-        leaves = [leaf for rule in rules if rule.sensitive for _, leaf in iter_leaves(rule.value)]
+        leaves = [leaf for rule in rules if rule.sensitive for _, leaf in typed.leaves(rule.value)]
         return replace(
             masker,
             secret_keys=masker.secret_keys.union(self.sensitive_keys),

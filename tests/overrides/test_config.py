@@ -159,3 +159,20 @@ def test_sensitive_values_are_masked(cloud: Cloud) -> None:
         assert "<masked" in result.out, (command, result.err)
         assert "CANARY" not in result.out + result.err
         assert "987654321" not in result.out + result.err
+
+
+@sqlite_only
+def test_find_shows_no_sensitive_value_after_the_rules_are_lost(cloud: Cloud) -> None:
+    cloud.env.overrides.set("motd", Secret("CANARY"), node=1, new_key=True)
+    cloud.put_overrides(None, "records", {})
+    with pytest.raises(DamagedRulesError):
+        cloud.env.config.find("motd")
+
+
+@sqlite_only
+def test_find_masks_a_copy_of_an_item_of_a_sensitive_list(cloud: Cloud) -> None:
+    cloud.env.overrides.set("users", Secret([{"pin": "CANARY"}]), node=1, new_key=True)
+    cloud.rewrite(1, first_pin="CANARY")
+    cloud.sync()
+    (match,) = cloud.env.config.find("first_pin")
+    assert "CANARY" not in match.value
