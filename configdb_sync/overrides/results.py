@@ -43,6 +43,11 @@ class OverrideStatus:
         """Whether at least one node has the value, or gets it at the next sync."""
         return any(state.has_effect for state in self.nodes.values())
 
+    @property
+    def is_ineffective(self) -> bool:
+        """Whether the override is in force but reaches no node, or has a problem on some node (U25)."""
+        return not self.is_expired and (not self.has_effect or any(state.is_problem for state in self.nodes.values()))
+
     def group_nodes(self) -> dict[NodeState, list[str]]:
         """Return the node IDs for each state."""
         groups: dict[NodeState, list[str]] = {}
@@ -76,6 +81,7 @@ class OverrideStatus:
             "created_at": rule and rule.created_at.isoformat(timespec="seconds"),
             "expires_at": rule and rule.expires_at and rule.expires_at.isoformat(timespec="seconds"),
             "expired": self.is_expired,
+            "ineffective": self.is_ineffective,
             "manager": rule and rule.manager,
         }
 

@@ -51,6 +51,11 @@ class NodeState:
         """Whether the node has the value, or gets it at the next sync."""
         return self.state in {State.PENDING, State.SYNCED}
 
+    @property
+    def is_problem(self) -> bool:
+        """Whether the override has no effect, unless a more specific rule wins, which is normal."""
+        return not self.has_effect and self.winner is None
+
 
 _PENDING, _SYNCED = NodeState(State.PENDING), NodeState(State.SYNCED)
 

@@ -59,7 +59,7 @@ def check_states(rendering: Rendering) -> Iterator[OverrideWarning]:
     overrides: list[Rule | RawOverride] = [*rendering.rules, *rendering.data.raw]
     for override in overrides:
         node_state = compute_state(rendering, override)
-        if node_state.has_effect or node_state.winner is not None:
+        if not node_state.is_problem:
             continue
         kind = WarningKind.BLOCKED if node_state.state is State.BLOCKED else WarningKind.SHADOWED
         if isinstance(override, Rule):

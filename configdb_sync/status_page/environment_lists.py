@@ -31,13 +31,14 @@ Item = dict[str, Any]
 
 def build_override_item(status: OverrideStatus, owners: Mapping[str, SourceOwner], *, is_tenant: bool) -> Item:
     """Return the JSON form of a rule or raw override. For a tenant, ``owners`` has only its own data sources."""
+    is_ineffective = status.is_ineffective  # It depends on the winning rules, which are hidden from tenants below.
     if is_tenant:
         states = {
             node_id: NodeState(state.state, state.cause and _redact_cause(state.cause, owners))
             for node_id, state in status.nodes.items()
         }
         status = replace(status, nodes=states)
-    item, override = status.to_json(), status.override
+    item, override = status.to_json() | {"ineffective": is_ineffective}, status.override
     if isinstance(override, Rule):
         item |= {"created_at": moment_text(override.created_at), "expires_at": moment_text(override.expires_at)}
     owner = owners.get(item["data_source"])
@@ -50,16 +51,11 @@ def override_marker(item: Mapping[str, Any]) -> str:
     return json.dumps(identity, separators=(",", ":"))
 
 
-def is_ineffective(item: Mapping[str, Any]) -> bool:
-    """Return whether an override in force is blocked or shadowed on some node, or applies to none."""
-    return not item["expired"] and (not item["states"] or any(group["cause"] for group in item["states"]))
-
-
 def filter_overrides(items: Iterable[Item], text: str, only: str) -> list[Item]:
     """Return the items that contain ``text``, ignoring case. ``only`` is ``INEFFECTIVE``, ``ENDING`` or empty."""
 
     def is_match(item: Item) -> bool:
-        if (only == INEFFECTIVE and not is_ineffective(item)) or (only == ENDING and item["expires_at"] is None):
+        if (only == INEFFECTIVE and not item["ineffective"]) or (only == ENDING and item["expires_at"] is None):
             return False
         parts = [item[name] or "" for name in ("applies_to", "data_source", "author", "reason")]
         parts += [format_key(item["key"]), json.dumps(item["value"], ensure_ascii=False)]

@@ -13,7 +13,6 @@ from configdb_sync.hiera.keys import format_key
 from configdb_sync.names import levels_of
 from configdb_sync.overrides.storage import RENDER_COMMENT
 from configdb_sync.status_page.api import StatusApi
-from configdb_sync.status_page.environment_lists import is_ineffective
 from configdb_sync.status_page.html import value_text
 from configdb_sync.status_page.page_urls import level_name
 from configdb_sync.store.runs import AT_WORK
@@ -52,7 +51,7 @@ def summary_lines(
         yield from _listed(
             "Overrides that end soon", (f"{_override(item)}, until {_minute(item['expires_at'])}" for item in ending)
         )
-        ineffective = filter(is_ineffective, overrides)
+        ineffective = [item for item in overrides if item["ineffective"]]
         yield from _listed(
             "Overrides without effect", (f"{_override(item)}: {code(item['state'])}" for item in ineffective)
         )

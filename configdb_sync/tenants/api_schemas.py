@@ -151,7 +151,7 @@ _OVERRIDE = _object(
         "tenant": _maybe(ref("TenantID")),
         "states": _list(_object({"state": _TEXT, "cause": _MAYBE_TEXT, "nodes": _list(_TEXT)})),
         **dict.fromkeys(("applies_to", "state"), _TEXT),
-        **dict.fromkeys(("remove", "expired"), _FLAG),
+        **dict.fromkeys(("remove", "expired", "ineffective"), _FLAG),
         **dict.fromkeys(("level", "data_source", "reason", "author", "manager"), _MAYBE_TEXT),
         **dict.fromkeys(("created_at", "expires_at"), _MAYBE_TIME),
     }

@@ -7,6 +7,7 @@ import shutil
 import pytest
 
 from configdb_sync.overrides.warnings import WarningKind
+from configdb_sync.status_page.environment_lists import build_override_item
 from configdb_sync.sync.run_options import Stage
 from tests.support.cloud import Cloud
 
@@ -77,3 +78,19 @@ def test_only_the_own_overrides_of_a_removed_node_are_orphans(cloud: Cloud) -> N
     warnings = cloud.env.plan().warnings
     assert [warning.key for warning in warnings] == [("nova", "port"), ("extra",)]
     assert "workers" not in str(warnings)
+
+
+def test_plan_list_and_page_agree_on_the_rules_without_effect(cloud: Cloud) -> None:
+    """U25: a hidden data source makes a rule ineffective, but an exception for one node does not."""
+    cloud.rewrite(1, "globals", nova={"port": 1})
+    cloud.sync()
+    cloud.env.overrides.set("nova.port", 2, all_nodes=True, data_source="astute")
+    cloud.env.overrides.set("workers", 4, all_nodes=True)
+    cloud.env.overrides.set("workers", 8, node=1)
+
+    warnings = [warning for node in cloud.env.plan().nodes for warning in node.warnings]
+    assert [warning.key for warning in warnings if warning.kind is WarningKind.SHADOWED] == [("nova", "port")]
+    listed = cloud.cli("override", "list", "--format", "json").json["overrides"]
+    on_page = [build_override_item(status, {}, is_tenant=True) for status in cloud.env.overrides.list()]
+    for items in (listed, on_page):
+        assert [item["key"] for item in items if item["ineffective"]] == [["nova", "port"]]
