@@ -63,7 +63,7 @@ def _measure(directory: Path, node_count: int) -> Iterator[Measure]:
 
 def _choose_assignments(hiera: Path) -> list[str]:
     """Return ``KEY=VALUE`` for nested keys, taking them from as many different blocks as possible."""
-    ranked = {}
+    ranked: dict[tuple[str, ...], int] = {}
     for name in ("astute", "globals"):
         for top_key, block in yaml.load((hiera / f"{name}.yaml").read_bytes(), yaml.CSafeLoader).items():
             leaves = iter_leaves(block, (top_key,))
