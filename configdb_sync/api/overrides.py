@@ -108,7 +108,7 @@ class Overrides:
             proposals = []
             for key, given in assignments:
                 path = parse_key(key)
-                value, text = unwrap_value(path, given)
+                value, spelling = unwrap_value(path, given)
                 for scope in scopes:
                     rule = Rule(
                         scope=scope,
@@ -122,7 +122,7 @@ class Overrides:
                         expires_at=expires_at,
                         sensitive=isinstance(given, Secret),
                     )
-                    proposals.append(Proposal(rule, text, new_key, new_node, change_type))
+                    proposals.append(Proposal(rule, spelling, new_key, new_node, change_type))
             request = ChangeRequest("set", lambda current: edits.set_rules(current, proposals), reason)
             return manager.change(request, dry_run=dry_run)
 
@@ -286,7 +286,11 @@ def _compute_expiry(until: str | date | None, duration: str | timedelta | None, 
     if until is not None and duration is not None:
         raise SettingsError("both an expiry time and a duration were given", way_out="give only one of them")
     if duration is not None:
-        expires_at = now + (parse_duration(duration, "the time span") if isinstance(duration, str) else duration)
+        span = duration if isinstance(duration, timedelta) else parse_duration(str(duration), "the time span")
+        try:
+            expires_at = now + span
+        except OverflowError:
+            raise SettingsError(f"the time span {span} is too long", way_out="give a shorter one") from None
     elif until is not None:
         expires_at = parse_expiry(until)
     else:

@@ -87,6 +87,16 @@ def load_yaml(text: str) -> Any:
         raise ValueError("nested too deeply") from None
 
 
+class _SpellingLoader(yaml.CSafeLoader):
+    def construct_object(self, node: yaml.Node, deep: bool = False) -> Any:
+        return node.value if isinstance(node, yaml.ScalarNode) else super().construct_object(node, deep=deep)
+
+
+def load_spelling(text: str) -> Json:
+    """Parse a text that ``load_yaml`` accepts, but keep each scalar as written: ``1.10`` and ``no`` stay strings."""
+    return yaml.load(text, Loader=_SpellingLoader)  # noqa: S506 - a safe one
+
+
 def check_json(value: Any) -> None:
     """Raise ``ValueError`` if a value holds what JSON doesn't, or is nested too deeply."""
     jsonvalues.check_depth(value)

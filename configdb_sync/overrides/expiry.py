@@ -25,7 +25,7 @@ def parse_expiry(value: str | date) -> datetime:
 
     A date means the end of that day. Without an offset the value is in UTC, so it means the same on every machine.
     """
-    text = value.strip() if isinstance(value, str) else value.isoformat()
+    text = value.isoformat() if isinstance(value, date) else str(value).strip()
     try:
         with suppress(ValueError):
             return datetime.combine(date.fromisoformat(text) + timedelta(days=1), time(), UTC)

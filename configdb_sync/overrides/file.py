@@ -10,7 +10,6 @@ from pathlib import Path
 from typing import Annotated, Literal
 
 import msgspec
-import yaml
 from msgspec import UNSET, Meta
 
 from configdb_sync.configdb import typed
@@ -80,12 +79,12 @@ class OverridesFile:
 
     Attributes:
         path: Where it was read from. ``{file: ...}`` is relative to it, or to the working directory if it is None.
-        spellings: Each scalar value as written, by entry index, so that ``1.10`` can replace a string unchanged.
+        spellings: Each value with its scalars as written, by entry index, so that ``1.10`` can replace a string.
     """
 
     content: FileContent = field(repr=False)
     path: Path | None
-    spellings: Mapping[int, str] = field(repr=False)
+    spellings: Mapping[int, Json] = field(repr=False)
 
     def check_environment(self, environment_id: int) -> None:
         """Raise ``SettingsError`` if the file is for another environment."""
@@ -205,11 +204,7 @@ def _convert_dates(entries: Json) -> None:
             entry["until"] = entry["until"].isoformat()
 
 
-def _iter_spellings(text: str) -> Iterator[tuple[int, str]]:
-    def get_child(mapping: Json, name: str) -> Json:
-        yaml.constructor.SafeConstructor().flatten_mapping(mapping)  # Resolves `<<`.
-        return {key.value: child for key, child in mapping.value}.get(name)
-
-    for index, entry in enumerate(get_child(yaml.compose(text, yaml.CSafeLoader), "overrides").value):
-        if isinstance(value := get_child(entry, "value"), yaml.ScalarNode):
-            yield index, value.value
+def _iter_spellings(text: str) -> Iterator[tuple[int, Json]]:
+    for index, entry in enumerate(typed.load_spelling(text)["overrides"]):
+        if not _is_reference(value := entry.get("value")):
+            yield index, decode_value(value)

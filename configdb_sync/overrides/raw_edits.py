@@ -28,11 +28,11 @@ _SET_ACTIONS = {VALUES: "config set", OVERRIDES: "config override"}
 
 @dataclass(frozen=True)
 class Assignment:
-    """A key and its new value, as ``unwrap_value`` returns it. Only a value with ``text`` is converted."""
+    """A key and its new value, as ``unwrap_value`` returns it. Only a value with a ``spelling`` is converted."""
 
     key: KeyPath
     value: Json = field(repr=False)
-    text: str | None = field(default=None, repr=False)
+    spelling: Json = field(default=None, repr=False)
 
 
 def replace_documents(
@@ -272,8 +272,8 @@ def _suggest(documents: RawDocuments, node_data: Sequence[NodeData], key: KeyPat
 
 
 def _fit_type(assignment: Assignment, replaced_values: Sequence[Json]) -> Json:
-    value = convert_value(assignment.key, assignment.value, replaced_values, assignment.text)
-    if assignment.text is None and not same(value, assignment.value):
+    value = convert_value(assignment.key, assignment.value, replaced_values, assignment.spelling)
+    if assignment.spelling is None and not same(value, assignment.value):
         raise TypeMismatchError(
             f"the new value of {format_key(assignment.key)} has another type than the one it replaces",
             way_out="check --type, or use --change-type",

@@ -12,6 +12,8 @@ from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import cache, partial
 
+import msgspec
+
 from configdb_sync import failpoints
 from configdb_sync.configdb import changes
 from configdb_sync.configdb.client import ConfigDBClient
@@ -95,10 +97,12 @@ class OverrideStorage:
         """
         if etag is None and not same(self.read_rules_document()[0], previous):
             return False
-        change = rule_set.history[-1]
+        change, document = rule_set.history[-1], rule_set.to_document()
+        # Dataclasses do not check their fields, and an unreadable document would stop every sync.
+        msgspec.convert(document, RuleSet)
         # After a lost response, the retry fails its condition although the write succeeded. Reading back tells.
         with suppress(PreconditionError):
-            document, definition = rule_set.to_document(), self.definitions[RECORDS]
+            definition = self.definitions[RECORDS]
             self.client.put_overrides(self.environment_id, (), definition, document, if_match=etag, comment=comment)
         return change in self.read_rules().history
 

@@ -63,6 +63,11 @@ class Untyped:
                 raise InvalidRuleError(f"the value is invalid: {error}", way_out="quote it if it is a string") from None
         return None if self.text == "null" else _parse_scalar(self.text)
 
+    @property
+    def spelling(self) -> Json:
+        """The result of ``parse``, with each scalar as it was typed."""
+        return typed.load_spelling(self.text) if self.text.startswith(_YAML_STARTS) else self.text
+
 
 @dataclass(frozen=True)
 class Secret:
@@ -71,18 +76,18 @@ class Secret:
     value: Json = field(repr=False)
 
 
-def unwrap_value(key: KeyPath, given: Secret | Untyped | Slot) -> tuple[Slot, str | None]:
-    """Return a checked value, and its text if it was ``Untyped``. Raises ``SettingsError``."""
+def unwrap_value(key: KeyPath, given: Secret | Untyped | Slot) -> tuple[Slot, Json]:
+    """Return a checked value, and its spelling if it was ``Untyped``. Raises ``SettingsError``."""
     value = given.value if isinstance(given, Secret) else given
-    text = None
+    spelling = None
     if isinstance(value, Untyped):
         try:
-            value, text = value.parse(), value.text
+            value, spelling = value.parse(), value.spelling
         except InvalidRuleError as error:
             raise replace(error, what=f"{format_key(key)}: {error.what}") from None
     if value is not ABSENT:
         check_value(key, value, sensitive=isinstance(given, Secret))
-    return value, text
+    return value, spelling
 
 
 @dataclass(frozen=True)
@@ -90,14 +95,14 @@ class Proposal:
     """A rule that has not been checked against the nodes yet. Its value comes from ``unwrap_value``.
 
     Attributes:
-        text: The value as the user typed it, if it was ``Untyped``.
+        spelling: The value with each scalar as the user wrote it, or None if it was not parsed from text.
         new_key: Accept a key that no node in the scope has.
         new_node: Accept a node or role that has not been synced yet.
         change_type: Keep the value's type even if it replaces a value of another type.
     """
 
     rule: Rule
-    text: str | None = field(default=None, repr=False)
+    spelling: Json = field(default=None, repr=False)
     new_key: bool = False
     new_node: bool = False
     change_type: bool = False
@@ -126,8 +131,10 @@ def _measure_depth(value: Json) -> int:
     return 1 + max(map(_measure_depth, value.values() if isinstance(value, dict) else value), default=0)
 
 
-def check_reason(reason: str | None) -> None:
+def check_reason(reason: object) -> None:
     """Raise ``SettingsError`` for a reason that cannot be stored."""
+    if reason is not None and not isinstance(reason, str):
+        raise InvalidRuleError(f"the reason has the type {type(reason).__name__}", way_out="give a string")
     typed.check_texts(reason)
     if len(reason or "") > _MAX_REASON_LENGTH:
         raise InvalidRuleError("the reason is too long", way_out=f"use at most {_MAX_REASON_LENGTH} characters")
@@ -193,7 +200,7 @@ def fit_to_nodes(
         raise UnknownKeyError(f"the key {name} does not exist for {rule.scope}", way_out=f"{hint}--new-key adds it")
     if proposal.change_type:
         return rule
-    return replace(rule, value=convert_value(rule.key, rule.value, replaced_values, proposal.text))
+    return replace(rule, value=convert_value(rule.key, rule.value, replaced_values, proposal.spelling))
 
 
 def _iter_replaced_values(data: NodeData, rule: Rule, in_force: Sequence[Rule]) -> Iterator[Json]:
@@ -206,23 +213,27 @@ def _iter_replaced_values(data: NodeData, rule: Rule, in_force: Sequence[Rule]) 
                 yield value
 
 
-def convert_value(key: KeyPath, value: Json, replaced_values: Sequence[Json], text: str | None = None) -> Json:
+def convert_value(key: KeyPath, value: Json, replaced_values: Sequence[Json], spelling: Json = None) -> Json:
     """Return ``value`` with the type of the values it replaces. Null replaces, and is replaced by, any type.
 
-    ``text`` is the value as the user typed it. Raises ``TypeMismatchError`` unless the conversion is unambiguous.
+    ``spelling`` is as in ``Proposal``. Raises ``TypeMismatchError`` unless the conversion is unambiguous.
     """
     types = {_TYPE_NAMES[type(old)] for old in replaced_values if old is not None and old is not ABSENT}
     if value is None or not types:
         return value
     if _TYPE_NAMES[type(value)] in types:
+        if isinstance(value, list):
+            return _convert_items(value, replaced_values, spelling)
         if not isinstance(value, dict):
             return value
         return {
-            name: convert_value((*key, name), child, [get_value(old, (name,)) for old in replaced_values])
+            name: convert_value(
+                (*key, name), child, [get_value(old, (name,)) for old in replaced_values], get_value(spelling, (name,))
+            )
             for name, child in value.items()
         }
     if types == {"string"} and isinstance(value, (bool, int, float)):
-        return text or dumps(value)
+        return _format_scalar(value, spelling)
     if isinstance(value, str) and types == {_TYPE_NAMES[type(scalar := _parse_scalar(value))]}:
         return scalar
     expected = " or ".join(sorted(types))
@@ -230,6 +241,21 @@ def convert_value(key: KeyPath, value: Json, replaced_values: Sequence[Json], te
         f"{format_key(key)} is a {expected}, but the new value is a {_TYPE_NAMES[type(value)]}",
         way_out=f"give a {expected}, or use --change-type",
     )
+
+
+def _convert_items(items: list[Json], replaced_values: Sequence[Json], spelling: Json) -> list[Json]:
+    """Turn numbers and booleans into strings if the replaced lists hold only strings."""
+    if {type(item) for old in replaced_values if isinstance(old, list) for item in old} != {str}:
+        return items
+    spellings = spelling if isinstance(spelling, list) else [None] * len(items)
+    return [
+        _format_scalar(item, text) if isinstance(item, (bool, int, float)) else item
+        for item, text in zip(items, spellings, strict=True)
+    ]
+
+
+def _format_scalar(value: Json, spelling: Json) -> str:
+    return spelling if isinstance(spelling, str) else dumps(value)
 
 
 def _parse_scalar(text: str) -> Json:

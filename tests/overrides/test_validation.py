@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from datetime import UTC, datetime, timedelta
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -38,11 +39,14 @@ from tests.support.cloud import Cloud
         ("a #b: c", ["x"], "a #b: c"),
         ("null", ["x"], None),
         ("30", [None], 30),
+        ("{a: 1.10, b: no, c: 0644}", [dict.fromkeys("abc", "x")], {"a": "1.10", "b": "no", "c": "0644"}),
+        ("[1.10, 10:20, a, null]", [["x"], []], ["1.10", "10:20", "a", None]),
+        ("[1, a]", [["x", 2]], [1, "a"]),
         ("{port: 30, new: 1}", [{"port": "60"}], {"port": "30", "new": 1}),
     ],
 )
 def test_conversion(text: str, replaced: list[Any], expected: Any) -> None:
-    assert same(convert_value(("key",), Untyped(text).parse(), replaced, text), expected)
+    assert same(convert_value(("key",), Untyped(text).parse(), replaced, Untyped(text).spelling), expected)
 
 
 @pytest.mark.parametrize(("value", "replaced"), [("many", [2]), (1, [True]), ("a", [["a"]]), (True, ["a", 1])])
@@ -89,3 +93,23 @@ def test_bad_input_changes_nothing(cloud: Cloud) -> None:
             cloud.env.overrides.set_many([("workers", 4), (key, value)], **({"node": 1} | options))
         assert "CANARY" not in str(raised.value)
     assert cloud.product.changing() == []
+
+
+@pytest.mark.parametrize("server", ["sqlite"])
+@pytest.mark.parametrize("template", ["%s", "{literal: %s}", "{<<: %s}"])
+def test_nested_strings_in_a_file_keep_their_spelling(cloud: Cloud, tmp_path: Path, template: str) -> None:
+    cloud.rewrite(1, app={"version": "1.9", "vlans": ["1:5"]})
+    cloud.sync()
+    value, file = template % "{version: 1.10, vlans: [10:20]}", tmp_path / "overrides.yaml"
+    file.write_text(f"version: 2\nname: a\noverrides:\n- key: app\n  node: 1\n  value: {value}\n")
+    cloud.env.overrides.apply(file)
+    assert cloud.read_effective(1)["app"] == {"version": "1.10", "vlans": ["10:20"]}
+    assert cloud.env.overrides.apply(file).change is None
+
+
+@pytest.mark.parametrize("server", ["sqlite"])
+@pytest.mark.parametrize("options", [{"reason": ["a"]}, {"duration": 60}, {"duration": timedelta.max}, {"until": 60}])
+def test_an_option_of_the_wrong_type_leaves_the_rules_intact(cloud: Cloud, options: dict[str, Any]) -> None:
+    with pytest.raises(SettingsError):
+        cloud.env.overrides.set("workers", 4, node=1, **options)
+    assert not cloud.env.overrides.list()
