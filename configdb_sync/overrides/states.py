@@ -90,6 +90,9 @@ def _is_synced(rendering: Rendering, key: KeyPath) -> bool:
     wanted, synced = _digest_key(rendering.effective, key), rendering.data.ledger.synced
     if wanted in synced:
         return True
+    # The key may have been synced as part of a larger override, such as the raw one that its rule was adopted from.
+    if any(is_prefix(entry.key, key[:-1]) and entry == _digest_key(rendering.effective, entry.key) for entry in synced):
+        return True
     # Where nothing was overridden at the last sync, the files hold the node's own values.
     is_own_value = wanted == _digest_key(rendering.data.values, key)
     return is_own_value and not any(is_overlapping(entry.key, key) for entry in synced)

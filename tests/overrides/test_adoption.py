@@ -170,3 +170,10 @@ def test_interrupted_adoption_loses_nothing(cloud: Cloud, step: str) -> None:
     assert list_rules(cloud) == {("all nodes", "region"): "a", ("node 1", "region"): "b", ("node 1", "nova.port"): 2}
     assert not list_raw(cloud)
     assert cloud.sync().writes == 0
+
+
+def test_a_rule_from_a_synced_raw_override_is_synced(cloud: Cloud) -> None:
+    cloud.put_overrides(1, "astute", {"nova": {"db_password": "old", "port": 2}})
+    cloud.sync()
+    cloud.env.overrides.adopt()
+    assert [str(status.nodes["1"]) for status in cloud.env.overrides.list()] == ["synced"]
