@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 from fnmatch import fnmatchcase
 
+from configdb_sync.hiera.arrangement import BASE_SOURCES
 from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.inventory.keys import get_value, iter_leaves
 from configdb_sync.jsonvalues import ABSENT, Document, Json, Slot, same
@@ -46,11 +47,16 @@ _MIN_SUBSTRING = 4
 """Shorter strings occur in other values by chance."""
 
 
+def is_input_source(source: str) -> bool:
+    """Return whether the task may read a data source. It reads the ``override/`` files only before Fuel 9.2."""
+    return source in BASE_SOURCES or source.startswith("override/")
+
+
 def find_copies(source: str, key: KeyPath, value: Slot, before: Document, after: Document) -> Iterator[CopiedValue]:
     """Yield the values that a run of the task took from an override.
 
     Args:
-        source, key, value: The overridden leaf of a base file.
+        source, key, value: The overridden leaf of a file that the task reads.
         before, after: The node's own values of ``globals`` before and after the task ran.
     """
     patterns = DERIVED_KEYS.get(key[0], ())

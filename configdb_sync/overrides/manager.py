@@ -25,7 +25,7 @@ from configdb_sync.overrides.rules import NO_RULES, BlockChange, Change, Damaged
 from configdb_sync.overrides.states import NodeState, compute_state
 from configdb_sync.overrides.storage import OverrideStorage, check_rules_exist
 from configdb_sync.overrides.validation import InvalidRuleError, Proposal
-from configdb_sync.overrides.warnings import OverrideWarning, check_globals_inputs
+from configdb_sync.overrides.warnings import OverrideWarning, check_globals_inputs, check_states
 
 Edit: TypeAlias = Callable[[RuleSet], Iterable[Rule | Proposal]]
 """Returns all the rules that should exist, given the current ones. It is called again after a concurrent change."""
@@ -268,7 +268,9 @@ class OverrideManager:
                     group = (source, key, compute_digest(old), compute_digest(new))
                     value_change = value_changes.setdefault(group, ValueChange(source, key, old, new, []))
                     value_change.node_ids.append(data.node.id)
-            for warning in check_globals_inputs(before, after, data.ledger.copied):
+            # A change can block other rules, as when it removes the node rule that settled a conflict.
+            blocked = check_states(rendering, [rule for rule in rendering.blocked if rule not in reported])
+            for warning in (*blocked, *check_globals_inputs(before, after, data.ledger.copied)):
                 warnings[warning].append(data.node.id)
         statuses = tuple(self._build_status(rule, nodes, masker) for rule, nodes in states.items())
         statuses += tuple(

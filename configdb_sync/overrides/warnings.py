@@ -12,7 +12,7 @@ from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.inventory.keys import get_value
 from configdb_sync.jsonvalues import ABSENT, Document, Json, find_changed_paths, same
 from configdb_sync.names import LevelPath
-from configdb_sync.overrides.derived_values import DERIVED_KEYS, GLOBALS, find_stale_copies
+from configdb_sync.overrides.derived_values import DERIVED_KEYS, GLOBALS, find_stale_copies, is_input_source
 from configdb_sync.overrides.expiry import format_time
 from configdb_sync.overrides.ledger import CopiedValue, HeldBackValue, compute_digest
 from configdb_sync.overrides.node_data import Documents, NodeData, RawOverride
@@ -54,9 +54,15 @@ class OverrideWarning:
         return {"kind": self.kind.value, "key": list(self.key), "message": self.message}
 
 
-def check_states(rendering: Rendering) -> Iterator[OverrideWarning]:
-    """Yield a warning for each override that has no effect. A more specific rule winning is normal, and is omitted."""
-    overrides: list[Rule | RawOverride] = [*rendering.rules, *rendering.data.raw]
+def check_states(
+    rendering: Rendering, overrides: Iterable[Rule | RawOverride] | None = None
+) -> Iterator[OverrideWarning]:
+    """Yield a warning for each of ``overrides``, by default all of the node's, that has no effect.
+
+    A more specific rule winning is normal, and is omitted.
+    """
+    if overrides is None:
+        overrides = [*rendering.rules, *rendering.data.raw]
     for override in overrides:
         node_state = compute_state(rendering, override)
         if not node_state.is_problem:
@@ -97,9 +103,13 @@ def check_globals_inputs(
     The inputs are those of ``DERIVED_KEYS``, and the keys that the task is known to have made ``copies`` of.
     """
     inputs = {copy.input_key[0]: (f"{copy.key[0]} in {GLOBALS}",) for copy in sorted(copies)} | dict(DERIVED_KEYS)
+    sources = list(filter(is_input_source, {**before, **after}))
     for key, derived_keys in inputs.items():
-        if any(not same(get_value(before, (source, key)), get_value(after, (source, key))) for source in BASE_SOURCES):
+        changed = {name for name in sources if not same(get_value(before, (name, key)), get_value(after, (name, key)))}
+        if changed:
             message = f"Fuel's globals task must run: it computes {', '.join(derived_keys)} from {key}"
+            if changed.isdisjoint(BASE_SOURCES):
+                message += f"; from Fuel 9.2 on it ignores {min(changed)}, and needs a base file as --data-source"
             yield OverrideWarning(WarningKind.GLOBALS_INPUT, (key,), message)
 
 

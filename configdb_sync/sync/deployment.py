@@ -108,8 +108,11 @@ def stage_lines(report: Report, result: DeploymentResult) -> Iterator[str]:
     )
     for note, node_ids in shared_notes(skipped, 1).items():
         yield format_note(node_ids, note)
-    for warning in format_warnings((node.plan for node in report.nodes), report.warnings)[:SHOWN_PROBLEMS]:
+    warnings = format_warnings((node.plan for node in report.nodes), report.warnings)
+    for warning in warnings[:SHOWN_PROBLEMS]:
         yield one_line(f"note: {warning}", LONGEST)
+    if len(warnings) > SHOWN_PROBLEMS:
+        yield f"note: ... and {len(warnings) - SHOWN_PROBLEMS} more: configdb-sync history show {report.run}"
     for problem in report.problems[:SHOWN_PROBLEMS]:
         yield one_line(str(problem), LONGEST)
     if len(report.problems) > SHOWN_PROBLEMS:

@@ -7,14 +7,13 @@ from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
 from datetime import datetime
 
-from configdb_sync.hiera.arrangement import BASE_SOURCES
 from configdb_sync.hiera.keys import format_key
 from configdb_sync.inventory.keys import get_value
 from configdb_sync.inventory.nodes import Inventory, Node
 from configdb_sync.jsonvalues import find_changed_paths, value_digest
 from configdb_sync.masking import Masker
 from configdb_sync.names import format_names, place_of
-from configdb_sync.overrides.derived_values import GLOBALS, find_copies, is_present
+from configdb_sync.overrides.derived_values import GLOBALS, find_copies, is_input_source, is_present
 from configdb_sync.overrides.ledger import HeldBackValue, Ledger
 from configdb_sync.overrides.node_data import Documents, NodeData
 from configdb_sync.overrides.rendering import Rendering, render
@@ -86,7 +85,7 @@ def track_stale_values(data: NodeData, previous: Documents, records: Mapping[str
         if override.hidden_by is None:
             held_back.update(find_held_back(data, override, previous.get(source, data.values[source])))
     copied = {copy for copy in data.ledger.copied if is_present(copy, data.values)}
-    for source in records.keys() & BASE_SOURCES if GLOBALS in previous else ():
+    for source in filter(is_input_source, records) if GLOBALS in previous else ():
         for top_key, hidden in records[source].hidden.items():
             for block in hidden.ours:
                 for key in find_changed_paths(hidden.values, block, (top_key,)):

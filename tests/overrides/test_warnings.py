@@ -94,3 +94,33 @@ def test_plan_list_and_page_agree_on_the_rules_without_effect(cloud: Cloud) -> N
     on_page = [build_override_item(status, {}, is_tenant=True) for status in cloud.env.overrides.list()]
     for items in (listed, on_page):
         assert [item["key"] for item in items if item["ineffective"]] == [["nova", "port"]]
+
+
+def test_an_input_of_globals_is_reported_when_it_is_a_new_key(cloud: Cloud) -> None:
+    cloud.write(1, "globals", {"workers_max": 2})
+    cloud.sync()
+    result = cloud.env.overrides.set("workers_ratio", 8, node=1, new_key=True)
+    assert [warning.kind for warning in result.warnings] == [WarningKind.GLOBALS_INPUT]
+    cloud.sync()
+    cloud.write(1, "globals", {"workers_max": 16})
+    assert sync_and_list(cloud, WarningKind.GLOBALS_STALE) == set()
+    assert cloud.env.overrides.unset("workers_ratio", node=1).warnings
+    assert sync_and_list(cloud, WarningKind.GLOBALS_STALE) == {"workers_max"}
+
+
+def test_unset_reports_the_conflict_that_it_uncovers(cloud: Cloud) -> None:
+    cloud.add_node(3, "compute", "cinder")
+    cloud.sync()
+    overrides = cloud.env.overrides
+    overrides.set("workers", 9, node=3)
+    overrides.set("workers", 4, role="compute")
+    overrides.set("workers", 5, role="cinder")
+    warnings = overrides.unset("workers", node=3).warnings
+    assert [(warning.kind, node_ids) for warning, node_ids in warnings.items()] == [(WarningKind.BLOCKED, ["3"])] * 2
+
+
+def test_a_stage_counts_the_warnings_that_it_omits(cloud: Cloud) -> None:
+    cloud.env.overrides.set_many({f"key{index}": 1 for index in range(12)}, node=1, new_key=True, duration="1m")
+    cloud.sync()
+    cloud.clock.advance(60)
+    assert "and 2 more" in cloud.cli("sync", "--stage", "main", "--from", cloud.root).out
