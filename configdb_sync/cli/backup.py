@@ -113,11 +113,7 @@ def load(session: Session, *, environment: int | None, replace: bool, comment: s
 
     Writes the dump in FOLDER into ConfigDB, and makes the environment if it does not exist.
     """
-    from configdb_sync.configdb import dump as dumps
+    from configdb_sync.api.dumps import load_dump
 
-    outline, documents = dumps.read(folder, session.keyring)
-    if environment is not None:
-        outline = dumps.renumbered(outline, environment)
-    with session.client(comment=comment) as client:
-        done = dumps.EnvironmentImport(client, outline).load(documents, replace=replace)
-    click.echo(f"environment {outline.env}: {done.written} documents written, {done.same} unchanged.")
+    environment, result = load_dump(session, folder, environment, overwrite=replace, comment=comment)
+    click.echo(f"environment {environment}: {result.written} documents written, {result.same} unchanged.")

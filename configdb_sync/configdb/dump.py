@@ -126,8 +126,8 @@ class EnvironmentImport:
         """Make the environment what the outline says and write the documents; what it has beside them stays.
 
         Without ``replace`` nothing is written if a document is there already that isn't empty and differs.
-        ``documents`` is iterated twice. Raises ``ConflictError`` then, ``EnvironmentMismatchError`` if the
-        environment has other levels.
+        That check iterates ``documents`` a second time and raises ``ConflictError``. Raises
+        ``EnvironmentMismatchError`` if the environment has other levels.
         """
         environment = self._client.environment(self._outline.env)
         if environment is not None:

@@ -97,3 +97,20 @@ def test_repeating_a_rule_writes_nothing(cloud: Cloud) -> None:
     assert cloud.env.overrides.set("workers", "1", all_nodes=True).change is None
     assert cloud.product.changing() == []
     assert cloud.env.overrides.set("workers", True, all_nodes=True, change_type=True).change is not None
+
+
+@on_sqlite
+@pytest.mark.parametrize("has_rules", [False, True])
+def test_loading_an_older_dump_leaves_nothing_of_later_rules(cloud: Cloud, tmp_path: Path, has_rules: bool) -> None:
+    if has_rules:
+        cloud.env.overrides.set("workers", 4, all_nodes=True)
+        cloud.sync()
+    assert cloud.cli("dump", "--env", cloud.environment_id, tmp_path / "dump").code == 0
+    cloud.put_overrides(1, "override/node", {"raw": 1})
+    cloud.env.overrides.set("later", 1, all_nodes=True, new_key=True)
+    cloud.add_node(3)
+    cloud.sync()
+    assert cloud.cli("load", tmp_path / "dump", "--replace").code == 0
+    assert cloud.cli("sync", "--accept-configdb").code == 0
+    assert [cloud.read(node_id, "override/node") for node_id in (1, 2, 3)] == [{"raw": 1}, {}, {}]
+    assert cloud.read_key("workers", (1, 2, 3)) == [4 if has_rules else 2] * 3
