@@ -345,7 +345,7 @@ def run(product: Product, top: Path, line: str) -> Result:
     with pytest.MonkeyPatch.context() as patch:
         while "=" in words[0]:
             patch.setenv(*words.pop(0).split("=", 1))
-        done = product(*words)
+        done = product(*words, is_misspelled=line.startswith(("overide ", "override exprt ")))
     return Result(done.code, done.out.replace(str(top), "TOP"), done.err.replace(str(top), "TOP"))
 
 

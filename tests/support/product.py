@@ -63,10 +63,10 @@ class Product:
     remote: bool = False
     """Whether the command at work asks a server of its own: tuning-box refuses writers that come together."""
 
-    def __call__(self, *arguments: object, stdin: str = "") -> Result:
+    def __call__(self, *arguments: object, stdin: str = "", is_misspelled: bool = False) -> Result:
         """Run a command; ``--state`` is added. JSON that it prints must be as its schema says.
 
-        An unknown command fails the test, even one that ignores the exit code or expects a usage error.
+        Unless it ``is_misspelled`` on purpose, an unknown command fails even a test that expects a usage error.
         """
         self.remote = "--configdb" in arguments
         out, err = io.StringIO(), io.StringIO()
@@ -76,7 +76,7 @@ class Product:
                 main([*map(str, arguments), "--state", str(self.state)])
             except SystemExit as end:
                 code = end.code
-        assert not _UNKNOWN_COMMAND.search(err.getvalue()), err.getvalue()
+        assert is_misspelled or not _UNKNOWN_COMMAND.search(err.getvalue()), err.getvalue()
         outputs.check([*map(str, arguments)], out.getvalue())
         return Result(int(code or 0), out.getvalue(), err.getvalue())
 
