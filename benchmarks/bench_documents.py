@@ -18,7 +18,7 @@ import yaml
 
 from benchmarks.measure import Measure, run
 from benchmarks.trees import write_environment
-from configdb_sync.hiera.documents import Reader
+from configdb_sync.hiera.documents import HieraReader
 from tests.support import fixtures
 
 FULL = 200
@@ -41,7 +41,7 @@ def measure(full: bool) -> Iterator[Measure]:
             twice = _peak(root / "two")
             yield Measure(f"peak memory, {2 * nodes} nodes", twice, "MB", 100)
             yield Measure("peak memory, twice the nodes", twice / peak, "times", 1.5)
-    data = fixtures.data_folder()
+    data = fixtures.find_data_directory()
     if data is not None:
         raw = (data / "clusters/env-37/node-121/etc/hiera/globals.yaml").read_bytes()
         yield _compared(f"{VARIANTS} variants of a real globals.yaml", _variants(raw), 60)
@@ -104,7 +104,7 @@ def _compared(name: str, files: Sequence[_File], limit: float | None) -> Measure
     sampled = sum(map(len, sample))
     before = _timed(lambda: _load_all(sample))
     total = 0
-    reader = Reader()
+    reader = HieraReader()
 
     def ours() -> None:
         nonlocal total

@@ -18,20 +18,20 @@ from pathlib import Path
 
 from benchmarks.measure import Measure, run
 from benchmarks.trees import write_environment
-from configdb_sync.clock import SystemClock
+from configdb_sync.common.clock import SystemClock
 from configdb_sync.mcollective.broker import BrokerConnection
-from configdb_sync.mcollective.bus_settings import Bounds, BusSettings, Destination, read_config
+from configdb_sync.mcollective.bus_settings import BusLimits, BusSettings, Destination, read_config
 from configdb_sync.mcollective.client import BusRpc
 from configdb_sync.nodes.mcollective import MCollectiveNodes
-from configdb_sync.nodes.node_files import NodeRead
-from configdb_sync.nodes.remote.commands import Commands
+from configdb_sync.nodes.node_files import NodeSnapshot
+from configdb_sync.nodes.remote.commands import CommandBuilder
 from tests.lab import laboratory
 from tests.lab.laboratory import Laboratory
 from tests.support import node_messages
 from tests.support.simulator.bus import Simulator
-from tests.support.simulator.faults import parse
+from tests.support.simulator.faults import parse_faults
 from tests.support.simulator.nodes import SimulatedNodes
-from tests.support.simulator.tree import Tree, load
+from tests.support.simulator.tree import Tree, load_tree
 
 ENVIRONMENT = 50
 """Nodes in the environment whose trees the simulated nodes have."""
@@ -44,7 +44,7 @@ DAEMON_ROUNDS = 11
 
 def measure(full: bool) -> Iterable[Measure]:
     """Return the measures; ``full``: 1000 nodes and the default of 60 s to answer, else 200 and 15 s."""
-    why = laboratory.unavailable()
+    why = laboratory.find_missing_prerequisite()
     if why is not None:
         print(f"bench_mcollective: {why}", file=sys.stderr)
         return
@@ -52,7 +52,7 @@ def measure(full: bool) -> Iterable[Measure]:
     with tempfile.TemporaryDirectory() as folder:
         trees = Path(folder)
         write_environment(trees, ENVIRONMENT, 1)
-        with laboratory.running() as lab:
+        with laboratory.run_laboratory() as lab:
             yield from _daemons(lab, trees)
             with _simulated(lab, trees, count):
                 found = _child(lab, "read", count)
@@ -76,7 +76,7 @@ def _daemons(lab: Laboratory, trees: Path) -> Iterator[Measure]:
         subprocess.run(["cp", "-L", f"{trees}/node-{identity}/etc/astute.yaml", node.hiera], check=True)
     names = list(lab.nodes)
     trips, reads = [], []
-    with BusRpc(lab.settings()) as bus:
+    with BusRpc(lab.build_settings()) as bus:
         nodes = MCollectiveNodes(bus, env=1)
         for _ in range(DAEMON_ROUNDS):
             trips.append(_timed(lambda: _trip(bus, names)))
@@ -99,7 +99,7 @@ def _trip(bus: BusRpc, names: list[str]) -> None:
 
 def _read(nodes: MCollectiveNodes, names: list[str]) -> int:
     """Return how many nodes could not be read; hold none of them."""
-    return sum(not isinstance(item, NodeRead) or bool(item.faults) for item in nodes.read(names))
+    return sum(not isinstance(item, NodeSnapshot) or bool(item.errors) for item in nodes.read(names))
 
 
 # The processes: one is the nodes, one reads them
@@ -124,7 +124,7 @@ def _child(lab: Laboratory, what: str, count: int, timeout: float = 60) -> dict[
 
 
 def _settings(config: str) -> BusSettings:
-    return read_config(Path(config), {}, identity="master", uid=0, bounds=Bounds())
+    return read_config(Path(config), {}, identity="master", uid=0, bounds=BusLimits())
 
 
 def _names(count: int) -> list[str]:
@@ -134,9 +134,9 @@ def _names(count: int) -> list[str]:
 
 def _be(config: str, trees: str, count: str, *faults: str) -> None:
     settings = _settings(config)
-    bases = [load(path) for path in sorted(Path(trees).iterdir())]
+    bases = [load_tree(path) for path in sorted(Path(trees).iterdir())]
     nodes = {name: Tree(bases[place % len(bases)]) for place, name in enumerate(_names(int(count)))}
-    simulated = SimulatedNodes(nodes, settings.signer, parse(faults))
+    simulated = SimulatedNodes(nodes, settings.signer, parse_faults(faults))
     Simulator(settings, simulated, SystemClock()).run(lambda: False, lambda: print("ready", flush=True))
 
 
@@ -164,13 +164,15 @@ def _ask(config: str, what: str, count: int, timeout: float) -> dict[str, float]
 
 def _bodies(bus: BusRpc, settings: BusSettings, names: list[str]) -> list[bytes]:
     """Return the messages that the nodes reply with to a read."""
-    command = Commands().read([b"/etc/hiera"])
+    command = CommandBuilder().read([b"/etc/hiera"])
     found = []
     for outcome in bus.call("execute_shell_command", "execute", {"cmd": command}, names, timeout=60):
         data = {name: value.decode() if isinstance(value, bytes) else value for name, value in outcome.data.items()}  # type: ignore[union-attr]
-        body = node_messages.rpc_reply(0, "OK", data)
+        body = node_messages.build_rpc_reply(0, "OK", data)
         found.append(
-            node_messages.reply(settings.signer, body=body, agent="execute_shell_command", request_id="0" * 32, now=0)
+            node_messages.build_reply(
+                settings.signer, body=body, agent="execute_shell_command", request_id="0" * 32, now=0
+            )
         )
     return found
 

@@ -17,9 +17,9 @@ from benchmarks.measure import Measure, run
 from benchmarks.processes import Cost, cost
 from benchmarks.serving import COMMAND, serving
 from benchmarks.trees import write_environment
+from configdb_sync.common.masking import is_secret_path
 from configdb_sync.hiera.keys import format_key
 from configdb_sync.inventory.keys import iter_leaves
-from configdb_sync.masking import is_secret_path
 
 RULES = 100
 ROUNDS = 3

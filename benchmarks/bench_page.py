@@ -14,15 +14,15 @@ from typing import Any
 from benchmarks.bench_tenants import SERVE, listening
 from benchmarks.measure import Measure, run
 from configdb_sync.api.session import open_session
-from configdb_sync.clock import SystemClock
-from configdb_sync.state import StateFolder
-from configdb_sync.status_page.api import StatusApi
-from configdb_sync.status_page.pages import Pages
-from configdb_sync.status_page.queries import StatusHistory
-from configdb_sync.tenants.app import TenantsApplication
-from configdb_sync.tenants.policy import Policy
+from configdb_sync.common.clock import SystemClock
+from configdb_sync.settings.state_directory import StateDirectory
+from configdb_sync.tenant_service.app import TenantsApplication
+from configdb_sync.tenant_service.context import ServiceContext
+from configdb_sync.tenant_service.policy import Policy
+from configdb_sync.tenant_service.status_page.api import StatusApi
+from configdb_sync.tenant_service.status_page.pages import Pages
+from configdb_sync.tenant_service.status_page.queries import StatusHistory
 from configdb_sync.tenants.registry import Registry, open_registry
-from configdb_sync.tenants.requests import Context
 from configdb_sync.web.access import OpenAccess
 from tests.peers import browser
 from tests.status_page.filled_environment import fill
@@ -66,13 +66,13 @@ def served(port: int, token: str, rounds: int) -> Measure:
 
 def anew(state: Path, rounds: int) -> Measure:
     """Return the same where nothing was worked out before: as after each run."""
-    url = StateFolder(state).database_url
+    url = StateDirectory(state).database_url
     registry = Registry(open_registry(url, connections=2))
     session = open_session({"state": state})
 
     def ask(number: int) -> None:
         clock = SystemClock()
-        context = Context(registry)
+        context = ServiceContext(registry)
         history = StatusHistory(session, registry.database)
         pages = Pages(StatusApi(context, history), OpenAccess(), None, clock)
         application = TenantsApplication(context, OpenAccess(), clock, Policy(clock), pages=pages)
@@ -93,11 +93,11 @@ LEVELS = (("nodes", "%{uid}"),)
 
 def painted(port: int, token: str, folder: Path) -> Iterator[Measure]:
     """Yield when a browser first shows something of each page."""
-    missing = browser.unavailable()
+    missing = browser.get_skip_reason()
     if missing:
         yield Measure("first paint not measured", 0, "", note=missing)
         return
-    with browser.running(folder) as driver:
+    with browser.run_browser(folder) as driver:
         base = f"http://127.0.0.1:{port}"
         driver.get(f"{base}/status")
         field = driver.find_element("name", "token")

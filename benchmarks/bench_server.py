@@ -23,7 +23,7 @@ from benchmarks.load import Shape, rates
 from benchmarks.measure import Measure, run
 from benchmarks.serving import COMMAND
 from tests.peers import postgresql, tuning_box
-from tests.support.ports import free_port
+from tests.support.ports import find_free_port
 
 NODES = 10
 MANY = 1000
@@ -161,14 +161,14 @@ def ours(url: str, folder: Path) -> Iterator[Peer]:
 @contextlib.contextmanager
 def theirs(url: str, folder: Path) -> Iterator[Peer]:
     """Run tuning-box 0.1.0 under gunicorn with two workers."""
-    python = tuning_box.python()
+    python = tuning_box.install()
     environ = {name: value for name, value in os.environ.items() if not name.startswith("PYTHON")}
     if subprocess.run([python, "-c", "import gunicorn"], check=False, capture_output=True, env=environ).returncode:
         command = [sys.executable, "-m", "pip", "--python", str(python), "install", "-q", "gunicorn"]
         subprocess.run(command, check=True, timeout=120, env=environ)
     (folder / "launcher.py").write_text(LAUNCHER.format(url=url))
     subprocess.run([python, "-W", "ignore", "launcher.py", "create"], check=True, cwd=folder, env=environ, timeout=60)
-    port = free_port()
+    port = find_free_port()
     options = ["-w", "2", "-b", f"127.0.0.1:{port}", "--log-level", "error", "--no-control-socket"]
     server: list[str | Path] = [python, "-W", "ignore", "-m", "gunicorn", *options, "launcher:app"]
     process = subprocess.Popen(server, cwd=folder, env=environ)
@@ -216,7 +216,7 @@ def against(below: str, where: str, full: bool) -> Iterator[Measure]:
     """
     with contextlib.ExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
-        cluster = stack.enter_context(postgresql.running(durable=True, below=below))
+        cluster = stack.enter_context(postgresql.run_cluster(durable=True, parent_directory=below))
         mine = stack.enter_context(ours(cluster.create("ours"), folder))
         box = stack.enter_context(theirs(cluster.create("theirs"), folder))
         mine.prepare()
@@ -244,7 +244,7 @@ def against(below: str, where: str, full: bool) -> Iterator[Measure]:
 
 def measure(full: bool) -> Iterable[Measure]:
     """Yield the times of changed PUTs and GETs of effective data as parts of tuning-box's, and how they grow."""
-    missing = postgresql.unavailable() or tuning_box.unavailable()
+    missing = postgresql.get_skip_reason() or tuning_box.get_skip_reason()
     if missing:
         yield Measure("not measured", 0, "", note=missing)
         return

@@ -43,7 +43,7 @@ def _measures(full: bool) -> Iterator[Measure]:
         yield from _second_sync(Path(name), 50 if full else 10, 3 if full else 1)
     with tempfile.TemporaryDirectory() as name:
         yield from _large(Path(name), 200 if full else 20)
-    if not (tuning_box.unavailable() or postgresql.unavailable()):
+    if not (tuning_box.get_skip_reason() or postgresql.get_skip_reason()):
         with tempfile.TemporaryDirectory() as name:
             yield from _other_server(Path(name), 20 if full else 4)
 
@@ -101,7 +101,7 @@ def _other_server(folder: Path, nodes: int) -> Iterator[Measure]:
     write_environment(trees, nodes, ENV)
     token.write_text("none")
     server = f"{nodes} nodes, tuning-box 0.1.0"
-    with postgresql.running() as cluster:
+    with postgresql.run_cluster() as cluster:
         with theirs(cluster.create("recorded"), folder) as peer:
             arguments = _sync(trees, folder / "recorded", "--configdb", peer.url)
             sent = []

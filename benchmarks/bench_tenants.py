@@ -23,13 +23,13 @@ import sqlalchemy as sa
 
 from benchmarks.load import Shape, rates
 from benchmarks.measure import Measure, run
-from configdb_sync.clock import SystemClock
+from configdb_sync.common.clock import SystemClock
 from configdb_sync.store import tenant_schema
-from configdb_sync.tenants.app import TenantsApplication
+from configdb_sync.tenant_service.app import TenantsApplication
+from configdb_sync.tenant_service.context import ServiceContext
+from configdb_sync.tenant_service.policy import Policy
 from configdb_sync.tenants.paths import ResourcePath
-from configdb_sync.tenants.policy import Policy
 from configdb_sync.tenants.registry import Registry, open_registry
-from configdb_sync.tenants.requests import Context
 from configdb_sync.tenants.rows import ChangeInfo
 from configdb_sync.web.access import OpenAccess
 from tests.peers import keystone, postgresql
@@ -79,11 +79,11 @@ def served(folder: Path, url: str, what: str, full: bool) -> Iterator[Measure]:
         (folder / f"keystone-{what}").mkdir()
         server = str(Path(__file__).with_name("keystone_server.py"))
         os.environ["CONFIGDB_SYNC_PACKAGES"] = sysconfig.get_path("purelib")
-        theirs = stack.enter_context(keystone.running(folder / f"keystone-{what}", server))
+        theirs = stack.enter_context(keystone.run_server(folder / f"keystone-{what}", server))
         command = (*SERVE, "--state", str(state), "--database", url, "--auth", "keystone", *WITHIN)
         hello, hello_pid = stack.enter_context(listening(HELLO))
         mine, pid = stack.enter_context(listening(command, {**os.environ, **theirs.environ}))
-        token = theirs.token()
+        token = theirs.issue_token()
         header = f"X-Auth-Token: {token}\r\n"
         headers = {"X-Auth-Token": token}
         project = requests.get(f"{theirs.url}/projects", headers=headers, timeout=30).json()["projects"][0]["id"]
@@ -144,7 +144,7 @@ class InProcess:
     def __init__(self, url: str) -> None:
         self.registry = Registry(open_registry(url, connections=2))
         clock = SystemClock()
-        self.application = TenantsApplication(Context(self.registry), OpenAccess(), clock, Policy(clock))
+        self.application = TenantsApplication(ServiceContext(self.registry), OpenAccess(), clock, Policy(clock))
 
     def ask(self, method: str, target: str) -> None:
         """Make a request; raise RuntimeError unless it is answered with less than 400."""
@@ -210,7 +210,7 @@ def scaled(url_of: Callable[[str], str], many: int, what: str) -> Iterator[Measu
     fresh = itertools.count()
 
     def move_action(one: InProcess, number: int, size: int) -> None:
-        one.ask("GET", ResourcePath(any_of(number, size)).move_url(any_of(number + 1, size)))
+        one.ask("GET", ResourcePath(any_of(number, size)).build_move_url(any_of(number + 1, size)))
 
     calls: dict[str, tuple[Callable[[InProcess, int, int], None], int]] = {
         "GET": (lambda one, number, size: one.ask("GET", f"/v1.0/{any_of(number, size)}"), 1000),
@@ -251,18 +251,18 @@ def moved(url: str, what: str) -> Iterator[Measure]:
         for tenant in (a, b):
             one.registry.put(change(), tenant, None)
         environment = size + turn
-        one.registry.own(change(), a, environment, {f"source {number}": None for number in range(size)})
+        one.registry.register(change(), a, environment, {f"source {number}": None for number in range(size)})
         for source, destination in ((a, b), (b, a)):
             move(moves[size], source, destination)
         # Now both have the environment: the data sources are put into the destination's.
-        one.registry.own(change(), b, environment, {"another": None})
+        one.registry.register(change(), b, environment, {"another": None})
         move(merges[size], a, b)
     for title, found in (("move", moves), ("move into an environment that the destination has", merges)):
         small, large = (statistics.median(found[size]) for size in sizes)
         note = f"{small * 1000:.2f} and {large * 1000:.2f} ms"
         limit = 30 if found is merges and what == "postgresql" else 20
         yield Measure(f"{title}: 10,000 data sources to 10 ({what})", large / small, "times", limit, note, goal=20)
-    targets = [ResourcePath(f"b {size} 0").move_url(f"a {size} 0") for size in sizes]
+    targets = [ResourcePath(f"b {size} 0").build_move_url(f"a {size} 0") for size in sizes]
     (small, _), (large, _) = timed([lambda _, target=target: one.ask("GET", target) for target in targets], 200)  # type: ignore[misc]
     note = f"{small * 1e6:.0f} and {large * 1e6:.0f} us"
     yield Measure(f"move action, tagged: 10,000 to 10 ({what})", large / small, "times", 3, note)
@@ -281,11 +281,11 @@ def measure(full: bool) -> Iterable[Measure]:
         yield from served(folder, sqlite("served"), "sqlite", full)
         yield from scaled(sqlite, many, "sqlite")
         yield from moved(sqlite("moved"), "sqlite")
-        missing = postgresql.unavailable()
+        missing = postgresql.get_skip_reason()
         if missing:
             yield Measure("PostgreSQL not measured", 0, "", note=missing)
             return
-        cluster = stack.enter_context(postgresql.running(durable=True))
+        cluster = stack.enter_context(postgresql.run_cluster(durable=True))
         yield from served(folder, cluster.create("served"), "postgresql", full)
         yield from scaled(cluster.create, many, "postgresql")
         yield from moved(cluster.create("moved"), "postgresql")

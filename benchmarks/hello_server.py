@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterable
 import psycopg
 
 from configdb_sync.web.responses import ApiResponse
-from configdb_sync.web.service import Gunicorn, GunicornOptions, Listen
+from configdb_sync.web.service import Gunicorn, GunicornOptions, ListenAddress
 
 BODY = b"x" * 600
 _thread = threading.local()
@@ -31,10 +31,10 @@ def hello(_environ: object, start_response: Callable[..., object]) -> Iterable[b
 if __name__ == "__main__":
     Gunicorn(
         "hello",
-        [Listen("127.0.0.1", 0)],
+        [ListenAddress("127.0.0.1", 0)],
         GunicornOptions(),
         lambda _ports: (None, hello),
-        refused=lambda refusal: ApiResponse(refusal.status),
+        render_error=lambda refusal: ApiResponse(refusal.status),
         body_limit=0,
-        ready=lambda ports: print(f"listens on http://127.0.0.1:{ports[0]}", flush=True),
+        on_ready=lambda ports: print(f"listens on http://127.0.0.1:{ports[0]}", flush=True),
     ).run()

@@ -9,14 +9,14 @@ from pathlib import Path
 
 from configdb_sync.cli.main import main
 from configdb_sync.http.connections import HttpTransport
-from configdb_sync.http.transport import HttpAnswer, HttpRequest
+from configdb_sync.http.transport import HttpRequest, HttpResponse
 
 _send = HttpTransport.send
 _lock = threading.Lock()
 _file = Path(sys.argv[1]).open("w", encoding="utf-8")  # noqa: SIM115 open until the process ends
 
 
-def _recorded(self: HttpTransport, request: HttpRequest) -> HttpAnswer:
+def _recorded(self: HttpTransport, request: HttpRequest) -> HttpResponse:
     body = None if request.body is None else request.body.decode("utf-8")
     with _lock:
         _file.write(json.dumps([request.method, request.path, body]) + "\n")

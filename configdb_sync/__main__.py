@@ -2,13 +2,13 @@
 
 import gc
 
-_NEW_OBJECTS = 20_000
+_GC_THRESHOLD = 20_000
 """Objects between two searches for cycles. With Python's 700 it searches a hundred times while modules load."""
 
 
 def run() -> None:
     """Run the command that the arguments name, and end the process with its exit code."""
-    gc.set_threshold(_NEW_OBJECTS)
+    gc.set_threshold(_GC_THRESHOLD)
     from configdb_sync.cli.main import main
 
     try:

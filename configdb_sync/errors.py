@@ -11,16 +11,16 @@ from dataclasses import dataclass, field
 
 
 @dataclass(eq=False)
-class ProductError(Exception):
+class ConfigDBSyncError(Exception):
     """Any error that the product itself finds.
 
-    ``what`` names the thing and its value and never holds a secret; ``way_out`` tells the user what to do.
+    ``what`` names the thing and its value and never holds a secret; ``hint`` tells the user what to do.
     The other fields say where it happened: the node's identity, the file below ``/etc/hiera`` (or a path), the
     data source, the phase of a run and the request id of the peer that answered.
     """
 
-    what: str
-    way_out: str | None = None
+    message: str
+    hint: str | None = None
     node: str | None = None
     file: str | None = None
     data_source: str | None = None
@@ -39,17 +39,17 @@ class ProductError(Exception):
             )
             if value is not None
         )
-        text = f"{place}: {self.what}" if place else self.what
-        return f"{text} ({self.way_out})" if self.way_out else text
+        text = f"{place}: {self.message}" if place else self.message
+        return f"{text} ({self.hint})" if self.hint else text
 
-    def located(
+    def with_context(
         self,
         *,
         node: str | None = None,
         file: str | None = None,
         data_source: str | None = None,
         phase: str | None = None,
-    ) -> ProductError:
+    ) -> ConfigDBSyncError:
         """Return the same error with those of the given places that it doesn't have itself."""
         found = dataclasses.replace(
             self,
@@ -63,24 +63,24 @@ class ProductError(Exception):
 
 
 @dataclass(eq=False)
-class SettingsError(ProductError):
+class SettingsError(ConfigDBSyncError):
     """A flag, a variable or a setting is missing, malformed or contradicts another (U3). It always has a way out."""
 
-    way_out: str = field()
+    hint: str = field()
 
 
 @dataclass(eq=False)
-class StateError(ProductError):
+class StateError(ConfigDBSyncError):
     """The state folder or the product's own database can't be used. It always has a way out."""
 
-    way_out: str = field()
+    hint: str = field()
 
 
-class EnvironmentMismatchError(ProductError):
+class EnvironmentMismatchError(ConfigDBSyncError):
     """The requested environment is not the one that the facts name (U4), or it has unknown levels (U6)."""
 
 
-class NodeError(ProductError):
+class NodeError(ConfigDBSyncError):
     """One node as a whole can't be worked on: unreachable, contradicting facts, no base file (U4, U7)."""
 
 
@@ -88,15 +88,15 @@ class NotDeployedError(NodeError):
     """Fuel has not set up Hiera on a node, so no deployment has included it yet (F6)."""
 
 
-class DocumentError(ProductError):
+class DocumentError(ConfigDBSyncError):
     """A document can't be read, isn't a mapping or can't be carried without loss (U11, U19)."""
 
 
-class AmbiguousError(ProductError):
+class AmbiguousError(ConfigDBSyncError):
     """A leaf differs from all known values; it is neither uploaded nor written until the user decides (U18)."""
 
 
-class NodeFileError(ProductError):
+class NodeFileError(ConfigDBSyncError):
     """A node's file can't be read or written."""
 
 
@@ -104,31 +104,31 @@ class FileChangedError(NodeFileError):
     """A node's file is no longer what was read in this run; it was left alone."""
 
 
-class UnsafeError(ProductError):
+class UnsafeError(ConfigDBSyncError):
     """The safety gate withheld a change (F5, S01)."""
 
 
-class BusyError(ProductError):
+class BusyError(ConfigDBSyncError):
     """Another run holds the lock."""
 
 
-class OutOfTimeError(ProductError):
+class OutOfTimeError(ConfigDBSyncError):
     """The run's time limit leaves no time for more; the next run does the rest."""
 
 
-class PlanChangedError(ProductError):
+class PlanChangedError(ConfigDBSyncError):
     """The plan of now differs from the one that ``--digest`` names; nothing was changed."""
 
 
-class BusError(ProductError):
+class BusError(ConfigDBSyncError):
     """The message bus that leads to the nodes can't be used: not reached, login refused, lost, or misused (U8)."""
 
 
-class NailgunError(ProductError):
+class NailgunError(ConfigDBSyncError):
     """Nailgun can't be reached, or its answer makes the request fail (U4, U21)."""
 
 
-class ConfigDBError(ProductError):
+class ConfigDBError(ConfigDBSyncError):
     """ConfigDB's answer makes the request fail."""
 
 
@@ -140,19 +140,19 @@ class UnavailableError(ConfigDBError):
     """ConfigDB can't be reached or keeps failing."""
 
 
-class UnexpectedAnswerError(ConfigDBError):
+class UnexpectedResponseError(ConfigDBError):
     """An answer that doesn't fit the request: wrong type, cut, contradicting."""
 
 
-class MissingError(ConfigDBError):
+class NotFoundError(ConfigDBError):
     """ConfigDB says 404: the environment, level or data source isn't there."""
 
 
-class UnknownNameError(MissingError):
+class UnknownNameError(NotFoundError):
     """ConfigDB doesn't have the environment, data source or version that the user named."""
 
 
-class RefusedError(ConfigDBError):
+class RequestRejectedError(ConfigDBError):
     """The server refused the request itself (400, 405, 413, 415, 422 and other 4xx without a class of their own)."""
 
 
@@ -180,9 +180,9 @@ class TLSError(UnavailableError):
     """The peer's certificate can't be verified; nothing was sent."""
 
 
-class NailgunAwayError(NailgunError):
+class NailgunUnavailableError(NailgunError):
     """Nailgun can't be reached, its certificate can't be verified, or it keeps failing."""
 
 
-class NailgunAnswerError(NailgunError):
+class NailgunResponseError(NailgunError):
     """An answer that isn't Nailgun's: another type, cut, too large, or one that leads elsewhere."""

@@ -15,7 +15,7 @@ from xdist.scheduler import LoadFileScheduling
 
 from tests.peers import postgresql
 from tests.support import fixtures, skips
-from tests.support.product import Product, make_product
+from tests.support.product import Product, create_product
 
 pytest_plugins = ("pytester", "tests.lab.fixtures", "tests.peers.fixtures", "tests.tenants.fixtures")
 
@@ -33,8 +33,8 @@ def pytest_configure(config: pytest.Config) -> None:
     if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
         signal.signal(signal.SIGINT, signal.default_int_handler)
     strict = os.environ.get("CI") == "true"
-    rules = skips.load(Path(__file__).with_name("skips.txt"))
-    config.pluginmanager.register(skips.Plugin(rules, skips.conditions(), strict=strict), "skips")
+    rules = skips.load_rules(Path(__file__).with_name("skips.txt"))
+    config.pluginmanager.register(skips.SkipPolicy(rules, skips.detect_conditions(), strict=strict), "skips")
 
 
 @pytest.hookimpl(trylast=True)
@@ -85,14 +85,14 @@ def environment(tmp_path: Path) -> Callable[[int], Path]:
 @pytest.fixture(scope="session")
 def cluster() -> Iterator[postgresql.Cluster]:
     """Give one PostgreSQL for all; each test, or each room, makes its own databases in it."""
-    reason = postgresql.unavailable()
+    reason = postgresql.get_skip_reason()
     if reason:
         pytest.skip(reason)
-    with postgresql.running() as found:
+    with postgresql.run_cluster() as found:
         yield found
 
 
 @pytest.fixture
 def product(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Product:
     """Give the command line with a state folder of its own."""
-    return make_product(tmp_path / "state", monkeypatch)
+    return create_product(tmp_path / "state", monkeypatch)

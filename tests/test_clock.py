@@ -6,11 +6,11 @@ import random
 import subprocess
 import sys
 
-from configdb_sync.clock import new_call_id
+from configdb_sync.common.clock import generate_request_id
 
 FORKED = """
 import os
-from configdb_sync.clock import new_call_id
+from configdb_sync.common.clock import new_call_id
 if child := os.fork():
     os.waitpid(child, 0)
 print(new_call_id(), flush=True)
@@ -21,7 +21,7 @@ def test_no_seed_brings_an_identity_back() -> None:
     found = set()
     for _ in range(3):
         random.seed(1)
-        found.add(new_call_id())
+        found.add(generate_request_id())
     assert len(found) == 3
 
 

@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from tests.support import packages
-from tests.support.documents import commands, missing
+from tests.support.documents import find_missing_line, parse_commands
 
 ROOT = Path(__file__).resolve().parents[1]
 STORIES = ROOT / "docs/stories.md"
@@ -35,7 +35,7 @@ def clone(tmp_path_factory: pytest.TempPathFactory, wheels: Path) -> Path:
     for path in ROOT.iterdir():
         if path.is_file():
             shutil.copy(path, top / path.name)
-    subprocess.run([top / "script/bootstrap"], env=packages.environ(wheels), check=True, timeout=LIMIT_S)
+    subprocess.run([top / "script/bootstrap"], env=packages.build_environ(wheels), check=True, timeout=LIMIT_S)
     return top
 
 
@@ -45,7 +45,7 @@ def machine(clone: Path, wheels: Path, tmp_path: Path) -> Iterator[dict[str, str
     there = set(clone.iterdir())
     mine = {name: value for name, value in os.environ.items() if not name.startswith(("CONFIGDB_SYNC_", "OS_"))}
     mine |= {f"GIT_{role}_{what}": "ann@example.com" for role in ("AUTHOR", "COMMITTER") for what in ("NAME", "EMAIL")}
-    mine |= packages.environ(wheels, HOME=str(tmp_path), CONFIGDB_SYNC_STATE=str(tmp_path / "state"))
+    mine |= packages.build_environ(wheels, HOME=str(tmp_path), CONFIGDB_SYNC_STATE=str(tmp_path / "state"))
     mine["PATH"] = f"{clone / '.venv/bin'}{os.pathsep}{mine['PATH']}"
     yield mine
     for path in set(clone.iterdir()) - there:
@@ -56,7 +56,7 @@ def machine(clone: Path, wheels: Path, tmp_path: Path) -> Iterator[dict[str, str
 
 @pytest.mark.parametrize("document", [path for path in DOCUMENTS if path != STORIES], ids=lambda path: path.name)
 def test_commands_run_as_printed(document: Path, clone: Path, machine: dict[str, str]) -> None:
-    for command in commands(document.read_text(encoding="utf-8")):
+    for command in parse_commands(document.read_text(encoding="utf-8")):
         place = f"{document.name}, line {command.line}: {command.text}"
         done = subprocess.run(
             ["bash", "-c", command.text],
@@ -68,7 +68,7 @@ def test_commands_run_as_printed(document: Path, clone: Path, machine: dict[str,
             timeout=LIMIT_S,
         )
         assert done.returncode == 0, f"{place}\n{done.stdout}\n{done.stderr}"
-        lacking = missing(command.output, done.stdout)
+        lacking = find_missing_line(command.output, done.stdout)
         assert lacking is None, f"{place}\nnot printed: {lacking}\n{done.stdout}"
 
 

@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from configdb_sync.hiera.documents import Reader
+from configdb_sync.hiera.documents import HieraReader
 from tests.support.fixtures import require_data
 
 ROOT = Path(__file__).resolve().parents[1]
@@ -34,7 +34,7 @@ KEY_PATTERNS = (
 
 
 def load(path: Path) -> dict[str, Any]:
-    return dict(Reader().read(path.read_bytes()).values)
+    return dict(HieraReader().read(path.read_bytes()).values)
 
 
 def load_counterpart(node: str, path: str) -> dict[str, Any]:

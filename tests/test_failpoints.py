@@ -11,9 +11,11 @@ from pathlib import Path
 
 import pytest
 
-from configdb_sync import failpoints
+from configdb_sync.common import failpoints
 
-PROGRAM = "from configdb_sync.failpoints import here\nfor _ in range(3): here('after-upload'); print('on', flush=True)"
+PROGRAM = (
+    "from configdb_sync.common.failpoints import here\nfor _ in range(3): here('after-upload'); print('on', flush=True)"
+)
 
 
 def run(told: str | None) -> subprocess.CompletedProcess[str]:
@@ -52,4 +54,4 @@ def test_a_misspelt_failpoint_is_refused(told: str) -> None:
 
 def test_every_step_is_somewhere_in_the_code() -> None:
     code = "\n".join(path.read_text("utf-8") for path in Path(failpoints.__file__).parent.rglob("*.py"))
-    assert set(re.findall(r'failpoints\.here\("([a-z-]+)"\)', code)) == failpoints._ALL
+    assert set(re.findall(r'failpoints\.here\("([a-z-]+)"\)', code)) == failpoints._ALL_NAMES

@@ -9,17 +9,17 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from configdb_sync.jsonvalues import (
+from configdb_sync.common.jsonvalues import (
     EMPTY_DIGEST,
     MAX_DEPTH,
     ObjectReader,
     combine_digests,
-    document_digest,
     dumps,
+    hash_document,
+    hash_value,
+    is_json_equal,
+    iter_members,
     loads,
-    members,
-    same,
-    value_digest,
 )
 
 leaf = st.one_of(
@@ -39,21 +39,21 @@ values = st.recursive(
 
 @given(values)
 def test_what_is_written_reads_back_the_same(value: Any) -> None:
-    assert same(loads(dumps(value)), value)
+    assert is_json_equal(loads(dumps(value)), value)
 
 
 @given(values, values)
 def test_digests_agree_with_equality(one: Any, other: Any) -> None:
-    assert (value_digest(one) == value_digest(other)) == same(one, other)
+    assert (hash_value(one) == hash_value(other)) == is_json_equal(one, other)
 
 
 @given(st.dictionaries(st.text(max_size=3), values, max_size=4), st.randoms())
 def test_a_documents_digest_is_made_of_its_keys_in_any_order(document: dict[str, Any], random: Any) -> None:
     items = list(document.items())
     random.shuffle(items)
-    assert document_digest(dict(items)) == document_digest(document)
-    assert combine_digests((key, value_digest(value)) for key, value in items) == document_digest(document)
-    assert (document_digest(document) == EMPTY_DIGEST) == (not document)
+    assert hash_document(dict(items)) == hash_document(document)
+    assert combine_digests((key, hash_value(value)) for key, value in items) == hash_document(document)
+    assert (hash_document(document) == EMPTY_DIGEST) == (not document)
 
 
 @pytest.mark.parametrize(
@@ -86,7 +86,7 @@ def test_big_integers_are_exact() -> None:
 
 def members_or_fault(text: str) -> Any:
     try:
-        return {key: value for key, value, _ in members(text)}
+        return {key: value for key, value, _ in iter_members(text)}
     except ValueError:
         return ValueError
 
@@ -103,9 +103,9 @@ def test_members_read_what_loads_reads(
     document: dict[str, Any], indent: int | None, only_ascii: bool, data: Any
 ) -> None:
     text = json.dumps(document, indent=indent, ensure_ascii=only_ascii)
-    found = list(members(text))
-    assert same({key: value for key, value, _ in found}, document)
-    assert all(same(loads(own), value) for _, value, own in found)
+    found = list(iter_members(text))
+    assert is_json_equal({key: value for key, value, _ in found}, document)
+    assert all(is_json_equal(loads(own), value) for _, value, own in found)
     # Broken in one place, they refuse what loads refuses.
     place = data.draw(st.integers(1, len(text)))
     piece = data.draw(st.sampled_from(["", "}", "{", ",", ":", '"', " ", "]", "0", "\\", "NaN", "\x00"]))
@@ -150,10 +150,10 @@ def test_equal_members_of_two_objects_are_the_same_value() -> None:
 
 
 def test_members_give_a_key_each_time_it_is_there() -> None:
-    assert list(members(' {"a" : [1, 2] ,"a":{"b":1.0}}\n')) == [
+    assert list(iter_members(' {"a" : [1, 2] ,"a":{"b":1.0}}\n')) == [
         ("a", [1, 2], "[1, 2]"),
         ("a", {"b": 1.0}, '{"b":1.0}'),
     ]
-    assert list(members("{ }")) == []
+    assert list(iter_members("{ }")) == []
     with pytest.raises(ValueError, match="deep"):
-        list(members('{"a":' + "[" * 100_000))
+        list(iter_members('{"a":' + "[" * 100_000))

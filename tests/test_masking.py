@@ -8,7 +8,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from configdb_sync.masking import Masker, is_secret_name
+from configdb_sync.common.masking import Masker, is_secret_name
 
 MASKER = Masker(b"k" * 32)
 
@@ -45,8 +45,8 @@ def test_nothing_below_a_secret_name_shows(name: str, canary: str, way: list[str
     value: object = {name: {"deep": [canary, {"er": canary}]}}
     for step in way:
         value = {step: value}
-    assert "CANARY" not in json.dumps(MASKER.shown((), value))
-    assert "CANARY" not in str(MASKER.shown(("x", name), canary))
+    assert "CANARY" not in json.dumps(MASKER.mask((), value))
+    assert "CANARY" not in str(MASKER.mask(("x", name), canary))
 
 
 @pytest.mark.parametrize(
@@ -60,20 +60,20 @@ def test_nothing_below_a_secret_name_shows(name: str, canary: str, way: list[str
     ],
 )
 def test_texts_that_look_like_secrets_are_masked_under_any_name(text: str) -> None:
-    assert str(MASKER.shown(("url",), text)).startswith("<masked ")
+    assert str(MASKER.mask(("url",), text)).startswith("<masked ")
 
 
 def test_equal_secrets_look_equal_and_only_with_the_same_key() -> None:
-    one = MASKER.shown(("password",), "same")
-    assert one == MASKER.shown(("other_password",), "same")
-    assert one != MASKER.shown(("password",), "other")
-    assert one != Masker(b"j" * 32).shown(("password",), "same")
+    one = MASKER.mask(("password",), "same")
+    assert one == MASKER.mask(("other_password",), "same")
+    assert one != MASKER.mask(("password",), "other")
+    assert one != Masker(b"j" * 32).mask(("password",), "same")
 
 
 def test_what_tells_nothing_is_shown() -> None:
-    assert MASKER.shown(("password",), None) is None
-    assert MASKER.shown(("token_enabled",), True) is True
-    assert MASKER.shown(("password",), "") == ""
+    assert MASKER.mask(("password",), None) is None
+    assert MASKER.mask(("token_enabled",), True) is True
+    assert MASKER.mask(("password",), "") == ""
 
 
 def test_the_key_has_no_repr() -> None:

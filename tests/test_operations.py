@@ -7,8 +7,8 @@ from dataclasses import MISSING, fields
 from pathlib import Path
 
 from configdb_sync.cli.main import cli
-from configdb_sync.exits import Exit
-from configdb_sync.settings import ENVIRON_PREFIX, READERS, Settings
+from configdb_sync.common.exit_codes import ExitCode
+from configdb_sync.settings.loader import ENVIRON_PREFIX, PARSERS, Settings
 
 ROOT = Path(__file__).resolve().parents[1]
 TEXT = (ROOT / "docs/operations.md").read_text(encoding="utf-8")
@@ -22,7 +22,9 @@ def rows(heading: str) -> list[list[str]]:
 
 
 def test_every_exit_code_is_in_the_table() -> None:
-    assert [(int(code), name) for code, name, *_ in rows("Exit codes")] == [(code.value, code.name) for code in Exit]
+    assert [(int(code), name) for code, name, *_ in rows("Exit codes")] == [
+        (code.value, code.name) for code in ExitCode
+    ]
 
 
 def test_codes_that_nothing_gives_yet_are_marked() -> None:
@@ -33,27 +35,27 @@ def test_codes_that_nothing_gives_yet_are_marked() -> None:
 
 def test_every_setting_is_in_the_table_with_its_names() -> None:
     listed = {name: (flag, variable) for name, flag, variable, *_ in rows("Settings")}
-    assert listed == {name: (f"--{name.replace('_', '-')}", f"{ENVIRON_PREFIX}{name.upper()}") for name in READERS}
+    assert listed == {name: (f"--{name.replace('_', '-')}", f"{ENVIRON_PREFIX}{name.upper()}") for name in PARSERS}
 
 
 def test_defaults_are_as_the_table_says() -> None:
     listed = {name: default for name, _, _, default, *_ in rows("Settings")}
     for field in fields(Settings):
-        if field.name in READERS and field.default not in {None, MISSING, ()} and field.name != "levels":
-            said = READERS[field.name](listed[field.name])
+        if field.name in PARSERS and field.default not in {None, MISSING, ()} and field.name != "levels":
+            said = PARSERS[field.name](listed[field.name])
             assert said == field.default, field.name
-    assert READERS["levels"](listed["levels"]) == Settings().levels
+    assert PARSERS["levels"](listed["levels"]) == Settings().levels
 
 
 def test_every_flag_of_the_table_exists() -> None:
-    known = {option for command in cli.all_commands().values() for each in command.params for option in each.opts}
+    known = {option for command in cli.load_commands().values() for each in command.params for option in each.opts}
     assert {flag for _, flag, *_ in rows("Settings")} <= known
 
 
 def test_every_command_is_in_the_list_of_commands() -> None:
     rows = "\n".join(line.split("|")[1] for line in TEXT.splitlines() if line.startswith("| `configdb-sync "))
-    assert [name for name in cli.all_commands() if f"`configdb-sync {name.split()[0]}" not in rows] == []
+    assert [name for name in cli.load_commands() if f"`configdb-sync {name.split()[0]}" not in rows] == []
 
 
 def test_every_command_is_in_some_document() -> None:
-    assert [name for name in cli.all_commands() if f"configdb-sync {name}" not in DOCUMENTS] == []
+    assert [name for name in cli.load_commands() if f"configdb-sync {name}" not in DOCUMENTS] == []

@@ -16,11 +16,11 @@ import yaml
 from hypothesis import given
 from hypothesis import strategies as st
 
+from configdb_sync.common.masking import is_secret_name
 from configdb_sync.errors import SettingsError
 from configdb_sync.keystone import clouds
-from configdb_sync.masking import is_secret_name
-from configdb_sync.plugin.fuel_settings import layer
-from configdb_sync.settings import LOGIN, READERS, Settings, read_settings
+from configdb_sync.plugin.fuel_settings import build_layer
+from configdb_sync.settings.loader import LOGIN_OPTIONS, PARSERS, Settings, read_settings
 
 CANARY = "CANARY-7f3"
 GOOD = {
@@ -140,7 +140,7 @@ PLACE = "/etc/fuel/cluster/5/astute.yaml (configdb-sync)"
 def by_plugin(name: str, value: Any) -> tuple[Any, str]:
     attributes = {"configdb": "url", "configdb_url": GOOD["configdb"]} if name == "configdb_url" else {}
     fields, more = (attributes | {name: value}, {}) if name in FIELDS else ({}, {name: value})
-    found = read_settings({}, {}, None, [layer(PLACE, fields, more, "10.20.0.2")])
+    found = read_settings({}, {}, None, [build_layer(PLACE, fields, more, "10.20.0.2")])
     return (FIELDS | METADATA)[name](found), PLACE
 
 
@@ -155,11 +155,11 @@ def good_of(name: str) -> str:
 
 
 NAMES: Mapping[Read, tuple[str, ...]] = {
-    by_flag: tuple(READERS),
-    by_variable: tuple(READERS),
-    by_file: tuple(READERS),
-    by_login: tuple(sorted(LOGIN)),
-    by_login_variable: tuple(sorted(LOGIN)),
+    by_flag: tuple(PARSERS),
+    by_variable: tuple(PARSERS),
+    by_file: tuple(PARSERS),
+    by_login: tuple(sorted(LOGIN_OPTIONS)),
+    by_login_variable: tuple(sorted(LOGIN_OPTIONS)),
     by_plugin: (*FIELDS, *METADATA),
     by_cloud: ("auth_url", "username", "password", "project_name", "tenant_name"),
 }
@@ -281,5 +281,5 @@ def test_what_is_empty_is_not_given_and_an_empty_flag_is_an_error(read: Read) ->
 
 def absent(read: Read, name: str) -> Any:
     if read is by_plugin:
-        return (FIELDS | METADATA)[name](read_settings({}, {}, None, [layer(PLACE, {}, {}, "10.20.0.2")]))
+        return (FIELDS | METADATA)[name](read_settings({}, {}, None, [build_layer(PLACE, {}, {}, "10.20.0.2")]))
     return getattr(Settings(), name) if read in (by_variable, by_file) else None

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from configdb_sync.errors import SettingsError
-from configdb_sync.settings import OTHER_VARIABLES, READERS, SettingsLayer, read_settings
+from configdb_sync.settings.loader import NON_SETTING_VARIABLES, PARSERS, SettingsLayer, read_settings
 
 
 @pytest.fixture
@@ -27,7 +27,7 @@ def test_flags_go_before_variables_before_the_file_before_defaults(file: Path) -
     assert found.origins["parallel"] == "CONFIGDB_SYNC_PARALLEL"
     assert found.origins["unsafe_share"] == str(file)
     assert found.origins["configdb"] == "default"
-    assert set(found.origins) == set(READERS)
+    assert set(found.origins) == set(PARSERS)
 
 
 def test_levels_and_lists() -> None:
@@ -154,8 +154,8 @@ def test_every_variable_of_the_project_is_known() -> None:
     texts = [path.read_text(encoding="utf-8", errors="replace") for path in files if path != Path(__file__)]
     used = {name for text in texts for name in re.findall(r"(?<!_)CONFIGDB_SYNC_[A-Z0-9_]*[A-Z0-9]", text)}
     assert len(used) > 30
-    read_settings({}, dict.fromkeys(used & {f"CONFIGDB_SYNC_{name}" for name in OTHER_VARIABLES}, "x"))
-    assert used <= {f"CONFIGDB_SYNC_{name}" for name in {*OTHER_VARIABLES, *map(str.upper, READERS)}}
+    read_settings({}, dict.fromkeys(used & {f"CONFIGDB_SYNC_{name}" for name in NON_SETTING_VARIABLES}, "x"))
+    assert used <= {f"CONFIGDB_SYNC_{name}" for name in {*NON_SETTING_VARIABLES, *map(str.upper, PARSERS)}}
 
 
 def test_an_unknown_setting_is_named_with_what_is_meant(file: Path) -> None:
@@ -179,12 +179,12 @@ def test_a_file_of_authorities_must_be_there_and_be_one(tmp_path: Path, name: st
     path = tmp_path / "ca.pem"
     found = read_settings({name: str(path)}, {})
     with pytest.raises(SettingsError, match=rf"--{name.replace('_', '-')}: {name} names {path}, which is no file"):
-        found.authorities(name)
+        found.get_ca_file(name)
     path.write_text("CANARY")
     with pytest.raises(SettingsError, match=rf"{name} names {path}, which can't be used.*PEM") as caught:
-        found.authorities(name)
+        found.get_ca_file(name)
     assert "CANARY" not in str(caught.value)
-    assert read_settings({}, {}).authorities(name) is None
+    assert read_settings({}, {}).get_ca_file(name) is None
 
 
 @pytest.mark.parametrize("name", ["OS_CACERT", "OS_CLIENT_CONFIG_FILE"])
@@ -196,4 +196,4 @@ def test_a_file_that_the_login_names_must_be_there(tmp_path: Path, file: Path, n
         (read_settings({}, {}, None, [SettingsLayer("ui", {}, {name: f"{tmp_path}/none"})]), "ui"),
     ):
         with pytest.raises(SettingsError, match=rf"{place}: {name} names {tmp_path}/none, which is no file"):
-            found.checked_login()
+            found.validate_login()

@@ -9,51 +9,51 @@ from pathlib import Path
 
 import pytest
 
-from configdb_sync.closed_files import read_closed
+from configdb_sync.common.private_files import read_private_file
 from configdb_sync.errors import SettingsError, StateError
 from configdb_sync.keystone import clouds
-from configdb_sync.state import SYSTEM_FOLDER, locate, open_state
-from configdb_sync.tenants.service import write_usage
+from configdb_sync.settings.state_directory import SYSTEM_STATE_PATH, locate_state, open_state
+from configdb_sync.tenant_service.service import open_usage_log
 
 
 def test_where_it_is() -> None:
-    assert locate("/x", {"CONFIGDB_SYNC_STATE": "/y"}, root=True) == Path("/x")
-    assert locate(None, {"CONFIGDB_SYNC_STATE": "/y"}, root=True) == Path("/y")
-    assert locate(None, {}, root=True) == SYSTEM_FOLDER
-    assert locate(None, {"XDG_STATE_HOME": "/s", "HOME": "/h"}, root=False) == Path("/s/configdb-sync")
-    assert locate(None, {"HOME": "/h"}, root=False) == Path("/h/.local/state/configdb-sync")
+    assert locate_state("/x", {"CONFIGDB_SYNC_STATE": "/y"}, is_root=True) == Path("/x")
+    assert locate_state(None, {"CONFIGDB_SYNC_STATE": "/y"}, is_root=True) == Path("/y")
+    assert locate_state(None, {}, is_root=True) == SYSTEM_STATE_PATH
+    assert locate_state(None, {"XDG_STATE_HOME": "/s", "HOME": "/h"}, is_root=False) == Path("/s/configdb-sync")
+    assert locate_state(None, {"HOME": "/h"}, is_root=False) == Path("/h/.local/state/configdb-sync")
     with pytest.raises(StateError, match="--state"):
-        locate(None, {}, root=False)
+        locate_state(None, {}, is_root=False)
 
 
 def test_it_is_for_its_owner_alone(tmp_path: Path) -> None:
     state = open_state(tmp_path / "a" / "state")
-    assert stat.S_IMODE(state.folder.stat().st_mode) == 0o700
-    state.folder.chmod(0o750)
+    assert stat.S_IMODE(state.path.stat().st_mode) == 0o700
+    state.path.chmod(0o750)
     with pytest.raises(StateError, match="chmod 0700"):
-        open_state(state.folder)
+        open_state(state.path)
 
 
 def test_secrets_are_made_once_even_by_many_at_a_time(tmp_path: Path) -> None:
     state = open_state(tmp_path / "state")
     with ThreadPoolExecutor(8) as pool:
-        tokens = {future.result() for future in [pool.submit(state.token) for _ in range(16)]}
+        tokens = {future.result() for future in [pool.submit(state.read_token) for _ in range(16)]}
     assert len(tokens) == 1
     assert stat.S_IMODE(state.token_file.stat().st_mode) == 0o600
-    assert [path.name for path in state.folder.iterdir()] == [state.token_file.name]
-    assert state.mask_key() == state.mask_key() != state.token().encode()
+    assert [path.name for path in state.path.iterdir()] == [state.token_file.name]
+    assert state.read_mask_key() == state.read_mask_key() != state.read_token().encode()
 
 
 def test_an_open_or_empty_secret_is_refused(tmp_path: Path) -> None:
     state = open_state(tmp_path / "state")
-    state.token()
+    state.read_token()
     state.token_file.chmod(0o640)
     with pytest.raises(StateError, match="chmod 0600"):
-        state.token()
+        state.read_token()
     state.token_file.chmod(0o600)
     state.token_file.write_text("")
     with pytest.raises(StateError, match="remove it"):
-        state.token()
+        state.read_token()
 
 
 def test_a_file_in_its_place_is_an_error_that_names_it(tmp_path: Path) -> None:
@@ -73,7 +73,7 @@ def test_a_link_of_another_user_leads_nowhere(tmp_path: Path) -> None:
     (tmp_path / "way").symlink_to(".")
     (tmp_path / "link").symlink_to("real")
     for path in (tmp_path / "link", tmp_path / "way/real", tmp_path / "way/new/state"):
-        assert open_state(path).folder == path
+        assert open_state(path).path == path
     for link in ("way", "link"):
         os.lchown(tmp_path / link, OTHER, 0)
     for path in (tmp_path / "link", tmp_path / "way/real", tmp_path / "way/newer/state"):
@@ -125,13 +125,13 @@ def test_a_file_of_secrets_is_this_users_or_roots(tmp_path: Path) -> None:
     path.touch(mode=0o600)
     link.symlink_to(path)
     for given in (path, link):
-        assert read_closed(given, "the file", way_out="another") == b""
+        assert read_private_file(given, "the file", hint="another") == b""
     os.lchown(link, OTHER, 0)
     with pytest.raises(SettingsError, match="another user"):
-        read_closed(link, "the file", way_out="another")
+        read_private_file(link, "the file", hint="another")
     os.chown(path, OTHER, 0)
     with pytest.raises(SettingsError, match="belongs to"):
-        read_closed(path, "the file", way_out="another")
+        read_private_file(path, "the file", hint="another")
 
 
 @needs_root
@@ -140,7 +140,7 @@ def test_other_files_that_root_goes_by(tmp_path: Path, monkeypatch: pytest.Monke
     (tmp_path / "link").symlink_to("elsewhere.log")
     os.lchown(tmp_path / "link", OTHER, 0)
     with pytest.raises(SettingsError, match=f"link of user {OTHER}"):
-        write_usage(tmp_path / "link")
+        open_usage_log(tmp_path / "link")
     assert not (tmp_path / "elsewhere.log").exists()
     (tmp_path / "clouds.yaml").write_text("clouds: {here: {auth: {auth_url: http://127.0.0.1:9}}}")
     monkeypatch.chdir(tmp_path)

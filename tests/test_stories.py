@@ -16,9 +16,9 @@ from pathlib import Path
 
 import pytest
 
-from configdb_sync.clock import SystemClock
+from configdb_sync.common.clock import SystemClock
 from tests.support import processes
-from tests.support.documents import commands, missing
+from tests.support.documents import find_missing_line, parse_commands
 from tests.support.product import Product, Result
 
 ROOT = Path(__file__).resolve().parents[1]
@@ -28,7 +28,7 @@ STORIES = ROOT / "docs/stories.md"
 def test_stories_run_as_printed(product: Product, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     shutil.copytree(ROOT / "examples", tmp_path / "examples", symlinks=True)
     monkeypatch.chdir(tmp_path)
-    for command in commands(STORIES.read_text(encoding="utf-8")):
+    for command in parse_commands(STORIES.read_text(encoding="utf-8")):
         with monkeypatch.context() as patch:
             if command.hours:
                 ahead = datetime.now(UTC) + timedelta(hours=command.hours)
@@ -36,7 +36,7 @@ def test_stories_run_as_printed(product: Product, tmp_path: Path, monkeypatch: p
             done = _run(command.text, product)
         place = f"{STORIES.name}, line {command.line}: {command.text}"
         assert done.code == 0, f"{place}\n{done.out}\n{done.err}"
-        lacking = missing(command.output, done.out)
+        lacking = find_missing_line(command.output, done.out)
         assert lacking is None, f"{place}\nnot printed: {lacking}\n{done.out}"
 
 
@@ -46,10 +46,10 @@ def _run(command: str, product: Product) -> Result:
     path = f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"
     done = subprocess.run(
         ["bash", "-c", command],
-        env=processes.environ(product.state, PATH=path),
+        env=processes.build_environ(product.state, PATH=path),
         capture_output=True,
         text=True,
         check=False,
-        timeout=processes.LIMIT_S,
+        timeout=processes.TIMEOUT_SECONDS,
     )
     return Result(done.returncode, done.stdout, done.stderr)

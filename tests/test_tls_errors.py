@@ -6,7 +6,7 @@ import ssl
 
 import pytest
 
-from configdb_sync import tls_errors
+from configdb_sync.common import tls_errors
 
 
 @pytest.mark.parametrize(

@@ -4,21 +4,21 @@ from configdb_sync.api.environment import Environment
 from configdb_sync.api.nodes import NodeDetails, Replacement
 from configdb_sync.api.overrides import REMOVE
 from configdb_sync.api.workspace import Workspace
+from configdb_sync.common.exit_codes import ExitCode
+from configdb_sync.common.jsonvalues import ABSENT
 from configdb_sync.configdb.edits import NoSuchKeyError, NotOverriddenError
 from configdb_sync.errors import (
     BusyError,
     ConfigDBError,
+    ConfigDBSyncError,
     PlanChangedError,
-    ProductError,
     SettingsError,
     UnknownNameError,
     UnsafeError,
 )
-from configdb_sync.exits import Exit
 from configdb_sync.history.entries import ChangeDetails, ChangeEntry, Log, RunDetails
 from configdb_sync.history.undo import NoSuchEntryError, UndoConflictError
 from configdb_sync.inventory.nodes import AmbiguousNodeError, Node, UnknownNodeError
-from configdb_sync.jsonvalues import ABSENT
 from configdb_sync.overrides.edits import NoSuchRuleError
 from configdb_sync.overrides.file import InvalidFileError
 from configdb_sync.overrides.file_edit import TakeoverError
@@ -59,9 +59,10 @@ __all__ = [
     "ChangeResult",
     "Comparison",
     "ConfigDBError",
+    "ConfigDBSyncError",
     "DamagedRulesError",
     "Environment",
-    "Exit",
+    "ExitCode",
     "ExportResult",
     "InvalidFileError",
     "InvalidRuleError",
@@ -79,7 +80,6 @@ __all__ = [
     "OverrideWarning",
     "Plan",
     "PlanChangedError",
-    "ProductError",
     "RawOverride",
     "RawResult",
     "Replacement",

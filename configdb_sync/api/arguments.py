@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple, TypeAlias
 
+from configdb_sync.common.names import MAX_NAME_LENGTH, LevelPath
 from configdb_sync.configdb.changes import parse_levels
 from configdb_sync.errors import SettingsError
 from configdb_sync.inventory.nodes import Inventory
-from configdb_sync.names import NAME_LIMIT, LevelPath
 from configdb_sync.overrides.rules import ALL_NODES, Scope
 
 Key: TypeAlias = str | Sequence[str]
@@ -30,11 +30,11 @@ def parse_names(names: Names | None, kind: str) -> tuple[str, ...]:
         return ()
     distinct = tuple(dict.fromkeys(map(str, [names] if isinstance(names, (str, int)) else names)))
     if not distinct:
-        raise SettingsError(f"the list of {kind}s is empty", way_out=f"name at least one {kind}")
+        raise SettingsError(f"the list of {kind}s is empty", hint=f"name at least one {kind}")
     for name in distinct:
         if not name.strip() or not name.isprintable():
             raise SettingsError(
-                f"{name[:NAME_LIMIT]!a} is not the name of a {kind}", way_out="see `configdb-sync node list`"
+                f"{name[:MAX_NAME_LENGTH]!a} is not the name of a {kind}", hint="see `configdb-sync node list`"
             )
     return distinct
 
@@ -59,7 +59,7 @@ def parse_selection(node: Names | None, role: Names | None) -> Selection:
 def resolve_scopes(inventory: Inventory, node: Names | None, role: Names | None, *, all_nodes: bool) -> list[Scope]:
     """Return the distinct scopes. Raises ``SettingsError`` unless exactly one kind is given."""
     if [node is not None, role is not None, bool(all_nodes)].count(True) != 1:
-        raise SettingsError("an override needs exactly one kind of scope", way_out="give --node, --role or --all")
+        raise SettingsError("an override needs exactly one kind of scope", hint="give --node, --role or --all")
     scopes = [Scope("node", inventory.resolve_id(name)) for name in parse_names(node, "node")]
     scopes += [Scope("role", name) for name in parse_names(role, "role")]
     return [ALL_NODES] if all_nodes else list(dict.fromkeys(scopes))

@@ -9,14 +9,14 @@ from dataclasses import dataclass, field, replace
 from configdb_sync.api.arguments import Key, Level, Names, parse_level, parse_names
 from configdb_sync.api.override_manager import open_manager
 from configdb_sync.api.session import Session
+from configdb_sync.common.jsonvalues import ABSENT, Document, Json
+from configdb_sync.common.names import RECORDS_DATA_SOURCE, LevelPath
 from configdb_sync.configdb import changes, edits
 from configdb_sync.configdb.model import OVERRIDES, VALUES, Definition
 from configdb_sync.errors import SettingsError
 from configdb_sync.hiera.keys import format_key
 from configdb_sync.inventory.keys import parse_key
 from configdb_sync.inventory.nodes import UnknownNodeError
-from configdb_sync.jsonvalues import ABSENT, Document, Json
-from configdb_sync.names import RECORDS, LevelPath
 from configdb_sync.overrides import raw_edits
 from configdb_sync.overrides.raw_documents import RawDocuments, RawResult
 from configdb_sync.overrides.rules import DamagedRulesError, mask_records
@@ -49,13 +49,13 @@ class Config:
             document = (
                 changes.read(client, address, kind)
                 if kind
-                else client.effective(address.env, address.levels, address.definition)
+                else client.get_effective(address.env, address.levels, address.definition)
             )
             try:
                 return edits.get(_mask_if_records(documents, data_source, document), path)
             except edits.NoSuchKeyError as error:
                 documents.resolve_levels(parse_level(level))  # A mistyped node is the better explanation.
-                raise changes.located(error, address) from None
+                raise changes.add_location(error, address) from None
 
     def get_with_levels(
         self, data_source: str, key: Key | None = None, *, level: Level = None
@@ -79,8 +79,10 @@ class Config:
         """
         path = parse_key(key)
         _check_kind(kind)
-        if data_source == RECORDS:
-            raise SettingsError(f"{RECORDS} cannot be searched", way_out="name a level with --level; / is the root")
+        if data_source == RECORDS_DATA_SOURCE:
+            raise SettingsError(
+                f"{RECORDS_DATA_SOURCE} cannot be searched", hint="name a level with --level; / is the root"
+            )
         with self._open() as documents:
             storage, inventory = documents.manager.storage, documents.manager.inventory
             sources = storage.data_sources if data_source is None else [data_source]
@@ -99,16 +101,16 @@ class Config:
                     levels,
                     path,
                     kinds=kinds,
-                    parallel=self.session.readers,
+                    parallel=self.session.reader_threads,
                 )
             )
         if not matches:
             location = f"{data_source or 'any data source'} at {'any' if level is None else 'that'} level"
             raise edits.NoSuchKeyError(
                 f"there is no key {format_key(path)} in {location}",
-                way_out=f"`configdb-sync find {format_key(path)} --env {self.environment_id}` shows similar keys",
+                hint=f"`configdb-sync find {format_key(path)} --env {self.environment_id}` shows similar keys",
             )
-        return [replace(match, value=masker.shown(path, match.value)) for match in matches]
+        return [replace(match, value=masker.mask(path, match.value)) for match in matches]
 
     def resolve_level(self, level: Level) -> LevelPath:
         """Return the complete path of a level, which need not exist yet."""
@@ -231,7 +233,7 @@ class Config:
 def _require_data_source(data_source: str | None) -> str:
     """Return the data source of an operation that cannot infer it. Raises ``SettingsError`` for None."""
     if data_source is None:
-        raise SettingsError("the data source is not named", way_out="name it with --data-source")
+        raise SettingsError("the data source is not named", hint="name it with --data-source")
     return data_source
 
 
@@ -240,21 +242,21 @@ def _suggest_new_node() -> Iterator[None]:
     try:
         yield
     except UnknownNodeError as error:
-        raise replace(error, way_out=f"{error.way_out}; for a future node, give its ID and --new-node") from None
+        raise replace(error, hint=f"{error.hint}; for a future node, give its ID and --new-node") from None
 
 
 def _check_kind(kind: str | None) -> None:
     if kind not in {None, *KINDS}:
-        raise SettingsError(f"{kind!r} is not a kind of document", way_out=f"use {' or '.join(KINDS)}")
+        raise SettingsError(f"{kind!r} is not a kind of document", hint=f"use {' or '.join(KINDS)}")
 
 
 def _check_selection(kind: str, *, has_key: bool, all_keys: bool) -> None:
     if has_key == all_keys:
-        raise SettingsError("give either --key or --all-keys", way_out=f"--all-keys selects all {kind} of this level")
+        raise SettingsError("give either --key or --all-keys", hint=f"--all-keys selects all {kind} of this level")
 
 
 def _mask_if_records(documents: RawDocuments, data_source: str, document: Document) -> Json:
-    if data_source != RECORDS:
+    if data_source != RECORDS_DATA_SOURCE:
         return document
     masker = documents.manager.masker
     with suppress(DamagedRulesError):  # Damaged rules must stay readable, so that they can be repaired.
@@ -270,7 +272,7 @@ def _resolve_targets(
     if not names and not roles:
         return [documents.resolve_levels(parse_level(level), allow_new=new_node)]
     if level is not None:
-        raise SettingsError("--level excludes --node and --role", way_out="name the nodes with --node or --role")
+        raise SettingsError("--level excludes --node and --role", hint="name the nodes with --node or --role")
     paths = [documents.resolve_levels(((inventory.addresses.node_level, name),), allow_new=new_node) for name in names]
     paths += [member.levels for name in roles for member in inventory.find_by_role(name)]
     return list(dict.fromkeys(paths))
@@ -289,14 +291,14 @@ def _assign(
     dry_run: bool,
 ) -> RawResult:
     if not pairs:
-        raise SettingsError("no key was given", way_out="give at least one key and its value")
+        raise SettingsError("no key was given", hint="give at least one key and its value")
     assignments = []
     for key, value in pairs:
         if isinstance(value, Secret) or value is ABSENT:
-            raise SettingsError("a raw document holds only JSON values", way_out="use Secret and REMOVE in rules")
+            raise SettingsError("a raw document holds only JSON values", hint="use Secret and REMOVE in rules")
         if key is None:
             if len(pairs) > 1:
-                raise SettingsError("both a whole data source and keys are given", way_out="keep one of them")
+                raise SettingsError("both a whole data source and keys are given", hint="keep one of them")
             source = _require_data_source(data_source)
             check_value((source,), value)
             return raw_edits.replace_documents(documents, levels, source, kind, value, reason=reason, dry_run=dry_run)

@@ -8,10 +8,10 @@ from itertools import chain
 from pathlib import Path
 
 from configdb_sync.api.session import Session
+from configdb_sync.common.names import RECORDS_DATA_SOURCE
 from configdb_sync.configdb import dump
-from configdb_sync.configdb.dump import LoadResult, StoredDocuments
+from configdb_sync.configdb.dump import DumpEntry, LoadResult
 from configdb_sync.inventory.nodes import Inventory
-from configdb_sync.names import RECORDS
 from configdb_sync.overrides.storage import OverrideStorage
 
 
@@ -22,12 +22,12 @@ def load_dump(
 
     Raises the errors of ``dump.read`` and ``EnvironmentImport.load``.
     """
-    documents: Iterable[StoredDocuments]
+    documents: Iterable[DumpEntry]
     outline, documents = dump.read(folder, session.keyring)
     if environment_id is not None:
-        outline = dump.renumbered(outline, environment_id)
-    with session.client(comment=comment) as client:
-        if overwrite and client.environment(outline.env) is not None:
+        outline = dump.renumber(outline, environment_id)
+    with session.open_client(comment=comment) as client:
+        if overwrite and client.get_environment(outline.env) is not None:
             documents = chain(
                 _strip_rendered_blocks(
                     OverrideStorage.open(client, outline.env), session.load_inventory(client, outline.env), documents
@@ -38,29 +38,29 @@ def load_dump(
 
 
 def _strip_rendered_blocks(
-    storage: OverrideStorage, inventory: Inventory, documents: Iterable[StoredDocuments]
-) -> Iterator[StoredDocuments]:
+    storage: OverrideStorage, inventory: Inventory, documents: Iterable[DumpEntry]
+) -> Iterator[DumpEntry]:
     """Yield the documents that a dump lacks, without the rendered blocks whose ledger or rules the dump discards.
 
     Without its ledger a block would become a permanent raw override. Without any rules it would stop every sync.
     """
     # A document belongs to its innermost level.
     has_overrides = {(stored.levels[-1:], stored.data_source): bool(stored.overrides) for stored in documents}
-    discards_rules = has_overrides.get(((), RECORDS)) is False
+    discards_rules = has_overrides.get(((), RECORDS_DATA_SOURCE)) is False
     client, environment_id = storage.client, storage.environment_id
     for levels in (*(node.levels for node in inventory.nodes), *inventory.vacant_levels):
-        if not discards_rules and (levels[-1:], RECORDS) not in has_overrides:
+        if not discards_rules and (levels[-1:], RECORDS_DATA_SOURCE) not in has_overrides:
             continue
         ledger = storage.read_ledger(levels)
         sources = sorted({block.data_source for block in ledger.blocks} & storage.definitions.keys())
         # The ledger comes last, so that it still names the blocks if the load is interrupted.
-        for source in (*sources, RECORDS) if sources else ():
+        for source in (*sources, RECORDS_DATA_SOURCE) if sources else ():
             if (levels[-1:], source) in has_overrides:
                 continue
             definition = storage.definitions[source]
-            if source == RECORDS:
+            if source == RECORDS_DATA_SOURCE:
                 overrides = replace(ledger, rendered=frozenset(), pending=frozenset()).to_document()
             else:
-                blocks = client.overrides(environment_id, levels, definition)
+                blocks = client.get_overrides(environment_id, levels, definition)
                 overrides = {key: block for key, block in blocks.items() if not ledger.owns(source, key, block)}
-            yield StoredDocuments(levels, source, client.values(environment_id, levels, definition), overrides)
+            yield DumpEntry(levels, source, client.get_values(environment_id, levels, definition), overrides)

@@ -18,8 +18,8 @@ from configdb_sync.api.nodes import EnvironmentNodes
 from configdb_sync.api.overrides import Overrides
 from configdb_sync.api.queries import Queries
 from configdb_sync.api.session import Session
-from configdb_sync.clock import new_run_id
-from configdb_sync.hiera.arrangement import Asker
+from configdb_sync.common.clock import generate_run_id
+from configdb_sync.hiera.layers import PuppetCaller
 from configdb_sync.inventory.keys import parse_key
 from configdb_sync.queries.results import Comparison, LookupResult, SearchResult
 from configdb_sync.queries.search import parse_pattern
@@ -53,7 +53,7 @@ class Environment:
         return Overrides(self.id, self.session)
 
     def check_source(self) -> None:
-        """Raise ``ProductError`` unless a sync could reach the nodes' files. Nothing is changed."""
+        """Raise ``ConfigDBSyncError`` unless a sync could reach the nodes' files. Nothing is changed."""
         from configdb_sync.api import runs
 
         runs.check_source(self.session, self.source, runs.build_options(self.session.settings, self.id))
@@ -81,7 +81,7 @@ class Environment:
         ``node`` and ``role`` select nodes; the default is all. ``accept`` resolves ambiguous changes in favour of one
         side. ``listener`` is notified as each node finishes.
 
-        Raises ``SettingsError`` for invalid arguments or a missing source, and another ``ProductError`` if ConfigDB,
+        Raises ``SettingsError`` for invalid arguments or a missing source, and another ``ConfigDBSyncError`` if ConfigDB,
         Nailgun or the message bus fails. Problems with single nodes are part of the plan.
         """
         from configdb_sync.api import runs
@@ -121,7 +121,7 @@ class Environment:
         """
         from configdb_sync.api import runs
 
-        session = replace(self.session, run=run_id or new_run_id())
+        session = replace(self.session, run_id=run_id or generate_run_id())
         options = runs.build_options(session.settings, self.id, accept=accept)
         options = replace(options, plan_digest=digest, allowed_unsafe=force, stage=stage)
         selection = parse_selection(node, role)
@@ -166,7 +166,7 @@ class Environment:
             explain=explain,
             files=None if files is None else Path(files),
             hiera_yaml=None if hiera_yaml is None else Path(hiera_yaml),
-            asker=Asker(calling_class, calling_module),
+            asker=PuppetCaller(calling_class, calling_module),
         )
 
     def find(

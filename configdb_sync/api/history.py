@@ -11,8 +11,9 @@ from datetime import timedelta
 from configdb_sync.api.arguments import Level, parse_level
 from configdb_sync.api.override_manager import open_manager
 from configdb_sync.api.session import Session
+from configdb_sync.common.names import MAX_NAME_LENGTH
 from configdb_sync.configdb.model import OVERRIDES, VALUES, DocumentAddress, DocumentVersion
-from configdb_sync.errors import ProductError, SettingsError
+from configdb_sync.errors import ConfigDBSyncError, SettingsError
 from configdb_sync.history.entries import (
     ChangeDetails,
     ChangeEntry,
@@ -25,12 +26,11 @@ from configdb_sync.history.entries import (
 from configdb_sync.history.undo import NoSuchEntryError, find_change, undo_change
 from configdb_sync.history.versions import DocumentVersions, VersionDiff
 from configdb_sync.http.session import RetryPolicy
-from configdb_sync.names import NAME_LIMIT
 from configdb_sync.overrides.expiry import parse_duration
 from configdb_sync.overrides.raw_documents import RawDocuments, RawResult, check_not_records
 from configdb_sync.overrides.storage import OverrideStorage
-from configdb_sync.store.runs import PastRuns
-from configdb_sync.sync.history import histories
+from configdb_sync.store.runs import RunStore
+from configdb_sync.sync.version_history import get_history_provider
 
 LAST = "last"
 _DEFAULT_LIMIT = 20
@@ -54,29 +54,31 @@ class History:
     def list(self, *, limit: int | None = None, since: str | timedelta | None = None) -> Log:
         """Return the newest entries: 20 by default, or all within ``since``. Runs do not need ConfigDB."""
         if limit is not None and limit < 1:
-            raise SettingsError(f"the limit {limit} is not positive", way_out="give 1 or more")
+            raise SettingsError(f"the limit {limit} is not positive", hint="give 1 or more")
         span = parse_duration(since, "--since") if isinstance(since, str) else since
         start = None if span is None else self.session.clock.now() - span
         limit = limit or (_DEFAULT_LIMIT if start is None else _NO_LIMIT)
         selected_id = self.session.settings.env if self.environment_id is None else self.environment_id
         with self._open_runs() as past_runs:
-            runs = past_runs.newest(selected_id, limit, since=start)
+            runs = past_runs.list_recent(selected_id, limit, since=start)
             # An environment's plugin settings may name another ConfigDB, so those with runs count too.
             environment_ids = (
-                set(filter(past_runs.last_done, past_runs.environments())) if selected_id is None else {selected_id}
+                set(filter(past_runs.get_last_sync_times, past_runs.list_environments()))
+                if selected_id is None
+                else {selected_id}
             )
         logs, errors = [], []
         try:
             if selected_id is None:
-                with self.session.client(policy=_NO_RETRIES) as client:
-                    environment_ids.update(stored.id for stored in client.environments() if stored.id > 0)
-        except ProductError as error:
+                with self.session.open_client(policy=_NO_RETRIES) as client:
+                    environment_ids.update(stored.id for stored in client.list_environments() if stored.id > 0)
+        except ConfigDBSyncError as error:
             errors.append(error)
             environment_ids = set(filter(self._has_other_configdb, environment_ids))
         for environment_id in sorted(environment_ids):
             try:
                 logs.append(self._read_changes(environment_id))
-            except ProductError as error:
+            except ConfigDBSyncError as error:
                 errors.append(error)
         entries = [entry for entry in merge_entries(runs, *logs) if start is None or get_time(entry) >= start]
         return Log(entries[:limit], errors)
@@ -92,7 +94,7 @@ class History:
             raise (
                 log.errors[0]
                 if log.errors
-                else NoSuchEntryError("the history is empty", way_out="check --env and --state")
+                else NoSuchEntryError("the history is empty", hint="check --env and --state")
             )
         entry = log.entries[0]
         if isinstance(entry, ChangeEntry):
@@ -110,7 +112,7 @@ class History:
         environment_id = self.get_default_id()
         session = self.session.for_environment(environment_id)
         with open_manager(session, environment_id, lock=not dry_run) as manager:
-            versions = histories(manager.storage.client, session.versions)
+            versions = get_history_provider(manager.storage.client, session.versions)
             return undo_change(RawDocuments(manager), versions, revision, reason=reason, dry_run=dry_run)
 
     def document(self, data_source: str, *, level: Level = None, values: bool = False) -> DocumentHistory:
@@ -121,16 +123,16 @@ class History:
         return DocumentHistory(environment_id, session, data_source, level, VALUES if values else OVERRIDES)
 
     @contextmanager
-    def _open_runs(self) -> Iterator[PastRuns]:
-        with closing(self.session.records()) as database:
-            yield PastRuns(database, self.session.clock)
+    def _open_runs(self) -> Iterator[RunStore]:
+        with closing(self.session.open_database()) as database:
+            yield RunStore(database, self.session.clock)
 
     def _has_other_configdb(self, environment_id: int) -> bool:
         return self.session.for_environment(environment_id).settings.configdb != self.session.settings.configdb
 
     def _read_changes(self, environment_id: int) -> Sequence[ChangeEntry]:
         session = self.session.for_environment(environment_id)
-        with session.client(policy=_NO_RETRIES) as client:
+        with session.open_client(policy=_NO_RETRIES) as client:
             rule_set = OverrideStorage.open(client, environment_id).read_rules()
         if rule_set.revision == 0:
             # Only the nodes' ledgers tell an empty history from a lost one.
@@ -145,9 +147,9 @@ class History:
             if self.environment_id not in {None, run.environment}:
                 raise NoSuchEntryError(
                     f"run {run.identity} is of environment {run.environment}, not {self.environment_id}",
-                    way_out="omit --env",
+                    hint="omit --env",
                 )
-            return RunDetails(run, past_runs.nodes_of(run.identity), past_runs.report_of(run.identity))
+            return RunDetails(run, past_runs.list_nodes(run.identity), past_runs.get_report(run.identity))
 
     def _show_change(self, environment_id: int, revision: int) -> ChangeDetails:
         session = self.session.for_environment(environment_id)
@@ -155,7 +157,7 @@ class History:
             rule_set = manager.read_rules()
             change, masker = find_change(rule_set, revision), rule_set.extend_masker(manager.masker)
             return read_details(
-                RawDocuments(manager), histories(manager.storage.client, session.versions), change, masker
+                RawDocuments(manager), get_history_provider(manager.storage.client, session.versions), change, masker
             )
 
 
@@ -202,7 +204,7 @@ class DocumentHistory:
                 documents.resolve_levels(parse_level(self.level), allow_new=True), self.data_source
             )
             yield DocumentVersions(
-                documents, histories(manager.storage.client, self.session.versions), address, self.kind
+                documents, get_history_provider(manager.storage.client, self.session.versions), address, self.kind
             )
 
 
@@ -210,5 +212,5 @@ def _parse_number(entry_id: str | int, noun: str, hint: str = "give its number, 
     if entry_id == LAST:
         return None
     if not _NUMBER.fullmatch(str(entry_id)):
-        raise SettingsError(f"{str(entry_id)[:NAME_LIMIT]!r} is not the number of a {noun}", way_out=hint)
+        raise SettingsError(f"{str(entry_id)[:MAX_NAME_LENGTH]!r} is not the number of a {noun}", hint=hint)
     return int(entry_id)

@@ -13,7 +13,7 @@ from configdb_sync.api.workspace import Workspace
 from configdb_sync.errors import EnvironmentMismatchError, SettingsError, UnknownNameError
 from configdb_sync.inventory.discovery import select_in_source
 from configdb_sync.inventory.nodes import Node, UnknownNodeError, is_node_id, select_nodes
-from configdb_sync.nailgun.model import MASTER
+from configdb_sync.nailgun.model import MASTER_UID
 from configdb_sync.sync.run_options import RunOptions
 
 
@@ -40,8 +40,8 @@ def select_bus_identities(
     """Like ``select_node_ids`` for the message bus, where IDs and ``master`` need no environment."""
     names, roles = parse_selection(node, role)
     if environment_id is not None and not names and not roles:
-        raise SettingsError("--env has no effect without --node or --role", way_out="add one of them, or omit --env")
-    identities = tuple(name for name in names if name == MASTER or is_node_id(name))
+        raise SettingsError("--env has no effect without --node or --role", hint="add one of them, or omit --env")
+    identities = tuple(name for name in names if name == MASTER_UID or is_node_id(name))
     rest = Selection(tuple(name for name in names if name not in identities), roles)
     if not rest.is_all:
         env = Workspace.from_session(session).environment(environment_id)
@@ -51,10 +51,10 @@ def select_bus_identities(
 
 def list_nailgun_nodes(session: Session, environment_id: int) -> list[Node] | None:
     """Return Nailgun's nodes of an environment; None if Nailgun is not configured or has no such environment."""
-    nailgun = session.nailgun()
+    nailgun = session.connect_nailgun()
     if nailgun is not None:
         with nailgun, suppress(EnvironmentMismatchError):
-            return [Node(node.identity, (), node.fqdn, node.name, node.roles) for node in nailgun.nodes(environment_id)]
+            return [Node(node.uid, (), node.fqdn, node.name, node.roles) for node in nailgun.list_nodes(environment_id)]
     return None
 
 
@@ -65,13 +65,13 @@ def _resolve(
     if source == NAILGUN:
         # Nodes that are about to be deleted still have roles, but no deployment data.
         with open_source(session, source, RunOptions(environment_id)) as node_source:
-            available_ids = set(node_source.nodes.identities())
+            available_ids = set(node_source.nodes.list_ids())
         listed = [node for node in listed if node.id in available_ids]
     # Nailgun knows neither level values nor roles such as primary-controller.
     with suppress(UnknownNodeError):
         return [node.id for node in select_nodes(listed, *selection)]
     stored: Sequence[Node] = ()
-    with session.client() as client, suppress(UnknownNameError):
+    with session.open_client() as client, suppress(UnknownNameError):
         stored = session.load_inventory(client, environment_id).nodes
     if prefer_stored:
         with suppress(UnknownNodeError):

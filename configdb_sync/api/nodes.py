@@ -14,9 +14,9 @@ from typing import TYPE_CHECKING
 from configdb_sync.api.arguments import Names, parse_names, parse_selection
 from configdb_sync.api.override_manager import open_manager
 from configdb_sync.api.session import Session
+from configdb_sync.common.names import format_names
 from configdb_sync.errors import SettingsError
 from configdb_sync.inventory.nodes import Node, UnknownNodeError
-from configdb_sync.names import format_names
 from configdb_sync.nodes.directory import DirectoryNodes
 from configdb_sync.overrides import edits
 from configdb_sync.overrides.manager import ChangeRequest, OverrideManager
@@ -69,7 +69,7 @@ class EnvironmentNodes:
 
     def list(self, *, node: Names | None = None, role: Names | None = None) -> Sequence[Node]:
         """Return all nodes ordered by ID, or only those with these names or roles."""
-        with self.session.client() as client:
+        with self.session.open_client() as client:
             return self.session.load_inventory(client, self.environment_id).select(*parse_selection(node, role))
 
     def show(self, name: str | int) -> NodeDetails:
@@ -99,9 +99,9 @@ class EnvironmentNodes:
         with open_manager(self.session, self.environment_id, lock=not dry_run) as manager:
             old_id, new_id = (manager.inventory.resolve_id(*parse_names(name, "node")) for name in (old, new))
             if old_id == new_id:
-                raise SettingsError(f"node {old_id} cannot replace itself", way_out="name two different nodes")
+                raise SettingsError(f"node {old_id} cannot replace itself", hint="name two different nodes")
             if not new_node and all(node.id != new_id for node in manager.inventory.nodes):
-                raise UnknownNodeError(f"there is no node {new_id}", way_out="use --new-node if it will be added later")
+                raise UnknownNodeError(f"there is no node {new_id}", hint="use --new-node if it will be added later")
             raw_overrides = _list_raw_overrides(manager, old_id)
             scopes = Scope("node", old_id), Scope("node", new_id)
             request = ChangeRequest("replace", lambda current: edits.move_rules(current, *scopes), reason)
@@ -109,7 +109,7 @@ class EnvironmentNodes:
                 return Replacement(manager.change(request, dry_run=dry_run), raw_overrides)
             except edits.NoSuchRuleError as error:
                 if raw_overrides:
-                    raise replace(error, way_out=_describe_raw_overrides(raw_overrides)) from None
+                    raise replace(error, hint=_describe_raw_overrides(raw_overrides)) from None
                 raise
 
     def forget(
@@ -121,17 +121,17 @@ class EnvironmentNodes:
         directory of the last sync is used. A node that has rules or raw overrides of its own is kept unless
         ``remove_overrides`` is set. Failures to remove a document are part of the result.
         """
-        from configdb_sync.sync.forget import Collector
+        from configdb_sync.sync.forget import NodeCollector
 
         names = parse_names(node, "node")
         if remove_overrides and not remove:
-            raise SettingsError("--remove-overrides needs --remove", way_out="give --remove too")
+            raise SettingsError("--remove-overrides needs --remove", hint="give --remove too")
         with (
             open_manager(self.session, self.environment_id, lock=remove) as manager,
-            closing(self.session.records()) as database,
+            closing(self.session.open_database()) as database,
         ):
             # Only now: the sync that held the lock before may have added nodes.
-            collector = Collector(manager, database, self._take_census())
+            collector = NodeCollector(manager, database, self._take_census())
             return collector.forget(names, remove_overrides=remove_overrides) if remove else collector.find(names)
 
     def _take_census(self) -> Census:
@@ -146,13 +146,13 @@ class EnvironmentNodes:
         nodes: dict[str, Node] = {}
         if source is not None and source not in {MCOLLECTIVE, NAILGUN}:
             directory = DirectoryNodes(Path(source), env=self.environment_id)
-            nodes = {node_id: Node(node_id) for node_id in directory.identities()}
+            nodes = {node_id: Node(node_id) for node_id in directory.list_ids()}
             if not has_nailgun:
-                return Census([*nodes.values()], directory.place, is_partial=self.source is None)
+                return Census([*nodes.values()], directory.location, is_partial=self.source is None)
         if not has_nailgun:
             raise SettingsError(
                 "only Nailgun or a directory of node trees can show that a node is gone",
-                way_out="give --nailgun URL or --from DIR; a node that is silent on the bus may only be switched off",
+                hint="give --nailgun URL or --from DIR; a node that is silent on the bus may only be switched off",
             )
         listed = list_nailgun_nodes(self.session, self.environment_id)
         nodes |= {node.id: node for node in listed or ()}
@@ -161,7 +161,7 @@ class EnvironmentNodes:
 
 def _list_raw_overrides(manager: OverrideManager, node_id: str) -> list[RawAddress]:
     inventory, addresses = manager.inventory, manager.inventory.addresses
-    level = addresses.node_level, addresses.value_of(node_id, None)
+    level = addresses.node_level, addresses.get_level_value(node_id, None)
     paths = [node.levels for node in inventory.nodes if node.id == node_id]
     paths += [path for path in inventory.vacant_levels if path[-1] == level]
     return [override.address for path in paths for override in manager.storage.read_raw_overrides(path)]

@@ -8,15 +8,15 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from configdb_sync.api.arguments import resolve_scopes
-from configdb_sync.clock import new_run_id
-from configdb_sync.closed_files import read_text_file
+from configdb_sync.common.clock import generate_run_id
+from configdb_sync.common.jsonvalues import Json
+from configdb_sync.common.masking import is_secret_path
+from configdb_sync.common.private_files import read_text_file
 from configdb_sync.configdb import typed
 from configdb_sync.errors import SettingsError
 from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.inventory.keys import parse_key
 from configdb_sync.inventory.nodes import AmbiguousNodeError, UnknownNodeError
-from configdb_sync.jsonvalues import Json
-from configdb_sync.masking import is_secret_path
 from configdb_sync.overrides import export
 from configdb_sync.overrides.expiry import parse_expiry
 from configdb_sync.overrides.file import (
@@ -58,7 +58,7 @@ def read_file(path: Path) -> OverridesFile:
 
 def export_file(manager: OverrideManager, name: str | None, *, with_secrets: bool) -> ExportResult:
     """Return all rules as an overrides file; see ``Overrides.export``."""
-    name = f"export-{new_run_id()[-12:]}" if name is None else name
+    name = f"export-{generate_run_id()[-12:]}" if name is None else name
     check_name(name)
     rule_set = manager.read_rules()
     rules = rule_set.rules
@@ -150,18 +150,18 @@ def _resolve_value(entry: Entry, key: KeyPath, directory: Path) -> tuple[Json, b
 
 
 def _read_reference(reference: Reference, directory: Path, *, private: bool) -> Json:
-    typed.check_texts([reference.file, reference.env])
+    typed.check_strings([reference.file, reference.env])
     if reference.file:
         hint = "a relative path starts at the overrides file"
-        text = read_text_file(directory / reference.file, "the value file", hint, closed=private)
+        text = read_text_file(directory / reference.file, "the value file", hint, private=private)
         text = text.removesuffix("\n").removesuffix("\r")
     elif reference.env in os.environ:
         text = os.environ[reference.env]
     else:
-        raise InvalidRuleError(f"{reference} is not set", way_out="set it to the value")
+        raise InvalidRuleError(f"{reference} is not set", hint="set it to the value")
     if not text.strip():
-        raise InvalidRuleError(f"{reference} is empty", way_out="put the value in it")
+        raise InvalidRuleError(f"{reference} is empty", hint="put the value in it")
     try:
         return typed.parse(text, reference.type, str(reference))
     except SettingsError as error:
-        raise InvalidRuleError(error.what, way_out="correct it, or the `type` of the reference") from None
+        raise InvalidRuleError(error.message, hint="correct it, or the `type` of the reference") from None

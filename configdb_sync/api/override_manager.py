@@ -7,8 +7,8 @@ from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing, contextmanager
 
 from configdb_sync.api.session import Session
-from configdb_sync.clock import new_run_id
-from configdb_sync.errors import ProductError
+from configdb_sync.common.clock import generate_run_id
+from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.overrides.manager import OverrideManager
 from configdb_sync.overrides.storage import OverrideStorage
 from configdb_sync.store.lease import lock_environment
@@ -22,7 +22,7 @@ def open_manager(session: Session, environment_id: int, *, lock: bool = False) -
     long, and ``UnknownNameError`` if the environment does not exist.
     """
     with ExitStack() as stack:
-        client = stack.enter_context(session.client())
+        client = stack.enter_context(session.open_client())
         check_writable = stack.enter_context(_lock(session, environment_id)) if lock else lambda _: None
         yield OverrideManager(
             OverrideStorage.open(client, environment_id),
@@ -43,26 +43,26 @@ def _lock(session: Session, environment_id: int) -> Iterator[Callable[[str], Non
 
     settings = session.settings
     with (
-        closing(session.records()) as database,
-        closing(session.registry()) as registry,
+        closing(session.open_database()) as database,
+        closing(session.open_registry()) as registry,
         lock_environment(
             database,
-            session.state.folder,
+            session.state.path,
             environment_id,
-            holder=new_run_id(),
+            holder=generate_run_id(),
             host=socket.gethostname(),
             wait=settings.wait,
             clock=session.clock,
         ) as lease,
     ):
         owners = TaskOwners(registry, session.clock, session.author)
-        tenant = owners.home(environment_id, None, settings.tenant)
+        tenant = owners.get_home_tenant(environment_id, None, settings.tenant)
 
         def check_writable(data_source: str) -> None:
             lease.check()
             try:
                 owners.check(environment_id, data_source, tenant)
-            except ProductError as error:
-                raise error.located(data_source=data_source) from None
+            except ConfigDBSyncError as error:
+                raise error.with_context(data_source=data_source) from None
 
         yield check_writable

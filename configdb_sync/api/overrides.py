@@ -14,12 +14,12 @@ from configdb_sync.api.arguments import Key, Names, parse_names, resolve_scopes
 from configdb_sync.api.override_file import ApplyOptions, apply_file, export_file, read_file
 from configdb_sync.api.override_manager import open_manager
 from configdb_sync.api.session import Session
+from configdb_sync.common.jsonvalues import ABSENT, Json
+from configdb_sync.common.names import LevelPath
 from configdb_sync.configdb.model import OVERRIDES, DocumentVersion
 from configdb_sync.errors import SettingsError
 from configdb_sync.hiera.keys import format_key
 from configdb_sync.inventory.keys import parse_key
-from configdb_sync.jsonvalues import ABSENT, Json
-from configdb_sync.names import LevelPath
 from configdb_sync.overrides import edits
 from configdb_sync.overrides.adoption import Adoption
 from configdb_sync.overrides.expiry import format_time, parse_duration, parse_expiry
@@ -32,8 +32,8 @@ from configdb_sync.overrides.rules import Rule
 from configdb_sync.overrides.storage import OverrideStorage
 from configdb_sync.overrides.validation import Proposal, Secret, unwrap_value
 from configdb_sync.overrides.warnings import OverrideWarning
-from configdb_sync.store.versions import BY_OTHERS
-from configdb_sync.sync.history import Histories, histories
+from configdb_sync.store.versions import EXTERNAL_CHANGE_COMMENT
+from configdb_sync.sync.version_history import HistoryProvider, get_history_provider
 
 REMOVE = ABSENT
 """The value of a rule that removes its key."""
@@ -101,7 +101,7 @@ class Overrides:
         """
         assignments = values.items() if isinstance(values, Mapping) else values
         if not assignments:
-            raise SettingsError("no key was given", way_out="give at least one key and its value")
+            raise SettingsError("no key was given", hint="give at least one key and its value")
         with open_manager(self.session, self.environment_id, lock=not dry_run) as manager:
             expires_at = _compute_expiry(until, duration, manager.now)
             scopes = resolve_scopes(manager.inventory, node, role, all_nodes=all_nodes)
@@ -141,7 +141,7 @@ class Overrides:
         """
         paths = [parse_key(key) for key in keys]
         if not paths:
-            raise SettingsError("no key was given", way_out="give at least one key")
+            raise SettingsError("no key was given", hint="give at least one key")
         with open_manager(self.session, self.environment_id, lock=not dry_run) as manager:
             scopes = resolve_scopes(manager.inventory, node, role, all_nodes=all_nodes)
             request = ChangeRequest("unset", lambda current: edits.unset_rules(current, scopes, paths), reason)
@@ -218,12 +218,12 @@ class Overrides:
             if len(path) > 1:
                 raise SettingsError(
                     f"{format_key(path)} is not a top-level key, and a raw override is adopted whole",
-                    way_out=f"give {format_key(path[:1])}",
+                    hint=f"give {format_key(path[:1])}",
                 )
         names, roles = parse_names(node, "node"), parse_names(role, "role")
         with (
             open_manager(self.session, self.environment_id, lock=not dry_run) as manager,
-            closing(self.session.records()) as database,
+            closing(self.session.open_database()) as database,
         ):
             nodes = manager.inventory.select(names, roles) if names or roles else None
             top_keys = {path[0] for path in paths} or None
@@ -232,7 +232,7 @@ class Overrides:
 
     def check_upgrade(self) -> Sequence[OverrideWarning]:
         """Return a warning if expiry dates or all-nodes overrides of an earlier version are waiting for ``adopt``."""
-        with self.session.client() as client, closing(self.session.records()) as database:
+        with self.session.open_client() as client, closing(self.session.open_database()) as database:
             return LegacyStore(OverrideStorage.open(client, self.environment_id), database).find_warnings()
 
     def list(
@@ -256,7 +256,7 @@ class Overrides:
             nodes = manager.inventory.select(names, roles) if names or roles else None
             statuses = manager.list_overrides(nodes, data_sources)
             if deadline is None:
-                versions = histories(manager.storage.client, self.session.versions)
+                versions = get_history_provider(manager.storage.client, self.session.versions)
                 return _add_last_writes(statuses, RawDocuments(manager), versions)
         return [
             status for status in statuses if isinstance(status.override, Rule) and status.override.is_expired(deadline)
@@ -264,14 +264,14 @@ class Overrides:
 
 
 def _add_last_writes(
-    statuses: Sequence[OverrideStatus], documents: RawDocuments, versions: Histories
+    statuses: Sequence[OverrideStatus], documents: RawDocuments, versions: HistoryProvider
 ) -> list[OverrideStatus]:
     """Add who last wrote the document of each raw override, which has no author or reason of its own (U27)."""
 
     @cache
     def read_last_write(source: str, levels: LevelPath) -> DocumentVersion | None:
-        newest = next(iter(versions.history(documents.locate(levels, source), OVERRIDES)), None)
-        return newest if newest and newest.comment != BY_OTHERS else None
+        newest = next(iter(versions.list_versions(documents.locate(levels, source), OVERRIDES)), None)
+        return newest if newest and newest.comment != EXTERNAL_CHANGE_COMMENT else None
 
     def add_last_write(status: OverrideStatus) -> OverrideStatus:
         if isinstance(status.override, Rule):
@@ -284,17 +284,17 @@ def _add_last_writes(
 
 def _compute_expiry(until: str | date | None, duration: str | timedelta | None, now: datetime) -> datetime | None:
     if until is not None and duration is not None:
-        raise SettingsError("both an expiry time and a duration were given", way_out="give only one of them")
+        raise SettingsError("both an expiry time and a duration were given", hint="give only one of them")
     if duration is not None:
         span = duration if isinstance(duration, timedelta) else parse_duration(str(duration), "the time span")
         try:
             expires_at = now + span
         except OverflowError:
-            raise SettingsError(f"the time span {span} is too long", way_out="give a shorter one") from None
+            raise SettingsError(f"the time span {span} is too long", hint="give a shorter one") from None
     elif until is not None:
         expires_at = parse_expiry(until)
     else:
         return None
     if expires_at <= now:
-        raise SettingsError(f"the expiry {format_time(expires_at)} is in the past", way_out="give a later time")
+        raise SettingsError(f"the expiry {format_time(expires_at)} is in the past", hint="give a later time")
     return expires_at

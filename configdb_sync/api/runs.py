@@ -14,14 +14,14 @@ from configdb_sync.api.arguments import Selection
 from configdb_sync.api.node_selection import select_node_ids
 from configdb_sync.api.session import Session
 from configdb_sync.api.sources import NAILGUN, find_last_source, open_source
-from configdb_sync.errors import ProductError, SettingsError
-from configdb_sync.plugin.dashboard_link import settle_link
-from configdb_sync.settings import Settings
-from configdb_sync.store.runs import About
-from configdb_sync.sync.decide import Accept
-from configdb_sync.sync.limits import STAGE_LIMIT, Deadline
+from configdb_sync.errors import ConfigDBSyncError, SettingsError
+from configdb_sync.plugin.dashboard_link import update_link
+from configdb_sync.settings.loader import Settings
+from configdb_sync.store.runs import RunInfo
+from configdb_sync.sync.decision import Accept
+from configdb_sync.sync.limits import STAGE_LIMIT_SECONDS, Deadline
 from configdb_sync.sync.plan import Plan
-from configdb_sync.sync.render.text import plan_lines, report_lines
+from configdb_sync.sync.render.text import render_plan_text, render_report_text
 from configdb_sync.sync.report import ProgressListener, Report, RunProgress
 from configdb_sync.sync.run import Run, RunSession
 from configdb_sync.sync.run_options import RunOptions, Stage
@@ -37,22 +37,22 @@ class PrintablePlan(Plan):
     """A plan whose ``str`` is what ``configdb-sync plan`` prints."""
 
     def __str__(self) -> str:
-        return "\n".join(plan_lines(self))
+        return "\n".join(render_plan_text(self))
 
 
 class PrintableReport(Report):
     """A report whose ``str`` is what ``configdb-sync sync`` prints."""
 
     def __str__(self) -> str:
-        return "\n".join(report_lines(self))
+        return "\n".join(render_report_text(self))
 
 
 def build_options(settings: Settings, environment_id: int, *, accept: str | None = None) -> RunOptions:
     """Return validated run options; see ``Environment.plan`` for the arguments. Raises ``SettingsError``."""
     if environment_id == 0:
-        raise SettingsError("environment 0 has no nodes", way_out="give the ID of a Fuel environment")
+        raise SettingsError("environment 0 has no nodes", hint="give the ID of a Fuel environment")
     if accept not in _ACCEPT:
-        raise SettingsError(f"accept is {accept!r}", way_out="give 'node' or 'configdb'")
+        raise SettingsError(f"accept is {accept!r}", hint="give 'node' or 'configdb'")
     options = RunOptions(
         environment=environment_id,
         tenant=settings.tenant,
@@ -67,13 +67,13 @@ def build_options(settings: Settings, environment_id: int, *, accept: str | None
 
 
 def check_source(session: Session, source: str | Path | None, options: RunOptions) -> None:
-    """Raise ``ProductError`` if a source has no files to write, or if its nodes cannot be listed."""
+    """Raise ``ConfigDBSyncError`` if a source has no files to write, or if its nodes cannot be listed."""
     if source is None:
         source = find_last_source(session, options.environment)
     if source == NAILGUN:
-        raise SettingsError("a sync from Nailgun writes to no node", way_out="give --from mcollective or --from DIR")
+        raise SettingsError("a sync from Nailgun writes to no node", hint="give --from mcollective or --from DIR")
     with open_source(session, source, options) as node_source:
-        node_source.nodes.identities()
+        node_source.nodes.list_ids()
 
 
 @contextmanager
@@ -93,12 +93,12 @@ def open_run(
         options = replace(options, nodes=select_node_ids(session, options.environment, source, selection))
     with (
         open_source(session, source, options, on_note) as node_source,
-        session.client() as client,
-        closing(session.records()) as database,
-        closing(session.registry(connections=options.parallel + 1)) as registry,
+        session.open_client() as client,
+        closing(session.open_database()) as database,
+        closing(session.open_registry(connections=options.parallel + 1)) as registry,
     ):
         yield Run(
-            session.run,
+            session.run_id,
             client,
             node_source.nodes,
             database,
@@ -113,10 +113,10 @@ def open_run(
 
 
 class _NullListener:
-    def begins(self, nodes: int) -> None:
+    def on_start(self, nodes: int) -> None:
         """Ignore the start of the run."""
 
-    def node_done(self, node: str, problems: int) -> None:
+    def on_node_done(self, node: str, problems: int) -> None:
         """Ignore the finished node."""
 
 
@@ -125,43 +125,45 @@ class SyncJob:
 
     def __init__(self, session: Session, options: RunOptions) -> None:
         time_limit = session.settings.time_limit
-        self.deadline = Deadline(session.clock, STAGE_LIMIT if time_limit is None and options.stage else time_limit)
+        self.deadline = Deadline(
+            session.clock, STAGE_LIMIT_SECONDS if time_limit is None and options.stage else time_limit
+        )
         self.statuses: Mapping[str, str] | None = None
         """Nailgun's status of each node before the run, by node ID. None unless Nailgun has responded."""
         self._session = session
         self._options = options
         self._stage_name = None if options.stage is None else options.stage.value
-        self._progress = RunProgress(session.run, options.environment, session.clock, self._stage_name)
+        self._progress = RunProgress(session.run_id, options.environment, session.clock, self._stage_name)
         self._run_session: RunSession | None = None
 
     def execute(self, run: Run) -> Report:
         """Lock the environment, sync it and store the report. Raises what ``RunSession.sync`` raises."""
         session, settings = self._session, self._session.settings
         self.statuses = run.statuses
-        about = About(
-            identity=session.run,
+        about = RunInfo(
+            identity=session.run_id,
             environment=self._options.environment,
-            place=run.nodes.place,
+            place=run.nodes.location,
             author=session.author,
             host=socket.gethostname(),
             pid=os.getpid(),
             stage=self._stage_name,
         )
         self._run_session = RunSession(
-            run, about, session.state.folder, self.deadline, self._progress, settings.wait, settings.keep_runs
+            run, about, session.state.path, self.deadline, self._progress, settings.wait, settings.keep_runs
         )
         return self._run_session.sync()
 
     def time_out(self) -> Report:
         """Mark the run as out of time and return a report of what it has done so far."""
-        self._progress.stop(self.deadline.out_of_time())
-        return self._progress.report()
+        self._progress.stop(self.deadline.build_error())
+        return self._progress.build_report()
 
     def save_partial_report(self) -> None:
         """Store the report of a run that timed out, if the run began and the database is available."""
         if self._run_session is not None:
-            with suppress(ProductError):
-                self._run_session.remember(self._progress.report())
+            with suppress(ConfigDBSyncError):
+                self._run_session.save_partial_report(self._progress.build_report())
 
     def update_dashboard_link(self) -> None:
         """During a deployment, make the link in the Fuel UI match ``page_url``. Failures are only logged.
@@ -170,14 +172,14 @@ class SyncJob:
         """
         stage, page_url = self._options.stage, self._session.settings.page_url
         is_due = stage is Stage.PRE or (stage is not None and page_url is not None)
-        if not is_due or self.deadline.left < _LINK_UPDATE_SECONDS:
+        if not is_due or self.deadline.remaining_seconds < _LINK_UPDATE_SECONDS:
             return
         try:
-            client = self._session.nailgun(hasty=True)
+            client = self._session.connect_nailgun(fail_fast=True)
             if client is not None:
                 with client:
-                    settle_link(client, self._options.environment, page_url)
-        except ProductError as error:
+                    update_link(client, self._options.environment, page_url)
+        except ConfigDBSyncError as error:
             _LOG.warning("the link in the Fuel UI was not updated: %s", error)
         except Exception as error:
             # The log is world-readable, and the message of an unexpected error may contain a secret.

@@ -9,14 +9,14 @@ from dataclasses import dataclass, replace
 from configdb_sync.api.environment import Environment
 from configdb_sync.api.override_manager import open_manager
 from configdb_sync.api.session import Session
+from configdb_sync.common.jsonvalues import ABSENT, Document, Json, dumps, is_json_equal
+from configdb_sync.common.masking import Masker, contains_mask
+from configdb_sync.common.names import LevelPath
 from configdb_sync.configdb import changes
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.model import OVERRIDES, DocumentAddress
 from configdb_sync.errors import SettingsError, UnknownNameError
 from configdb_sync.hiera.keys import format_key
-from configdb_sync.jsonvalues import ABSENT, Document, Json, dumps, same
-from configdb_sync.masking import Masker, contains_mask
-from configdb_sync.names import LevelPath
 from configdb_sync.overrides.raw_documents import RawDocuments, RawEdit, build_request
 from configdb_sync.overrides.storage import OverrideStorage
 
@@ -44,7 +44,9 @@ class ServiceApi:
         if not address.levels:
             return address
         with open_manager(self.environment(address.env).session, address.env) as manager:
-            if not dict(address.levels).keys() <= set(changes.existing(self.get_client(), address.env).levels):
+            if not dict(address.levels).keys() <= set(
+                changes.require_environment(self.get_client(), address.env).levels
+            ):
                 raise UnknownNameError(f"environment {address.env} has no such level")
             documents = RawDocuments(manager)
             return replace(address, levels=documents.resolve_levels(address.levels))
@@ -66,10 +68,10 @@ class ServiceApi:
         while a sync holds the environment, and ``SettingsError`` for a masked value or a node that is gone.
         """
         settings = replace(self.session.settings, wait=min(self.session.settings.wait, _MAX_LOCK_WAIT_SECONDS))
-        session = replace(self.session, settings=settings, author=author, run=run)
+        session = replace(self.session, settings=settings, author=author, run_id=run)
         with open_manager(session, address.env, lock=True) as manager:
             documents = RawDocuments(manager)
-            if overrides and not manager.storage.client.values(address.env, address.levels, address.definition):
+            if overrides and not manager.storage.client.get_values(address.env, address.levels, address.definition):
                 # A level without a node, such as one left by a typing error, may only be emptied.
                 manager.inventory.resolve_levels(address.levels)
 
@@ -83,7 +85,7 @@ class ServiceApi:
             _LOG.warning("environment %d: rendering is left to the next sync: %s", address.env, error)
 
     def _read_effective(self, address: DocumentAddress) -> tuple[Document, Document]:
-        effective = self.get_client().effective(address.env, address.levels, address.definition)
+        effective = self.get_client().get_effective(address.env, address.levels, address.definition)
         return effective, self.load_masker(address.env, address.levels).mask_sensitive((), effective)
 
 
@@ -91,11 +93,11 @@ def _select_raw_blocks(body: Document, effective: Document, masked: Document, *,
     """Return the raw overrides in a request body that may be an edited copy of the ``masked`` effective data."""
     raw = {}
     for key, submitted in body.items():
-        block = effective[key] if same(submitted, masked.get(key, ABSENT)) else submitted
+        block = effective[key] if is_json_equal(submitted, masked.get(key, ABSENT)) else submitted
         if contains_mask(dumps(block)):
             raise SettingsError(
-                f"the value of {format_key([key])} contains a mask instead of a secret", way_out="give the secret"
+                f"the value of {format_key([key])} contains a mask instead of a secret", hint="give the secret"
             )
-        if not same(block, rendered.get(key, ABSENT)):
+        if not is_json_equal(block, rendered.get(key, ABSENT)):
             raw[key] = block
     return raw

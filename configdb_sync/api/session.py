@@ -14,25 +14,32 @@ from typing import TYPE_CHECKING, Any
 
 import configdb_sync
 from configdb_sync.api.embedded import EMBEDDED, connect_embedded
-from configdb_sync.clock import Clock, SystemClock, new_run_id
+from configdb_sync.common.clock import Clock, SystemClock, generate_run_id
+from configdb_sync.common.masking import Masker
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.connect import CATALOG, connect
 from configdb_sync.configdb.model import ChangeAuthor
-from configdb_sync.errors import ProductError
+from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.http.session import RetryPolicy
 from configdb_sync.http.transport import TransferLimits
 from configdb_sync.http.trust import Trust
 from configdb_sync.inventory.nodes import Inventory
 from configdb_sync.inventory.storage import load_inventory
-from configdb_sync.masking import Masker
-from configdb_sync.nodes.node_files import shown
-from configdb_sync.plugin.fuel_settings import NAME, Master, Section, add_master_defaults, plugin_layers, without_login
-from configdb_sync.settings import Settings, SettingsLayer, read_settings
-from configdb_sync.state import StateFolder, locate, open_state
+from configdb_sync.nodes.node_files import escape_name
+from configdb_sync.plugin.fuel_settings import (
+    PLUGIN_NAME,
+    Master,
+    PluginSection,
+    add_master_defaults,
+    drop_nailgun_without_login,
+    load_plugin_layers,
+)
+from configdb_sync.settings.loader import Settings, SettingsLayer, read_settings
+from configdb_sync.settings.state_directory import StateDirectory, locate_state, open_state
+from configdb_sync.store.bootstrap import open_store
 from configdb_sync.store.database import Database
 from configdb_sync.store.engine import with_key_file
 from configdb_sync.store.keyring import Keyring
-from configdb_sync.store.opening import open_store
 
 if TYPE_CHECKING:
     from configdb_sync.nailgun.client import NailgunClient
@@ -47,7 +54,7 @@ _SHORT_TIMEOUTS = TransferLimits(connect=3.0, read=5.0, total=10.0)
 
 def _get_local_user() -> str:
     try:
-        return shown(getpass.getuser())
+        return escape_name(getpass.getuser())
     except (KeyError, OSError):
         return f"uid {os.geteuid()}"
 
@@ -62,7 +69,7 @@ class Session:
     """
 
     settings: Settings
-    run: str = field(default_factory=new_run_id)
+    run_id: str = field(default_factory=generate_run_id)
     author: str = field(default_factory=_get_local_user)
     clock: Clock = field(default_factory=SystemClock)
     environment_id: int | None = None
@@ -81,35 +88,35 @@ class Session:
             self.versions.close()
 
     @functools.cached_property
-    def state(self) -> StateFolder:
+    def state(self) -> StateDirectory:
         """The state folder, made if it does not exist."""
-        return open_state(locate(self.settings.state, os.environ, root=os.geteuid() == 0))
+        return open_state(locate_state(self.settings.state, os.environ, is_root=os.geteuid() == 0))
 
     @functools.cached_property
     def masker(self) -> Masker:
         """Shows values without secrets."""
-        return Masker(self.state.mask_key())
+        return Masker(self.state.read_mask_key())
 
     @property
     def service_id(self) -> str:
         """A service's own identity, made from that of its run: not of the form of a request's."""
-        return f"service-{self.run.removeprefix('req-')[:8]}"
+        return f"service-{self.run_id.removeprefix('req-')[:8]}"
 
     @property
-    def configdb_database(self) -> str:
+    def configdb_database_url(self) -> str:
         """URL of the embedded ConfigDB's database."""
         return with_key_file(
             self.settings.configdb_database or self.state.configdb_database_url, self.settings.key_file
         )
 
     @property
-    def readers(self) -> int:
+    def reader_threads(self) -> int:
         """How many threads a query reads ConfigDB with. SQLite in this process never waits: more would be slower."""
-        local = self.settings.configdb == EMBEDDED and self.configdb_database.startswith("sqlite")
+        local = self.settings.configdb == EMBEDDED and self.configdb_database_url.startswith("sqlite")
         return 1 if local else self.settings.parallel
 
     @property
-    def database(self) -> str:
+    def database_url(self) -> str:
         """URL of the product's own database."""
         return with_key_file(self.settings.database or self.state.database_url, self.settings.key_file)
 
@@ -125,33 +132,33 @@ class Session:
         Raises ``SettingsError`` if a file that the login names does not exist.
         """
         others = {name: value for name, value in os.environ.items() if not name.startswith("OS_")}
-        return others | dict(self.settings.checked_login())
+        return others | dict(self.settings.validate_login())
 
-    def records(self) -> Database:
+    def open_database(self) -> Database:
         """Open the product's own database, its tables up to date."""
-        return open_store(self.database)
+        return open_store(self.database_url)
 
-    def registry(self, connections: int = 8) -> Registry:
+    def open_registry(self, connections: int = 8) -> Registry:
         """Open the registry of tenants."""
         from configdb_sync.tenants.registry import Registry, open_registry
 
-        return Registry(open_registry(self.database, connections=connections))
+        return Registry(open_registry(self.database_url, connections=connections))
 
-    def seen(self, environment: int) -> dict[str, tuple[str, ...]]:
+    def load_known_fqdns(self, environment: int) -> dict[str, tuple[str, ...]]:
         """Return the FQDNs under which earlier runs saw nodes, by identity."""
-        from configdb_sync.store.records import names_seen
+        from configdb_sync.store.records import load_fqdns
 
-        with closing(self.records()) as database:
-            return names_seen(database, environment)
+        with closing(self.open_database()) as database:
+            return load_fqdns(database, environment)
 
     def load_inventory(self, client: ConfigDBClient, environment_id: int) -> Inventory:
         """Return an environment's nodes. Raises ``UnknownNameError`` if it does not exist, and ``ConfigDBError``."""
-        settings, fqdns = self.settings, self.seen(environment_id)
+        settings, fqdns = self.settings, self.load_known_fqdns(environment_id)
         return load_inventory(
             client, environment_id, levels=settings.levels, data_sources=settings.data_sources, fqdns=fqdns
         )
 
-    def nailgun(self, *, hasty: bool = False) -> NailgunClient | None:
+    def connect_nailgun(self, *, fail_fast: bool = False) -> NailgunClient | None:
         """Return a client of the Nailgun that the settings name, None if they name none.
 
         ``hasty``: it stops trying after a few seconds.
@@ -159,10 +166,10 @@ class Session:
         settings = self.settings
         if settings.nailgun is None:
             return None
-        from configdb_sync.nailgun.connect import LIMITS, connect
+        from configdb_sync.nailgun.connect import DEFAULT_LIMITS, connect
 
-        limits, policy = (_SHORT_TIMEOUTS, RetryPolicy(attempts=1)) if hasty else (LIMITS, None)
-        ca_file = settings.authorities("nailgun_ca")
+        limits, policy = (_SHORT_TIMEOUTS, RetryPolicy(attempts=1)) if fail_fast else (DEFAULT_LIMITS, None)
+        ca_file = settings.get_ca_file("nailgun_ca")
         return connect(settings.nailgun, environ=self.environ, ca_file=ca_file, limits=limits, policy=policy)
 
     @functools.cached_property
@@ -170,35 +177,35 @@ class Session:
         """The versions that the product itself keeps; ``client`` closes the store."""
         from configdb_sync.store.versions import VersionStore
 
-        return VersionStore(self.records, self.settings.keep_versions, self.clock)
+        return VersionStore(self.open_database, self.settings.keep_versions, self.clock)
 
     @contextmanager
-    def client(self, *, comment: str | None = None, policy: RetryPolicy | None = None) -> Iterator[ConfigDBClient]:
+    def open_client(self, *, comment: str | None = None, policy: RetryPolicy | None = None) -> Iterator[ConfigDBClient]:
         """Yield a client of the ConfigDB that the settings name. The history records its changes (U17).
 
         ``policy``: how often to retry, if not as often as a run does.
         """
-        from configdb_sync.sync.history import recorder
+        from configdb_sync.sync.version_history import create_recorder
 
         if self.shared_client is not None:
             yield self.shared_client
             return
-        author = ChangeAuthor(run=self.run, author=self.author, comment=comment)
+        author = ChangeAuthor(run=self.run_id, author=self.author, comment=comment)
         with closing(self.versions) as versions, self._connect(author, policy) as client:
-            client.observe(recorder(versions, client.base, author))
+            client.observe(create_recorder(versions, client.base_url, author))
             yield client
 
     def _connect(self, author: ChangeAuthor, policy: RetryPolicy | None) -> ConfigDBClient:
         settings = self.settings
         if settings.configdb == EMBEDDED:
-            return connect_embedded(self.configdb_database, author=author, workers=settings.parallel, policy=policy)
-        may_log_in = settings.names_user and settings.configdb_token_file is None
+            return connect_embedded(self.configdb_database_url, author=author, workers=settings.parallel, policy=policy)
+        may_log_in = settings.has_credentials and settings.configdb_token_file is None
         return connect(
             settings.configdb,
-            token_file=settings.file("configdb_token_file"),
+            token_file=settings.get_file("configdb_token_file"),
             author=author,
             workers=settings.parallel,
-            ca_file=settings.authorities("configdb_ca"),
+            ca_file=settings.get_ca_file("configdb_ca"),
             insecure=settings.configdb_insecure,
             environ=self.environ if settings.configdb == CATALOG or may_log_in else {},
             get_default_trust=self.get_default_trust,
@@ -212,16 +219,16 @@ class Session:
 
     def get_default_trust(self, url: str) -> Trust:
         """Return what verifies the server at ``url`` if the settings name no CA file for it (U12)."""
-        from configdb_sync.nailgun.connect import is_master_web_server, trust_in
+        from configdb_sync.nailgun.connect import get_nailgun_trust, is_master_web_server
 
         nailgun_url = self.settings.nailgun
         if is_master_web_server(url, MASTER.find_hosts(nailgun_url), nailgun_url):
-            return trust_in(self.settings.authorities("nailgun_ca"))
+            return get_nailgun_trust(self.settings.get_ca_file("nailgun_ca"))
         return Trust()
 
     def _get_url_on_nailgun(self) -> str | None:
         """Return the address on Nailgun, for a Keystone whose catalog has no ConfigDB (U5)."""
-        nailgun = self.nailgun()
+        nailgun = self.connect_nailgun()
         if nailgun is None:
             return None
         with nailgun:
@@ -262,34 +269,34 @@ def _load_settings(
 ) -> Settings:
     def read_with(layers: Sequence[SettingsLayer]) -> Settings:
         settings = read_settings(explicit_settings, os.environ, file, layers)
-        return without_login(add_master_defaults(settings, MASTER, os.environ), layers)
+        return drop_nailgun_without_login(add_master_defaults(settings, MASTER, os.environ), layers)
 
     if env is None:
         return read_with(())
 
-    def ask(layers: Sequence[SettingsLayer]) -> Section | None:
-        return _ask_nailgun(Session(read_with(layers)), env)
+    def ask(layers: Sequence[SettingsLayer]) -> PluginSection | None:
+        return _fetch_plugin_settings(Session(read_with(layers)), env)
 
-    layers = plugin_layers(
+    layers = load_plugin_layers(
         MASTER,
         Path(configdb_sync.__file__).parent,
         env,
         staged=staged,
-        ask_nailgun=ask if ask_nailgun else None,
+        fetch_from_nailgun=ask if ask_nailgun else None,
     )
     return read_with(layers)
 
 
-def _ask_nailgun(session: Session, env: int) -> Section | None:
+def _fetch_plugin_settings(session: Session, env: int) -> PluginSection | None:
     try:
-        client = session.nailgun()
+        client = session.connect_nailgun()
         if client is None:
             return None
         with client:
-            plugin = client.plugin_settings(env, NAME)
-            origin = f"Nailgun {client.base} ({NAME})"
-    except ProductError as error:
+            plugin = client.get_plugin_settings(env, PLUGIN_NAME)
+            origin = f"Nailgun {client.base} ({PLUGIN_NAME})"
+    except ConfigDBSyncError as error:
         # What needs Nailgun fails later, with a better message.
         _LOG.info("Nailgun was not asked for settings: %s", error)
         return None
-    return Section(origin, plugin.values, plugin.metadata) if plugin is not None and plugin.enabled else None
+    return PluginSection(origin, plugin.values, plugin.metadata) if plugin is not None and plugin.enabled else None

@@ -14,12 +14,12 @@ from typing import TYPE_CHECKING
 
 from configdb_sync.api.session import Session
 from configdb_sync.errors import SettingsError
-from configdb_sync.nailgun.roster import Roster, why_not
+from configdb_sync.nailgun.roster import Roster, get_skip_reason
 from configdb_sync.nodes.directory import DirectoryNodes
-from configdb_sync.nodes.node_files import BUS_PLACE, DIRECTORY_PLACE_PREFIX, NAILGUN_PLACE, Nodes
+from configdb_sync.nodes.node_files import BUS_LOCATION, DIRECTORY_LOCATION_PREFIX, NAILGUN_LOCATION, Nodes
 from configdb_sync.nodes.selection import SelectedNodes
-from configdb_sync.settings import Settings
-from configdb_sync.store.runs import PastRuns
+from configdb_sync.settings.loader import Settings
+from configdb_sync.store.runs import RunStore
 from configdb_sync.sync.deployment import format_note
 from configdb_sync.sync.node_work import UploadSource
 from configdb_sync.sync.run_options import RunOptions
@@ -50,18 +50,18 @@ def find_last_source(session: Session, environment_id: int) -> str | Path:
 
     An upload from Nailgun writes to no node, so it counts only if no recorded sync read the nodes' files.
     """
-    with closing(session.records()) as database:
-        recorded_sources = PastRuns(database, session.clock).list_sources(environment_id)
+    with closing(session.open_database()) as database:
+        recorded_sources = RunStore(database, session.clock).list_sources(environment_id)
     for source in recorded_sources:
-        if source == BUS_PLACE:
+        if source == BUS_LOCATION:
             return MCOLLECTIVE
-        if source.startswith(DIRECTORY_PLACE_PREFIX):
-            return Path(source.removeprefix(DIRECTORY_PLACE_PREFIX))
-    if NAILGUN_PLACE in recorded_sources:
+        if source.startswith(DIRECTORY_LOCATION_PREFIX):
+            return Path(source.removeprefix(DIRECTORY_LOCATION_PREFIX))
+    if NAILGUN_LOCATION in recorded_sources:
         return NAILGUN
     raise SettingsError(
         f"no source was given, and environment {environment_id} has not been synced yet",
-        way_out="give --from mcollective, --from DIR or --from nailgun",
+        hint="give --from mcollective, --from DIR or --from nailgun",
     )
 
 
@@ -75,11 +75,11 @@ def open_source(
     ``AccessError``, ``EnvironmentMismatchError`` if Nailgun has no such environment.
     """
     with ExitStack() as stack:
-        nailgun = session.nailgun()
+        nailgun = session.connect_nailgun()
         roster = None
         if nailgun is not None:
             stack.enter_context(nailgun)
-            roster = Roster(nailgun.base, options.environment, nailgun.nodes(options.environment))
+            roster = Roster(nailgun.base, options.environment, nailgun.list_nodes(options.environment))
         if source == NAILGUN:
             yield _from_nailgun(nailgun, roster)
         elif source == MCOLLECTIVE:
@@ -87,7 +87,7 @@ def open_source(
             yield NodeSource(_select_on_bus(session, bus, roster, options, on_note), roster)
         else:
             nodes = DirectoryNodes(Path(source), env=options.environment, writable=session.settings.writable)
-            nodes.identities()
+            nodes.list_ids()
             yield NodeSource(nodes if roster is None else SelectedNodes(nodes, roster, requested=options.nodes), roster)
 
 
@@ -102,7 +102,7 @@ def _select_on_bus(
     connect_nodes = partial(MCollectiveNodes, bus, env=env, writable=settings.writable, timeout=settings.mco_timeout)
     if roster is not None:
         nodes = connect_nodes(expected=_list_expected_ids(roster, options.nodes))
-        return SelectedNodes(nodes, roster, roster.by_identity.keys(), options.nodes)
+        return SelectedNodes(nodes, roster, roster.by_id.keys(), options.nodes)
 
     def report_ignored(node_ids: Sequence[str]) -> None:
         if on_note is not None:
@@ -116,18 +116,18 @@ def _select_on_bus(
 def _list_expected_ids(roster: Roster, wanted: tuple[str, ...]) -> tuple[str, ...]:
     """Return the IDs of the nodes that should respond: the ``wanted`` ones, else all that are ready."""
     return tuple(
-        node.identity for node in roster.nodes if why_not(node) is None and (not wanted or node.identity in wanted)
+        node.uid for node in roster.nodes if get_skip_reason(node) is None and (not wanted or node.uid in wanted)
     )
 
 
 def _from_nailgun(nailgun: NailgunClient | None, roster: Roster | None) -> NodeSource:
     if nailgun is None or roster is None:
-        raise SettingsError("Nailgun's address is not set", way_out="give --nailgun https://<master>:8443")
+        raise SettingsError("Nailgun's address is not set", hint="give --nailgun https://<master>:8443")
     from configdb_sync.nodes.nailgun import NailgunNodes
     from configdb_sync.sync.nailgun_source import NailgunSource
 
     nodes = NailgunNodes(nailgun, roster)
-    nodes.identities()
+    nodes.list_ids()
     return NodeSource(nodes, roster, NailgunSource(nodes))
 
 
@@ -135,29 +135,29 @@ def open_bus(settings: Settings) -> BusRpc:
     """Return the bus that the settings name; it connects on first use. Raises ``SettingsError``."""
     from configdb_sync.mcollective.client import BusRpc
 
-    return BusRpc(bus_settings(settings))
+    return BusRpc(load_bus_settings(settings))
 
 
-def bus_settings(settings: Settings) -> BusSettings:
+def load_bus_settings(settings: Settings) -> BusSettings:
     """Return the settings of the bus: MCollective's own, with the limits of ours.
 
     Raises ``SettingsError``, also for unusable TLS files: a retry would not help.
     """
     from configdb_sync.mcollective import transport
-    from configdb_sync.mcollective.bus_settings import Bounds, read_config
+    from configdb_sync.mcollective.bus_settings import BusLimits, read_config
 
-    settings.file("mco_config")
-    bounds = Bounds(connect=settings.mco_connect_limit, attempts=settings.mco_attempts)
+    settings.get_file("mco_config")
+    bounds = BusLimits(connect=settings.mco_connect_limit, attempts=settings.mco_attempts)
     # A replaced letter does not matter: the settings on a Fuel master set the identity.
     identity = re.sub(r"[^A-Za-z0-9_.-]", "-", socket.gethostname())[:200] or "localhost"
     config = read_config(settings.mco_config, os.environ, identity=identity, uid=os.getuid(), bounds=bounds)
     for number, host in enumerate(config.hosts, 1):
         try:
             if host.tls is not None:
-                transport.tls_context(host.tls)
+                transport.create_tls_context(host.tls)
         except OSError as error:
             raise SettingsError(
                 f"{settings.mco_config}: plugin.rabbitmq.pool.{number}.ssl: {error}",
-                way_out="correct the file that it names, or the setting",
+                hint="correct the file that it names, or the setting",
             ) from None
     return config

@@ -7,14 +7,14 @@ from contextlib import closing
 from pathlib import Path
 from typing import Self
 
-from configdb_sync import setting_values
 from configdb_sync.api.environment import Environment
 from configdb_sync.api.history import History
 from configdb_sync.api.session import Session, open_session
-from configdb_sync.clock import Clock
+from configdb_sync.common.clock import Clock
 from configdb_sync.errors import SettingsError
-from configdb_sync.settings import MAX_ENVIRONMENT_ID, check_setting_names
-from configdb_sync.store.runs import PastRuns
+from configdb_sync.settings import parsers
+from configdb_sync.settings.loader import MAX_ENVIRONMENT_ID, check_setting_names
+from configdb_sync.store.runs import RunStore
 
 
 class Workspace:
@@ -38,7 +38,7 @@ class Workspace:
     ) -> None:
         check_setting_names(settings)
         if author is not None:
-            author = setting_values.checked("Workspace", "author", author, setting_values.text)
+            author = parsers.parse_setting("Workspace", "author", author, parsers.parse_string)
         explicit_settings = {
             name: os.fspath(value) if isinstance(value, os.PathLike) else value
             for name, value in {"state": state, **settings}.items()
@@ -83,13 +83,13 @@ class Workspace:
         Raises ``SettingsError`` if an argument is invalid or there is no default environment, and ``ConfigDBError``
         if the environments must be listed and ConfigDB is unavailable.
         """
-        if isinstance(source, str) and setting_values.is_empty(source):
-            raise SettingsError("the source is empty", way_out="give mcollective, nailgun or a directory")
+        if isinstance(source, str) and parsers.is_empty(source):
+            raise SettingsError("the source is empty", hint="give mcollective, nailgun or a directory")
         if id is None:
             environment_id = self.session.settings.env or self._find_only_environment()
         else:
-            environment_id = setting_values.checked(
-                "environment", "id", id, setting_values.whole(0, MAX_ENVIRONMENT_ID)
+            environment_id = parsers.parse_setting(
+                "environment", "id", id, parsers.create_int_parser(0, MAX_ENVIRONMENT_ID)
             )
         session = self.session.for_environment(environment_id)
         self._sessions.append(session)
@@ -97,13 +97,13 @@ class Workspace:
 
     def list_environment_ids(self) -> list[int]:
         """Return the sorted IDs of the environments that are in ConfigDB or were synced. Raises ``ConfigDBError``."""
-        with self.session.client() as client:
-            stored_ids = {environment.id for environment in client.environments() if environment.id > 0}
+        with self.session.open_client() as client:
+            stored_ids = {environment.id for environment in client.list_environments() if environment.id > 0}
         # An environment's plugin settings may name another ConfigDB, so past runs count too. Runs that synced no
         # node do not: a mistyped ID must not become an environment.
-        with closing(self.session.records()) as database:
-            past_runs = PastRuns(database, self.session.clock)
-            return sorted(stored_ids.union(filter(past_runs.last_done, past_runs.environments())))
+        with closing(self.session.open_database()) as database:
+            past_runs = RunStore(database, self.session.clock)
+            return sorted(stored_ids.union(filter(past_runs.get_last_sync_times, past_runs.list_environments())))
 
     def _find_only_environment(self) -> int:
         environment_ids = self.list_environment_ids()
@@ -113,5 +113,5 @@ class Workspace:
         reason = f"there are several: {listing}" if environment_ids else "none has been synced yet"
         raise SettingsError(
             f"no environment was given, and {reason}",
-            way_out="give --env N, or set CONFIGDB_SYNC_ENV or `env` in the settings file",
+            hint="give --env N, or set CONFIGDB_SYNC_ENV or `env` in the settings file",
         )

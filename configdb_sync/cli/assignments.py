@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from configdb_sync.common.jsonvalues import Json
+from configdb_sync.common.masking import is_secret_path
 from configdb_sync.configdb import typed
 from configdb_sync.errors import SettingsError
 from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.inventory.keys import parse_assignment
-from configdb_sync.jsonvalues import Json
-from configdb_sync.masking import is_secret_path
 
 if TYPE_CHECKING:
     from configdb_sync.overrides.validation import Untyped
@@ -22,12 +22,12 @@ def parse_argument(assignment: str, secret_hint: str) -> tuple[KeyPath, Untyped]
 
     key, text = parse_assignment(assignment)
     value, _ = unwrap_value(key, Untyped(text))
-    refuse_secrets(key, value, secret_hint)
+    reject_secrets(key, value, secret_hint)
     return key, Untyped(text)
 
 
-def refuse_secrets(key: KeyPath, value: Json, hint: str) -> None:
+def reject_secrets(key: KeyPath, value: Json, hint: str) -> None:
     """Raise ``SettingsError`` if a value holds a secret. ``hint`` says how the command accepts one."""
-    for path, leaf in typed.leaves(value, key):
+    for path, leaf in typed.iter_leaves(value, key):
         if is_secret_path(path) and not isinstance(leaf, bool | None):
-            raise SettingsError(f"{format_key(path)} is a secret, and other users can see a command line", way_out=hint)
+            raise SettingsError(f"{format_key(path)} is a secret, and other users can see a command line", hint=hint)

@@ -7,10 +7,17 @@ from typing import TYPE_CHECKING
 
 import click
 
-from configdb_sync.backup.archive import DATABASE, Manifest
+from configdb_sync.backup.archive import STATE_DATABASE_NAME, Manifest
 from configdb_sync.cli.help import command
-from configdb_sync.cli.options import CONNECTION, STATE, comment_option, env_option, what_option, with_session
-from configdb_sync.clock import SystemClock
+from configdb_sync.cli.options import (
+    CONNECTION_SETTINGS,
+    STATE_SETTINGS,
+    comment_option,
+    env_option,
+    target_option,
+    with_session,
+)
+from configdb_sync.common.clock import SystemClock
 from configdb_sync.errors import SettingsError
 
 if TYPE_CHECKING:
@@ -23,16 +30,16 @@ _FOLDER = click.Path(file_okay=False, path_type=Path)
 
 @command("backup", example="configdb-sync backup /var/backups/configdb-sync.tgz")
 @click.argument("file", type=_FILE)
-@with_session(*STATE)
+@with_session(*STATE_SETTINGS)
 def backup(session: Session, *, file: Path) -> None:
     """Save the state to a file.
 
     Writes databases, tokens and keys into FILE, which must not exist. Services and runs may be active. FILE contains
     passwords and is readable only by its owner. The settings file is not part of it.
     """
-    from configdb_sync.backup.state_copy import make
+    from configdb_sync.backup.state_copy import create_backup
 
-    made = make(file.absolute(), _places(session), SystemClock().now())
+    made = create_backup(file.absolute(), _places(session), SystemClock().now())
     click.echo(f"{file} holds {', '.join(made.parts)}.")
     _name_others(made, "in it", "pg_dump -Fc -f FILE")
 
@@ -40,37 +47,39 @@ def backup(session: Session, *, file: Path) -> None:
 @command("restore", example="configdb-sync restore /var/backups/configdb-sync.tgz")
 @click.option("--replace", is_flag=True, help="Replace a state that is not empty.")
 @click.argument("file", type=_FILE)
-@with_session(*STATE, "wait")
+@with_session(*STATE_SETTINGS, "wait")
 def restore(session: Session, *, file: Path, replace: bool) -> None:
     """Restore the state from a file.
 
     Checks the whole backup FILE before it changes anything.
     """
-    from configdb_sync.backup.state_copy import restore
+    from configdb_sync.backup.state_copy import restore_backup
 
     settings, state = session.settings, session.state
-    found = restore(file, state.folder, _places(session), replace=replace, wait=settings.wait, clock=SystemClock())
-    click.echo(f"{state.folder} has the state of {found.created} again: {', '.join(found.parts)}.")
+    found = restore_backup(file, state.path, _places(session), replace=replace, wait=settings.wait, clock=SystemClock())
+    click.echo(f"{state.path} has the state of {found.created} again: {', '.join(found.parts)}.")
     click.echo("Running services take new tokens after a restart: `configdb-sync services apply`.")
     _name_others(found, "restored", "pg_restore -d NAME FILE")
 
 
 def _places(session: Session) -> StateFiles:
-    from configdb_sync.backup.state_copy import state_files
+    from configdb_sync.backup.state_copy import locate_state_files
 
-    return state_files(session.state, session.database, session.configdb_database, session.settings.key_file)
+    return locate_state_files(
+        session.state, session.database_url, session.configdb_database_url, session.settings.key_file
+    )
 
 
 def _name_others(manifest: Manifest, what: str, tool: str) -> None:
-    for name, address in manifest.elsewhere.items():
-        which = "the product's database" if name == DATABASE else "ConfigDB's database"
+    for name, address in manifest.external_databases.items():
+        which = "the product's database" if name == STATE_DATABASE_NAME else "ConfigDB's database"
         click.echo(f"Not {what}: {which} at {address}. Use the database's own tools: {tool}.")
 
 
 @command("dump", example="configdb-sync dump --env 1 /var/backups/environment-1")
-@with_session(*CONNECTION)
-@env_option(lowest=0)
-@what_option(
+@with_session(*CONNECTION_SETTINGS)
+@env_option(min_id=0)
+@target_option(
     "--level",
     "levels",
     multiple=True,
@@ -89,22 +98,22 @@ def dump(session: Session, *, environment: int, levels: tuple[str, ...], encrypt
     from configdb_sync.configdb import dump as dumps
 
     if encrypt and session.keyring is None:
-        raise SettingsError("--encrypt needs a key file", way_out="`configdb-sync keys make` makes one; set key_file")
-    with session.client() as client:
+        raise SettingsError("--encrypt needs a key file", hint="`configdb-sync keys make` makes one; set key_file")
+    with session.open_client() as client:
         places = [Config(environment, session).resolve_level(text) for text in levels]
         source = dumps.EnvironmentExport(client, environment, places)
         writer = dumps.DumpWriter(folder, session.keyring if encrypt else None)
         count = 0
-        for stored in source.documents():
-            writer.document(stored)
+        for stored in source.iter_documents():
+            writer.write_entry(stored)
             count += 1
-        writer.outline(source.outline)
+        writer.write_outline(source.outline)
     click.echo(f"environment {environment}: {count} documents are in {folder}.")
 
 
 @command("load", example="configdb-sync load /var/backups/environment-1 --replace")
-@with_session(*CONNECTION)
-@env_option("Number of the environment, if not that of the dump.", lowest=0, required=False)
+@with_session(*CONNECTION_SETTINGS)
+@env_option("Number of the environment, if not that of the dump.", min_id=0, required=False)
 @click.option("--replace", is_flag=True, help="Overwrite documents that exist and differ.")
 @comment_option
 @click.argument("folder", type=_FOLDER)
@@ -116,4 +125,4 @@ def load(session: Session, *, environment: int | None, replace: bool, comment: s
     from configdb_sync.api.dumps import load_dump
 
     environment, result = load_dump(session, folder, environment, overwrite=replace, comment=comment)
-    click.echo(f"environment {environment}: {result.written} documents written, {result.same} unchanged.")
+    click.echo(f"environment {environment}: {result.written} documents written, {result.unchanged} unchanged.")

@@ -23,20 +23,20 @@ from typing import TYPE_CHECKING, Any, ClassVar, TypeAlias
 import click
 from click.shell_completion import BashComplete, CompletionItem, add_completion_class, split_arg_string
 
-from configdb_sync.clock import SystemClock
-from configdb_sync.names import RECORDS, natural_key
-from configdb_sync.settings import READERS
+from configdb_sync.common.clock import SystemClock
+from configdb_sync.common.names import RECORDS_DATA_SOURCE, natural_sort_key
+from configdb_sync.settings.loader import PARSERS
 
 if TYPE_CHECKING:
     from configdb_sync.api.session import Session
+    from configdb_sync.common.names import LevelPath
     from configdb_sync.configdb.client import ConfigDBClient
     from configdb_sync.inventory.nodes import Inventory
-    from configdb_sync.names import LevelPath
     from configdb_sync.store.database import Database
 
-_PATIENCE = 1.0
-_MOST_RUNS = 50
-_MOST_TENANTS = 1000
+_TIMEOUT_SECONDS = 1.0
+_MAX_RUNS = 50
+_MAX_TENANTS = 1000
 Completer: TypeAlias = Callable[[click.Context, click.Parameter, str], list[CompletionItem]]
 
 
@@ -68,17 +68,17 @@ class _Line:
         environment_id = self.session.settings.env if self._number is None else self._number
         if environment_id is None:
             with self.configdb() as client:
-                (environment_id,) = (environment.id for environment in client.environments() if environment.id > 0)
+                (environment_id,) = (environment.id for environment in client.list_environments() if environment.id > 0)
         return environment_id
 
     def _require(self, url: str | None, name: str) -> None:
         """Raise ``LookupError`` if the database isn't there yet: a setting's URL, else a file in the state folder."""
-        from configdb_sync.state import locate
-        from configdb_sync.store.engine import parsed
+        from configdb_sync.settings.state_directory import locate_state
+        from configdb_sync.store.engine import parse_database_url
 
-        path = locate(self.session.settings.state, os.environ, root=os.geteuid() == 0) / name
+        path = locate_state(self.session.settings.state, os.environ, is_root=os.geteuid() == 0) / name
         if url is not None:
-            address = parsed(url, name)
+            address = parse_database_url(url, name)
             path = Path(address.database or "" if address.get_backend_name() == "sqlite" else os.devnull)
         if not path.exists():
             raise LookupError
@@ -89,7 +89,9 @@ class _Line:
         from configdb_sync.store.database import Database
 
         self._require(self.session.settings.database, "configdb-sync.sqlite")
-        with closing(Database(self.session.database, what="the product's own database", patience=0)) as database:
+        with closing(
+            Database(self.session.database_url, description="the product's own database", outage_timeout=0)
+        ) as database:
             yield database
 
     @contextmanager
@@ -100,22 +102,22 @@ class _Line:
 
         if self.session.settings.configdb == EMBEDDED:
             from configdb_sync.configdb_server.schema import SCHEMA
-            from configdb_sync.store.opening import is_current
+            from configdb_sync.store.bootstrap import is_schema_current
 
             self._require(self.session.settings.configdb_database, "configdb.sqlite")
-            if not is_current(self.session.configdb_database, SCHEMA, what="ConfigDB"):
+            if not is_schema_current(self.session.configdb_database_url, SCHEMA, description="ConfigDB"):
                 raise LookupError  # a client would bring it up to date
-        with self.session.client(policy=RetryPolicy(attempts=1)) as client:
+        with self.session.open_client(policy=RetryPolicy(attempts=1)) as client:
             yield client
 
     @functools.cached_property
     def inventory(self) -> Inventory:
         """The environment's nodes. Unlike ``Session.load_inventory``, this never creates or upgrades a database."""
         from configdb_sync.inventory.storage import load_inventory
-        from configdb_sync.store.records import names_seen
+        from configdb_sync.store.records import load_fqdns
 
         with self.own() as database:
-            fqdns = names_seen(database, self.environment)
+            fqdns = load_fqdns(database, self.environment)
         with self.configdb() as client:
             levels = self.session.settings.levels
             return load_inventory(client, self.environment, levels=levels, data_sources=(), fqdns=fqdns)
@@ -149,7 +151,7 @@ def _completer(find: Callable[[_Line], Iterable[str]]) -> Completer:
         found: dict[str, None] = {}
         params = context.params
         options = {name for one in context.command.params for name in one.opts}
-        settings = {name for name in READERS if f"--{name.replace('_', '-')}" in options}
+        settings = {name for name in PARSERS if f"--{name.replace('_', '-')}" in options}
         # Not Nailgun's: completion doesn't log in to it for settings.
         flags = {name: params[name] for name in settings & params.keys() if not name.startswith("nailgun")}
         line = _Line(dict(params), flags, incomplete)
@@ -160,32 +162,32 @@ def _completer(find: Callable[[_Line], Iterable[str]]) -> Completer:
 
         thread = threading.Thread(target=work, name="completion", daemon=True)
         thread.start()
-        thread.join(_PATIENCE)
+        thread.join(_TIMEOUT_SECONDS)
         return [CompletionItem(value) for value in [*found]]
 
     return complete
 
 
 @_completer
-def environments(line: _Line) -> Iterator[str]:
+def complete_environments(line: _Line) -> Iterator[str]:
     """Complete the number of an environment."""
-    from configdb_sync.store.runs import PastRuns
+    from configdb_sync.store.runs import RunStore
 
     with contextlib.suppress(Exception), line.own() as database:
-        newest = PastRuns(database, SystemClock()).newest(None, _MOST_RUNS)
-        yield from sorted({str(run.environment) for run in newest}, key=natural_key)
+        newest = RunStore(database, SystemClock()).list_recent(None, _MAX_RUNS)
+        yield from sorted({str(run.environment) for run in newest}, key=natural_sort_key)
     with line.configdb() as client:
-        yield from sorted((str(one.id) for one in client.environments()), key=natural_key)
+        yield from sorted((str(one.id) for one in client.list_environments()), key=natural_sort_key)
 
 
 @_completer
-def nodes(line: _Line) -> Iterator[str]:
+def complete_nodes(line: _Line) -> Iterator[str]:
     """Complete the last item of a list of nodes."""
     return line.extend_list(alias for node in line.inventory.nodes for alias in node.aliases)
 
 
 @_completer
-def roles(line: _Line) -> Iterator[str]:
+def complete_roles(line: _Line) -> Iterator[str]:
     """Complete the last item of a list of roles."""
     from configdb_sync.inventory.nodes import list_roles
 
@@ -193,29 +195,31 @@ def roles(line: _Line) -> Iterator[str]:
 
 
 @_completer
-def levels(line: _Line) -> Iterator[str]:
+def complete_levels(line: _Line) -> Iterator[str]:
     """Complete a level and its value: the next one below those that are named."""
     from configdb_sync.configdb import changes
 
     given = {name for name, _ in changes.parse_levels(line.level_options)}
     with line.configdb() as client:
-        for name in changes.existing(client, line.environment).levels:
+        for name in changes.require_environment(client, line.environment).levels:
             if name not in given:
-                for value in sorted(client.level_values(line.environment, name), key=natural_key):
+                for value in sorted(client.list_level_values(line.environment, name), key=natural_sort_key):
                     yield f"{name}={value}"
 
 
 @_completer
-def data_sources(line: _Line) -> Iterator[str]:
+def complete_data_sources(line: _Line) -> Iterator[str]:
     """Complete the name of a data source."""
     from configdb_sync.configdb import changes
 
     with line.configdb() as client:
-        yield from sorted(client.definitions(changes.existing(client, line.environment)).keys() - {RECORDS})
+        yield from sorted(
+            client.get_definitions(changes.require_environment(client, line.environment)).keys() - {RECORDS_DATA_SOURCE}
+        )
 
 
 @_completer
-def keys(line: _Line) -> Iterator[str]:
+def complete_keys(line: _Line) -> Iterator[str]:
     """Complete a key, one part after another: of the data source, or of all."""
     from configdb_sync.configdb import changes
     from configdb_sync.hiera.keys import format_key
@@ -223,11 +227,11 @@ def keys(line: _Line) -> Iterator[str]:
 
     head = line.incomplete[: line.incomplete.rfind(".") + 1]
     with line.configdb() as client:
-        definitions = client.definitions(changes.existing(client, line.environment))
-        definitions = {name: definition for name, definition in definitions.items() if name != RECORDS}
+        definitions = client.get_definitions(changes.require_environment(client, line.environment))
+        definitions = {name: definition for name, definition in definitions.items() if name != RECORDS_DATA_SOURCE}
         data_source, level_path = line.params.get("data_source"), line.resolve_levels()
         for definition in [definitions[data_source]] if data_source else definitions.values():
-            document = client.effective(line.environment, level_path, definition.id)
+            document = client.get_effective(line.environment, level_path, definition.id)
             block = get_value(document, parse_key(head[:-1]) if head else ())
             for key in block if isinstance(block, dict) else ():
                 # The shell would remove the quotes from a segment that needs them.
@@ -236,38 +240,38 @@ def keys(line: _Line) -> Iterator[str]:
 
 
 @_completer
-def runs(line: _Line) -> Iterator[str]:
+def complete_runs(line: _Line) -> Iterator[str]:
     """Complete the ID of a run, the newest first."""
     yield "last"
-    from configdb_sync.store.runs import PastRuns
+    from configdb_sync.store.runs import RunStore
 
     with line.own() as database:
         environment = line.params.get("environment")
-        for run in PastRuns(database, SystemClock()).newest(environment, _MOST_RUNS):
+        for run in RunStore(database, SystemClock()).list_recent(environment, _MAX_RUNS):
             yield run.identity
 
 
 @_completer
-def tenants(line: _Line) -> Iterator[str]:
+def complete_tenants(line: _Line) -> Iterator[str]:
     """Complete the ID of a tenant."""
     from configdb_sync.tenants import queries
 
     with line.own() as database:
-        page = database.read(lambda connection: queries.tenants(connection, None, _MOST_TENANTS))
+        page = database.read(lambda connection: queries.list_tenants(connection, None, _MAX_TENANTS))
         yield from (tenant.id for tenant in page.items)
 
 
-OF_OPTIONS: Mapping[str, Completer] = {
-    "--env": environments,
-    "--node": nodes,
-    "--role": roles,
-    "--level": levels,
-    "--data-source": data_sources,
+OPTION_COMPLETERS: Mapping[str, Completer] = {
+    "--env": complete_environments,
+    "--node": complete_nodes,
+    "--role": complete_roles,
+    "--level": complete_levels,
+    "--data-source": complete_data_sources,
 }
 """What completes the values of options that say what a command works on."""
 
 
-class ConfigDBSyncBash(BashComplete):
+class PortableBashComplete(BashComplete):
     """Completion for bash 4.2, which Fuel masters have, and later: click's own needs 4.4, and words without ``=``."""
 
     source_template: ClassVar[str] = """\
@@ -304,12 +308,12 @@ complete -F %(complete_func)s %(prog_name)s
         return f"{item.type},{str(item.value)[self._cut :]}"
 
 
-def answer(group: click.Group, variable: str) -> None:
+def complete_and_exit(group: click.Group, variable: str) -> None:
     """Answer the shell's question and end the process: without an error, and without waiting for a slow peer.
 
     ``variable``: the one that holds the question.
     """
-    add_completion_class(ConfigDBSyncBash)
+    add_completion_class(PortableBashComplete)
     logging.disable()
     code = 1
     with Path(os.devnull).open("w", encoding="utf-8") as nowhere, contextlib.redirect_stderr(nowhere):

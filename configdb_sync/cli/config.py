@@ -9,10 +9,10 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from configdb_sync.cli import completion
-from configdb_sync.cli.assignments import parse_argument, refuse_secrets
+from configdb_sync.cli.assignments import parse_argument, reject_secrets
 from configdb_sync.cli.help import CommandGroup
 from configdb_sync.cli.options import (
-    CONNECTION,
+    CONNECTION_SETTINGS,
     F,
     data_source_option,
     file_option,
@@ -22,14 +22,14 @@ from configdb_sync.cli.options import (
     selection_options,
     with_environment,
 )
+from configdb_sync.common.exit_codes import ExitCode
+from configdb_sync.common.jsonvalues import Json
+from configdb_sync.common.masking import is_secret_path
+from configdb_sync.common.names import format_level_path, format_names, sanitize_line
 from configdb_sync.configdb import typed
 from configdb_sync.errors import SettingsError
-from configdb_sync.exits import Exit
 from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.inventory.keys import parse_key
-from configdb_sync.jsonvalues import Json
-from configdb_sync.masking import is_secret_path
-from configdb_sync.names import format_names, one_line, place_of
 
 if TYPE_CHECKING:
     from configdb_sync.api import Environment
@@ -40,7 +40,7 @@ _USE_FILE_HINT = "give it with --value-file FILE, or --value-file - for standard
 _MAX_VALUE_LENGTH = 60
 _KEY_HELP = 'A key: a.b, or a."b.c" if a segment contains a dot.'
 
-_key_option = click.option("--key", "-k", metavar="KEY", shell_complete=completion.keys, help=_KEY_HELP)
+_key_option = click.option("--key", "-k", metavar="KEY", shell_complete=completion.complete_keys, help=_KEY_HELP)
 _all_keys_option = click.option("--all-keys", "--yes", is_flag=True, help="All keys of the data source at this level.")
 _reason_option = click.option("--comment", "reason", metavar="TEXT", help="Reason for the change, for the history.")
 _dry_run_option = click.option("--dry-run", is_flag=True, help="Only show what would change on the nodes.")
@@ -67,7 +67,7 @@ def config() -> None:
 
 
 @config.command("get", example="configdb-sync config get --env 1 --level nodes=3 --data-source globals --key debug")
-@with_environment(*CONNECTION, lowest=0)
+@with_environment(*CONNECTION_SETTINGS, min_id=0)
 @data_source_option("The data source.  [default, with --key: all of them]")
 @level_option
 @_key_option
@@ -92,7 +92,7 @@ def get_value(
     where the key is, secrets masked. --level / is the root, as are --values and --overrides without a level.
     """
     if show_lookup + values + overrides > 1:
-        raise SettingsError("--show-lookup, --values and --overrides exclude each other", way_out="give one of them")
+        raise SettingsError("--show-lookup, --values and --overrides exclude each other", hint="give one of them")
     kind = "values" if values else "overrides" if overrides else None
     is_one_document = data_source is not None and (level is not None or kind is not None)
     if key is not None and not show_lookup and not is_one_document:
@@ -100,15 +100,15 @@ def get_value(
             env.id, parse_key(key), env.config.find(key, data_source=data_source, level=level, kind=kind), form
         )
     elif data_source is None:
-        raise SettingsError("the data source is not named", way_out="name it with --data-source")
+        raise SettingsError("the data source is not named", hint="name it with --data-source")
     elif show_lookup:
-        click.echo(typed.lookup_text(env.config.get_with_levels(data_source, key, level=level), form))
+        click.echo(typed.render_lookup(env.config.get_with_levels(data_source, key, level=level), form))
     else:
-        click.echo(typed.text(env.config.get(data_source, key, level=level, kind=kind), form))
+        click.echo(typed.render(env.config.get(data_source, key, level=level, kind=kind), form))
 
 
 @config.command("set", example="configdb-sync config set --env 1 --data-source globals --key debug --type bool -v true")
-@with_environment(*CONNECTION, "wait", lowest=0)
+@with_environment(*CONNECTION_SETTINGS, "wait", min_id=0)
 @data_source_option(required=True)
 @level_option
 @_key_option
@@ -123,7 +123,7 @@ def set_value(
     value_file: Path | None,
     type_name: str | None,
     **options: Any,
-) -> Exit:
+) -> ExitCode:
     """Write a value at a level of the hierarchy.
 
     Without --key, it writes the whole data source. A sync replaces a node's own values: use `override set` for those.
@@ -133,20 +133,20 @@ def set_value(
 
 
 @config.command("del", example="configdb-sync config del --env 1 --data-source globals --key debug")
-@with_environment(*CONNECTION, "wait", lowest=0)
+@with_environment(*CONNECTION_SETTINGS, "wait", min_id=0)
 @data_source_option(required=True)
 @level_option
 @_key_option
 @_all_keys_option
 @_reason_option
 @_dry_run_option
-def delete_value(env: Environment, **options: Any) -> Exit:
+def delete_value(env: Environment, **options: Any) -> ExitCode:
     """Delete a value at a level of the hierarchy."""
     return _show_result(env.config.delete(**options), "deleted", dry_run=options["dry_run"])
 
 
 @config.command("override", example="configdb-sync config override --env 1 --node 3,node-4 --set debug=true --dry-run")
-@with_environment(*CONNECTION, "wait", lowest=0)
+@with_environment(*CONNECTION_SETTINGS, "wait", min_id=0)
 @data_source_option("The data source.  [default: the one that Puppet reads the key from]")
 @level_option
 @selection_options
@@ -164,7 +164,7 @@ def override(
     value_file: Path | None,
     type_name: str | None,
     **options: Any,
-) -> Exit:
+) -> ExitCode:
     """Write a raw override.
 
     It replaces a whole top-level key, which then follows neither Fuel nor the rules. A node's own value beats an
@@ -178,17 +178,23 @@ def override(
 
 
 @config.command("rm-override", example="configdb-sync config rm-override --env 1 --node 3 --key debug")
-@with_environment(*CONNECTION, "wait", lowest=0)
+@with_environment(*CONNECTION_SETTINGS, "wait", min_id=0)
 @data_source_option("The data source.  [default: the one in which the key is overridden]")
 @level_option
 @selection_options
 @click.option(
-    "--key", "-k", "keys", multiple=True, metavar="KEY", shell_complete=completion.keys, help=f"{_KEY_HELP} Repeat it."
+    "--key",
+    "-k",
+    "keys",
+    multiple=True,
+    metavar="KEY",
+    shell_complete=completion.complete_keys,
+    help=f"{_KEY_HELP} Repeat it.",
 )
 @_all_keys_option
 @_reason_option
 @_dry_run_option
-def remove_override(env: Environment, *, keys: tuple[str, ...], **options: Any) -> Exit:
+def remove_override(env: Environment, *, keys: tuple[str, ...], **options: Any) -> ExitCode:
     """Remove raw overrides.
 
     Of several nodes, those without the override are skipped. To remove a rule, use `configdb-sync override unset`.
@@ -199,21 +205,23 @@ def remove_override(env: Environment, *, keys: tuple[str, ...], **options: Any) 
 
 def _read_value(key: str | None, text: str | None, file: Path | None, type_name: str | None) -> Json:
     if text is not None and file is not None:
-        raise SettingsError("--value and --value-file exclude each other", way_out="give one of them")
+        raise SettingsError("--value and --value-file exclude each other", hint="give one of them")
     if type_name is None:
-        raise SettingsError("the type of the value is missing", way_out=f"--type {'|'.join(typed.TYPES)}")
+        raise SettingsError("the type of the value is missing", hint=f"--type {'|'.join(typed.TYPES)}")
     if file is not None:
         text = read_text(file, "the value file", "name it with --value-file")
         text = text.removesuffix("\n").removesuffix("\r") if type_name == "str" else text
         return typed.parse(text, type_name, f"the value file {file}")
     if text is None:
         if type_name != "null":
-            raise SettingsError("the value is missing", way_out="--value TEXT, --value-file FILE, or --value-file -")
+            raise SettingsError("the value is missing", hint="--value TEXT, --value-file FILE, or --value-file -")
         return None
     path = () if key is None else parse_key(key)
-    subject = "--value" if not path or is_secret_path(path) else f"--value {one_line(repr(text), _MAX_VALUE_LENGTH)}"
+    subject = (
+        "--value" if not path or is_secret_path(path) else f"--value {sanitize_line(repr(text), _MAX_VALUE_LENGTH)}"
+    )
     value = typed.parse(text, type_name, subject)
-    refuse_secrets(path, value, _USE_FILE_HINT)
+    reject_secrets(path, value, _USE_FILE_HINT)
     return value
 
 
@@ -225,24 +233,26 @@ def _show_matches(environment_id: int, key: KeyPath, matches: Sequence[PlacedKey
         entries = [
             {
                 "data_source": match.data_source,
-                "level": place_of(match.levels),
+                "level": format_level_path(match.levels),
                 "kind": match.kind,
                 "value": match.value,
             }
             for match in matches
         ]
-        click.echo(typed.text({"environment": environment_id, "key": list(key), "places": entries}, form))
+        click.echo(typed.render({"environment": environment_id, "key": list(key), "places": entries}, form))
         return
     for group in alike(matches):
         first, level = group[0], "the root"
         if first.levels:
             level = f"{first.levels[-1][0]} {format_names(match.levels[-1][1] for match in group)}"
         click.echo(
-            one_line(f"{first.data_source}  {format_key(key)} = {format_value(first.value)}  ({first.kind} at {level})")
+            sanitize_line(
+                f"{first.data_source}  {format_key(key)} = {format_value(first.value)}  ({first.kind} at {level})"
+            )
         )
 
 
-def _show_result(result: RawResult, verb: str, *, dry_run: bool) -> Exit:
+def _show_result(result: RawResult, verb: str, *, dry_run: bool) -> ExitCode:
     from configdb_sync.cli.config_output import show_raw_result
 
     return show_raw_result(result, verb, dry_run=dry_run)

@@ -14,23 +14,23 @@ import click
 
 from configdb_sync.api.environment import Environment, Side
 from configdb_sync.api.runs import SyncJob
-from configdb_sync.cli.output import progress_for, show_lines, write_private
-from configdb_sync.errors import ProductError, SettingsError
-from configdb_sync.exits import Exit, exit_of
+from configdb_sync.cli.output import create_progress, show_lines, write_file_atomically
+from configdb_sync.common.exit_codes import ExitCode, get_exit_code
+from configdb_sync.errors import ConfigDBSyncError, SettingsError
 from configdb_sync.sync.deployment import (
     DEFAULT_POLICY,
     FailureKind,
+    FailurePolicy,
     NodeStatuses,
-    Policy,
     WithoutNailgun,
-    deployment_result,
-    deployment_result_of_error,
-    error_lines,
-    stage_lines,
+    evaluate_error,
+    evaluate_report,
+    format_stage_error,
+    format_stage_log,
 )
 from configdb_sync.sync.plan import Plan
-from configdb_sync.sync.render.forms import form_of, lines
-from configdb_sync.sync.report import Report, exit_of_plan
+from configdb_sync.sync.render.formats import detect_format, render_result
+from configdb_sync.sync.report import Report, get_plan_exit_code
 from configdb_sync.sync.run_options import Stage
 
 LAST_WORDS = 1.0
@@ -51,16 +51,16 @@ class ResultWriter:
     def check(self) -> None:
         """Raise ``SettingsError`` if the result can't be shown or written so, before anything is done."""
         if self.brief and self.form == "json":
-            raise SettingsError("--summary and --format json exclude each other", way_out="JSON has every node")
+            raise SettingsError("--summary and --format json exclude each other", hint="JSON has every node")
         if self.report is None:
             return
-        form_of(self.report)
+        detect_format(self.report)
         if self.report.is_dir():
-            raise SettingsError(f"the report {self.report} can't be written: it is a folder", way_out=_ANOTHER)
+            raise SettingsError(f"the report {self.report} can't be written: it is a folder", hint=_ANOTHER)
         if not os.access(self.report.absolute().parent, os.W_OK | os.X_OK):
             raise SettingsError(
                 f"the report {self.report} can't be written: its folder does not exist or is not writable",
-                way_out=_ANOTHER,
+                hint=_ANOTHER,
             )
 
     def write(self, found: Plan | Report) -> None:
@@ -68,15 +68,15 @@ class ResultWriter:
         if self.report is None:
             return
         try:
-            write_private(self.report, "\n".join(lines(found, form_of(self.report))) + "\n")
+            write_file_atomically(self.report, "\n".join(render_result(found, detect_format(self.report))) + "\n")
         except OSError as error:
             raise SettingsError(
-                f"the report {self.report} can't be written: {error.strerror}", way_out=_ANOTHER
+                f"the report {self.report} can't be written: {error.strerror}", hint=_ANOTHER
             ) from error
 
     def show(self, found: Plan | Report) -> None:
         """Print the result."""
-        show_lines(lines(found, self.form, brief=self.brief), coloured=self.form == "text")
+        show_lines(render_result(found, self.form, brief=self.brief), coloured=self.form == "text")
 
 
 _ANOTHER = "name another file with --report"
@@ -90,14 +90,14 @@ def plan(
     role: Sequence[str] | None,
     accept: Side | None,
     tell_drift: bool,
-) -> Exit:
+) -> ExitCode:
     """Print a plan. With ``tell_drift``, pending changes have their own exit code."""
     writer.check()
-    with progress_for() as listener:
+    with create_progress() as listener:
         result = env.plan(node=node, role=role, accept=accept, listener=listener)
     writer.write(result)
     writer.show(result)
-    return exit_of_plan(result, tell_drift=tell_drift)
+    return get_plan_exit_code(result, report_drift=tell_drift)
 
 
 def sync(
@@ -110,7 +110,7 @@ def sync(
     accept: Side | None = None,
     digest: str | None = None,
     force: str | None = None,
-) -> Exit:
+) -> ExitCode:
     """Sync under a watchdog and print the report, in the short form if a deployment is the caller.
 
     The run takes the ID that the command's log lines carry, so a command can call this only once.
@@ -120,7 +120,7 @@ def sync(
     writer.check()
     statuses: NodeStatuses = WithoutNailgun()
 
-    def print_report(report: Report) -> Exit:
+    def print_report(report: Report) -> ExitCode:
         writer.write(report)
         if deployment is not None:
             return deployment.say(report, statuses)
@@ -130,10 +130,10 @@ def sync(
     def create_watchdog(job: SyncJob) -> Watchdog:
         nonlocal statuses
         statuses = job
-        seconds = job.deadline.until_the_last_moment
+        seconds = job.deadline.hard_timeout
         return Watchdog(seconds, lambda: print_report(job.time_out()), job.save_partial_report)
 
-    with progress_for() as listener:
+    with create_progress() as listener:
         report = env.sync(
             node=node,
             role=role,
@@ -141,7 +141,7 @@ def sync(
             digest=digest,
             force=force,
             stage=None if deployment is None else deployment.stage,
-            run_id=env.session.run,
+            run_id=env.session.run_id,
             listener=listener,
             on_note=None if deployment is None else click.echo,
             supervise=create_watchdog,
@@ -157,45 +157,45 @@ class Deployment:
     """
 
     stage: Stage
-    policy: Policy = DEFAULT_POLICY
+    policy: FailurePolicy = DEFAULT_POLICY
 
     @classmethod
     def of(cls, stage: str) -> Self:
         """Return the deployment of a stage, by its name."""
         return cls(Stage(stage))
 
-    def call(self, run: Callable[[Self], Exit]) -> Exit:
+    def call(self, run: Callable[[Self], ExitCode]) -> ExitCode:
         """Call what carries out the run; report any error that leaves it, except for wrong options."""
         try:
             return run(self)
-        except ProductError as error:
-            return self._say_error(error, exit_of(error))
+        except ConfigDBSyncError as error:
+            return self._say_error(error, get_exit_code(error))
         except click.ClickException:
             raise
         except Exception as error:
             # The log is readable by everyone, and the error's text may hold a secret.
-            return self._say_error(_internal(error), Exit.INTERNAL)
+            return self._say_error(_internal(error), ExitCode.INTERNAL)
 
-    def say(self, report: Report, nodes: NodeStatuses) -> Exit:
+    def say(self, report: Report, nodes: NodeStatuses) -> ExitCode:
         """Print the lines about a run and return the exit code."""
-        found = deployment_result(report, self.stage, self.policy, None if report.exit is Exit.OK else nodes.statuses)
-        click.echo("\n".join(stage_lines(report, found)))
+        found = evaluate_report(report, self.stage, self.policy, None if report.exit is ExitCode.OK else nodes.statuses)
+        click.echo("\n".join(format_stage_log(report, found)))
         return found.exit
 
-    def _say_error(self, error: ProductError, code: Exit) -> Exit:
-        found = deployment_result_of_error(error, code, self.stage, self.policy)
-        click.echo("\n".join(error_lines(error, found)))
+    def _say_error(self, error: ConfigDBSyncError, code: ExitCode) -> ExitCode:
+        found = evaluate_error(error, code, self.stage, self.policy)
+        click.echo("\n".join(format_stage_error(error, found)))
         return found.exit
 
 
-def _internal(error: Exception) -> ProductError:
+def _internal(error: Exception) -> ConfigDBSyncError:
     trace = error.__traceback__
     while trace is not None and trace.tb_next is not None:
         trace = trace.tb_next
     where = "" if trace is None else f" in {Path(trace.tb_frame.f_code.co_filename).name}, line {trace.tb_lineno}"
-    return ProductError(
+    return ConfigDBSyncError(
         f"internal error: {type(error).__name__}{where}",
-        way_out="run the same command without --stage for the details, and report them",
+        hint="run the same command without --stage for the details, and report them",
     )
 
 

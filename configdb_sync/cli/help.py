@@ -10,14 +10,14 @@ from typing import Any
 
 import click
 
-WHAT, _OWN, GENERAL = "What", "Options", "General"
-_FIRST = (WHAT, _OWN, "Run")
-_QUIET = "configdb_sync.quiet"
-VERBOSITY = ("--quiet", "-q", "--debug")
+TARGET_HEADING, _DEFAULT_HEADING, GENERAL_HEADING = "What", "Options", "General"
+_LEADING_HEADINGS = (TARGET_HEADING, _DEFAULT_HEADING, "Run")
+_QUIET_META_KEY = "configdb_sync.quiet"
+VERBOSITY_FLAGS = ("--quiet", "-q", "--debug")
 """The options that may stand before or after the name of a command."""
 
 
-class HeadedOption(click.Option):
+class GroupedOption(click.Option):
     """An option that stands under a heading of the help."""
 
     def __init__(self, *args: Any, heading: str, **kwargs: Any) -> None:
@@ -33,7 +33,7 @@ class HeadedOption(click.Option):
 
 def _set_quiet(context: click.Context, _parameter: click.Parameter, given: bool) -> None:
     if given:
-        context.meta[_QUIET] = True
+        context.meta[_QUIET_META_KEY] = True
         _set_level(context, logging.getLogger(), logging.ERROR)
 
 
@@ -52,38 +52,38 @@ def _set_level(context: click.Context, logger: logging.Logger, level: int) -> No
 def is_quiet() -> bool:
     """Tell whether ``--quiet`` was given to the command at work, or to a group that it is in."""
     context = click.get_current_context(silent=True)
-    return context is not None and bool(context.meta.get(_QUIET))
+    return context is not None and bool(context.meta.get(_QUIET_META_KEY))
 
 
-def _verbosity() -> list[click.Parameter]:
+def _create_verbosity_options() -> list[click.Parameter]:
     """Return the options that each command and group has: they may stand before or after a command's name."""
     texts = {
-        VERBOSITY[:2]: ("Print only results and errors: no progress, no notes.", _set_quiet),
-        VERBOSITY[2:]: ("Log requests and bus calls to standard error, with times.", _set_debug),
+        VERBOSITY_FLAGS[:2]: ("Print only results and errors: no progress, no notes.", _set_quiet),
+        VERBOSITY_FLAGS[2:]: ("Log requests and bus calls to standard error, with times.", _set_debug),
     }
     return [
-        HeadedOption(names, help=text, callback=call, is_flag=True, expose_value=False, heading=GENERAL)
+        GroupedOption(names, help=text, callback=call, is_flag=True, expose_value=False, heading=GENERAL_HEADING)
         for names, (text, call) in texts.items()
     ]
 
 
-class HelpfulCommand(click.Command):
+class DocumentedCommand(click.Command):
     """A command whose help has its options under headings and ends with an example."""
 
     def __init__(self, *args: Any, example: str, **kwargs: Any) -> None:
         super().__init__(*args, **kwargs)
-        self.params += _verbosity()
+        self.params += _create_verbosity_options()
         self.example = example
 
     def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         """Write the options: what the command works on, then its own, then the settings by subject."""
-        rows: dict[str, list[tuple[str, str]]] = {heading: [] for heading in _FIRST}
+        rows: dict[str, list[tuple[str, str]]] = {heading: [] for heading in _LEADING_HEADINGS}
         for parameter in self.get_params(ctx):
             record = parameter.get_help_record(ctx)
             if record is not None and isinstance(parameter, click.Option):
-                default = GENERAL if "--help" in parameter.opts else _OWN
+                default = GENERAL_HEADING if "--help" in parameter.opts else _DEFAULT_HEADING
                 rows.setdefault(getattr(parameter, "heading", default), []).append(record)
-        rows[GENERAL] = rows.pop(GENERAL)
+        rows[GENERAL_HEADING] = rows.pop(GENERAL_HEADING)
         for heading, records in rows.items():
             if records:
                 with formatter.section(heading):
@@ -97,11 +97,11 @@ class HelpfulCommand(click.Command):
 class CommandGroup(click.Group):
     """A group that lists its commands in the order of declaration and suggests the nearest name for a wrong one."""
 
-    command_class = HelpfulCommand
+    command_class = DocumentedCommand
 
     def __init__(self, *args: Any, **kwargs: Any) -> None:
         super().__init__(*args, **kwargs)
-        self.params += _verbosity()
+        self.params += _create_verbosity_options()
 
     def list_commands(self, ctx: click.Context) -> list[str]:
         """Return the names of all commands."""
@@ -118,6 +118,6 @@ class CommandGroup(click.Group):
         return super().resolve_command(ctx, args)
 
 
-def command(name: str, *, example: str) -> Callable[[Callable[..., Any]], HelpfulCommand]:
+def command(name: str, *, example: str) -> Callable[[Callable[..., Any]], DocumentedCommand]:
     """Make a command of a function. ``example``: a whole command line."""
-    return click.command(name, cls=HelpfulCommand, example=example)
+    return click.command(name, cls=DocumentedCommand, example=example)

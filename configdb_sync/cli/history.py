@@ -13,7 +13,7 @@ from configdb_sync.cli import completion
 from configdb_sync.cli.help import CommandGroup, command
 from configdb_sync.cli.listing import ListOutput, list_options
 from configdb_sync.cli.options import (
-    CONNECTION,
+    CONNECTION_SETTINGS,
     F,
     data_source_option,
     env_option,
@@ -21,8 +21,8 @@ from configdb_sync.cli.options import (
     with_environment,
     with_session,
 )
+from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.errors import SettingsError
-from configdb_sync.exits import Exit
 
 if TYPE_CHECKING:
     from configdb_sync.api import Environment
@@ -46,8 +46,8 @@ def _with_history(*setting_names: str) -> Callable[[F], F]:
     """
 
     def decorate(function: F) -> F:
-        @with_session(*CONNECTION, *setting_names)
-        @env_option("The environment.  [default: the setting env, else all or the only one]", lowest=0, required=False)
+        @with_session(*CONNECTION_SETTINGS, *setting_names)
+        @env_option("The environment.  [default: the setting env, else all or the only one]", min_id=0, required=False)
         @data_source_option("Work on the versions of this data source, which include other tools' writes.")
         @level_option
         @_values_option
@@ -64,7 +64,7 @@ def _with_history(*setting_names: str) -> Callable[[F], F]:
             from configdb_sync.api import Workspace
 
             if data_source is None and (level is not None or values):
-                raise SettingsError("--level and --values need a data source", way_out="name it with --data-source")
+                raise SettingsError("--level and --values need a data source", hint="name it with --data-source")
             with Workspace.from_session(session) as workspace:
                 log = workspace.history if environment is None else workspace.environment(environment).history
                 document = None if data_source is None else log.document(data_source, level=level, values=values)
@@ -100,7 +100,7 @@ def list_entries(
         history_output.show_log(log.list(limit=limit, since=since), _narrow(output, "entries", _ENTRY_COLUMNS))
         return
     if since is not None:
-        raise SettingsError("--since does not apply to a document's versions", way_out="use --limit")
+        raise SettingsError("--since does not apply to a document's versions", hint="use --limit")
     address, versions = document.list()
     history_output.show_versions(
         address, document.kind, versions[:limit], _narrow(output, "versions", _VERSION_COLUMNS)
@@ -109,8 +109,8 @@ def list_entries(
 
 @history.command("show", example="configdb-sync history show last --env 1")
 @_with_history()
-@list_options("entries", *_ENTRY_COLUMNS, *_DIFF_COLUMNS, own=("text", "markdown"))
-@click.argument("entry_id", metavar="ID", shell_complete=completion.runs)
+@list_options("entries", *_ENTRY_COLUMNS, *_DIFF_COLUMNS, text_formats=("text", "markdown"))
+@click.argument("entry_id", metavar="ID", shell_complete=completion.complete_runs)
 def show_entry(log: History, document: DocumentHistory | None, *, entry_id: str, output: ListOutput) -> None:
     """Show a run's report, or what a change did.
 
@@ -145,7 +145,7 @@ def undo(
     version: int | None,
     reason: str | None,
     dry_run: bool,
-) -> Exit:
+) -> ExitCode:
     """Reverse a change.
 
     ID is a change's number, or `last` for the last change. With --data-source, it is a version of that document. Rules
@@ -159,13 +159,13 @@ def undo(
         result = document.restore(version, reason=reason, dry_run=dry_run)
     else:
         raise SettingsError(
-            "give either an ID, or --to with --data-source", way_out="`configdb-sync history list` shows the IDs"
+            "give either an ID, or --to with --data-source", hint="`configdb-sync history list` shows the IDs"
         )
     return show_raw_result(result, "reverted", dry_run=dry_run)
 
 
 @command("diff", example="configdb-sync diff --env 1 --level nodes=3 --data-source globals --old 2")
-@with_environment(*CONNECTION, lowest=0)
+@with_environment(*CONNECTION_SETTINGS, min_id=0)
 @data_source_option(required=True)
 @level_option
 @_values_option
@@ -186,5 +186,5 @@ def _narrow(output: ListOutput, name: str, columns: tuple[str, ...]) -> ListOutp
     """Restrict the output to the columns of one of the lists that a command can show."""
     for column in output.columns:
         if column not in columns:
-            raise SettingsError(f"{name} have no column {column!r}", way_out=f"use {', '.join(columns)}")
+            raise SettingsError(f"{name} have no column {column!r}", hint=f"use {', '.join(columns)}")
     return replace(output, name=name, known=columns)

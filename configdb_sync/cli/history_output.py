@@ -11,25 +11,25 @@ import msgspec
 from configdb_sync.cli.listing import ListOutput
 from configdb_sync.cli.output import show_json, show_lines
 from configdb_sync.cli.override_output import format_assignment, format_origin, show_wrapped
+from configdb_sync.common.jsonvalues import Json
+from configdb_sync.common.names import format_level_path, format_names, sanitize_line
 from configdb_sync.configdb.model import DocumentAddress, DocumentVersion
-from configdb_sync.errors import ProductError, SettingsError
+from configdb_sync.errors import ConfigDBSyncError, SettingsError
 from configdb_sync.hiera.keys import format_key
 from configdb_sync.history.entries import ChangeDetails, Entry, Log, RunDetails, get_time
 from configdb_sync.history.versions import VersionDiff
-from configdb_sync.jsonvalues import Json
-from configdb_sync.names import format_names, one_line, place_of
 from configdb_sync.overrides.expiry import format_time
 from configdb_sync.overrides.rules import Change
-from configdb_sync.store.runs import PastRun
+from configdb_sync.store.runs import StoredRun
 from configdb_sync.sync.diff import LeafChange, change_json
 from configdb_sync.sync.render.json_values import run_json
-from configdb_sync.sync.render.text import format_log_time, format_run, run_lines
+from configdb_sync.sync.render.text import format_log_time, format_run, render_run
 
 
 def show_log(log: Log, output: ListOutput) -> None:
     """Print runs and changes, and why changes are missing if any are."""
     _show_errors(log.errors)
-    if output.is_own:
+    if output.is_text:
         show_lines([*map(_format_entry, log.entries)] or ["No runs or changes were found."])
     else:
         output.show(map(_serialise_entry, log.entries), {"errors": [str(error) for error in log.errors]})
@@ -43,7 +43,7 @@ def show_details(details: RunDetails | ChangeDetails, output: ListOutput) -> Non
     _refuse_markdown(output)
     if output.is_table:
         output.show([_serialise_entry(details)])
-    elif output.is_own:
+    elif output.is_text:
         show_wrapped(_format_change(details))
     else:
         show_json(_serialise_change(details), output.form)
@@ -51,37 +51,37 @@ def show_details(details: RunDetails | ChangeDetails, output: ListOutput) -> Non
 
 def show_versions(address: DocumentAddress, kind: str, versions: Sequence[DocumentVersion], output: ListOutput) -> None:
     """Print the versions of a document."""
-    if not output.is_own:
+    if not output.is_text:
         output.show(map(asdict, versions), _serialise_address(address, kind))
         return
     if not versions:
-        click.echo(one_line(f"{address.data_source} at {address.level_text} has no {kind}."))
+        click.echo(sanitize_line(f"{address.data_source} at {address.level_text} has no {kind}."))
     for version in versions:
         cells = (f"{version.number:>4}", version.time, version.author, version.run, version.comment)
-        click.echo(one_line("  ".join(filter(None, cells))))
+        click.echo(sanitize_line("  ".join(filter(None, cells))))
 
 
 def show_diff(diff: VersionDiff, output: ListOutput) -> None:
     """Print the differences between two versions."""
     _refuse_markdown(output)
     address = diff.address
-    if output.is_own:
+    if output.is_text:
         heading = f"{address.data_source} at {address.level_text}, {diff.kind}: version {diff.old} to {diff.new}"
-        show_lines(map(one_line, [heading, *map(_format_leaf, diff.changes)]))
+        show_lines(map(sanitize_line, [heading, *map(_format_leaf, diff.changes)]))
     else:
         output.show(
             map(change_json, diff.changes), _serialise_address(address, diff.kind) | {"old": diff.old, "new": diff.new}
         )
 
 
-def _show_errors(errors: Iterable[ProductError]) -> None:
+def _show_errors(errors: Iterable[ConfigDBSyncError]) -> None:
     for error in errors:
-        click.echo(one_line(f"Warning: changes are missing, because they cannot be read: {error}"), err=True)
+        click.echo(sanitize_line(f"Warning: changes are missing, because they cannot be read: {error}"), err=True)
 
 
 def _refuse_markdown(output: ListOutput) -> None:
     if output.form == "markdown":
-        raise SettingsError("only a run's report is available as Markdown", way_out="use --format text")
+        raise SettingsError("only a run's report is available as Markdown", hint="use --format text")
 
 
 def _show_run(details: RunDetails, output: ListOutput) -> None:
@@ -89,13 +89,13 @@ def _show_run(details: RunDetails, output: ListOutput) -> None:
     _show_errors(details.errors)
     if output.is_table:
         output.show([_serialise_entry(run)])
-    elif not output.is_own:
+    elif not output.is_text:
         extra = {"done": [asdict(node) for node in details.nodes], "report": report and report["json"]}
         show_json(_serialise_entry(run) | extra, output.form)
     elif output.form != "markdown":
-        show_lines(run_lines(run, details.nodes, report))
+        show_lines(render_run(run, details.nodes, report))
     elif report is None:
-        raise SettingsError(f"run {run.identity} left no report", way_out="show it with --format text")
+        raise SettingsError(f"run {run.identity} left no report", hint="show it with --format text")
     else:
         click.echo("\n".join(report["markdown"]))
 
@@ -103,18 +103,18 @@ def _show_run(details: RunDetails, output: ListOutput) -> None:
 def _summarise(change: Change) -> str:
     rules = (*change.added, *change.removed)
     keys = [*(rule.key for rule in rules), *((block.key,) for block in change.blocks)]
-    targets = [str(rule.scope) for rule in rules] or [place_of(block.levels) for block in change.blocks]
+    targets = [str(rule.scope) for rule in rules] or [format_level_path(block.levels) for block in change.blocks]
     if not keys:
         return "no rules"
     return f"{format_names(dict.fromkeys(map(format_key, keys)))} for {format_names(dict.fromkeys(targets))}"
 
 
 def _format_entry(entry: Entry) -> str:
-    if isinstance(entry, PastRun):
+    if isinstance(entry, StoredRun):
         return format_run(entry)
     change = entry.change
     reason = f": {change.reason}" if change.reason else ""
-    return one_line(
+    return sanitize_line(
         f"{change.revision:<12}  {format_log_time(change.time)}  env {entry.environment_id}  {change.action:<9}"
         f"  {_summarise(change)}  {change.author}{reason}"
     )
@@ -140,7 +140,7 @@ def _format_leaf(leaf: LeafChange) -> str:
 
 def _serialise_entry(entry: Entry) -> dict[str, Json]:
     time = get_time(entry).isoformat(timespec="seconds")
-    if isinstance(entry, PastRun):
+    if isinstance(entry, StoredRun):
         return {"id": entry.identity, "type": "run", "time": time, **run_json(entry)}
     change = entry.change
     return {
@@ -159,7 +159,7 @@ def _serialise_change(details: ChangeDetails) -> dict[str, Json]:
     blocks = [
         {
             "data_source": block.data_source,
-            "level": place_of(block.levels),
+            "level": format_level_path(block.levels),
             "kind": block.kind,
             "key": [block.key],
             "changes": None if leaves is None else [change_json(leaf) for leaf in leaves],

@@ -11,13 +11,13 @@ from typing import TYPE_CHECKING
 import click
 
 from configdb_sync.cli.help import CommandGroup
-from configdb_sync.cli.options import STATE, with_session
+from configdb_sync.cli.options import STATE_SETTINGS, with_session
 from configdb_sync.errors import SettingsError, StateError
 
 if TYPE_CHECKING:
     from configdb_sync.api.session import Session
+    from configdb_sync.store.bootstrap import TableSet
     from configdb_sync.store.database import Database
-    from configdb_sync.store.opening import TableSet
 
 
 @click.group(cls=CommandGroup)
@@ -39,7 +39,7 @@ def make_command(file: Path) -> None:
     from configdb_sync.store import keyring
 
     file = file.absolute()
-    key = keyring.make(file)
+    key = keyring.create_key_file(file)
     click.echo(f"{file} holds key {key.id}. Keep a copy elsewhere: no backup has it, and nothing replaces it.")
     click.echo(
         "Name it in the settings (key_file), then `configdb-sync services apply` and `configdb-sync keys convert`."
@@ -47,7 +47,7 @@ def make_command(file: Path) -> None:
 
 
 @keys.command("add", example="configdb-sync keys add")
-@with_session(*STATE)
+@with_session(*STATE_SETTINGS)
 def add_command(session: Session) -> None:
     """Add a key to the key file.
 
@@ -56,26 +56,26 @@ def add_command(session: Session) -> None:
     from configdb_sync.store import keyring
 
     path = _file(session)
-    key = keyring.add(path)
+    key = keyring.add_key(path)
     click.echo(f"{path} holds the new key {key.id}. To convert older data: `configdb-sync keys convert`.")
 
 
 @keys.command("list", example="configdb-sync keys list")
-@with_session(*STATE)
+@with_session(*STATE_SETTINGS)
 def list_command(session: Session) -> None:
     """Show the keys and how much each has encrypted."""
     from configdb_sync.store import conversion, keyring
     from configdb_sync.store.database import Database
 
     path = session.settings.key_file
-    known = [] if path is None else [key.id for key in keyring.read(path.absolute())]
+    known = [] if path is None else [key.id for key in keyring.read_key_file(path.absolute())]
     if path is None:
         click.echo("No key file is set (key_file).")
     for place, number in enumerate(known):
         click.echo(f"{number}  {'encrypts' if place == 0 else 'only decrypts'}")
     for one in _databases(session):
-        with closing(Database(one.bare, what=one.what)) as database:
-            used = conversion.usage(database, one.schema)
+        with closing(Database(one.bare, description=one.what)) as database:
+            used = conversion.count_values_by_key(database, one.schema)
         click.echo(f"{one.what}:")
         for id_, count in sorted(used.items(), key=lambda pair: pair[0] or ""):
             unknown = "" if id_ in known else ", which is not in the file"
@@ -86,7 +86,7 @@ def list_command(session: Session) -> None:
 
 @keys.command("convert", example="configdb-sync keys convert")
 @click.option("--to-clear", is_flag=True, help="Store everything in clear text from now on.")
-@with_session(*STATE)
+@with_session(*STATE_SETTINGS)
 def convert_command(session: Session, *, to_clear: bool) -> None:
     """Encrypt the databases with the first key.
 
@@ -97,13 +97,13 @@ def convert_command(session: Session, *, to_clear: bool) -> None:
     _file(session)
     for one in _databases(session):
         with closing(one.opened(one.url)) as database:
-            count = conversion.convert(database, one.schema, clear=to_clear)
+            count = conversion.convert(database, one.schema, decrypt=to_clear)
         click.echo(f"{one.what} is {'in clear' if to_clear else 'encrypted'}: {count} rows were converted.")
 
 
 @keys.command("drop", example="configdb-sync keys drop 3f9c2a71")
 @click.argument("key_id", metavar="ID")
-@with_session(*STATE)
+@with_session(*STATE_SETTINGS)
 def drop_command(session: Session, *, key_id: str) -> None:
     """Remove a key from the key file.
 
@@ -117,22 +117,22 @@ def drop_command(session: Session, *, key_id: str) -> None:
     with ExitStack() as stack:
 
         def check_unused() -> None:
-            key = next(key for key in keyring.read(path) if key.id == key_id)
+            key = next(key for key in keyring.read_key_file(path) if key.id == key_id)
             for one in _databases(session):
                 database = stack.enter_context(closing(one.opened(one.url)))
                 try:
                     # Open until the file is changed, so that nobody writes with that key in between.
                     connection = stack.enter_context(database.transaction())
-                    unused = conversion.check_unused(connection, one.schema, key)
+                    unused = conversion.is_key_unused(connection, one.schema, key)
                 except DBAPIError as error:
-                    raise database.unavailable() from error
+                    raise database.error_factory() from error
                 if not unused:
                     raise StateError(
                         f"{one.what} holds data encrypted with key {key_id}",
-                        way_out="`configdb-sync keys convert` encrypts it with the first key",
+                        hint="`configdb-sync keys convert` encrypts it with the first key",
                     )
 
-        keyring.drop(path, key_id, check_unused)
+        keyring.drop_key(path, key_id, check_unused)
     click.echo(f"{path} no longer holds key {key_id}. Older backups and dumps may need it: keep it with them.")
 
 
@@ -150,17 +150,17 @@ class _EncryptedDatabase:
 def _databases(session: Session) -> list[_EncryptedDatabase]:
     """Return the databases that exist: not every installation has a built-in ConfigDB."""
     from configdb_sync.configdb_server import schema as configdb_schema
-    from configdb_sync.store import opening
-    from configdb_sync.store.engine import key_file_of, parsed
+    from configdb_sync.store import bootstrap
+    from configdb_sync.store.engine import parse_database_url, split_key_file
 
     found = []
     for what, address, schema, opened in (
-        ("the product's own database", session.database, opening.STORE, opening.open_store),
-        ("the ConfigDB database", session.configdb_database, configdb_schema.SCHEMA, configdb_schema.open_configdb),
+        ("the product's own database", session.database_url, bootstrap.STORE_TABLES, bootstrap.open_store),
+        ("the ConfigDB database", session.configdb_database_url, configdb_schema.SCHEMA, configdb_schema.open_configdb),
     ):
-        url = parsed(address, what)
+        url = parse_database_url(address, what)
         if url.get_backend_name() != "sqlite" or Path(url.database or "").is_file():
-            bare = key_file_of(url)[0].render_as_string(hide_password=False)
+            bare = split_key_file(url)[0].render_as_string(hide_password=False)
             found.append(_EncryptedDatabase(what, address, bare, schema, opened))
     return found
 
@@ -170,6 +170,6 @@ def _file(session: Session) -> Path:
     path = session.settings.key_file
     if path is None:
         raise SettingsError(
-            "no key file is set", way_out="`configdb-sync keys make FILE` makes one; name it by key_file or --key-file"
+            "no key file is set", hint="`configdb-sync keys make FILE` makes one; name it by key_file or --key-file"
         )
     return path.absolute()

@@ -14,9 +14,9 @@ import click
 
 from configdb_sync.cli.options import format_option
 from configdb_sync.cli.output import show_json
+from configdb_sync.common.jsonvalues import Json, dumps
+from configdb_sync.common.names import sanitize_line
 from configdb_sync.hiera.keys import format_key
-from configdb_sync.jsonvalues import Json, dumps
-from configdb_sync.names import one_line
 
 F = TypeVar("F", bound=Callable[..., Any])
 
@@ -37,7 +37,7 @@ class ListOutput:
     columns: tuple[str, ...]
 
     @property
-    def is_own(self) -> bool:
+    def is_text(self) -> bool:
         """Whether the command prints its list in a form of its own, as text for people."""
         return self.form not in _SHARED and not self.columns
 
@@ -61,13 +61,13 @@ class ListOutput:
             return
         lines = [[value for _, value in self._cells(one)] for one in (entries if rows is None else rows)]
         heads = self.columns or self.known
-        click.echo(csv_text(heads, lines) if self.form == "csv" else table_text(heads, lines), nl=False)
+        click.echo(format_csv(heads, lines) if self.form == "csv" else format_table(heads, lines), nl=False)
 
     def _cells(self, entry: Json) -> list[tuple[str, Any]]:
         return [(name, _field(entry, name)) for name in self.columns or self.known]
 
 
-def list_options(name: str, *columns: str, own: Sequence[str] = ("text",)) -> Callable[[F], F]:
+def list_options(name: str, *columns: str, text_formats: Sequence[str] = ("text",)) -> Callable[[F], F]:
     """Give a command ``--format`` and ``--column``; it gets a ``ListOutput`` as ``output``.
 
     ``name``: the field of the JSON output that holds the list. ``columns``: fields of its entries, with a dot for a
@@ -75,7 +75,7 @@ def list_options(name: str, *columns: str, own: Sequence[str] = ("text",)) -> Ca
     """
 
     def decorate(function: F) -> F:
-        @format_option(*own, *_SHARED)
+        @format_option(*text_formats, *_SHARED)
         @click.option(
             "--column",
             "-c",
@@ -94,7 +94,7 @@ def list_options(name: str, *columns: str, own: Sequence[str] = ("text",)) -> Ca
     return decorate
 
 
-def csv_text(heads: Sequence[str], rows: Iterable[Sequence[Any]]) -> str:
+def format_csv(heads: Sequence[str], rows: Iterable[Sequence[Any]]) -> str:
     """Return a table as CSV: texts in quotes, numbers bare, and nothing that a spreadsheet takes for a formula.
 
     A text that begins as a formula, or with an apostrophe, gets an apostrophe in front: whoever removes it has exactly
@@ -114,7 +114,7 @@ def _csv_cell(value: Any) -> str | float:
     return f"'{text}" if text.startswith(_FORMULA) else text
 
 
-def table_text(heads: Sequence[str], rows: Iterable[Sequence[Any]]) -> str:
+def format_table(heads: Sequence[str], rows: Iterable[Sequence[Any]]) -> str:
     """Return a table for people: as wide as the terminal, and as its content where there is none."""
     # Late: they take longer to load than most commands to run.
     from rich.console import Console
@@ -125,7 +125,7 @@ def table_text(heads: Sequence[str], rows: Iterable[Sequence[Any]]) -> str:
     width = Console().width if sys.stdout.isatty() else 1 << 20
     table = Table(*heads, box=None, pad_edge=False, padding=(0, 2, 0, 0))
     for row in rows:
-        table.add_row(*(Text(one_line(_text(value, for_people=True)), overflow="fold") for value in row))
+        table.add_row(*(Text(sanitize_line(_text(value, for_people=True)), overflow="fold") for value in row))
     Console(file=file, width=width, color_system=None, highlight=False).print(table)
     return "".join(f"{line.rstrip()}\n" for line in file.getvalue().splitlines())
 

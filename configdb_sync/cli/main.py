@@ -14,18 +14,18 @@ import click
 from configdb_sync import __version__
 from configdb_sync.cli import output
 from configdb_sync.cli.help import CommandGroup
-from configdb_sync.errors import ProductError
-from configdb_sync.exits import Exit, exit_of
-from configdb_sync.jsonvalues import is_unicode
-from configdb_sync.nodes.node_files import shown
+from configdb_sync.common.exit_codes import ExitCode, get_exit_code
+from configdb_sync.common.jsonvalues import is_valid_unicode
+from configdb_sync.errors import ConfigDBSyncError
+from configdb_sync.nodes.node_files import escape_name
 
 COMMANDS: Mapping[str, Mapping[str, tuple[str, str]]] = {
     "Runs": {
         "plan": ("runs.plan", "Show what `sync` would change."),
         "sync": ("runs.sync", "Upload the nodes' settings and write their files."),
-        "status": ("environments.status", "Show the status and the last run of environments."),
+        "status": ("status.status", "Show the status and the last run of environments."),
         "watch": ("watch.watch", "Find what differs between runs, changing nothing."),
-        "approve": ("environments.approve", "Approve unsafe changes by their digest."),
+        "approve": ("status.approve", "Approve unsafe changes by their digest."),
     },
     "Values": {
         "lookup": ("queries.lookup_key", "Print what Puppet on a node reads for a key."),
@@ -64,7 +64,7 @@ COMMANDS: Mapping[str, Mapping[str, tuple[str, str]]] = {
 """Every command by its heading and name: its module and function below ``configdb_sync.cli``, and its short help."""
 
 
-VARIABLE = "_CONFIGDB_SYNC_COMPLETE"
+COMPLETION_VARIABLE = "_CONFIGDB_SYNC_COMPLETE"
 """The variable by which a shell asks for completion."""
 
 
@@ -89,7 +89,7 @@ class LazyGroup(CommandGroup):
             with formatter.section(heading):
                 formatter.write_dl([(f"{name:<14}", text) for name, (_, text) in commands.items()])
 
-    def all_commands(self) -> dict[str, click.Command]:
+    def load_commands(self) -> dict[str, click.Command]:
         """Return all commands by name, imported now."""
         context = click.Context(self)
         found = {name: self.get_command(context, name) for name in self.list_commands(context)}
@@ -104,36 +104,36 @@ def cli() -> None:
 
 def main(arguments: list[str] | None = None) -> None:
     """Run a command and exit with its code; an error is one line on standard error."""
-    output.guard()
-    if VARIABLE in os.environ:
+    output.guard_standard_streams()
+    if COMPLETION_VARIABLE in os.environ:
         from configdb_sync.cli import completion
 
-        completion.answer(cli, VARIABLE)
+        completion.complete_and_exit(cli, COMPLETION_VARIABLE)
     logging.basicConfig(level=logging.WARNING, format="%(levelname)s %(name)s: %(message)s")
     try:
-        result: Any = cli.main(arguments, prog_name="configdb-sync", standalone_mode=False, color=_colours())
-    except ProductError as error:
-        _fail(str(error), exit_of(error))
+        result: Any = cli.main(arguments, prog_name="configdb-sync", standalone_mode=False, color=_get_color_mode())
+    except ConfigDBSyncError as error:
+        _fail(str(error), get_exit_code(error))
     except click.ClickException as error:
         error.show()
-        sys.exit(Exit.USAGE)
+        sys.exit(ExitCode.USAGE)
     except UnicodeEncodeError:
         # Names of files may be any bytes: the errors about their folders name them. Anything else must be text.
         given = sys.argv[1:] if arguments is None else arguments
-        odd = [argument for argument in given if not is_unicode(argument)]
+        odd = [argument for argument in given if not is_valid_unicode(argument)]
         if not odd:
             raise
-        _fail(f"{shown(odd[0])} is not UTF-8 text; nothing was changed", Exit.USAGE)
+        _fail(f"{escape_name(odd[0])} is not UTF-8 text; nothing was changed", ExitCode.USAGE)
     except (click.Abort, KeyboardInterrupt):
-        _fail("interrupted; no file or document is half written, run again to continue", Exit.INTERNAL)
-    sys.exit(result if isinstance(result, int) else Exit.OK)
+        _fail("interrupted; no file or document is half written, run again to continue", ExitCode.INTERNAL)
+    sys.exit(result if isinstance(result, int) else ExitCode.OK)
 
 
-def _colours() -> bool | None:
+def _get_color_mode() -> bool | None:
     """Return False if the environment wants no colours (https://no-color.org), None if the terminal decides."""
     return False if os.environ.get("NO_COLOR") or os.environ.get("TERM") == "dumb" else None
 
 
-def _fail(text: str, code: Exit) -> None:
+def _fail(text: str, code: ExitCode) -> None:
     click.echo(f"configdb-sync: {text}", err=True)
     sys.exit(code)

@@ -16,26 +16,26 @@ from configdb_sync.cli import completion
 from configdb_sync.cli.help import CommandGroup
 from configdb_sync.cli.listing import ListOutput, list_options
 from configdb_sync.cli.options import (
-    CONNECTION,
-    NAILGUN,
+    CONNECTION_SETTINGS,
+    NAILGUN_SETTINGS,
     format_option,
     selection_options,
-    what_option,
+    target_option,
     with_environment,
 )
 from configdb_sync.cli.output import show_json, show_lines
 from configdb_sync.cli.override_options import dry_run_option, reason_option
-from configdb_sync.exits import Exit
+from configdb_sync.common.exit_codes import ExitCode
+from configdb_sync.common.jsonvalues import Json
+from configdb_sync.common.names import format_level_path, format_names, sanitize_line
 from configdb_sync.hiera.keys import format_key
-from configdb_sync.jsonvalues import Json
-from configdb_sync.names import format_names, one_line, place_of
 
 if TYPE_CHECKING:
     from configdb_sync.api import Environment
     from configdb_sync.inventory.nodes import Node
-    from configdb_sync.sync.forget import ForgetResult, GoneNode
+    from configdb_sync.sync.forget import ForgetResult, RemovedNode
 
-_CHANGE_SETTINGS = (*CONNECTION, "tenant", "wait")
+_CHANGE_SETTINGS = (*CONNECTION_SETTINGS, "tenant", "wait")
 
 
 @click.group("node", cls=CommandGroup)
@@ -44,7 +44,7 @@ def node() -> None:
 
 
 @node.command("list", example="configdb-sync node list --role compute")
-@with_environment(*CONNECTION)
+@with_environment(*CONNECTION_SETTINGS)
 @selection_options
 @list_options("nodes", "node", "fqdn", "name", "roles", "level")
 def list_nodes(env: Environment, *, output: ListOutput, **selection: Any) -> None:
@@ -53,8 +53,8 @@ def list_nodes(env: Environment, *, output: ListOutput, **selection: Any) -> Non
 
 
 @node.command("show", example="configdb-sync node show node-2")
-@with_environment(*CONNECTION)
-@click.argument("name", shell_complete=completion.nodes)
+@with_environment(*CONNECTION_SETTINGS)
+@click.argument("name", shell_complete=completion.complete_nodes)
 @format_option("text", "json")
 def show_node(env: Environment, *, name: str, form: str) -> None:
     """Show a node's names, roles, hierarchy and overrides.
@@ -78,7 +78,7 @@ def show_node(env: Environment, *, name: str, form: str) -> None:
         [
             f"Names:     {', '.join(details.node.aliases)}",
             f"Roles:     {', '.join(details.node.roles) or 'none'}",
-            f"Level:     {place_of(details.node.levels)}",
+            f"Level:     {format_level_path(details.node.levels)}",
             f"Hierarchy: {', '.join(details.hierarchy) or 'unknown'}",
             "Overrides:" if details.overrides else "Overrides: none",
             *(f"  {line}" for status in details.overrides for line in format_status(status)),
@@ -88,12 +88,12 @@ def show_node(env: Environment, *, name: str, form: str) -> None:
 
 @node.command("replace", example="configdb-sync node replace 2 7")
 @with_environment(*_CHANGE_SETTINGS)
-@click.argument("old", shell_complete=completion.nodes)
-@click.argument("new", shell_complete=completion.nodes)
+@click.argument("old", shell_complete=completion.complete_nodes)
+@click.argument("new", shell_complete=completion.complete_nodes)
 @click.option("--new-node", is_flag=True, help="Accept the ID of a node that has not been synced yet.")
 @reason_option
 @dry_run_option
-def replace_node(env: Environment, *, dry_run: bool, **options: Any) -> Exit:
+def replace_node(env: Environment, *, dry_run: bool, **options: Any) -> ExitCode:
     """Move a node's override rules to its replacement.
 
     The rules keep their reason, author and expiry. OLD may already be gone. Raw overrides are not moved, because they
@@ -107,21 +107,21 @@ def replace_node(env: Environment, *, dry_run: bool, **options: Any) -> Exit:
 
 
 @node.command("forget", example="configdb-sync node forget 2 --remove")
-@with_environment(*_CHANGE_SETTINGS, *NAILGUN)
-@what_option(
+@with_environment(*_CHANGE_SETTINGS, *NAILGUN_SETTINGS)
+@target_option(
     "--from",
     "directory",
     type=click.Path(exists=True, file_okay=False, path_type=Path),
     metavar="DIR",
     help="Directory with the trees of all existing nodes.  [default: without Nailgun, that of the last sync]",
 )
-@click.argument("names", nargs=-1, metavar="[NAME]...", shell_complete=completion.nodes)
+@click.argument("names", nargs=-1, metavar="[NAME]...", shell_complete=completion.complete_nodes)
 @click.option("--remove", is_flag=True, help="Forget the nodes, except those with overrides of their own.")
 @click.option("--remove-overrides", is_flag=True, help="With --remove: also those, with their rules and raw overrides.")
 @format_option("text", "json")
 def forget_nodes(
     env: Environment, *, directory: Path | None, names: tuple[str, ...], form: str, **options: Any
-) -> Exit:
+) -> ExitCode:
     """Remove the data of nodes that no longer exist.
 
     Changes nothing without --remove. A node is gone if it is neither in Nailgun nor in the directory of --from.
@@ -142,8 +142,8 @@ def forget_nodes(
             }
         )
     else:
-        show_lines(map(one_line, _format_forget_result(env.id, result)))
-    return Exit.PARTIAL if result.errors else Exit.OK
+        show_lines(map(sanitize_line, _format_forget_result(env.id, result)))
+    return ExitCode.PARTIAL if result.errors else ExitCode.OK
 
 
 def _serialize_node(node: Node) -> dict[str, Json]:
@@ -152,11 +152,11 @@ def _serialize_node(node: Node) -> dict[str, Json]:
         "fqdn": node.fqdn,
         "name": node.name,
         "roles": list(node.roles),
-        "level": place_of(node.levels),
+        "level": format_level_path(node.levels),
     }
 
 
-def _serialize_gone_node(gone: GoneNode) -> dict[str, Json]:
+def _serialize_gone_node(gone: RemovedNode) -> dict[str, Json]:
     return {
         "node": gone.node.id,
         "fqdn": gone.node.fqdn,
@@ -195,15 +195,15 @@ def _format_forget_result(environment_id: int, result: ForgetResult) -> Iterator
         yield "Use `configdb-sync node replace` first, or add --remove-overrides."
 
 
-def _format_gone_node(gone: GoneNode) -> Iterator[str]:
-    from configdb_sync.sync.render.wording import count
+def _format_gone_node(gone: RemovedNode) -> Iterator[str]:
+    from configdb_sync.sync.render.wording import format_count
 
     yield f"node {gone.node.id}{f' ({gone.node.fqdn})' if gone.node.fqdn else ''} is gone"
     for rule in gone.rules:
         origin = f" (also remove it from the file {rule.manager})" if rule.manager else ""
         yield f"  rule on {format_key(rule.key)} {rule.provenance}{origin}"
     for document in gone.documents:
-        yield f"  {document.data_source}: values of {count(document.value_count, 'key')}"
+        yield f"  {document.data_source}: values of {format_count(document.value_count, 'key')}"
         if document.raw_keys:
             yield f"    raw overrides: {format_names(document.raw_keys)}"
         if change := document.last_change:

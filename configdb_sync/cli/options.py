@@ -12,11 +12,11 @@ from typing import TYPE_CHECKING, Any, TypeVar
 import click
 
 from configdb_sync.cli import completion
-from configdb_sync.cli.help import GENERAL, WHAT, HeadedOption
-from configdb_sync.cli.output import sign_log_lines
-from configdb_sync.closed_files import read_text_file
+from configdb_sync.cli.help import GENERAL_HEADING, TARGET_HEADING, GroupedOption
+from configdb_sync.cli.output import set_log_run_id
+from configdb_sync.common.private_files import read_text_file
 from configdb_sync.errors import SettingsError
-from configdb_sync.settings import FAILURES, MAX_ENVIRONMENT_ID, Settings
+from configdb_sync.settings.loader import FAILURE_POLICY_CHOICES, MAX_ENVIRONMENT_ID, Settings
 
 if TYPE_CHECKING:
     from configdb_sync.api.session import Session
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 F = TypeVar("F", bound=Callable[..., Any])
 
 _FILE_IN_STATE = "a file in the state folder"
-_TEXTS: Mapping[str, Mapping[str, tuple[str | None, str] | tuple[str, str, str]]] = {
+_SETTING_HELP: Mapping[str, Mapping[str, tuple[str | None, str] | tuple[str, str, str]]] = {
     "Run": {
         "tenant": ("ID", "Tenant that owns new environments."),
         "levels": ("NAME=TEMPLATE,...", "Hierarchy levels, outermost first."),
@@ -34,7 +34,10 @@ _TEXTS: Mapping[str, Mapping[str, tuple[str | None, str] | tuple[str, str, str]]
         "unsafe_share": ("SHARE", "Share of its keys (0 to 1) that a document may lose in one run."),
         "wait": ("SECONDS", "How long to wait for another run to end."),
         "time_limit": ("SECONDS", "End the run within this time.", "no limit; 280 with --stage"),
-        "failure_policy": ("LIST", f"With --stage: failures that stop the deployment: {', '.join(FAILURES)}; or none."),
+        "failure_policy": (
+            "LIST",
+            f"With --stage: failures that stop the deployment: {', '.join(FAILURE_POLICY_CHOICES)}; or none.",
+        ),
         "keep_runs": ("N", "Number of runs to keep for each environment."),
     },
     "ConfigDB": {
@@ -86,29 +89,41 @@ class SettingOption:
         default = getattr(Settings, self.name)
         if default is None or default == () or default is False:
             return self.unset
-        return f"{default:g}" if isinstance(default, float) else shown(default).replace(",", ", ")
+        return f"{default:g}" if isinstance(default, float) else format_setting(default).replace(",", ", ")
 
     def add_to(self, function: F) -> F:
         """Return a function that becomes a command, with this option."""
         text = f"{self.text}  [default: {self.default_text}]" if self.default_text else self.text
         switch: dict[str, Any] = {"is_flag": True, "default": None} if self.metavar is None else {}
-        return _headed(self.heading, self.flag, metavar=self.metavar, help=text, **switch)(function)
+        return _grouped_option(self.heading, self.flag, metavar=self.metavar, help=text, **switch)(function)
 
 
-SETTINGS: Mapping[str, SettingOption] = {
-    name: SettingOption(name, heading, *texts) for heading, group in _TEXTS.items() for name, texts in group.items()
+SETTING_OPTIONS: Mapping[str, SettingOption] = {
+    name: SettingOption(name, heading, *texts)
+    for heading, group in _SETTING_HELP.items()
+    for name, texts in group.items()
 }
 """The option of each setting except ``env``, which ``env_option`` provides."""
 
-CONNECTION = (
+CONNECTION_SETTINGS = (
     *("configdb", "configdb_database", "configdb_token_file", "configdb_ca", "configdb_insecure", "keep_versions"),
     *("state", "database"),
 )
-NAILGUN = ("nailgun", "nailgun_ca")
-BUS = ("mco_config", "mco_timeout", "mco_connect_limit", "mco_attempts")
-STATE = ("database", "configdb_database", "state")
-RUN = (*CONNECTION, "tenant", "levels", "data_sources", "writable", "parallel", "unsafe_share", *NAILGUN, *BUS)
-SYNC = (*RUN, "wait", "time_limit", "failure_policy", "keep_runs", "page_url")
+NAILGUN_SETTINGS = ("nailgun", "nailgun_ca")
+BUS_SETTINGS = ("mco_config", "mco_timeout", "mco_connect_limit", "mco_attempts")
+STATE_SETTINGS = ("database", "configdb_database", "state")
+PLAN_SETTINGS = (
+    *CONNECTION_SETTINGS,
+    "tenant",
+    "levels",
+    "data_sources",
+    "writable",
+    "parallel",
+    "unsafe_share",
+    *NAILGUN_SETTINGS,
+    *BUS_SETTINGS,
+)
+SYNC_SETTINGS = (*PLAN_SETTINGS, "wait", "time_limit", "failure_policy", "keep_runs", "page_url")
 
 
 def with_session(*names: str) -> Callable[[F], F]:
@@ -137,12 +152,14 @@ def with_session(*names: str) -> Callable[[F], F]:
                 staged=kwargs.get("deployment") is not None,
                 ask_nailgun="nailgun" in names,
             )
-            sign_log_lines(session.run)
+            set_log_run_id(session.run_id)
             return function(session, *args, **kwargs)
 
         text = "Settings file (mode 0600).  [default: /etc/configdb-sync/settings.yaml]"
-        decorated: Any = _headed(GENERAL, "--settings", "settings_file", metavar="FILE", help=text)(wrapped)
-        for option in reversed([*SETTINGS.values()]):
+        decorated: Any = _grouped_option(GENERAL_HEADING, "--settings", "settings_file", metavar="FILE", help=text)(
+            wrapped
+        )
+        for option in reversed([*SETTING_OPTIONS.values()]):
             if option.name in names:
                 decorated = option.add_to(decorated)
         return decorated  # type: ignore[no-any-return]
@@ -150,7 +167,7 @@ def with_session(*names: str) -> Callable[[F], F]:
     return decorate
 
 
-def with_environment(*setting_names: str, lowest: int = 1, source: bool = False) -> Callable[[F], F]:
+def with_environment(*setting_names: str, min_id: int = 1, source: bool = False) -> Callable[[F], F]:
     """Like ``with_session``, but add an optional ``--env`` and pass an ``api.Environment`` as the first argument.
 
     ``lowest=0`` admits environment 0, which only ConfigDB has. ``source=True`` adds an optional ``--from``.
@@ -167,26 +184,28 @@ def with_environment(*setting_names: str, lowest: int = 1, source: bool = False)
 
         text = "The environment's number.  [default: the setting env, else the only environment]"
         decorated: Any = _source_option(wrapped) if source else wrapped
-        decorated = env_option(text, lowest=lowest, required=False)(decorated)
+        decorated = env_option(text, min_id=min_id, required=False)(decorated)
         return with_session(*setting_names)(decorated)  # type: ignore[no-any-return]
 
     return decorate
 
 
-def _headed(heading: str, *names: str, **attributes: Any) -> Callable[[F], F]:
-    return click.option(*names, cls=HeadedOption, heading=heading, **attributes)
+def _grouped_option(heading: str, *names: str, **attributes: Any) -> Callable[[F], F]:
+    return click.option(*names, cls=GroupedOption, heading=heading, **attributes)
 
 
-def shown(value: Any) -> str:
+def format_setting(value: Any) -> str:
     """Return a setting's value as text, in the form that its option takes."""
     if isinstance(value, tuple):
         return ",".join("=".join(one) if isinstance(one, tuple) else str(one) for one in value)
     return str(value)
 
 
-def what_option(*names: str, **attributes: Any) -> Callable[[F], F]:
+def target_option(*names: str, **attributes: Any) -> Callable[[F], F]:
     """Return an option that says what the command works on; the shell completes values of names that it knows."""
-    return _headed(WHAT, *names, shell_complete=completion.OF_OPTIONS.get(names[0]), **attributes)
+    return _grouped_option(
+        TARGET_HEADING, *names, shell_complete=completion.OPTION_COMPLETERS.get(names[0]), **attributes
+    )
 
 
 class _WholeNumber(click.IntRange):
@@ -196,14 +215,14 @@ class _WholeNumber(click.IntRange):
 
 
 def env_option(
-    text: str = "The environment's number.", *, lowest: int = 1, required: bool = True, several: bool = False
+    text: str = "The environment's number.", *, min_id: int = 1, required: bool = True, multiple: bool = False
 ) -> Callable[[F], F]:
     """Return the option of an environment of Fuel; with ``lowest=0``, of any that ConfigDB may hold.
 
     ``several``: it may be repeated, and the command gets ``environments``.
     """
-    kind, name = _WholeNumber(lowest, MAX_ENVIRONMENT_ID), "environments" if several else "environment"
-    return what_option("--env", name, type=kind, required=required, multiple=several, metavar="N", help=text)
+    kind, name = _WholeNumber(min_id, MAX_ENVIRONMENT_ID), "environments" if multiple else "environment"
+    return target_option("--env", name, type=kind, required=required, multiple=multiple, metavar="N", help=text)
 
 
 def format_option(*forms: str) -> Callable[[F], F]:
@@ -214,7 +233,7 @@ def format_option(*forms: str) -> Callable[[F], F]:
 
 def data_source_option(text: str = "The data source.", *, required: bool = False) -> Callable[[F], F]:
     """Return the option that names the data source of a raw document."""
-    return what_option("--data-source", "--resource", "-r", required=required, metavar="NAME", help=text)
+    return target_option("--data-source", "--resource", "-r", required=required, metavar="NAME", help=text)
 
 
 def file_option(*names: str, text: str, stdin: bool = False, required: bool = False) -> Callable[[F], F]:
@@ -223,22 +242,24 @@ def file_option(*names: str, text: str, stdin: bool = False, required: bool = Fa
     return click.option(*names, type=kind, metavar="FILE", required=required, help=text)
 
 
-def read_text(path: Path, what: str, way_out: str, *, closed: bool = False) -> str:
+def read_text(path: Path, description: str, hint: str, *, private: bool = False) -> str:
     """Return the text of a file of such an option, ``-`` for standard input.
 
     ``closed``: it must be this user's or root's, of mode 0600. ``what`` names the file in a ``SettingsError``.
     """
-    return read_text_file(path, what, way_out, closed=closed, stream=sys.stdin.buffer if str(path) == "-" else None)
+    return read_text_file(
+        path, description, hint, private=private, stream=sys.stdin.buffer if str(path) == "-" else None
+    )
 
 
-_source_option = what_option(
+_source_option = target_option(
     "--from",
     "source",
     metavar="mcollective|DIR|nailgun",
     help="Read the nodes over MCollective, a folder of node trees (node-<id>/etc/hiera/...), or Nailgun's data."
     "  [default: the source of the last sync]",
 )
-level_option = what_option(
+level_option = target_option(
     "--level",
     multiple=True,
     callback=lambda _context, _parameter, levels: ",".join(levels) if levels else None,
@@ -255,7 +276,7 @@ def selection_options(function: F) -> F:
         "--node": "These nodes, by ID, host name, FQDN or name in the Fuel UI, separated by commas.",
     }
     for flag, text in texts.items():
-        function = what_option(flag, multiple=True, metavar="LIST", callback=_split_names, help=text)(function)
+        function = target_option(flag, multiple=True, metavar="LIST", callback=_split_names, help=text)(function)
     return function
 
 
@@ -263,5 +284,5 @@ def _split_names(_context: click.Context, option: click.Parameter, lists: tuple[
     names = tuple(name.strip() for text in lists for name in text.split(",") if name.strip())
     if lists and not names:
         # An empty shell variable must never select all nodes.
-        raise SettingsError(f"{option.opts[0]} names no {option.name}", way_out="give at least one name")
+        raise SettingsError(f"{option.opts[0]} names no {option.name}", hint="give at least one name")
     return names or None

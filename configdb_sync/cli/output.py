@@ -23,8 +23,8 @@ from typing import TYPE_CHECKING, Any, Self, TextIO
 import click
 
 from configdb_sync.cli.help import is_quiet
+from configdb_sync.common.jsonvalues import OUTPUT_VERSION, Json
 from configdb_sync.errors import SettingsError
-from configdb_sync.jsonvalues import OUTPUT_VERSION, Json
 
 if TYPE_CHECKING:
     from configdb_sync.sync.report import ProgressListener
@@ -49,12 +49,12 @@ def show_json(fields: Mapping[str, Json], form: str = "json") -> None:
     if form == "yaml":
         from configdb_sync.configdb import typed
 
-        click.echo(typed.text(whole, form))
+        click.echo(typed.render(whole, form))
     else:
         click.echo(json.dumps(whole, indent=2))
 
 
-def write_private(path: Path, text: str, mode: int = 0o600) -> None:
+def write_file_atomically(path: Path, text: str, mode: int = 0o600) -> None:
     """Write a file that only its owner reads, or one of another mode, whole or not at all. Raises ``OSError``."""
     temporary = path.with_name(f".{path.name}.{secrets.token_hex(6)}")
     try:
@@ -75,7 +75,7 @@ def show_note(text: str) -> None:
         click.echo(text, err=True)
 
 
-_MOST_LINES = 10
+_MAX_PROGRESS_LINES = 10
 
 
 class LineProgress:
@@ -93,24 +93,24 @@ class LineProgress:
     def __exit__(self, *_: object) -> None:
         pass
 
-    def begins(self, nodes: int) -> None:
+    def on_start(self, nodes: int) -> None:
         """Start to count this many nodes."""
         self._total, self._done, self._said = nodes, 0, 0
 
-    def node_done(self, node: str, problems: int) -> None:
+    def on_node_done(self, node: str, problems: int) -> None:
         """Print a line for every tenth of the nodes, and for every node with problems."""
         self._done += 1
         if self._quiet:
             return
         if problems:
             print(f"node {node}: {problems} problem{'s' if problems > 1 else ''}", file=sys.stderr)
-        part = self._done * _MOST_LINES // self._total if self._total else 0
-        if part > self._said and self._total > _MOST_LINES:
+        part = self._done * _MAX_PROGRESS_LINES // self._total if self._total else 0
+        if part > self._said and self._total > _MAX_PROGRESS_LINES:
             self._said = part
             print(f"{self._done} of {self._total} nodes done", file=sys.stderr)
 
 
-def sign_log_lines(run_id: str) -> None:
+def set_log_run_id(run_id: str) -> None:
     """Include the ID of the run or service in every log line and, with ``--debug``, the time."""
     time = "%(asctime)s " if logging.getLogger(__name__).isEnabledFor(logging.DEBUG) else ""
     for handler in logging.getLogger().handlers:
@@ -118,7 +118,7 @@ def sign_log_lines(run_id: str) -> None:
             handler.setFormatter(logging.Formatter(f"{time}%(levelname)s {run_id} %(name)s: %(message)s"))
 
 
-def progress_for() -> AbstractContextManager[ProgressListener]:
+def create_progress() -> AbstractContextManager[ProgressListener]:
     """Return the progress that fits standard error, one without output after ``--quiet``."""
     if not is_quiet() and sys.stderr.isatty() and os.environ.get("TERM", "dumb") != "dumb":
         return BarProgress()
@@ -151,13 +151,13 @@ class BarProgress:
     def __exit__(self, *_: object) -> None:
         self._bar.stop()
 
-    def begins(self, nodes: int) -> None:
+    def on_start(self, nodes: int) -> None:
         """Show an empty bar for this many nodes."""
         if self._task is not None:
             self._bar.remove_task(self._task)
         self._task = self._bar.add_task("nodes", total=nodes)
 
-    def node_done(self, node: str, problems: int) -> None:
+    def on_node_done(self, node: str, problems: int) -> None:
         """Advance the bar."""
         self._failed += bool(problems)
         if self._task is not None:
@@ -200,12 +200,12 @@ class GuardedStream(io.RawIOBase):
                 self._broken = True
                 if self._heed and not isinstance(error, BrokenPipeError):
                     raise SettingsError(
-                        f"the output can't be written: {error.strerror}", way_out="redirect it elsewhere"
+                        f"the output can't be written: {error.strerror}", hint="redirect it elsewhere"
                     ) from None
         return len(data)
 
 
-def guard() -> None:
+def guard_standard_streams() -> None:
     """Replace this process's standard streams by guarded ones, unless something else has replaced them already."""
     for descriptor in (0, 1, 2):
         # Otherwise the next file to be opened, a database, gets the number that messages are printed to.
@@ -216,12 +216,12 @@ def guard() -> None:
     if sys.stdin is None:
         sys.stdin = open(0, encoding="utf-8", closefd=False)  # noqa: SIM115
     if sys.stdout is sys.__stdout__:
-        sys.stdout = _wrapped(sys.__stdout__, 1, heed=True)
+        sys.stdout = _guard_stream(sys.__stdout__, 1, heed=True)
     if sys.stderr is sys.__stderr__:
-        sys.stderr = _wrapped(sys.__stderr__, 2, heed=False)
+        sys.stderr = _guard_stream(sys.__stderr__, 2, heed=False)
 
 
-def _wrapped(stream: TextIO | None, descriptor: int, *, heed: bool) -> TextIO:
+def _guard_stream(stream: TextIO | None, descriptor: int, *, heed: bool) -> TextIO:
     encoding, by_line = "utf-8", True
     if isinstance(stream, io.TextIOWrapper):
         stream.flush()

@@ -18,11 +18,11 @@ from configdb_sync.cli.assignments import parse_argument
 from configdb_sync.cli.help import CommandGroup
 from configdb_sync.cli.listing import ListOutput, list_options
 from configdb_sync.cli.options import (
-    BUS,
-    NAILGUN,
+    BUS_SETTINGS,
+    NAILGUN_SETTINGS,
     read_text,
     selection_options,
-    what_option,
+    target_option,
     with_environment,
 )
 from configdb_sync.cli.override_file import apply_overrides, export_overrides
@@ -35,18 +35,18 @@ from configdb_sync.cli.override_options import (
     new_node_option,
     reason_option,
 )
+from configdb_sync.common.exit_codes import ExitCode
+from configdb_sync.common.jsonvalues import ABSENT
 from configdb_sync.errors import SettingsError
-from configdb_sync.exits import Exit
 from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.inventory.keys import parse_assignment
-from configdb_sync.jsonvalues import ABSENT
 
 if TYPE_CHECKING:
     from configdb_sync.api import Environment, Secret
     from configdb_sync.overrides.results import ChangeResult
 
 _USE_FILE_HINT = "use --from-file KEY=FILE, or --from-file KEY=- for standard input"
-_SYNC_SETTINGS = ("writable", "parallel", "unsafe_share", "time_limit", "keep_runs", *NAILGUN, *BUS)
+_SYNC_SETTINGS = ("writable", "parallel", "unsafe_share", "time_limit", "keep_runs", *NAILGUN_SETTINGS, *BUS_SETTINGS)
 
 
 @click.group("override", cls=CommandGroup)
@@ -54,24 +54,24 @@ def override() -> None:
     """Override keys for a node, a role or all nodes."""
 
 
-def _with_change_options(change_rules: Callable[..., ChangeResult]) -> Callable[..., Exit]:
+def _with_change_options(change_rules: Callable[..., ChangeResult]) -> Callable[..., ExitCode]:
     """Add the options that ``set`` and ``unset`` share, print the command's result, and carry out ``--sync``."""
 
     @with_environment(*CHANGE_SETTINGS, *_SYNC_SETTINGS, source=True)
     @selection_options
-    @what_option("--all", "all_nodes", is_flag=True, help="All nodes, including those that are added later.")
+    @target_option("--all", "all_nodes", is_flag=True, help="All nodes, including those that are added later.")
     @reason_option
     @dry_run_option
     @click.option("--sync", is_flag=True, help="Then sync the whole environment.")
     @functools.wraps(change_rules)
-    def run(env: Environment, *, dry_run: bool, sync: bool, **options: Any) -> Exit:
+    def run(env: Environment, *, dry_run: bool, sync: bool, **options: Any) -> ExitCode:
         from configdb_sync.cli.override_output import show_result
 
         if not sync:
             _refuse_sync_options()
             return show_result(change_rules(env, dry_run=dry_run, **options), dry_run=dry_run)
         if dry_run:
-            raise SettingsError("--sync cannot be combined with --dry-run", way_out="give only one of them")
+            raise SettingsError("--sync cannot be combined with --dry-run", hint="give only one of them")
         from configdb_sync.cli import execution
 
         env.check_source()
@@ -86,12 +86,12 @@ def _refuse_sync_options() -> None:
     context = click.get_current_context()
     for option in context.command.params:
         if option.name in {"source", *_SYNC_SETTINGS} and context.params[option.name] is not None:
-            raise SettingsError(f"{option.opts[0]} has no effect without --sync", way_out="add --sync, or omit it")
+            raise SettingsError(f"{option.opts[0]} has no effect without --sync", hint="add --sync, or omit it")
 
 
 @override.command("set", example="configdb-sync override set debug=true --role compute --for 8h")
 @_with_change_options
-@click.argument("assignments", nargs=-1, metavar="[KEY=VALUE]...", shell_complete=completion.keys)
+@click.argument("assignments", nargs=-1, metavar="[KEY=VALUE]...", shell_complete=completion.complete_keys)
 @click.option(
     "--from-file",
     "files",
@@ -102,7 +102,7 @@ def _refuse_sync_options() -> None:
 @click.option("--remove", "removals", multiple=True, metavar="KEY", help="Remove this nested key from the nodes.")
 @click.option("--for", "duration", metavar="DURATION", help="Expire after this time, such as 30m, 8h, 7d or 2w.")
 @click.option("--until", metavar="TIME", help="Expire at this time, or at the end of this date. UTC by default.")
-@what_option("--data-source", "-r", metavar="NAME", help="Change only this data source.  [default: all with the key]")
+@target_option("--data-source", "-r", metavar="NAME", help="Change only this data source.  [default: all with the key]")
 @new_key_option
 @new_node_option
 @change_type_option
@@ -125,10 +125,10 @@ def _read_secrets(assignments: Sequence[str]) -> list[tuple[KeyPath, Secret]]:
     from configdb_sync.api import Secret
 
     if not all(assignment.partition("=")[2] for assignment in assignments):
-        raise SettingsError("--from-file needs KEY=FILE", way_out="for example: --from-file nova.db_password=-")
+        raise SettingsError("--from-file needs KEY=FILE", hint="for example: --from-file nova.db_password=-")
     files = [(key, Path(name)) for key, name in map(parse_assignment, assignments)]
     if sum(str(path) == "-" for _, path in files) > 1:
-        raise SettingsError("standard input can be read for only one key", way_out="put the other values in files")
+        raise SettingsError("standard input can be read for only one key", hint="put the other values in files")
     return [
         (key, Secret(read_text(path, "the file", "check --from-file").removesuffix("\n").removesuffix("\r")))
         for key, path in files
@@ -137,7 +137,7 @@ def _read_secrets(assignments: Sequence[str]) -> list[tuple[KeyPath, Secret]]:
 
 @override.command("unset", example="configdb-sync override unset debug --role compute")
 @_with_change_options
-@click.argument("keys", nargs=-1, required=True, metavar="KEY...", shell_complete=completion.keys)
+@click.argument("keys", nargs=-1, required=True, metavar="KEY...", shell_complete=completion.complete_keys)
 def unset_overrides(env: Environment, *, keys: Sequence[str], **options: Any) -> ChangeResult:
     """Remove override rules.
 
@@ -148,7 +148,7 @@ def unset_overrides(env: Environment, *, keys: Sequence[str], **options: Any) ->
 
 
 @override.command("list", example="configdb-sync override list --node 2")
-@with_environment(*READ_SETTINGS, lowest=0)
+@with_environment(*READ_SETTINGS, min_id=0)
 @selection_options
 @click.option("--expiring", metavar="DURATION", help="Only rules that have expired, or expire within this time.")
 @list_options(
@@ -164,7 +164,7 @@ def list_overrides(env: Environment, *, output: ListOutput, **filters: Any) -> N
     from configdb_sync.cli.override_output import format_status, show_wrapped
 
     statuses = env.overrides.list(**filters)
-    if not output.is_own:
+    if not output.is_text:
         output.show((status.to_json() for status in statuses), {"environment": env.id})
     elif statuses:
         show_wrapped(line for status in statuses for line in format_status(status))
@@ -176,12 +176,12 @@ def list_overrides(env: Environment, *, output: ListOutput, **filters: Any) -> N
 
 @override.command("adopt", example="configdb-sync override adopt nova --node 2")
 @with_environment(*CHANGE_SETTINGS)
-@click.argument("keys", nargs=-1, metavar="[KEY]...", shell_complete=completion.keys)
+@click.argument("keys", nargs=-1, metavar="[KEY]...", shell_complete=completion.complete_keys)
 @selection_options
 @reason_option
 @dry_run_option
 @click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
-def adopt_overrides(env: Environment, *, keys: Sequence[str], dry_run: bool, yes: bool, **options: Any) -> Exit:
+def adopt_overrides(env: Environment, *, keys: Sequence[str], dry_run: bool, yes: bool, **options: Any) -> ExitCode:
     """Turn raw overrides into rules.
 
     Shows a rule for each key that differs from Fuel's value, and asks before it changes anything. An override at the
@@ -190,19 +190,19 @@ def adopt_overrides(env: Environment, *, keys: Sequence[str], dry_run: bool, yes
     from configdb_sync.cli.override_output import format_adoption, show_outcome, show_wrapped
 
     if yes and dry_run:
-        raise SettingsError("--yes cannot be combined with --dry-run", way_out="give only one of them")
+        raise SettingsError("--yes cannot be combined with --dry-run", hint="give only one of them")
     if not (yes or dry_run or _is_interactive()):
-        raise SettingsError("there is no terminal to ask for confirmation", way_out="give --dry-run or --yes")
+        raise SettingsError("there is no terminal to ask for confirmation", hint="give --dry-run or --yes")
     result = env.overrides.adopt(*keys, dry_run=True, **options)
     show_wrapped(format_adoption(result))
-    exit_code = Exit.PARTIAL if result.kept or result.kept_standing else Exit.OK
+    exit_code = ExitCode.PARTIAL if result.kept or result.kept_standing else ExitCode.OK
     if not result.has_changes:
         click.echo("Nothing to adopt.")
         return exit_code
     if not dry_run:
         if not (yes or click.confirm("Make these changes?", err=True)):
             click.echo("Nothing was changed.")
-            return Exit.PARTIAL
+            return ExitCode.PARTIAL
         result = env.overrides.adopt(*keys, digest=result.digest, **options)
         click.echo("Not finished: run this command again." if result.rules.errors else "Adopted.")
     return show_outcome(result.rules, dry_run=dry_run) or exit_code

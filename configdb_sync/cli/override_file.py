@@ -12,9 +12,9 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from configdb_sync.cli.help import HelpfulCommand
+from configdb_sync.cli.help import DocumentedCommand
 from configdb_sync.cli.options import file_option, format_option, read_text, with_environment
-from configdb_sync.cli.output import show_json, write_private
+from configdb_sync.cli.output import show_json, write_file_atomically
 from configdb_sync.cli.override_options import (
     CHANGE_SETTINGS,
     READ_SETTINGS,
@@ -24,10 +24,10 @@ from configdb_sync.cli.override_options import (
     new_node_option,
     reason_option,
 )
+from configdb_sync.common.exit_codes import ExitCode
+from configdb_sync.common.names import format_names, sanitize_line
 from configdb_sync.errors import SettingsError
-from configdb_sync.exits import Exit
 from configdb_sync.hiera.keys import format_key
-from configdb_sync.names import format_names, one_line
 
 if TYPE_CHECKING:
     from configdb_sync.api import Environment
@@ -35,7 +35,7 @@ if TYPE_CHECKING:
     from configdb_sync.overrides.results import ApplyResult
 
 
-@click.command("export", cls=HelpfulCommand, example="configdb-sync override export --name cloud -o cloud.yaml")
+@click.command("export", cls=DocumentedCommand, example="configdb-sync override export --name cloud -o cloud.yaml")
 @with_environment(*READ_SETTINGS)
 @file_option("--output", "-o", "output", text="Write this file, with mode 0600.  [default: standard output]")
 @click.option("--name", metavar="NAME", help="The name that identifies the file's rules.  [default: a random name]")
@@ -45,17 +45,17 @@ def export_overrides(env: Environment, *, output: Path | None, name: str | None,
 
     Each secret becomes a reference to an environment variable, which must be set when the file is applied.
     """
-    from configdb_sync.sync.render.wording import count
+    from configdb_sync.sync.render.wording import format_count
 
     result = env.overrides.export(name=name, with_secrets=with_secrets)
     if output is None or str(output) == "-":
         click.echo(result.text, nl=False)
     else:
         try:
-            write_private(output.absolute(), result.text)
+            write_file_atomically(output.absolute(), result.text)
         except OSError as error:
-            raise SettingsError(f"{output} cannot be written: {error.strerror}", way_out="check --output") from error
-        click.echo(f"Wrote {count(len(result.rules), 'rule')} to {output}.")
+            raise SettingsError(f"{output} cannot be written: {error.strerror}", hint="check --output") from error
+        click.echo(f"Wrote {format_count(len(result.rules), 'rule')} to {output}.")
     if result.variables:
         _warn("Secrets are left out. Set these variables before you apply the file:")
         for variable in result.variables:
@@ -66,12 +66,12 @@ def export_overrides(env: Environment, *, output: Path | None, name: str | None,
         _warn("`configdb-sync override adopt` turns them into rules.")
 
 
-def _with_file(command: Callable[..., Exit]) -> Callable[..., Exit]:
+def _with_file(command: Callable[..., ExitCode]) -> Callable[..., ExitCode]:
     """Parse FILE before the settings are loaded, because they depend on the environment that it names."""
 
     @click.argument("path", metavar="FILE", type=click.Path(allow_dash=True, path_type=Path))
     @functools.wraps(command)
-    def run(*, path: Path, environment: int | None, **options: Any) -> Exit:
+    def run(*, path: Path, environment: int | None, **options: Any) -> ExitCode:
         from configdb_sync.overrides.file import parse_file
 
         file = parse_file(read_text(path, "the overrides file", "check the path"), None if str(path) == "-" else path)
@@ -80,7 +80,7 @@ def _with_file(command: Callable[..., Exit]) -> Callable[..., Exit]:
     return run
 
 
-@click.command("apply", cls=HelpfulCommand, example="configdb-sync override apply cloud.yaml --prune --dry-run")
+@click.command("apply", cls=DocumentedCommand, example="configdb-sync override apply cloud.yaml --prune --dry-run")
 @_with_file
 @with_environment(*CHANGE_SETTINGS)
 @click.option("--prune", is_flag=True, help="Remove the rules that the file manages but no longer declares.")
@@ -96,7 +96,7 @@ def _with_file(command: Callable[..., Exit]) -> Callable[..., Exit]:
 @format_option("text", "json")
 def apply_overrides(
     env: Environment, *, file: OverridesFile, dry_run: bool, exit_code: bool, form: str, **options: Any
-) -> Exit:
+) -> ExitCode:
     """Set the rules of an overrides file.
 
     All entries are applied in one change, or none. The file takes over the rules that it declares, also from another
@@ -113,8 +113,8 @@ def apply_overrides(
     for note in _format_notes(result):
         _warn(note)
     if result.errors:
-        return Exit.PARTIAL
-    return Exit.DRIFT if exit_code and result.change else Exit.OK
+        return ExitCode.PARTIAL
+    return ExitCode.DRIFT if exit_code and result.change else ExitCode.OK
 
 
 def _format_notes(result: ApplyResult) -> Iterator[str]:
@@ -127,4 +127,4 @@ def _format_notes(result: ApplyResult) -> Iterator[str]:
 
 
 def _warn(message: str) -> None:
-    click.echo(one_line(message), err=True)
+    click.echo(sanitize_line(message), err=True)

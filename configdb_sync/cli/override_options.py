@@ -2,9 +2,9 @@
 
 import click
 
-from configdb_sync.cli.options import CONNECTION
+from configdb_sync.cli.options import CONNECTION_SETTINGS
 
-READ_SETTINGS = (*CONNECTION, "levels", "data_sources")
+READ_SETTINGS = (*CONNECTION_SETTINGS, "levels", "data_sources")
 CHANGE_SETTINGS = (*READ_SETTINGS, "tenant", "wait")
 
 reason_option = click.option("--reason", metavar="TEXT", help="Why the change is made.")

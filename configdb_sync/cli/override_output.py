@@ -9,23 +9,23 @@ from collections.abc import Iterable, Iterator, Sequence
 import click
 
 from configdb_sync.cli.output import show_lines
-from configdb_sync.exits import Exit
+from configdb_sync.common.exit_codes import ExitCode
+from configdb_sync.common.jsonvalues import ABSENT, JsonOrAbsent, dumps
+from configdb_sync.common.masking import Masker
+from configdb_sync.common.names import sanitize_line
 from configdb_sync.hiera.keys import format_key
-from configdb_sync.jsonvalues import ABSENT, Slot, dumps
-from configdb_sync.masking import Masker
-from configdb_sync.names import one_line
 from configdb_sync.overrides.expiry import format_time
 from configdb_sync.overrides.results import AdoptionResult, ChangeResult, OverrideStatus, ValueChange
 from configdb_sync.overrides.rules import Rule
 from configdb_sync.overrides.states import State
-from configdb_sync.sync.render.wording import count, nodes_text
+from configdb_sync.sync.render.wording import format_count, format_node_ids
 
 _WIDTH = 80
 _MAX_VALUE_LENGTH = 200
 _MAX_VALUE_CHANGES = 20
 
 
-def show_result(result: ChangeResult, *, dry_run: bool = False, syncing: bool = False) -> Exit:
+def show_result(result: ChangeResult, *, dry_run: bool = False, syncing: bool = False) -> ExitCode:
     """Print a change of rules and what happens next. Return ``Exit.PARTIAL`` if it could not be rendered.
 
     ``syncing`` means that a sync follows, so the user is not told to run one.
@@ -34,13 +34,13 @@ def show_result(result: ChangeResult, *, dry_run: bool = False, syncing: bool = 
     return show_outcome(result, dry_run=dry_run, syncing=syncing)
 
 
-def show_outcome(result: ChangeResult, *, dry_run: bool = False, syncing: bool = False) -> Exit:
+def show_outcome(result: ChangeResult, *, dry_run: bool = False, syncing: bool = False) -> ExitCode:
     """Print only the end of ``show_result``, for a change whose details have already been shown."""
     if result.errors:
         for error in result.errors:
-            click.echo(f"configdb-sync: {one_line(str(error))}", err=True)
+            click.echo(f"configdb-sync: {sanitize_line(str(error))}", err=True)
         click.echo("The change is stored, but not rendered for all nodes. The next sync retries.")
-        return Exit.PARTIAL
+        return ExitCode.PARTIAL
     is_pending = any(node.state is State.PENDING for status in result.statuses for node in status.nodes.values())
     if dry_run:
         click.echo("Dry run: nothing was changed.")
@@ -48,12 +48,12 @@ def show_outcome(result: ChangeResult, *, dry_run: bool = False, syncing: bool =
         click.echo("No effective value changes." if result.change else "Nothing changed.")
     elif not syncing:
         click.echo("Run `configdb-sync sync` to update the nodes.")
-    return Exit.OK
+    return ExitCode.OK
 
 
 def show_wrapped(lines: Iterable[str], *, err: bool = False) -> None:
     """Print lines with control characters escaped, wrapped between words at 80 columns."""
-    for line in map(one_line, lines):
+    for line in map(sanitize_line, lines):
         indent = " " * (len(line) - len(line.lstrip()) + 4)
         wrapped = textwrap.wrap(line, _WIDTH, subsequent_indent=indent, break_long_words=False, break_on_hyphens=False)
         if err:
@@ -89,7 +89,7 @@ def format_result(result: ChangeResult, max_changes: int = _MAX_VALUE_CHANGES) -
         yield f"Unset {format_rule(rule, result.masker)}{origin}"
     yield from _format_value_changes(result.value_changes, max_changes)
     for warning, node_ids in result.warnings.items():
-        yield f"Warning: {warning.message} ({nodes_text(node_ids)})"
+        yield f"Warning: {warning.message} ({format_node_ids(node_ids)})"
 
 
 def format_adoption(result: AdoptionResult) -> Iterator[str]:
@@ -101,7 +101,7 @@ def format_adoption(result: AdoptionResult) -> Iterator[str]:
     # The user is asked to confirm these changes, so none is left out.
     yield from format_result(result.rules, max_changes=len(result.rules.value_changes))
     if result.legacy_count:
-        yield f"Delete {count(result.legacy_count, 'obsolete note')} of an earlier version"
+        yield f"Delete {format_count(result.legacy_count, 'obsolete note')} of an earlier version"
     for address, reason in result.kept.items():
         yield f"Stays raw: {format_key([address.key])} {address.location}: {reason}"
     for key, reason in result.kept_standing.items():
@@ -132,10 +132,10 @@ def format_origin(rule: Rule) -> str:
 
 def format_rule(rule: Rule, masker: Masker) -> str:
     """Return a rule's key, masked value, scope and expiry."""
-    return format_assignment(rule, masker.shown(rule.key, rule.value))
+    return format_assignment(rule, masker.mask(rule.key, rule.value))
 
 
-def format_assignment(rule: Rule, masked_value: Slot) -> str:
+def format_assignment(rule: Rule, masked_value: JsonOrAbsent) -> str:
     """Like ``format_rule``, for a value that is already masked."""
     value = "(removed)" if rule.remove else format_value(masked_value)
     source = f" in {rule.data_source}" if rule.data_source else ""
@@ -143,15 +143,15 @@ def format_assignment(rule: Rule, masked_value: Slot) -> str:
     return f"{format_key(rule.key)} = {value}{source} for {rule.scope}{expiry}"
 
 
-def format_value(masked_value: Slot) -> str:
+def format_value(masked_value: JsonOrAbsent) -> str:
     """Return a value as one short line of JSON."""
-    return "(absent)" if masked_value is ABSENT else one_line(dumps(masked_value), _MAX_VALUE_LENGTH)
+    return "(absent)" if masked_value is ABSENT else sanitize_line(dumps(masked_value), _MAX_VALUE_LENGTH)
 
 
 def _format_states(status: OverrideStatus) -> list[str]:
     if not status.nodes:
         return ["expired" if status.is_expired else "applies to no known node"]
-    return [f"{nodes_text(node_ids)}: {state}" for state, node_ids in status.group_nodes().items()]
+    return [f"{format_node_ids(node_ids)}: {state}" for state, node_ids in status.group_nodes().items()]
 
 
 def _format_value_changes(changes: Sequence[ValueChange], limit: int) -> Iterator[str]:
@@ -159,10 +159,10 @@ def _format_value_changes(changes: Sequence[ValueChange], limit: int) -> Iterato
     for change in changes[:limit]:
         groups[change.data_source, tuple(change.node_ids)].append(change)
     for (source, node_ids), group in groups.items():
-        yield f"Changes in {source} on {nodes_text(node_ids)}:"
+        yield f"Changes in {source} on {format_node_ids(node_ids)}:"
         for change in group:
             sign = "+" if change.before is ABSENT else "-" if change.after is ABSENT else "~"
             before, after = format_value(change.before), format_value(change.after)
             yield f"    {sign} {format_key(change.key)}: {before} -> {after}"
     if len(changes) > limit:
-        yield f"... and {count(len(changes) - limit, 'more change')}"
+        yield f"... and {format_count(len(changes) - limit, 'more change')}"

@@ -12,20 +12,20 @@ from configdb_sync.cli import completion
 from configdb_sync.cli.help import command
 from configdb_sync.cli.listing import ListOutput, list_options
 from configdb_sync.cli.options import (
-    CONNECTION,
+    CONNECTION_SETTINGS,
     file_option,
     format_option,
     read_text,
     selection_options,
-    what_option,
+    target_option,
     with_environment,
     with_session,
 )
 from configdb_sync.cli.output import show_note
+from configdb_sync.common.exit_codes import ExitCode
+from configdb_sync.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent, dumps_canonical
 from configdb_sync.errors import SettingsError
-from configdb_sync.exits import Exit
 from configdb_sync.hiera.keys import format_key
-from configdb_sync.jsonvalues import ABSENT, Document, Json, Slot, canonical
 
 if TYPE_CHECKING:
     from configdb_sync.api import Environment
@@ -35,17 +35,17 @@ if TYPE_CHECKING:
 
 _MAX_LISTED_NODES = 12
 _MAX_VALUE_LENGTH = 100
-_QUERY = (*CONNECTION, "data_sources", "levels", "parallel")
+_QUERY = (*CONNECTION_SETTINGS, "data_sources", "levels", "parallel")
 _MERGES = ("first", "unique", "hash", "deep")
 
 
 @command("lookup", example="configdb-sync lookup debug --env 1 --node 3 --explain")
 @with_environment(*_QUERY)
 @selection_options
-@click.argument("key", shell_complete=completion.keys)
+@click.argument("key", shell_complete=completion.complete_keys)
 @click.option("--merge", type=click.Choice(_MERGES), default="first", show_default=True, help="Hiera's merge behavior.")
 @click.option("--explain", is_flag=True, help="Show all documents that have the key, and which one wins.")
-@what_option("--from", "files", type=click.Path(path_type=Path), metavar="DIR", help="Ask node trees, not ConfigDB.")
+@target_option("--from", "files", type=click.Path(path_type=Path), metavar="DIR", help="Ask node trees, not ConfigDB.")
 @file_option("--hiera-yaml", "hiera_yaml", text="A hiera.yaml to go by instead of the node's own.")
 @click.option("--class", "calling_class", metavar="NAME", help="The Puppet class that asks.")
 @click.option("--module", "calling_module", metavar="NAME", help="The Puppet module that asks.")
@@ -61,9 +61,11 @@ def lookup_key(env: Environment, *, key: str, form: str, **options: Any) -> None
 
     result = env.lookup(key, **options)
     if result.explanation is not None:
-        click.echo(_format_explanation(result.explanation) if form == "plain" else typed.text(result.explanation, form))
-    elif result.found:
-        click.echo(typed.text(result.value, form))
+        click.echo(
+            _format_explanation(result.explanation) if form == "plain" else typed.render(result.explanation, form)
+        )
+    elif result.exists:
+        click.echo(typed.render(result.value, form))
     _show_notes(result.notes)
     if result.error is not None:
         raise result.error
@@ -72,7 +74,7 @@ def lookup_key(env: Environment, *, key: str, form: str, **options: Any) -> None
 @command("find", example="configdb-sync find '*_password' --env 1")
 @with_environment(*_QUERY)
 @selection_options
-@click.argument("pattern", shell_complete=completion.keys)
+@click.argument("pattern", shell_complete=completion.complete_keys)
 @click.option("--value", metavar="TEXT", help="Only keys with this value; * and ? stand for any text.")
 @file_option("--value-file", text="File with the value as it is, for a secret; - is standard input.", stdin=True)
 @list_options("keys", "data_source", "key", "value", "nodes")
@@ -86,38 +88,42 @@ def find_keys(
     """
     if value_file is not None:
         if value is not None:
-            raise SettingsError("--value and --value-file exclude each other", way_out="give one of them")
+            raise SettingsError("--value and --value-file exclude each other", hint="give one of them")
         value = read_text(value_file, "the value file", "name it with --value-file")
         value = value.removesuffix("\n").removesuffix("\r")
     result = env.find(pattern, value=value, exact=value_file is not None, **selection)
     _show_notes(result.notes)
-    if not output.is_own:
+    if not output.is_text:
         keys = [
             {"data_source": hit.data_source, "key": list(hit.path), "value": hit.value, "nodes": list(hit.nodes)}
-            for hit in result.hits
+            for hit in result.matches
         ]
         output.show(keys, {"environment": env.id})
         return
-    for hit in result.hits:
+    for hit in result.matches:
         click.echo(f"{hit.data_source}  {format_key(hit.path)} = {_format_group(hit.value, hit.nodes)}")
-    if not result.hits:
+    if not result.matches:
         # The value may be a secret, so it is not repeated.
         show_note(f"no key in environment {env.id} matches {pattern}{'' if value is None else ' with that value'}")
 
 
 @command("compare", example="configdb-sync compare --env 1 --key nova.state_path")
 @with_session(*_QUERY)
-@what_option(
+@target_option(
     "--env",
     "environments",
     metavar="N[,M]",
     help="The environment, or two to compare.  [default: the setting env, else the only environment]",
 )
 @selection_options
-@click.option("--key", "-k", metavar="KEY", shell_complete=completion.keys, help="Compare one key of all nodes.")
+@click.option(
+    "--key", "-k", metavar="KEY", shell_complete=completion.complete_keys, help="Compare one key of all nodes."
+)
 @click.option("--exit-code", is_flag=True, help="Exit with 10 if there is a difference.")
 @list_options("differences", "data_source", "key", "environment", "value", "nodes")
-def compare(session: Session, *, environments: str | None, exit_code: bool, output: ListOutput, **options: Any) -> Exit:
+def compare(
+    session: Session, *, environments: str | None, exit_code: bool, output: ListOutput, **options: Any
+) -> ExitCode:
     """Show how nodes or environments differ.
 
     Compares two or more nodes (--node 1,2), all nodes of one environment, or the values that occur in two environments
@@ -129,13 +135,13 @@ def compare(session: Session, *, environments: str | None, exit_code: bool, outp
         env, *other = map(workspace.environment, _parse_environment_ids(environments))
         result = env.compare(*other, **options)
     _show_notes(result.notes)
-    if output.is_own:
+    if output.is_text:
         _show_comparison(result)
     else:
         entries = [_serialize_difference(sides, result.environment_ids) for sides in result.keys]
         rows = [{**entry, **group} for entry in entries for group in entry["groups"]]
         output.show(entries, {"environments": list(result.environment_ids)}, rows=rows)
-    return Exit.DRIFT if exit_code and result.has_differences else Exit.OK
+    return ExitCode.DRIFT if exit_code and result.has_differences else ExitCode.OK
 
 
 def _parse_environment_ids(text: str | None) -> list[int | None]:
@@ -143,7 +149,7 @@ def _parse_environment_ids(text: str | None) -> list[int | None]:
         return [None]
     parts = [part.strip() for part in text.split(",")]
     if not 1 <= len(parts) <= 2 or not all(part.isascii() and part.isdigit() and int(part) > 0 for part in parts):
-        raise SettingsError(f"--env {text!r} is not one or two environments' numbers", way_out="like --env 1 or 1,2")
+        raise SettingsError(f"--env {text!r} is not one or two environments' numbers", hint="like --env 1 or 1,2")
     return [int(part) for part in parts]
 
 
@@ -192,13 +198,13 @@ def _serialize_difference(sides: Sequence[Difference], environment_ids: Sequence
     }
 
 
-def _format_value(value: Slot) -> str:
+def _format_value(value: JsonOrAbsent) -> str:
     if value is ABSENT:
         return "absent"
-    text = value if isinstance(value, str) and value.isprintable() and value else canonical(value)
+    text = value if isinstance(value, str) and value.isprintable() and value else dumps_canonical(value)
     return text if len(text) <= _MAX_VALUE_LENGTH else f"{text[:_MAX_VALUE_LENGTH]}..."
 
 
-def _format_group(value: Slot, node_ids: Sequence[str]) -> str:
+def _format_group(value: JsonOrAbsent, node_ids: Sequence[str]) -> str:
     listed = ", ".join(node_ids[:_MAX_LISTED_NODES]) + (", ..." if len(node_ids) > _MAX_LISTED_NODES else "")
     return f"{_format_value(value)}  ({len(node_ids)} node{'' if len(node_ids) == 1 else 's'}: {listed})"

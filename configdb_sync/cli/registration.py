@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from configdb_sync.cli.help import CommandGroup, command
-from configdb_sync.cli.options import NAILGUN, env_option, file_option, with_session
-from configdb_sync.closed_files import read_closed
+from configdb_sync.cli.options import NAILGUN_SETTINGS, env_option, file_option, with_session
+from configdb_sync.common.private_files import read_private_file
 from configdb_sync.errors import SettingsError
 
 if TYPE_CHECKING:
@@ -71,12 +71,12 @@ def register(
     from configdb_sync.keystone.login import read_login
 
     if given["user"] is None and (password_file is not None or given["renew"]):
-        raise SettingsError("a password is given without a user", way_out="give --user NAME")
+        raise SettingsError("a password is given without a user", hint="give --user NAME")
     trust = session.get_default_trust(session.environ.get("OS_AUTH_URL", ""))
     limits = TransferLimits(connect=5.0, read=30.0, total=60.0)
     login = read_login(session.environ, default_ca=trust.file, any_name=trust.any_name, limits=limits)
     wanted = registration.Registration(
-        CONFIGDB.base_url(url),
+        CONFIGDB.parse_base_url(url),
         interfaces=tuple(dict.fromkeys(interfaces)) or registration.INTERFACES,
         region=region or login.cloud.region,
         password=None if password_file is None else _password(password_file),
@@ -84,8 +84,8 @@ def register(
     )
     changed = 0
     for step in registration.register(login, wanted):
-        changed += step.done is not None
-        click.echo(f"{step.what}: {step.done or 'there already'}")
+        changed += step.action is not None
+        click.echo(f"{step.description}: {step.action or 'there already'}")
     click.echo(f"{changed} changed." if changed else "Nothing was changed.")
 
 
@@ -95,19 +95,19 @@ def _password(path: Path) -> str:
         if str(path) == "-":
             content = sys.stdin.buffer.read(_LONGEST + 1)
         else:
-            content = read_closed(path, "the password file", limit=_LONGEST + 1, way_out=_ONE_LINE)
+            content = read_private_file(path, "the password file", limit=_LONGEST + 1, hint=_ONE_LINE)
         text = content.decode("utf-8").removesuffix("\n").removesuffix("\r")
     except OSError as error:
-        raise SettingsError(f"the password file {path} can't be read: {error.strerror}", way_out=_ONE_LINE) from None
+        raise SettingsError(f"the password file {path} can't be read: {error.strerror}", hint=_ONE_LINE) from None
     except UnicodeDecodeError:
-        raise SettingsError(f"the password file {path} is not UTF-8 text", way_out=_ONE_LINE) from None
+        raise SettingsError(f"the password file {path} is not UTF-8 text", hint=_ONE_LINE) from None
     if not text or "\n" in text or len(content) > _LONGEST:
-        raise SettingsError(f"the password file {path} is empty, too long, or has several lines", way_out=_ONE_LINE)
+        raise SettingsError(f"the password file {path} is empty, too long, or has several lines", hint=_ONE_LINE)
     return text
 
 
 @command("dashboard-link", example="configdb-sync dashboard-link --env 1 --page-url https://10.20.0.2:8083")
-@with_session("state", "page_url", *NAILGUN)
+@with_session("state", "page_url", *NAILGUN_SETTINGS)
 @env_option()
 @click.option("--remove", is_flag=True, help="Remove the link.")
 def dashboard_link(session: Session, *, environment: int, remove: bool) -> None:
@@ -115,20 +115,20 @@ def dashboard_link(session: Session, *, environment: int, remove: bool) -> None:
 
     Makes the link on an environment's dashboard, or removes it.
     """
-    from configdb_sync.plugin.dashboard_link import page_of, settle_link
+    from configdb_sync.plugin.dashboard_link import build_page_url, update_link
 
     base = session.settings.page_url
     if base is None and not remove:
-        raise SettingsError("the address of the status page is not set", way_out="give --page-url, or --remove")
-    client = session.nailgun(hasty=True)
+        raise SettingsError("the address of the status page is not set", hint="give --page-url, or --remove")
+    client = session.connect_nailgun(fail_fast=True)
     if client is None:
         raise SettingsError(
             "Nailgun's address is not set, or there is no login for it",
-            way_out="give --nailgun, and a login as OS_* or in the settings file",
+            hint="give --nailgun, and a login as OS_* or in the settings file",
         )
     with client:
-        changed = settle_link(client, environment, None if remove else base)
+        changed = update_link(client, environment, None if remove else base)
     if remove or base is None:
         click.echo("the link is gone" if changed else "there was no link")
     else:
-        click.echo(f"the dashboard leads to {page_of(base, environment)}")
+        click.echo(f"the dashboard leads to {build_page_url(base, environment)}")

@@ -11,15 +11,15 @@ import click
 
 from configdb_sync.cli.help import command
 from configdb_sync.cli.options import (
-    RUN,
-    SYNC,
+    PLAN_SETTINGS,
+    SYNC_SETTINGS,
     file_option,
     format_option,
     selection_options,
     with_environment,
 )
+from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.errors import SettingsError
-from configdb_sync.exits import Exit
 
 if TYPE_CHECKING:
     from configdb_sync.api.environment import Environment, Side
@@ -60,7 +60,7 @@ def staged(function: Callable[..., Any]) -> Callable[..., Any]:
 
 
 @command("plan", example="configdb-sync plan --env 1 --from mcollective")
-@with_environment(*RUN, source=True)
+@with_environment(*PLAN_SETTINGS, source=True)
 @_run_options
 @click.option("--summary", "brief", is_flag=True, help="Show the same change of many nodes once.")
 @click.option("--exit-code", is_flag=True, help="Exit with 10 if there are changes to make.")
@@ -75,7 +75,7 @@ def plan(
     report: Path | None,
     brief: bool,
     exit_code: bool,
-) -> Exit:
+) -> ExitCode:
     """Show what `sync` would change.
 
     Lists what would be uploaded and written. Changes nothing.
@@ -89,7 +89,7 @@ def plan(
 
 @command("sync", example="configdb-sync sync --env 1 --from mcollective --node 3,7")
 @staged
-@with_environment(*SYNC, source=True)
+@with_environment(*SYNC_SETTINGS, source=True)
 @_run_options
 @click.option("--digest", metavar="DIGEST", help="Carry out exactly the plan with this digest, or nothing.")
 @click.option("--force", metavar="DIGEST", help="Carry out exactly the unsafe changes with this digest, too.")
@@ -105,7 +105,7 @@ def sync(
     deployment: Deployment | None,
     digest: str | None,
     force: str | None,
-) -> Exit:
+) -> ExitCode:
     """Upload the nodes' settings and write their files.
 
     Uploads what changed on the nodes, then writes the effective data into their files.
@@ -119,5 +119,5 @@ def sync(
 
 def _parse_accept(*, node: bool, configdb: bool) -> Side | None:
     if node and configdb:
-        raise SettingsError("--accept-node and --accept-configdb exclude each other", way_out="give one of them")
+        raise SettingsError("--accept-node and --accept-configdb exclude each other", hint="give one of them")
     return "node" if node else "configdb" if configdb else None

@@ -14,34 +14,34 @@ import click
 
 from configdb_sync.cli.help import CommandGroup, command
 from configdb_sync.cli.listing import ListOutput, list_options
-from configdb_sync.cli.options import CONNECTION, file_option, with_session
-from configdb_sync.cli.output import sign_log_lines
-from configdb_sync.cli.services import configured
-from configdb_sync.clock import SystemClock
-from configdb_sync.closed_files import read_closed
+from configdb_sync.cli.options import CONNECTION_SETTINGS, file_option, with_session
+from configdb_sync.cli.output import set_log_run_id
+from configdb_sync.cli.services import with_service_options
+from configdb_sync.common.clock import SystemClock
+from configdb_sync.common.exit_codes import ExitCode
+from configdb_sync.common.private_files import read_private_file
 from configdb_sync.errors import SettingsError
-from configdb_sync.exits import Exit
 from configdb_sync.keystone import clouds
-from configdb_sync.tenants.metrics import Usage
-from configdb_sync.web.access import Access, KeystoneAccess, OpenAccess, TokenAccess, limited
+from configdb_sync.tenant_service.metrics import UsageReport
+from configdb_sync.web.access import Access, KeystoneAccess, OpenAccess, TokenAccess, limit_failures
 
 if TYPE_CHECKING:
     from configdb_sync.api.session import Session
     from configdb_sync.cli.options import F
-    from configdb_sync.status_page.sessions import Sessions
-    from configdb_sync.tenants.outbox_worker import Connected
-    from configdb_sync.tenants.policy import Policy
+    from configdb_sync.tenant_service.policy import Policy
+    from configdb_sync.tenant_service.status_page.sessions import Sessions
+    from configdb_sync.tenants.outbox_worker import LazyClient
     from configdb_sync.tenants.registry import Registry
-    from configdb_sync.tenants.status_chain import Chain
+    from configdb_sync.tenants.status_chain import DriverChain
     from configdb_sync.web.service import GunicornOptions
 
 
 def read_token(path: Path) -> str:
     """Return the token of a file of mode 0600. Raises ``SettingsError``."""
-    way_out = "name a file with a token of at least 16 ASCII characters"
-    token = read_closed(path, "the token file", way_out=way_out).decode("latin-1").strip()
+    hint = "name a file with a token of at least 16 ASCII characters"
+    token = read_private_file(path, "the token file", hint=hint).decode("latin-1").strip()
     if len(token) < 16 or not token.isascii() or not token.isprintable():
-        raise SettingsError(f"the token file {path} holds no such token", way_out=way_out)
+        raise SettingsError(f"the token file {path} holds no such token", hint=hint)
     return token
 
 
@@ -96,7 +96,7 @@ def configdb() -> None:
 
 @configdb.command("serve", example="configdb-sync configdb serve --listen 127.0.0.1:8082 --workers 4")
 @with_session("configdb_database", "state", "database")
-@configured("configdb")
+@with_service_options("configdb")
 @_default_option("--listen", "127.0.0.1:8082", str, "HOST:PORT", "Address to listen on; port 0 takes any free one.")
 @_auth_option
 @file_option("--token-file", text="File with the token, mode 0600.  [default: made in the state folder]")
@@ -128,24 +128,24 @@ def serve(
     """
     from configdb_sync.configdb_server import app
     from configdb_sync.configdb_server.messages import ServerLimits
-    from configdb_sync.store.gauges import gauges_text
-    from configdb_sync.store.opening import open_store
-    from configdb_sync.web.service import read_listen
+    from configdb_sync.store.bootstrap import open_store
+    from configdb_sync.store.gauges import render_gauges
+    from configdb_sync.web.service import parse_listen_address
 
-    sign_log_lines(session.service_id)
+    set_log_run_id(session.service_id)
     cloud = clouds.read(session.environ) if auth == "keystone" else None
     token = ""
     if auth == "token":
-        token = session.state.token() if token_file is None else read_token(token_file)
+        token = session.state.read_token() if token_file is None else read_token(token_file)
 
     def access() -> Access:
         if auth == "none":
             return OpenAccess()
         rate = refused_rate / transport.workers
         if cloud is None:
-            return limited(TokenAccess(token, realm="configdb"), SystemClock(), rate)
+            return limit_failures(TokenAccess(token, realm="configdb"), SystemClock(), rate)
         users = KeystoneAccess(cloud, None, SystemClock(), name="configdb-sync-configdb")
-        return limited(users, SystemClock(), rate, keystone=True)
+        return limit_failures(users, SystemClock(), rate, keystone=True)
 
     def announce(url: str) -> None:
         click.echo(f"ConfigDB listens on {url}")
@@ -154,26 +154,26 @@ def serve(
 
     metrics_token = None if metrics_token_file is None else read_token(metrics_token_file)
 
-    def gauges() -> app.Gauges:
-        opened = functools.cache(lambda: open_store(session.database, connections=1))
-        return app.Gauges(lambda: gauges_text(opened(), SystemClock()), metrics_token)
+    def gauges() -> app.MetricsSource:
+        opened = functools.cache(lambda: open_store(session.database_url, connections=1))
+        return app.MetricsSource(lambda: render_gauges(opened(), SystemClock()), metrics_token)
 
     settings = app.ServerSettings(
-        listen=read_listen(listen),
+        listen=parse_listen_address(listen),
         transport=transport,
         access=access,
-        database_url=session.configdb_database,
+        database_url=session.configdb_database_url,
         roles=None if cloud is None else app.KeystoneRoles(write_role, read_role),
-        unguarded=auth == "none",
-        limits=ServerLimits(body=body_limit * 1024 * 1024, versions=versions),
+        unauthenticated=auth == "none",
+        limits=ServerLimits(max_body_bytes=body_limit * 1024 * 1024, max_versions=versions),
         gauges=gauges,
     )
     app.serve(settings, announce)
 
 
 @command("serve", example="configdb-sync tenants serve --admin 127.0.0.1:8083 --public 10.20.0.2:8084")
-@with_session(*CONNECTION, "levels")
-@configured("tenants")
+@with_session(*CONNECTION_SETTINGS, "levels")
+@with_service_options("tenants")
 @_default_option("--admin", "127.0.0.1:8083", str, "HOST:PORT", "Admin endpoint.")
 @click.option("--public", metavar="HOST:PORT", help="Public endpoint: a tenant's users read their own tenant.")
 @click.option("--public-page", is_flag=True, help="Public endpoint with the status page: each tenant sees its own.")
@@ -208,17 +208,17 @@ def serve_tenants(
     """
     from configdb_sync.api.service import ServiceApi
     from configdb_sync.http.session import RetryPolicy
-    from configdb_sync.status_page.pages import StatusPage
-    from configdb_sync.status_page.queries import StatusHistory
-    from configdb_sync.tenants import service
-    from configdb_sync.tenants.policy import Policy
-    from configdb_sync.tenants.requests import DAY, ApiLimits
-    from configdb_sync.tenants.status_chain import Chain
-    from configdb_sync.tenants.status_drivers import DriverServices, load
-    from configdb_sync.web.service import JsonFormatter, TextFormatter, read_listen, use
+    from configdb_sync.tenant_service import service
+    from configdb_sync.tenant_service.context import MICROSECONDS_PER_DAY, ApiLimits
+    from configdb_sync.tenant_service.policy import Policy
+    from configdb_sync.tenant_service.status_page.pages import StatusPage
+    from configdb_sync.tenant_service.status_page.queries import StatusHistory
+    from configdb_sync.tenants.status_chain import DriverChain
+    from configdb_sync.tenants.status_drivers import DriverServices, load_drivers
+    from configdb_sync.web.service import JsonFormatter, TextFormatter, install_formatter, parse_listen_address
 
     formatter = JsonFormatter(run=session.service_id) if log_format == "json" else TextFormatter(session.service_id)
-    use(formatter)
+    install_formatter(formatter)
     accesses = _Accesses(
         session,
         auth,
@@ -245,23 +245,25 @@ def serve_tenants(
 
     drivers = [] if given["drivers"] == "none" else [name.strip() for name in given["drivers"].split(",")]
 
-    def chain(registry: Registry, client: Connected) -> Chain | None:
+    def chain(registry: Registry, client: LazyClient) -> DriverChain | None:
         around = DriverServices(registry.database, client, SystemClock())
-        return Chain(registry, load(drivers, around), SystemClock(), given["max_age"]) if drivers else None
+        return (
+            DriverChain(registry, load_drivers(drivers, around), SystemClock(), given["max_age"]) if drivers else None
+        )
 
     # A request waits for its answer: what can't be asked now is asked again later.
-    policy_of_requests = RetryPolicy(attempts=2, whole=5.0)
-    session.records().close()  # Makes the tables of the runs, which the status needs.
+    policy_of_requests = RetryPolicy(attempts=2, max_elapsed=5.0)
+    session.open_database().close()  # Makes the tables of the runs, which the status needs.
     told = service.TenantsService(
-        admin=read_listen(given["admin"], "--admin"),
+        admin=parse_listen_address(given["admin"], "--admin"),
         access=accesses.admin,
-        database_url=session.database,
+        database_url=session.database_url,
         unguarded=auth == "none",
-        public=None if given["public"] is None else read_listen(given["public"], "--public"),
+        public=None if given["public"] is None else parse_listen_address(given["public"], "--public"),
         public_access=accesses.public,
         transport=transport,
-        limits=ApiLimits(retention=int(given["retention"] * DAY)),
-        connect=lambda: session.client(policy=policy_of_requests),
+        limits=ApiLimits(retention=int(given["retention"] * MICROSECONDS_PER_DAY)),
+        connect=lambda: session.open_client(policy=policy_of_requests),
         drivers=chain,
         documents=lambda client: ServiceApi(session, client),
         site=lambda registry: StatusPage(
@@ -294,7 +296,7 @@ class _Accesses:
         return self.token_file or self.session.state.tenants_token_file
 
     def admin(self) -> Access:
-        from configdb_sync.tenants.policy import MetricsAccess
+        from configdb_sync.tenant_service.policy import MetricsAccess
 
         access = self._operators()
         if self.metrics_token_file is not None:
@@ -302,29 +304,29 @@ class _Accesses:
         return access if self.auth == "none" else self._limited(access)
 
     def _limited(self, access: Access) -> Access:
-        return limited(access, SystemClock(), self.refused_rate, keystone=self.auth == "keystone")
+        return limit_failures(access, SystemClock(), self.refused_rate, keystone=self.auth == "keystone")
 
     def _operators(self) -> Access:
         if self.auth == "keystone":
             return _keystone(self.session.environ, self.admin_role, "configdb-sync-tenants-admin")
         if self.auth == "none":
             return OpenAccess(self.admin_role)
-        token = read_token(self.token_file) if self.token_file else self.session.state.tenants_token()
+        token = read_token(self.token_file) if self.token_file else self.session.state.read_tenants_token()
         return TokenAccess(token, self.admin_role)
 
     def public(self) -> Access:
         return self._limited(self._users())
 
     def _users(self) -> Access:
-        from configdb_sync.tenants.policy import TenantTokenAccess
+        from configdb_sync.tenant_service.policy import TenantTokenAccess
 
         if self.auth == "keystone":
             return _keystone(self._public_environ(), None, "configdb-sync-tenants-public")
-        return TenantTokenAccess(self.session.state.tenants_public_key())
+        return TenantTokenAccess(self.session.state.read_tenants_key())
 
     def sessions(self, access: Access) -> Sessions | None:
         """How operators sign in to the pages; None if everyone may see them."""
-        from configdb_sync.status_page.sessions import TokenSessions
+        from configdb_sync.tenant_service.status_page.sessions import TokenSessions
 
         if self.auth == "keystone":
             return _keystone_sessions(self.session.environ, access, tenants=False)
@@ -333,12 +335,12 @@ class _Accesses:
 
     def public_sessions(self, access: Access) -> Sessions | None:
         """How tenants' users sign in."""
-        from configdb_sync.status_page.sessions import TokenSessions
-        from configdb_sync.tenants.policy import TenantTokenAccess
+        from configdb_sync.tenant_service.policy import TenantTokenAccess
+        from configdb_sync.tenant_service.status_page.sessions import TokenSessions
 
         users = None if self.auth == "keystone" else self._users()
         if isinstance(users, TenantTokenAccess):
-            return TokenSessions(users, lambda tenant: users.token(tenant or ""), tenants=True)
+            return TokenSessions(users, lambda tenant: users.derive_token(tenant or ""), tenants=True)
         return _keystone_sessions(self._public_environ(), access, tenants=True)
 
     def _public_environ(self) -> Mapping[str, str]:
@@ -354,7 +356,7 @@ class _Accesses:
 
 
 def _keystone_sessions(environ: Mapping[str, str], access: Access, *, tenants: bool) -> Sessions:
-    from configdb_sync.status_page.sessions import KeystoneSessions, log_in, revoke
+    from configdb_sync.tenant_service.status_page.sessions import KeystoneSessions, log_in, revoke
 
     return KeystoneSessions(clouds.read(environ), access, log_in, tenants, lambda token: revoke(environ, token))
 
@@ -385,35 +387,35 @@ def usage(*, files: tuple[Path, ...], since: str | None, until: str | None, outp
     Reads FILES that `tenants serve --usage-log` wrote; name rotated files too. Lines that are no records are counted
     and reported; the exit code is then 3.
     """
-    found = Usage()
+    found = UsageReport()
     for path in files:
         try:
             with path.open("rb") as file:
                 found.add(file, since, until)
         except OSError as error:
             raise SettingsError(
-                f"the usage log {path} can't be read: {error.strerror}", way_out="name the file of --usage-log"
+                f"the usage log {path} can't be read: {error.strerror}", hint="name the file of --usage-log"
             ) from None
-    if not output.is_own:
-        rows = [{"tenant": tenant, **each.json()} for tenant, each in found.ordered()]
+    if not output.is_text:
+        rows = [{"tenant": tenant, **each.to_json()} for tenant, each in found.sort_by_requests()]
         output.show(rows, {"unreadable": found.unreadable})
     else:
         click.echo("  ".join(_HEADS))
-        for tenant, each in found.ordered():
-            click.echo("  ".join(["-" if tenant is None else repr(tenant), *map(str, each.json().values())]))
+        for tenant, each in found.sort_by_requests():
+            click.echo("  ".join(["-" if tenant is None else repr(tenant), *map(str, each.to_json().values())]))
     if found.unreadable:
         click.echo(f"configdb-sync: skipped {found.unreadable} lines that are no usage records", err=True)
-        sys.exit(Exit.PARTIAL)
+        sys.exit(ExitCode.PARTIAL)
 
 
 @command("policy", example="configdb-sync tenants policy /etc/configdb-sync/policy.yaml")
 @click.argument("file", required=False, type=click.Path(path_type=Path))
 def policy(*, file: Path | None) -> None:
     """Print all policy rules with their defaults, or check FILE."""
-    from configdb_sync.tenants import policy
+    from configdb_sync.tenant_service import policy
 
     if file is not None:
-        found, _ = policy.read(file, {one.name: one.check_str for one in policy.rules()})
+        found, _ = policy.read_policy_file(file, {one.name: one.check_str for one in policy.build_default_rules()})
         click.echo(f"{file}: {len(found)} rules can be used")
         return
     from oslo_config import cfg

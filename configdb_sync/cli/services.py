@@ -13,15 +13,15 @@ from typing import TYPE_CHECKING, Any, TypeVar
 import click
 from click.core import ParameterSource
 
-from configdb_sync import setting_values
 from configdb_sync.cli.help import CommandGroup
-from configdb_sync.cli.output import write_private
+from configdb_sync.cli.output import write_file_atomically
+from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.errors import SettingsError, StateError
-from configdb_sync.exits import Exit
 from configdb_sync.plugin import units
-from configdb_sync.plugin.units import ServiceError, Systemd, UnitGoal, UnitState, UnitStep
-from configdb_sync.settings import READERS, SERVICES, Settings, read_settings
-from configdb_sync.state import locate
+from configdb_sync.plugin.units import DesiredUnitState, ServiceError, Systemd, UnitState, UnitStep
+from configdb_sync.settings import parsers
+from configdb_sync.settings.loader import PARSERS, SERVICES, Settings, read_settings
+from configdb_sync.settings.state_directory import locate_state
 
 if TYPE_CHECKING:
     from configdb_sync.api.session import Session
@@ -54,40 +54,40 @@ def services() -> None:
 
 
 @services.command("apply", example="configdb-sync services apply")
-def apply_command() -> Exit:
+def apply_command() -> ExitCode:
     """Start and stop services to match the settings file.
 
     Starts, restarts, stops, enables and disables only what differs from the settings file. Options and environment
     variables do not count, because the services do not get them.
     """
-    SYSTEMD.check()
+    SYSTEMD.check_running()
     each = list(_services())  # A mistake in the settings is found before anything is changed.
-    code = Exit.OK
+    code = ExitCode.OK
     for service in each:
         try:
             done = service.apply()
             click.echo(f"{service.name}: {', '.join(done) or ('runs as it should' if service.enabled else 'off')}")
         except ServiceError as error:
             click.echo(f"{service.name}: {error}", err=True)
-            code = Exit.PARTIAL
+            code = ExitCode.PARTIAL
     return code
 
 
 @services.command("status", example="configdb-sync services status")
-def status_command() -> Exit:
+def status_command() -> ExitCode:
     """Compare each service with the settings file.
 
     Exits with 3 if a service differs from its settings.
     """
-    SYSTEMD.check()
-    code = Exit.OK
+    SYSTEMD.check_running()
+    code = ExitCode.OK
     for service in _services():
         found = service.found()
         state = "runs" if found.active else "failed" if found.failed else "doesn't run"
-        steps = units.steps(found, service.wanted())
+        steps = units.plan_steps(found, service.wanted())
         more = "as the settings say" if not steps else "not as the settings say: `configdb-sync services apply`"
         click.echo(f"{service.name}: {'on' if service.enabled else 'off'} in the settings, {state}; {more}")
-        code = Exit.PARTIAL if steps else code
+        code = ExitCode.PARTIAL if steps else code
     return code
 
 
@@ -107,19 +107,19 @@ class _Service:
         """The unit that is switched on: the service, or its timer."""
         return units.TIMERS.get(self.name, units.UNITS[self.name])
 
-    def wanted(self) -> UnitGoal:
+    def wanted(self) -> DesiredUnitState:
         if not self.enabled:
-            return UnitGoal(enabled=False)
-        return UnitGoal(enabled=True, drop_in=_whole(self.drop_ins.values()), fingerprint=self._fingerprint())
+            return DesiredUnitState(enabled=False)
+        return DesiredUnitState(enabled=True, drop_in=_whole(self.drop_ins.values()), fingerprint=self._fingerprint())
 
     def found(self) -> UnitState:
-        state = SYSTEMD.state(self.unit)
+        state = SYSTEMD.get_active_state(self.unit)
         return UnitState(
-            installed=SYSTEMD.installed(self.unit),
-            enabled=SYSTEMD.enabled(self.unit),
+            installed=SYSTEMD.is_installed(self.unit),
+            enabled=SYSTEMD.is_enabled(self.unit),
             active=state in {"active", "reloading"},
             failed=state in {"failed", "activating", "deactivating"},
-            drop_in=_whole(map(SYSTEMD.drop_in, self.drop_ins)),
+            drop_in=_whole(map(SYSTEMD.read_drop_in, self.drop_ins)),
             fingerprint=self._remembered().get(self.name),
         )
 
@@ -127,14 +127,14 @@ class _Service:
         """Make systemd match the settings; return the steps in words. Raises ``ServiceError``."""
         wanted, found = self.wanted(), self.found()
         if wanted.enabled and not found.installed:
-            raise ServiceError(f"there is no unit {self.unit}", way_out="the plugin's package installs it")
+            raise ServiceError(f"there is no unit {self.unit}", hint="the plugin's package installs it")
         done = []
-        for step in units.steps(found, wanted):
+        for step in units.plan_steps(found, wanted):
             if step in {UnitStep.WRITE, UnitStep.REMOVE}:
                 for unit, text in self.drop_ins.items():
-                    SYSTEMD.lay(unit, text if wanted.enabled else None)
+                    SYSTEMD.write_drop_in(unit, text if wanted.enabled else None)
             else:
-                SYSTEMD.do(step.value, self.unit)
+                SYSTEMD.run(step.value, self.unit)
             if step in {UnitStep.START, UnitStep.RESTART}:
                 # Computed again, because the service may have made its token at the start.
                 self._remember(self._fingerprint())
@@ -149,7 +149,9 @@ class _Service:
             "tenants": (state.tenants_token_file, state.tenants_key_file),
         }.get(self.name, ())
         files = [*(Path(path) for path in named.values() if path), *made]
-        return units.fingerprint(state.mask_key(), self.told, {str(path): _content(path) for path in files})
+        return units.compute_fingerprint(
+            state.read_mask_key(), self.told, {str(path): _content(path) for path in files}
+        )
 
     def _remembered(self) -> dict[str, str]:
         try:
@@ -161,7 +163,7 @@ class _Service:
     def _remember(self, fingerprint: str) -> None:
         path = self.session.state.services_file
         try:
-            write_private(path, json.dumps(self._remembered() | {self.name: fingerprint}) + "\n")
+            write_file_atomically(path, json.dumps(self._remembered() | {self.name: fingerprint}) + "\n")
         except OSError as error:
             raise ServiceError(f"{path} can't be written: {error.strerror}") from None
 
@@ -174,13 +176,13 @@ def _services() -> Iterator[_Service]:
 
     settings = read_settings({}, {})
     # The services do not see this shell's variables.
-    session = Session(dataclasses.replace(settings, state=str(locate(settings.state, {}, root=True))))
+    session = Session(dataclasses.replace(settings, state=str(locate_state(settings.state, {}, is_root=True))))
     commands = {"configdb": serve, "tenants": serve_tenants, "watch": watch}
     for name in SERVICES:
         section = settings.services.get(name, {})
         command = commands[name]
-        options = chosen(command, name, section)
-        used = {one.name: getattr(settings, one.name) for one in command.params if one.name in READERS}
+        options = parse_service_options(command, name, section)
+        used = {one.name: getattr(settings, one.name) for one in command.params if one.name in PARSERS}
         told = {
             "settings": {str(key): str(value) for key, value in used.items()},
             "options": {key: str(value) for key, value in options.items()},
@@ -188,10 +190,10 @@ def _services() -> Iterator[_Service]:
         }
         drop_ins = {units.TIMERS[name]: _timer(options)} if name in units.TIMERS else {}
         try:
-            drop_ins[units.UNITS[name]] = units.drop_in(name, _written(settings, session, options))
+            drop_ins[units.UNITS[name]] = units.render_service_drop_in(name, _written(settings, session, options))
         except ValueError as error:
             raise SettingsError(
-                f"services.{name} would write to a folder whose name contains {error}", way_out="name another folder"
+                f"services.{name} would write to a folder whose name contains {error}", hint="name another folder"
             ) from None
         yield _Service(name, session, is_enabled(name, section), {**used, **options}, told, drop_ins)
 
@@ -207,17 +209,19 @@ def _timer(options: Mapping[str, Any]) -> str | None:
     from configdb_sync.overrides.expiry import parse_duration
 
     interval = options.get("interval")
-    return None if interval is None else units.timer_drop_in(parse_duration(interval, "interval").total_seconds())
+    return (
+        None if interval is None else units.render_timer_drop_in(parse_duration(interval, "interval").total_seconds())
+    )
 
 
 def _written(settings: Settings, session: Session, options: Mapping[str, Any]) -> Iterator[Path]:
     """Yield the folders that a service writes to."""
-    from configdb_sync.store.engine import parsed
+    from configdb_sync.store.engine import parse_database_url
 
-    yield session.state.folder
+    yield session.state.path
     for url in (settings.database, settings.configdb_database):
         try:
-            found = parsed(url, "a database") if url else None
+            found = parse_database_url(url, "a database") if url else None
         except StateError:
             continue  # The service itself reports what is wrong with it.
         if found is not None and found.get_backend_name() == "sqlite" and found.database:
@@ -236,13 +240,13 @@ def _content(path: Path) -> bytes:
 
 F = TypeVar("F", bound=Callable[..., Any])
 
-_NO_SETTINGS = frozenset({*READERS, "settings_file", "help", "service", "environments", "last", "form", "chosen"})
+_NO_SETTINGS = frozenset({*PARSERS, "settings_file", "help", "service", "environments", "last", "form", "chosen"})
 """Parameters of the services' commands that the settings file has elsewhere, or that are for people."""
 ENABLED = "enabled"
 """The one key that is no option: whether ``configdb-sync services apply`` runs the service on this machine."""
 
 
-def configured(service: str, *, only: str | None = None, without: str | None = None) -> Callable[[F], F]:
+def with_service_options(service: str, *, only_with: str | None = None, exclude: str | None = None) -> Callable[[F], F]:
     """Give a command the settings file's values for options that were not given. It needs the session: use it right
     below ``with_session``.
 
@@ -253,13 +257,13 @@ def configured(service: str, *, only: str | None = None, without: str | None = N
         @functools.wraps(command)
         def wrapped(session: Session, **options: Any) -> Any:
             context = click.get_current_context()
-            if only is not None and not options[only]:
+            if only_with is not None and not options[only_with]:
                 return command(session, **options)
-            told = chosen(context.command, service, session.settings.services.get(service, {}), context)
+            told = parse_service_options(context.command, service, session.settings.services.get(service, {}), context)
             free = {
                 name
                 for name in told
-                if name != without and context.get_parameter_source(name) is ParameterSource.DEFAULT
+                if name != exclude and context.get_parameter_source(name) is ParameterSource.DEFAULT
             }
             return command(session, **options | {name: told[name] for name in free})
 
@@ -268,7 +272,7 @@ def configured(service: str, *, only: str | None = None, without: str | None = N
     return decorate
 
 
-def chosen(
+def parse_service_options(
     command: click.Command, service: str, section: Mapping[str, Any], context: click.Context | None = None
 ) -> dict[str, Any]:
     """Return the options that a section of the settings file sets, by parameter name, converted for the command.
@@ -283,15 +287,13 @@ def chosen(
             continue
         if name not in known:
             names = ", ".join(sorted({ENABLED, *map(str, known)}))
-            raise SettingsError(
-                f"services.{service} has an unknown option {str(name)[:60]!r}", way_out=f"known: {names}"
-            )
+            raise SettingsError(f"services.{service} has an unknown option {str(name)[:60]!r}", hint=f"known: {names}")
         place, field = "the settings file", f"services.{service}.{name}"
-        fit = setting_values.checked(place, field, value, _fits(known[name].type))
+        fit = parsers.parse_setting(place, field, value, _fits(known[name].type))
         try:
             found[name] = known[name].type_cast_value(context, fit)
         except click.BadParameter as error:
-            raise SettingsError(f"services.{service}.{name} is not valid", way_out=error.message) from None
+            raise SettingsError(f"services.{service}.{name} is not valid", hint=error.message) from None
     return found
 
 
@@ -300,9 +302,9 @@ def _fits(kind: click.ParamType[Any]) -> Callable[[Any], Any]:
 
     def read(value: Any) -> Any:
         if isinstance(kind, click.types.BoolParamType):
-            return setting_values.flag(value)
+            return parsers.parse_bool(value)
         number = isinstance(kind, (click.types.IntParamType, click.types.FloatParamType))
-        return value if number and type(value) in {int, float} else setting_values.text(value)
+        return value if number and type(value) in {int, float} else parsers.parse_string(value)
 
     return read
 
@@ -311,5 +313,5 @@ def is_enabled(service: str, section: Mapping[str, Any]) -> bool:
     """Tell whether a section of the settings file enables its service. Raises ``SettingsError``."""
     value = section.get(ENABLED, False)
     if not isinstance(value, bool):
-        raise SettingsError(f"services.{service}.{ENABLED} is not valid", way_out="give true or false")
+        raise SettingsError(f"services.{service}.{ENABLED} is not valid", hint="give true or false")
     return value

@@ -17,20 +17,20 @@ import click
 
 from configdb_sync.cli.help import command
 from configdb_sync.cli.listing import ListOutput, list_options
-from configdb_sync.cli.options import RUN, env_option, file_option, what_option, with_session
-from configdb_sync.cli.output import progress_for, sign_log_lines, write_private
-from configdb_sync.cli.services import configured
-from configdb_sync.clock import SystemClock, new_run_id
-from configdb_sync.errors import EnvironmentMismatchError, ProductError, SettingsError
-from configdb_sync.exits import Exit, exit_of
-from configdb_sync.names import one_line
+from configdb_sync.cli.options import PLAN_SETTINGS, env_option, file_option, target_option, with_session
+from configdb_sync.cli.output import create_progress, set_log_run_id, write_file_atomically
+from configdb_sync.cli.services import with_service_options
+from configdb_sync.common.clock import SystemClock, generate_run_id
+from configdb_sync.common.exit_codes import ExitCode, get_exit_code
+from configdb_sync.common.names import sanitize_line
+from configdb_sync.errors import ConfigDBSyncError, EnvironmentMismatchError, SettingsError
 
 if TYPE_CHECKING:
     from configdb_sync.api.session import Session
     from configdb_sync.store.database import Database
-    from configdb_sync.store.findings import Finding, KeptFinding, WatchRound
+    from configdb_sync.store.findings import Finding, StoredFinding, WatchRound
     from configdb_sync.sync.run import Run
-    from configdb_sync.watch.round import Watched
+    from configdb_sync.watch.round import WatchResult
 
 _DURATION = "DURATION"
 _LOG = logging.getLogger(__name__)
@@ -39,10 +39,10 @@ _PARALLEL = 2
 
 
 @command("watch", example="configdb-sync watch --env 1 --from mcollective")
-@with_session(*RUN, "wait", "time_limit", "keep_runs", "page_url")
-@configured("watch", only="service", without="interval")
-@env_option("Only this environment; repeat it.  [default: all known]", required=False, several=True)
-@what_option(
+@with_session(*PLAN_SETTINGS, "wait", "time_limit", "keep_runs", "page_url")
+@with_service_options("watch", only_with="service", exclude="interval")
+@env_option("Only this environment; repeat it.  [default: all known]", required=False, multiple=True)
+@target_option(
     "--from",
     "from",
     default="mcollective",
@@ -74,7 +74,7 @@ def watch(
     last: bool,
     output: ListOutput,
     **asked: Any,
-) -> Exit:
+) -> ExitCode:
     """Find what differs between runs, changing nothing.
 
     Plans each environment, notes what is found in the product's database, and exits with 10 if there is something,
@@ -85,7 +85,7 @@ def watch(
 
     pause = None if interval is None else parse_duration(interval, "--interval")
     most = None if jitter is None else parse_duration(jitter, "--jitter")
-    with closing(session.records()) as database:
+    with closing(session.open_database()) as database:
         if last:
             return _show_last(database, environments, output)
         watcher = _Watcher(session, database, environments, asked)
@@ -93,11 +93,11 @@ def watch(
             _sleep(most)
             try:
                 code = watcher.look(output)
-            except ProductError as error:
+            except ConfigDBSyncError as error:
                 if pause is None:
                     raise
                 click.echo(f"configdb-sync: {error}", err=True)
-                code = exit_of(error)
+                code = get_exit_code(error)
             if text_file is not None:
                 _write_metrics(text_file, database)
             if pause is None:
@@ -106,13 +106,13 @@ def watch(
 
 
 def _write_metrics(path: Path, database: Database) -> None:
-    from configdb_sync.store.gauges import gauges_text
+    from configdb_sync.store.gauges import render_gauges
 
     try:
-        write_private(path, gauges_text(database, SystemClock()).decode(), 0o644)
+        write_file_atomically(path, render_gauges(database, SystemClock()).decode(), 0o644)
     except OSError as error:
         raise SettingsError(
-            f"the metrics {path} can't be written: {error.strerror}", way_out="name another file with --text-file"
+            f"the metrics {path} can't be written: {error.strerror}", hint="name another file with --text-file"
         ) from error
 
 
@@ -121,15 +121,15 @@ def _sleep(most: timedelta | None) -> None:
         SystemClock().sleep(secrets.randbelow(max(1, int(most.total_seconds()))))
 
 
-def _show_last(database: Database, environments: tuple[int, ...], output: ListOutput) -> Exit:
-    from configdb_sync.store.findings import Findings
-    from configdb_sync.watch.findings import exit_of_findings
+def _show_last(database: Database, environments: tuple[int, ...], output: ListOutput) -> ExitCode:
+    from configdb_sync.store.findings import FindingStore
+    from configdb_sync.watch.findings import get_findings_exit_code
 
-    findings = Findings(database, SystemClock())
-    rounds = [one for one in findings.rounds().values() if not environments or one.environment in environments]
-    shown = [(one, tuple(findings.open(one.environment))) for one in rounds]
+    findings = FindingStore(database, SystemClock())
+    rounds = [one for one in findings.read_rounds().values() if not environments or one.environment in environments]
+    shown = [(one, tuple(findings.list_open(one.environment))) for one in rounds]
     _show(shown, output)
-    return exit_of_findings(one.finding for _, found in shown for one in found)
+    return get_findings_exit_code(one.finding for _, found in shown for one in found)
 
 
 @dataclass(frozen=True)
@@ -141,23 +141,27 @@ class _Watcher:
     environments: tuple[int, ...]
     asked: dict[str, Any]
 
-    def look(self, output: ListOutput) -> Exit:
+    def look(self, output: ListOutput) -> ExitCode:
         """Look at all environments once and show what is found. Raises ``BusyError`` if another one is at work."""
         from configdb_sync.overrides.expiry import parse_duration
-        from configdb_sync.watch.findings import APPLIED
+        from configdb_sync.watch.findings import FIXED_BY_SYNC_KINDS
         from configdb_sync.watch.round import Watch, WatchLimits
 
         longest = parse_duration(self.asked["run_age"], "--run-age")
         limits = WatchLimits(longest, parse_duration(self.asked["expiring"], "--expiring"))
         watch = Watch(self.database, self._opened, SystemClock(), limits)
-        found: list[Watched] = []
-        codes: list[Exit] = []
-        with watch.alone(self.session.run, socket.gethostname()):
+        found: list[WatchResult] = []
+        codes: list[ExitCode] = []
+        with watch.lock(self.session.run_id, socket.gethostname()):
             for environment in self.environments or self._known():
-                seen = watch.look(environment)
-                if self.asked["apply"] and seen.planned and APPLIED & {one.finding.kind for one in seen.findings}:
+                seen = watch.check(environment)
+                if (
+                    self.asked["apply"]
+                    and seen.has_plan
+                    and FIXED_BY_SYNC_KINDS & {one.finding.kind for one in seen.findings}
+                ):
                     codes.append(self._apply(environment))
-                    seen = watch.look(environment)
+                    seen = watch.check(environment)
                 found.append(seen)
                 codes.append(seen.exit)
                 if not self.asked["no_notify"]:
@@ -165,37 +169,37 @@ class _Watcher:
         _show([(one.round, one.findings) for one in found], output)
         return _worst(codes)
 
-    def _apply(self, environment: int) -> Exit:
+    def _apply(self, environment: int) -> ExitCode:
         from configdb_sync.api import Workspace
 
-        run_id = new_run_id()
-        sign_log_lines(run_id)
+        run_id = generate_run_id()
+        set_log_run_id(run_id)
         try:
-            with Workspace.from_session(self.session) as workspace, progress_for() as listener:
+            with Workspace.from_session(self.session) as workspace, create_progress() as listener:
                 report = workspace.environment(environment, self.asked["from"]).sync(run_id=run_id, listener=listener)
-        except ProductError as error:
+        except ConfigDBSyncError as error:
             click.echo(f"configdb-sync: environment {environment}: {error}", err=True)
-            return exit_of(error)
+            return get_exit_code(error)
         finally:
-            sign_log_lines(self.session.run)
+            set_log_run_id(self.session.run_id)
         return report.exit
 
     def _notify(self, environment: int, count: int) -> None:
         """Tell the Fuel UI, if the settings name Nailgun. A failure is logged: the next round tells it."""
-        from configdb_sync.plugin.dashboard_link import settle_link
-        from configdb_sync.store.findings import Findings
+        from configdb_sync.plugin.dashboard_link import update_link
+        from configdb_sync.store.findings import FindingStore
         from configdb_sync.watch.notifications import notify
 
         try:
             session = self.session.for_environment(environment)
-            nailgun = session.nailgun(hasty=True)
+            nailgun = session.connect_nailgun(fail_fast=True)
             if nailgun is None:
                 return
             with nailgun:
-                notify(Findings(self.database, SystemClock()), nailgun, environment)
+                notify(FindingStore(self.database, SystemClock()), nailgun, environment)
                 if session.settings.page_url is not None:
-                    settle_link(nailgun, environment, session.settings.page_url, count)
-        except ProductError as error:
+                    update_link(nailgun, environment, session.settings.page_url, count)
+        except ConfigDBSyncError as error:
             _LOG.warning("environment %s: the Fuel UI was not told: %s", environment, error)
 
     @contextmanager
@@ -206,7 +210,7 @@ class _Watcher:
         if session.settings.origins["parallel"] == "default":
             session = dataclasses.replace(session, settings=dataclasses.replace(session.settings, parallel=_PARALLEL))
         options = build_options(session.settings, environment)
-        with progress_for() as listener, open_run(session, self.asked["from"], options, listener) as run:
+        with create_progress() as listener, open_run(session, self.asked["from"], options, listener) as run:
             yield run
 
     def _known(self) -> list[int]:
@@ -214,41 +218,41 @@ class _Watcher:
 
         Raises ``ConfigDBError`` if ConfigDB can't be asked and no run is remembered.
         """
-        from configdb_sync.store.runs import PastRuns
+        from configdb_sync.store.runs import RunStore
 
-        known = {*PastRuns(self.database, SystemClock()).environments()}
+        known = {*RunStore(self.database, SystemClock()).list_environments()}
         try:
-            with self.session.client() as client:
-                known |= {one.id for one in client.environments() if one.id > 0}
-        except ProductError:
+            with self.session.open_client() as client:
+                known |= {one.id for one in client.list_environments() if one.id > 0}
+        except ConfigDBSyncError:
             if not known:
                 raise
         return [environment for environment in sorted(known) if self._is_there(environment)]
 
     def _is_there(self, environment: int) -> bool:
-        from configdb_sync.store.findings import Findings
+        from configdb_sync.store.findings import FindingStore
 
         try:
-            nailgun = self.session.for_environment(environment).nailgun(hasty=True)
+            nailgun = self.session.for_environment(environment).connect_nailgun(fail_fast=True)
             if nailgun is not None:
                 with nailgun:
-                    nailgun.cluster(environment)
+                    nailgun.get_cluster(environment)
         except EnvironmentMismatchError:
-            Findings(self.database, SystemClock()).forget(environment)
+            FindingStore(self.database, SystemClock()).forget_environment(environment)
             return False
-        except ProductError:
+        except ConfigDBSyncError:
             return True  # The round says what is the matter.
         return True
 
 
-def _worst(codes: Iterable[Exit]) -> Exit:
+def _worst(codes: Iterable[ExitCode]) -> ExitCode:
     """Return the code that matters most: what failed, else what was found."""
-    found = [code for code in codes if code is not Exit.OK]
-    return next((code for code in found if code is not Exit.DRIFT), found[0] if found else Exit.OK)
+    found = [code for code in codes if code is not ExitCode.OK]
+    return next((code for code in found if code is not ExitCode.DRIFT), found[0] if found else ExitCode.OK)
 
 
-def _show(shown: list[tuple[WatchRound, tuple[KeptFinding, ...]]], output: ListOutput) -> None:
-    if not output.is_own:
+def _show(shown: list[tuple[WatchRound, tuple[StoredFinding, ...]]], output: ListOutput) -> None:
+    if not output.is_text:
         entries = [_round_json(done) | {"findings": [_json(one) for one in found]} for done, found in shown]
         rows = [{"environment": done.environment} | _json(one) for done, found in shown for one in found]
         output.show(entries, rows=rows)
@@ -260,7 +264,7 @@ def _show(shown: list[tuple[WatchRound, tuple[KeptFinding, ...]]], output: ListO
         click.echo("There is no environment yet.")
 
 
-def _lines(done: WatchRound, found: tuple[KeptFinding, ...]) -> Iterator[str]:
+def _lines(done: WatchRound, found: tuple[StoredFinding, ...]) -> Iterator[str]:
     from configdb_sync.overrides.expiry import format_time
     from configdb_sync.store.findings import SKIPPED
 
@@ -275,13 +279,13 @@ def _lines(done: WatchRound, found: tuple[KeptFinding, ...]) -> Iterator[str]:
 def _place(finding: Finding) -> str:
     words = []
     if finding.node:
-        words.append(f"node {one_line(finding.node)}")
+        words.append(f"node {sanitize_line(finding.node)}")
     if finding.data_source:
-        words.append(one_line(finding.data_source))
+        words.append(sanitize_line(finding.data_source))
     if finding.level:
-        words.append(f"at {one_line(finding.level)}")
+        words.append(f"at {sanitize_line(finding.level)}")
     if finding.key:
-        words.append(f"key {one_line(finding.key)}")
+        words.append(f"key {sanitize_line(finding.key)}")
     return f"{' '.join(words)}: " if words else ""
 
 
@@ -292,7 +296,7 @@ def _round_json(done: WatchRound) -> dict[str, Any]:
     }
 
 
-def _json(one: KeptFinding) -> dict[str, Any]:
+def _json(one: StoredFinding) -> dict[str, Any]:
     # How a file differs is told by `plan` and the status page: `--last` would read it for every finding.
     hidden = {"environment", "changes"}
     finding = {name: value for name, value in dataclasses.asdict(one.finding).items() if name not in hidden}

@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from typing import TypeAlias
 
+from configdb_sync.common.jsonvalues import Json, Loads, is_json_equal, loads
+from configdb_sync.common.names import LevelPath, suggest_names
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.model import (
     VALUES,
@@ -14,40 +16,38 @@ from configdb_sync.configdb.model import (
     ServerKind,
     StoredEnvironment,
 )
-from configdb_sync.errors import ConflictError, PreconditionError, ProductError, SettingsError, UnknownNameError
-from configdb_sync.jsonvalues import Json, Loads, loads, same
-from configdb_sync.names import LevelPath, did_you_mean
+from configdb_sync.errors import ConfigDBSyncError, ConflictError, PreconditionError, SettingsError, UnknownNameError
 
-_ATTEMPTS = 60
+_MAX_WRITE_ATTEMPTS = 60
 
-Make: TypeAlias = Callable[[dict[str, Json]], dict[str, Json]]
+Transform: TypeAlias = Callable[[dict[str, Json]], dict[str, Json]]
 """Makes another document of the one that is there. It may be called several times."""
 
 
-def existing(client: ConfigDBClient, env: int) -> StoredEnvironment:
+def require_environment(client: ConfigDBClient, env: int) -> StoredEnvironment:
     """Return an environment. Raises ``UnknownNameError`` if ConfigDB doesn't have it."""
-    environment = client.environment(env)
+    environment = client.get_environment(env)
     if environment is None:
-        where = client.base.removesuffix(":")
-        ids = ", ".join(str(other) for other in sorted(one.id for one in client.environments())) or "none"
+        where = client.base_url.removesuffix(":")
+        ids = ", ".join(str(other) for other in sorted(one.id for one in client.list_environments())) or "none"
         raise UnknownNameError(
             f"environment {env} isn't in ConfigDB {where}",
-            way_out=f"see --env and --configdb; it has environments: {ids}",
+            hint=f"see --env and --configdb; it has environments: {ids}",
         )
     return environment
 
 
-def find(client: ConfigDBClient, env: int, levels: LevelPath, data_source: str) -> DocumentAddress:
+def resolve_address(client: ConfigDBClient, env: int, levels: LevelPath, data_source: str) -> DocumentAddress:
     """Return the place that a command names.
 
     Raises ``UnknownNameError`` if environment or data source isn't there, ``SettingsError`` if ``levels`` isn't a
     beginning of the environment's hierarchy; both list what exists.
     """
-    environment = existing(client, env)
-    return find_in(client, environment, client.definitions(environment), levels, data_source)
+    environment = require_environment(client, env)
+    return resolve_address_in(client, environment, client.get_definitions(environment), levels, data_source)
 
 
-def find_in(
+def resolve_address_in(
     client: ConfigDBClient,
     environment: StoredEnvironment,
     definitions: Mapping[str, Definition],
@@ -60,7 +60,7 @@ def find_in(
     if data_source not in definitions:
         raise UnknownNameError(
             f"environment {env} has no data source {data_source}",
-            way_out=f"{did_you_mean(data_source, definitions)}it has {', '.join(sorted(definitions)) or 'none'}",
+            hint=f"{suggest_names(data_source, definitions)}it has {', '.join(sorted(definitions)) or 'none'}",
         )
     last = len(inner) == len(environment.levels) > 0
     return DocumentAddress(env, inner, data_source, definitions[data_source].id, innermost=last)
@@ -71,35 +71,35 @@ def order_levels(client: ConfigDBClient, environment: StoredEnvironment, levels:
     values = dict(levels)
     names = environment.levels[: len(values)]
     # tuning-box 0.1.0 lists its levels in any order, so the given order has to be trusted.
-    if client.server() is ServerKind.LEGACY and values.keys() <= set(environment.levels):
+    if client.get_capabilities() is ServerKind.LEGACY and values.keys() <= set(environment.levels):
         return levels
     if values.keys() != set(names):
         raise SettingsError(
             f"environment {environment.id} has no level path {'/'.join(values)}",
-            way_out=f"its levels, outermost first: {', '.join(environment.levels) or 'none'}",
+            hint=f"its levels, outermost first: {', '.join(environment.levels) or 'none'}",
         )
     return tuple((name, values[name]) for name in names)
 
 
-def read(client: ConfigDBClient, place: DocumentAddress, kind: str) -> dict[str, Json]:
+def read(client: ConfigDBClient, address: DocumentAddress, kind: str) -> dict[str, Json]:
     """Return the raw document of a place; ``kind`` is ``VALUES`` or ``OVERRIDES``."""
-    return client.tagged(place.env, place.levels, place.definition, kind)[0]
+    return client.get_with_etag(address.env, address.levels, address.definition, kind)[0]
 
 
-def above(client: ConfigDBClient, place: DocumentAddress) -> dict[str, Json]:
+def read_inherited(client: ConfigDBClient, address: DocumentAddress) -> dict[str, Json]:
     """Return what a place inherits: the effective data of the level over it, ``{}`` over the root."""
-    return client.effective(place.env, place.levels[:-1], place.definition) if place.levels else {}
+    return client.get_effective(address.env, address.levels[:-1], address.definition) if address.levels else {}
 
 
-def beneath(client: ConfigDBClient, place: DocumentAddress) -> dict[str, Json]:
+def read_without_overrides(client: ConfigDBClient, address: DocumentAddress) -> dict[str, Json]:
     """Return what is seen at a place without its own overrides."""
-    return {**above(client, place), **read(client, place, VALUES)}
+    return {**read_inherited(client, address), **read(client, address, VALUES)}
 
 
 def rewrite(
     client: ConfigDBClient,
-    place: DocumentAddress,
-    make: Make,
+    address: DocumentAddress,
+    transform: Transform,
     *,
     kind: str = VALUES,
     reason: str | None = None,
@@ -109,29 +109,29 @@ def rewrite(
     the server can tell (ETag). ``reason`` is for the history, where the user gave no comment."""
     put = client.put_values if kind == VALUES else client.put_overrides
     sent: DocumentEdit | None = None
-    for _ in range(_ATTEMPTS):
-        before, etag = client.tagged(place.env, place.levels, place.definition, kind, parse)
-        if sent is not None and same(before, sent.after):
+    for _ in range(_MAX_WRITE_ATTEMPTS):
+        before, etag = client.get_with_etag(address.env, address.levels, address.definition, kind, parse)
+        if sent is not None and is_json_equal(before, sent.after):
             return sent  # the first attempt was carried out, its answer was lost, and the second was refused
-        change = DocumentEdit(place, kind, before, make(before), reason)
-        if same(change.before, change.after):
+        change = DocumentEdit(address, kind, before, transform(before), reason)
+        if is_json_equal(change.before, change.after):
             return change
         try:
-            put(place.env, place.levels, place.definition, change.after, if_match=etag, comment=reason)
+            put(address.env, address.levels, address.definition, change.after, if_match=etag, comment=reason)
         except PreconditionError:
             sent = change
             continue
-        client.changed(change)
+        client.notify_observer(change)
         return change
     raise ConflictError(
-        f"others change the {kind} of {place.data_source} at {place.level_text} all the time; nothing was written",
-        way_out="run the command again",
+        f"others change the {kind} of {address.data_source} at {address.level_text} all the time; nothing was written",
+        hint="run the command again",
     )
 
 
-def located(error: SettingsError, place: DocumentAddress) -> ProductError:
+def add_location(error: SettingsError, address: DocumentAddress) -> ConfigDBSyncError:
     """Return the error of a wrong key with the place where it was looked for."""
-    return error.located(data_source=f"{place.data_source} at {place.level_text}")
+    return error.with_context(data_source=f"{address.data_source} at {address.level_text}")
 
 
 def parse_levels(texts: Sequence[str]) -> LevelPath:
@@ -145,8 +145,8 @@ def parse_levels(texts: Sequence[str]) -> LevelPath:
     for item in (item.strip() for text in texts for item in text.split(",")):
         name, equals, value = item.partition("=")
         if not equals or not name or not value:
-            raise SettingsError(f"level {item!r} isn't of the form NAME=VALUE", way_out="like --level nodes=46")
+            raise SettingsError(f"level {item!r} isn't of the form NAME=VALUE", hint="like --level nodes=46")
         if name in found:
-            raise SettingsError(f"level {name} is given twice", way_out="one command works at one place")
+            raise SettingsError(f"level {name} is given twice", hint="one command works at one place")
         found[name] = value
     return tuple(found.items())

@@ -8,7 +8,9 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import Self, TypeVar
 
-from configdb_sync import jsonvalues
+from configdb_sync.common import jsonvalues
+from configdb_sync.common.jsonvalues import Json, Loads
+from configdb_sync.common.names import MAX_NAME_LENGTH, LevelPath, format_level_path
 from configdb_sync.configdb import api_paths, level_merge, model
 from configdb_sync.configdb.connection import ServerConnection
 from configdb_sync.configdb.model import (
@@ -19,7 +21,7 @@ from configdb_sync.configdb.model import (
     DocumentEdit,
     DocumentVersion,
     Etags,
-    OverrideNote,
+    OverrideSummary,
     ServerKind,
     StoredEnvironment,
 )
@@ -28,20 +30,18 @@ from configdb_sync.errors import (
     ConflictError,
     ConnectionLostError,
     DocumentError,
-    MissingError,
+    NotFoundError,
     SettingsError,
-    UnexpectedAnswerError,
+    UnexpectedResponseError,
     UnknownNameError,
     UnsupportedError,
 )
 from configdb_sync.http import json_bodies
 from configdb_sync.http.session import ApiCall, ApiSession
-from configdb_sync.jsonvalues import Json, Loads
-from configdb_sync.names import NAME_LIMIT, LevelPath, place_of
 
 T = TypeVar("T")
 
-_PATCHES = 5
+_MAX_PATCH_ATTEMPTS = 5
 """How often an environment is changed again that others change at the same time."""
 
 
@@ -63,21 +63,21 @@ class ConfigDBClient:
         self._connection.close()
 
     @property
-    def base(self) -> str:
+    def base_url(self) -> str:
         """The server's address, fit to be shown."""
-        return self._connection.base
+        return self._connection.base_url
 
-    def server(self) -> ServerKind:
+    def get_capabilities(self) -> ServerKind:
         """Return which server this is; found out once. Raises ``UnexpectedAnswerError`` if it is no ConfigDB."""
-        return self._connection.kind()
+        return self._connection.get_capabilities()
 
-    def server_now(self) -> ServerKind:
+    def probe_capabilities(self) -> ServerKind:
         """Return which server this is; asked anew, whatever it was before. Raises as ``server``, and if it is away."""
-        return self._connection.kind_now()
+        return self._connection.probe_capabilities()
 
     # Components, definitions and environments
 
-    def components(self) -> list[Component]:
+    def list_components(self) -> list[Component]:
         """Return all components with their definitions."""
         return self._connection.get("/components", model.components)
 
@@ -90,13 +90,13 @@ class ConfigDBClient:
         for text in (name, *data_sources):
             _check_name(text)
         if len(set(data_sources)) != len(data_sources):
-            raise SettingsError(f"a data source of component {name} is named twice", way_out="name it once")
+            raise SettingsError(f"a data source of component {name} is named twice", hint="name it once")
         definitions: Json = [{"name": text, "content": None} for text in data_sources]
         return self._connection.create(
             "/components",
             {"name": name, "resource_definitions": definitions},
             model.component,
-            lambda: next((one for one in self.components() if one.name == name), None),
+            lambda: next((one for one in self.list_components() if one.name == name), None),
         )
 
     def delete_empty_component(self, component: int) -> bool:
@@ -105,10 +105,10 @@ class ConfigDBClient:
         Returns False if it has definitions. Raises ``UnsupportedError`` on servers other than the embedded one: these
         would delete it with whatever was put into it meanwhile.
         """
-        if self.server() is not ServerKind.EMBEDDED:
+        if self.get_capabilities() is not ServerKind.EMBEDDED:
             raise UnsupportedError(
-                f"component {component} can't be deleted: {self.base} has no way to do so only if it is empty",
-                way_out="it does no harm",
+                f"component {component} can't be deleted: {self.base_url} has no way to do so only if it is empty",
+                hint="it does no harm",
             )
         try:
             self._delete(f"/components/{component}/empty")
@@ -116,19 +116,19 @@ class ConfigDBClient:
             return False
         return True
 
-    def definitions(
+    def get_definitions(
         self, environment: StoredEnvironment, components: Sequence[Component] | None = None
     ) -> dict[str, Definition]:
         """Return the environment's definitions by name; ``components``: those of the server, if known, else asked.
 
         Raises ``ConfigDBError`` if it has a name twice: the server then fails every access by name.
         """
-        listed = {one.id: one for one in (self.components() if components is None else components)}
+        listed = {one.id: one for one in (self.list_components() if components is None else components)}
         found: dict[str, Definition] = {}
         for number in environment.components:
             if number not in listed:
-                raise UnexpectedAnswerError(
-                    f"environment {environment.id} has component {number}, which {self.base} doesn't list"
+                raise UnexpectedResponseError(
+                    f"environment {environment.id} has component {number}, which {self.base_url} doesn't list"
                 )
             for definition in listed[number].definitions:
                 other = found.setdefault(definition.name, definition)
@@ -137,7 +137,7 @@ class ConfigDBClient:
                         f"data source {definition.name} stands twice in environment {environment.id}: "
                         f"definitions {other.id} (component {other.component_id}) and "
                         f"{definition.id} (component {definition.component_id})",
-                        way_out="take one of the two out of the environment",
+                        hint="take one of the two out of the environment",
                         data_source=definition.name,
                     )
         return found
@@ -151,9 +151,9 @@ class ConfigDBClient:
         self._connection.refuse_legacy(f"data source {name} can't be added to component {component}")
 
         def look() -> Definition | None:
-            found = next((one for one in self.components() if one.id == component), None)
+            found = next((one for one in self.list_components() if one.id == component), None)
             if found is None:
-                raise MissingError(f"component {component} isn't there at {self.base}")
+                raise NotFoundError(f"component {component} isn't there at {self.base_url}")
             return next((definition for definition in found.definitions if definition.name == name), None)
 
         there = look()
@@ -176,7 +176,7 @@ class ConfigDBClient:
         """
         self._connection.refuse_legacy(f"definition {definition} can't be moved to component {component}")
         body = json_bodies.encode({"component_id": component})
-        self._connection.call(ApiCall("PATCH", f"/resource_definitions/{definition}", body, repeatable=True))
+        self._connection.call(ApiCall("PATCH", f"/resource_definitions/{definition}", body, idempotent=True))
 
     def delete_definition(self, definition: int) -> None:
         """Delete a definition with its values in all environments; no error if it doesn't exist.
@@ -186,30 +186,30 @@ class ConfigDBClient:
         self._connection.refuse_legacy(f"definition {definition} can't be deleted")
         self._delete(f"/resource_definitions/{definition}")
 
-    def environments(self) -> list[StoredEnvironment]:
+    def list_environments(self) -> list[StoredEnvironment]:
         """Return all environments."""
         return self._connection.get("/environments", model.environments)
 
-    def environment(self, env: int) -> StoredEnvironment | None:
+    def get_environment(self, env: int) -> StoredEnvironment | None:
         """Return an environment, or None if the server says that there is none."""
-        return self._connection.environment(env)
+        return self._connection.get_environment(env)
 
     def create_environment(self, env: int, components: Sequence[int], levels: Sequence[str]) -> StoredEnvironment:
         """Create an environment and return it; one that is there already must be equal, else ``ConflictError``
         (S04)."""
         for level in levels:
-            api_paths.segment(level, "the level")
+            api_paths.quote_segment(level, "the level")
         body: dict[str, Json] = {"id": env, "components": list(components), "hierarchy_levels": list(levels)}
-        made = self._connection.create("/environments", body, model.made_environment, lambda: self.environment(env))
+        made = self._connection.create("/environments", body, model.made_environment, lambda: self.get_environment(env))
         there, wanted = list(made.levels), list(levels)
-        if self.server() is ServerKind.LEGACY:
+        if self.get_capabilities() is ServerKind.LEGACY:
             # 0.1.0 names the levels in any order; its merge keeps the right one.
             there, wanted = sorted(there), sorted(wanted)
         if made.id != env or set(made.components) != set(components) or there != wanted:
             raise ConflictError(
                 f"environment {env} is there with components {list(made.components)} and levels "
                 f"{list(made.levels)}, not {list(components)} and {list(levels)}",
-                way_out="another run made it meanwhile: run again",
+                hint="another run made it meanwhile: run again",
             )
         return made
 
@@ -237,7 +237,7 @@ class ConfigDBClient:
         """
         self._connection.refuse_legacy(f"environment {environment.id} can't get the levels {list(levels)}")
         for level in levels:
-            api_paths.segment(level, "the level")
+            api_paths.quote_segment(level, "the level")
         refusal = f"environment {environment.id} can't get the levels {list(levels)} by appending"
 
         def extended(current: StoredEnvironment) -> dict[str, Json] | None:
@@ -247,39 +247,39 @@ class ConfigDBClient:
 
         return self._patch_environment(environment.id, extended, refusal)
 
-    def level_values(self, environment: int, level: str) -> tuple[str, ...]:
+    def list_level_values(self, environment: int, level: str) -> tuple[str, ...]:
         """Return the values that a hierarchy level has in an environment: the nodes that ConfigDB knows, for ``nodes``.
 
         Raises ``UnsupportedError`` on 0.1.0.
         """
         self._connection.refuse_legacy(f"the nodes of environment {environment} can't be listed")
-        path = f"{api_paths.environment_path(environment)}/hierarchy_levels/{api_paths.segment(level, 'the level')}"
+        path = f"{api_paths.build_environment_path(environment)}/hierarchy_levels/{api_paths.quote_segment(level, 'the level')}"
         return self._connection.get(path, model.level_values)
 
     # Documents: values and overrides
 
-    def values(self, env: int, levels: LevelPath, definition: int) -> dict[str, Json]:
+    def get_values(self, env: int, levels: LevelPath, definition: int) -> dict[str, Json]:
         """Return the values document at these levels, ``{}`` when nothing was written there."""
-        return self.tagged(env, levels, definition, "values")[0]
+        return self.get_with_etag(env, levels, definition, "values")[0]
 
-    def overrides(self, env: int, levels: LevelPath, definition: int) -> dict[str, Json]:
+    def get_overrides(self, env: int, levels: LevelPath, definition: int) -> dict[str, Json]:
         """Return the overrides document at these levels, ``{}`` when nothing was written there."""
-        return self.tagged(env, levels, definition, "overrides")[0]
+        return self.get_with_etag(env, levels, definition, "overrides")[0]
 
-    def effective(
+    def get_effective(
         self, env: int, levels: LevelPath, definition: int, loads: Loads = jsonvalues.loads
     ) -> dict[str, Json]:
         """Return values and overrides merged from the root down to these levels, by the server; ``loads`` reads it."""
-        return self.tagged(env, levels, definition, "values?effective", loads)[0]
+        return self.get_with_etag(env, levels, definition, "values?effective", loads)[0]
 
-    def tagged(
+    def get_with_etag(
         self, env: int, levels: LevelPath, definition: int, kind: str, loads: Loads = jsonvalues.loads
     ) -> tuple[dict[str, Json], str | None]:
         """Return a document (``kind``: ``values`` or ``overrides``) and its ETag, None where the server gives none."""
-        path = api_paths.document_path(env, levels, definition, kind)
-        call = ApiCall("GET", path, repeatable=True, conflict=True)
+        path = api_paths.build_document_path(env, levels, definition, kind)
+        call = ApiCall("GET", path, idempotent=True, retry_on_conflict=True)
         document, answer = self._connection.documented(
-            env, levels, definition, lambda: self._connection.read(call, model.document, loads)
+            env, levels, definition, lambda: self._connection.read(call, model.parse_document, loads)
         )
         return document, answer.headers.get("etag")
 
@@ -316,22 +316,22 @@ class ConfigDBClient:
 
     def lookup(self, env: int, levels: LevelPath, definition: int) -> dict[str, tuple[Json, str]]:
         """Return the effective value of each top-level key and the level that gave it (``/`` or ``/nodes/46/``)."""
-        if self.server() is not ServerKind.LEGACY:
-            path = api_paths.document_path(env, levels, definition, "values?effective&show_lookup")
+        if self.get_capabilities() is not ServerKind.LEGACY:
+            path = api_paths.build_document_path(env, levels, definition, "values?effective&show_lookup")
             return self._connection.documented(
                 env, levels, definition, lambda: self._connection.get(path, model.lookup, conflict=True)
             )
         chain = [levels[:depth] for depth in range(len(levels) + 1)]
-        return level_merge.lookup(
-            (place_of(here), self.values(env, here, definition), self.overrides(env, here, definition))
+        return level_merge.merge_with_origins(
+            (format_level_path(here), self.get_values(env, here, definition), self.get_overrides(env, here, definition))
             for here in chain
         )
 
-    def etags(self, env: int, levels: LevelPath) -> dict[int, Etags] | None:
+    def get_etags(self, env: int, levels: LevelPath) -> dict[int, Etags] | None:
         """Return the digests of all documents at these levels by definition id; None if the server has none."""
-        if self.server() is not ServerKind.EMBEDDED:
+        if self.get_capabilities() is not ServerKind.EMBEDDED:
             return None
-        path = f"{api_paths.environment_path(env)}/{api_paths.level_path(levels)}etags"
+        path = f"{api_paths.build_environment_path(env)}/{api_paths.build_level_path(levels)}etags"
         return self._connection.documented(env, levels, None, lambda: self._connection.get(path, model.etags))
 
     # Versions and overrides of a whole environment: on a server without them ``UnsupportedError``
@@ -339,28 +339,28 @@ class ConfigDBClient:
     @property
     def keeps_versions(self) -> bool:
         """Whether the server keeps versions."""
-        return self.server() is ServerKind.EMBEDDED
+        return self.get_capabilities() is ServerKind.EMBEDDED
 
-    def history(self, env: int, levels: LevelPath, definition: int, kind: str) -> list[DocumentVersion]:
+    def list_versions(self, env: int, levels: LevelPath, definition: int, kind: str) -> list[DocumentVersion]:
         """Return the versions that are kept of a document (``kind``: ``values`` or ``overrides``), newest first."""
         self._connection.require_versions()
-        path = f"{api_paths.document_path(env, levels, definition, kind)}/history"
+        path = f"{api_paths.build_document_path(env, levels, definition, kind)}/history"
         return self._connection.documented(env, levels, definition, lambda: self._connection.get(path, model.versions))
 
-    def version(self, env: int, levels: LevelPath, definition: int, kind: str, number: int) -> dict[str, Json]:
+    def get_version(self, env: int, levels: LevelPath, definition: int, kind: str, number: int) -> dict[str, Json]:
         """Return a document as it was in one version; ``MissingError`` if that isn't kept."""
         self._connection.require_versions()
-        path = f"{api_paths.document_path(env, levels, definition, kind)}?version={number}"
-        return self._connection.get(path, model.document)
+        path = f"{api_paths.build_document_path(env, levels, definition, kind)}?version={number}"
+        return self._connection.get(path, model.parse_document)
 
-    def overrides_of(self, env: int) -> list[OverrideNote]:
+    def list_overrides(self, env: int) -> list[OverrideSummary]:
         """Return the level, author and time of every non-empty override document of an environment."""
         self._connection.require_versions()
         try:
-            return self._connection.get(f"{api_paths.environment_path(env)}/overrides", model.override_notes)
-        except MissingError as error:
+            return self._connection.get(f"{api_paths.build_environment_path(env)}/overrides", model.override_notes)
+        except NotFoundError as error:
             raise UnknownNameError(
-                f"environment {env} isn't there", way_out="see --env and --configdb", request_id=error.request_id
+                f"environment {env} isn't there", hint="see --env and --configdb", request_id=error.request_id
             ) from None
 
     # Changes, for those who keep versions where the server doesn't
@@ -370,37 +370,37 @@ class ConfigDBClient:
         self._observer = observer
 
     @property
-    def observed(self) -> bool:
+    def has_observer(self) -> bool:
         """Whether ``changed`` calls an observer."""
         return self._observer is not None and not self.keeps_versions
 
-    def changed(self, change: DocumentEdit) -> None:
+    def notify_observer(self, change: DocumentEdit) -> None:
         """Pass a change that was made to the observer. Raises what the observer raises."""
         if self._observer is not None and not self.keeps_versions:
             self._observer(change)
 
     def _delete(self, path: str, *, repeatable: bool = True) -> None:
-        self._connection.call(ApiCall("DELETE", path, repeatable=repeatable, accept=frozenset({404})))
+        self._connection.call(ApiCall("DELETE", path, idempotent=repeatable, accept=frozenset({404})))
 
     def _patch_environment(
-        self, env: int, patch: Callable[[StoredEnvironment], dict[str, Json] | None], refusal: str
+        self, env: int, patch: Callable[[StoredEnvironment], dict[str, Json] | None], conflict_message: str
     ) -> StoredEnvironment:
         """PATCH an environment with what ``patch`` makes of it, until that is None; ``ConflictError`` if it never is.
 
         PATCH replaces whole lists: only a second look shows whether another writer's came after ours.
         """
-        for _ in range(_PATCHES):
-            current = self.environment(env)
+        for _ in range(_MAX_PATCH_ATTEMPTS):
+            current = self.get_environment(env)
             if current is None:
-                raise MissingError(f"environment {env} isn't there any more at {self.base}")
+                raise NotFoundError(f"environment {env} isn't there any more at {self.base_url}")
             body = patch(current)
             if body is None:
                 return current
             try:
-                self._connection.call(ApiCall("PATCH", api_paths.environment_path(env), json_bodies.encode(body)))
+                self._connection.call(ApiCall("PATCH", api_paths.build_environment_path(env), json_bodies.encode(body)))
             except (ConnectionLostError, ConflictError):
                 continue
-        raise ConflictError(refusal)
+        raise ConflictError(conflict_message)
 
     def _put(
         self,
@@ -420,24 +420,26 @@ class ConfigDBClient:
         def is_there() -> bool:
             # The answer was lost, not surely the write: what stands there now decides (S07).
             try:
-                return jsonvalues.same(self.tagged(env, levels, definition, kind)[0], jsonvalues.loads(body))
+                return jsonvalues.is_json_equal(
+                    self.get_with_etag(env, levels, definition, kind)[0], jsonvalues.loads(body)
+                )
             except (ConfigDBError, ValueError):
                 return False
 
         headers = {} if if_match is None else {"If-Match": if_match}
         call = ApiCall(
             "PUT",
-            api_paths.document_path(env, levels, definition, kind),
+            api_paths.build_document_path(env, levels, definition, kind),
             body,
-            headers={**headers, **api_paths.author_headers(ChangeAuthor(comment=comment))},
-            repeatable=True,
-            conflict=True,
-            settled=is_there,
+            headers={**headers, **api_paths.build_author_headers(ChangeAuthor(comment=comment))},
+            idempotent=True,
+            retry_on_conflict=True,
+            is_applied=is_there,
             confidential=True,
         )
         self._connection.documented(env, levels, definition, lambda: self._connection.call(call))
 
 
 def _check_name(name: str) -> None:
-    if not name or len(name) > NAME_LIMIT or "\0" in name:
-        raise SettingsError(f"{name[:60]!r} is no name", way_out=f"give 1 to {NAME_LIMIT} characters without NUL")
+    if not name or len(name) > MAX_NAME_LENGTH or "\0" in name:
+        raise SettingsError(f"{name[:60]!r} is no name", hint=f"give 1 to {MAX_NAME_LENGTH} characters without NUL")

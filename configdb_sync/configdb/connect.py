@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 from configdb_sync.configdb import api_paths
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.model import ChangeAuthor
-from configdb_sync.errors import MissingError, SettingsError, UnexpectedAnswerError
+from configdb_sync.errors import NotFoundError, SettingsError, UnexpectedResponseError
 from configdb_sync.http import tokens, urls
 from configdb_sync.http.session import ApiSession, RetryPolicy, Timing
 from configdb_sync.http.transport import TransferLimits, Transport
@@ -25,14 +25,14 @@ CATALOG = "catalog"
 
 CONFIGDB = urls.Peer(
     "ConfigDB",
-    address="https://host:port/path, without ? and #",
-    login="give a token: --configdb-token-file FILE; or a Keystone login, if the server uses Keystone",
-    authority="--configdb-ca FILE",
+    example_url="https://host:port/path, without ? and #",
+    login_hint="give a token: --configdb-token-file FILE; or a Keystone login, if the server uses Keystone",
+    ca_option="--configdb-ca FILE",
 )
 
 
 def connect(
-    where: str,
+    endpoint: str,
     *,
     token_file: Path | None = None,
     token: str | None = None,
@@ -63,7 +63,7 @@ def connect(
     ``get_default_trust`` returns what verifies a URL for which no CA file is set.
     """
     source: tokens.TokenSource | None = None
-    missing: MissingError | None = None
+    missing: NotFoundError | None = None
 
     @functools.cache
     def load_login() -> Login:
@@ -81,19 +81,19 @@ def connect(
             limits=limits or TransferLimits(),
         )
 
-    if where == CATALOG:
+    if endpoint == CATALOG:
         login = load_login()
-        where, missing = _found(login, region, interface, fallback)
+        endpoint, missing = _discover_endpoint(login, region, interface, fallback)
         source, ca_file, insecure = login, ca_file or login.cloud.ca_file, login.insecure
     elif token is not None:
         source = tokens.FixedToken(token)
     elif token_file is not None:
         source = tokens.from_file(token_file)
-    base = CONFIGDB.base_url(where)
+    base = CONFIGDB.parse_base_url(endpoint)
     if require_tls and not base.startswith("https:") and not urls.is_loopback(base):
-        raise SettingsError(f"{base} is not https, and TLS is required", way_out="give an https address")
+        raise SettingsError(f"{base} is not https, and TLS is required", hint="give an https address")
     if ca_file is not None and not ca_file.is_file():
-        raise SettingsError(f"the authority file {ca_file} isn't there", way_out="see --configdb-ca")
+        raise SettingsError(f"the authority file {ca_file} isn't there", hint="see --configdb-ca")
     # Late: a server in this process needs none of it.
     from configdb_sync.http.connections import HttpTransport
 
@@ -105,12 +105,12 @@ def connect(
         ca_file=trust.file,
         any_name=trust.any_name,
         insecure=insecure,
-        authority=CONFIGDB.authority,
-        to_tls=True,
+        ca_option=CONFIGDB.ca_option,
+        upgrade_to_tls=True,
     )
     client = open_client(transport, source, author, policy, timing, load_login=load_login if environ else None)
     if missing is not None:
-        _check(client, missing)
+        _verify_fallback(client, missing)
     return client
 
 
@@ -124,48 +124,48 @@ def open_client(
     load_login: Callable[[], tokens.TokenSource] | None = None,
 ) -> ConfigDBClient:
     """Return a client over a transport. See ``ApiSession`` for ``load_login``."""
-    changing = api_paths.author_headers(author or ChangeAuthor())
+    changing = api_paths.build_author_headers(author or ChangeAuthor())
     return ConfigDBClient(
         ApiSession(
             transport,
             CONFIGDB,
             token,
             load_login=load_login,
-            changing=changing,
-            redirected=api_paths.redirected,
+            write_headers=changing,
+            resolve_redirect=api_paths.resolve_redirect,
             policy=policy,
             timing=timing,
         )
     )
 
 
-def _found(
+def _discover_endpoint(
     login: Login, region: str | None, interface: str | None, fallback: Callable[[], str | None] | None
-) -> tuple[str, MissingError | None]:
+) -> tuple[str, NotFoundError | None]:
     """Return the catalog's address of ConfigDB; else the fallback's, and the error if no ConfigDB is there."""
-    login.token()
+    login.get_token()
     region = region or login.cloud.region
     interface = interface or login.cloud.interface
-    endpoint = login.endpoint(SERVICE_TYPE, interface, region)
+    endpoint = login.find_endpoint(SERVICE_TYPE, interface, region)
     if endpoint is not None:
         return endpoint, None
-    missing = MissingError(
-        f"the catalog of Keystone {login.where} has no {interface} endpoint of type {SERVICE_TYPE}"
+    missing = NotFoundError(
+        f"the catalog of Keystone {login.display_url} has no {interface} endpoint of type {SERVICE_TYPE}"
         f"{f' in region {region}' if region else ''}",
-        way_out="`configdb-sync keystone register` adds it; or give ConfigDB's address with --configdb URL",
+        hint="`configdb-sync keystone register` adds it; or give ConfigDB's address with --configdb URL",
     )
     endpoint = None if fallback is None else fallback()
     if endpoint is None:
         raise missing
-    missing.what += f", and {urls.shown(endpoint)} is no ConfigDB"
+    missing.message += f", and {urls.redact_url(endpoint)} is no ConfigDB"
     return endpoint, missing
 
 
-def _check(client: ConfigDBClient, missing: MissingError) -> None:
+def _verify_fallback(client: ConfigDBClient, missing: NotFoundError) -> None:
     """Raise ``missing`` if no ConfigDB is where it is only supposed to be."""
     try:
-        client.server()
-    except (MissingError, UnexpectedAnswerError):
+        client.get_capabilities()
+    except (NotFoundError, UnexpectedResponseError):
         client.close()
         raise missing from None
     except BaseException:

@@ -8,21 +8,21 @@ from collections.abc import Callable, Hashable, Iterator
 from contextlib import contextmanager
 from typing import TypeVar
 
-from configdb_sync import jsonvalues
+from configdb_sync.common import jsonvalues
+from configdb_sync.common.jsonvalues import Json, Loads
+from configdb_sync.common.names import LevelPath
 from configdb_sync.configdb import api_paths, model
 from configdb_sync.configdb.model import ServerKind, StoredEnvironment
 from configdb_sync.errors import (
     ConfigDBError,
-    MissingError,
-    UnexpectedAnswerError,
+    NotFoundError,
+    UnexpectedResponseError,
     UnknownNameError,
     UnsupportedError,
 )
 from configdb_sync.http import json_bodies
 from configdb_sync.http.session import ApiCall, ApiSession
-from configdb_sync.http.transport import HttpAnswer
-from configdb_sync.jsonvalues import Json, Loads
-from configdb_sync.names import LevelPath
+from configdb_sync.http.transport import HttpResponse
 
 T = TypeVar("T")
 
@@ -39,15 +39,15 @@ class ServerConnection:
         self._first = FirstRequestLock()
 
     @property
-    def base(self) -> str:
+    def base_url(self) -> str:
         """The server's address, fit to be shown."""
-        return self._session.base
+        return self._session.base_url
 
     def close(self) -> None:
         """Close the kept connections."""
         self._session.close()
 
-    def kind(self) -> ServerKind:
+    def get_capabilities(self) -> ServerKind:
         """Return which server this is; found out once. Raises ``UnexpectedAnswerError`` if it is no ConfigDB."""
         with self._finding:
             if self._kind is None:
@@ -56,7 +56,7 @@ class ServerConnection:
                 self._kind = self._asked_kind()
             return self._kind
 
-    def kind_now(self) -> ServerKind:
+    def probe_capabilities(self) -> ServerKind:
         """Return which server this is; asked anew, whatever it was before. Raises as ``kind``, and if it is away."""
         kind = self._asked_kind()
         if kind is ServerKind.LEGACY:
@@ -64,21 +64,23 @@ class ServerConnection:
             self.get("/components", model.components)
         return kind
 
-    def call(self, call: ApiCall) -> HttpAnswer:
+    def call(self, call: ApiCall) -> HttpResponse:
         """Carry out a call; see ``ApiSession.call``."""
         answer = self._session.call(call)
         if _PRODUCT.match(answer.headers.get("server-product", "")):
             self._kind = ServerKind.EMBEDDED
         return answer
 
-    def read(self, call: ApiCall, parse: Callable[[Json], T], loads: Loads = jsonvalues.loads) -> tuple[T, HttpAnswer]:
+    def read(
+        self, call: ApiCall, parse: Callable[[Json], T], loads: Loads = jsonvalues.loads
+    ) -> tuple[T, HttpResponse]:
         """Carry out a call; return what ``parse`` makes of the answer's JSON, which ``loads`` reads, and the answer."""
         answer = self.call(call)
-        return self._session.parsed(call, answer, parse, loads), answer
+        return self._session.parse_response(call, answer, parse, loads), answer
 
     def get(self, path: str, parse: Callable[[Json], T], *, conflict: bool = False) -> T:
         """GET a path and return what ``parse`` makes of the JSON; ``conflict`` as in ``ApiCall``."""
-        return self.read(ApiCall("GET", path, repeatable=True, conflict=conflict), parse)[0]
+        return self.read(ApiCall("GET", path, idempotent=True, retry_on_conflict=conflict), parse)[0]
 
     def create(self, path: str, body: dict[str, Json], parse: Callable[[Json], T], look: Callable[[], T | None]) -> T:
         """POST and return what was made; if that failed, or its outcome isn't known, what ``look`` finds (S04)."""
@@ -89,20 +91,21 @@ class ServerConnection:
             found.extend([] if one is None else [one])
             return one is not None
 
-        call = ApiCall("POST", path, json_bodies.encode(body), creates=True, settled=is_there)
+        call = ApiCall("POST", path, json_bodies.encode(body), creates=True, is_applied=is_there)
         answer = self.call(call)
-        return found[-1] if found else self._session.parsed(call, answer, parse)
+        return found[-1] if found else self._session.parse_response(call, answer, parse)
 
-    def environment(self, env: int) -> StoredEnvironment | None:
+    def get_environment(self, env: int) -> StoredEnvironment | None:
         """Return an environment, or None if the server says that there is none."""
-        path = api_paths.environment_path(env)
+        path = api_paths.build_environment_path(env)
         try:
             found = self.get(path, model.environment)
-        except MissingError:
+        except NotFoundError:
             return None
         if found.id != env:
-            raise UnexpectedAnswerError(
-                f"GET {self.base}{path} answered with environment {found.id}", way_out=f"is {self.base} a ConfigDB?"
+            raise UnexpectedResponseError(
+                f"GET {self.base_url}{path} answered with environment {found.id}",
+                hint=f"is {self.base_url} a ConfigDB?",
             )
         return found
 
@@ -113,28 +116,28 @@ class ServerConnection:
                 return fetch()
             with self._first.hold((env, levels) if levels else (env, levels, definition)):
                 return fetch()
-        except MissingError as error:
+        except NotFoundError as error:
             raise self._explained(error, env, levels, definition) from None
 
     def refuse_legacy(self, what: str) -> None:
         """Raise ``UnsupportedError`` on 0.1.0: ``what`` can't be done there."""
-        if self.kind() is ServerKind.LEGACY:
+        if self.get_capabilities() is ServerKind.LEGACY:
             raise UnsupportedError(
-                f"{what}: {self.base} is tuning-box 0.1.0, which can't change what was once made",
-                way_out="make it whole before the first run, or use the embedded server",
+                f"{what}: {self.base_url} is tuning-box 0.1.0, which can't change what was once made",
+                hint="make it whole before the first run, or use the embedded server",
             )
 
     def require_versions(self) -> None:
         """Raise ``UnsupportedError`` on a server that keeps no versions."""
-        if self.kind() is not ServerKind.EMBEDDED:
+        if self.get_capabilities() is not ServerKind.EMBEDDED:
             raise UnsupportedError(
-                f"{self.base} is {self.kind().value}, which keeps no versions and lists no overrides",
-                way_out="use the embedded server; get --overrides --level ... shows those of one place",
+                f"{self.base_url} is {self.get_capabilities().value}, which keeps no versions and lists no overrides",
+                hint="use the embedded server; get --overrides --level ... shows those of one place",
             )
 
-    def _explained(self, error: MissingError, env: int, levels: LevelPath, definition: int | None) -> ConfigDBError:
+    def _explained(self, error: NotFoundError, env: int, levels: LevelPath, definition: int | None) -> ConfigDBError:
         try:
-            environment = self.environment(env)
+            environment = self.get_environment(env)
         except ConfigDBError:
             return error
         if environment is None:
@@ -143,17 +146,17 @@ class ServerConnection:
             reason = f"environment {env} has the levels {list(environment.levels)}"
         else:
             reason = f"environment {env} has no data source with the id {definition}"
-        return UnknownNameError(f"{error.what.partition(' answered ')[0]}: {reason}", request_id=error.request_id)
+        return UnknownNameError(f"{error.message.partition(' answered ')[0]}: {reason}", request_id=error.request_id)
 
     def _asked_kind(self) -> ServerKind:
         # Only definitions without a component, which nobody makes: the whole list may be large.
-        call = ApiCall("GET", "/resource_definitions?component_id=", repeatable=True, accept=frozenset({404, 405}))
+        call = ApiCall("GET", "/resource_definitions?component_id=", idempotent=True, accept=frozenset({404, 405}))
         answer = self._session.call(call)
         if _PRODUCT.match(answer.headers.get("server-product", "")):
             return ServerKind.EMBEDDED
         if answer.status != 200:
             return ServerKind.LEGACY
-        self._session.parsed(call, answer, model.definitions)
+        self._session.parse_response(call, answer, model.definitions)
         return ServerKind.MASTER
 
 

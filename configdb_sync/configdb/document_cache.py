@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Literal
 
+from configdb_sync.common.jsonvalues import EMPTY_DIGEST, Document, ObjectReader
+from configdb_sync.common.names import LevelPath
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.model import Etags
-from configdb_sync.jsonvalues import EMPTY_DIGEST, Document, ObjectReader
-from configdb_sync.names import LevelPath
 
 _MAX_VARIANTS = 8
 """Documents cached per data source. Nodes with the same roles often have the same document."""
@@ -42,7 +42,7 @@ class DocumentCache:
             return variants[digest]
         reader = self._readers.setdefault((definition, kind), ObjectReader())
         resource = "values?effective" if kind == "effective" else kind
-        document, etag = self._client.tagged(self._environment_id, levels, definition, resource, reader.loads)
+        document, etag = self._client.get_with_etag(self._environment_id, levels, definition, resource, reader.loads)
         # A document that changed after its digest was listed must not be served for other nodes.
         if digest is not None and etag is not None and digest in etag:
             # Replace the dict, because other threads may be reading it.

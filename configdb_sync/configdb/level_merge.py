@@ -14,7 +14,7 @@ from typing import TypeVar
 Value = TypeVar("Value")
 
 
-def effective(levels: Iterable[tuple[Mapping[str, Value], Mapping[str, Value]]]) -> dict[str, Value]:
+def merge_levels(levels: Iterable[tuple[Mapping[str, Value], Mapping[str, Value]]]) -> dict[str, Value]:
     """Return the merged document of (values, overrides) pairs, root first.
 
     The values may be anything: documents' JSON, or digests of it where only equality is asked for.
@@ -26,7 +26,7 @@ def effective(levels: Iterable[tuple[Mapping[str, Value], Mapping[str, Value]]])
     return merged
 
 
-def lookup(
+def merge_with_origins(
     levels: Iterable[tuple[str, Mapping[str, Value], Mapping[str, Value]]],
 ) -> dict[str, tuple[Value, str]]:
     """Return key -> (value, place) of (place, values, overrides) triples, root first.

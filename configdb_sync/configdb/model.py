@@ -10,10 +10,10 @@ from dataclasses import dataclass, field, replace
 from enum import Enum
 from typing import Any, TypeAlias
 
+from configdb_sync.common.jsonvalues import Json, find_changed_paths
+from configdb_sync.common.names import LevelPath, format_level_path
 from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.http.json_bodies import a_list, an_object, kind_of, texts
-from configdb_sync.jsonvalues import Json, find_changed_paths
-from configdb_sync.names import LevelPath, place_of
 
 VALUES = "values"
 OVERRIDES = "overrides"
@@ -55,7 +55,7 @@ class StoredEnvironment:
     id: int
     components: tuple[int, ...]
     levels: tuple[str, ...]
-    made: bool = field(default=False, compare=False)
+    is_new: bool = field(default=False, compare=False)
 
 
 @dataclass(frozen=True)
@@ -92,11 +92,11 @@ class DocumentVersion:
 
 
 @dataclass(frozen=True)
-class OverrideNote:
+class OverrideSummary:
     """The overrides of one data source at one place (``/`` or ``/nodes/46/``), by whom and when."""
 
     data_source: str
-    place: str
+    level_path: str
     version: int
     time: str | None
     author: str | None
@@ -117,7 +117,7 @@ class DocumentAddress:
     @property
     def level_text(self) -> str:
         """``/`` or ``/nodes/46/``."""
-        return place_of(self.levels)
+        return format_level_path(self.levels)
 
 
 @dataclass(frozen=True)
@@ -127,14 +127,14 @@ class DocumentEdit:
     ``kind`` is ``VALUES`` or ``OVERRIDES``; ``reason`` says why where the user gave no comment.
     """
 
-    place: DocumentAddress
+    address: DocumentAddress
     kind: str
     before: dict[str, Json] = field(repr=False)
     after: dict[str, Json] = field(repr=False)
     reason: str | None = None
 
     @property
-    def leaves(self) -> list[KeyPath]:
+    def changed_keys(self) -> list[KeyPath]:
         """The keys that changed."""
         return list(find_changed_paths(self.before, self.after))
 
@@ -143,7 +143,7 @@ ChangeObserver: TypeAlias = Callable[[DocumentEdit], None]
 """Is called with a change that was made."""
 
 
-def document(value: Json) -> dict[str, Json]:
+def parse_document(value: Json) -> dict[str, Json]:
     """Return a document: a JSON object that isn't an error in disguise (a status of its own, or Keystone's shape)."""
     if not isinstance(value, dict):
         raise ValueError(f"a document is an object, the server holds {kind_of(value)}")
@@ -195,7 +195,7 @@ def environment(value: Json) -> StoredEnvironment:
 
 def made_environment(value: Json) -> StoredEnvironment:
     """Return an environment from the answer to the request that created it."""
-    return replace(environment(value), made=True)
+    return replace(environment(value), is_new=True)
 
 
 def environments(value: Json) -> list[StoredEnvironment]:
@@ -244,16 +244,16 @@ def versions(value: Json) -> list[DocumentVersion]:
     ]
 
 
-def override_notes(value: Json) -> list[OverrideNote]:
+def override_notes(value: Json) -> list[OverrideSummary]:
     """Return the overrides of an environment."""
     return [_override_note(an_object(item, "an override")) for item in a_list(value, "the overrides")]
 
 
-def _override_note(value: dict[str, Json]) -> OverrideNote:
+def _override_note(value: dict[str, Json]) -> OverrideSummary:
     data_source = _text(an_object(value.get("resource_definition"), "a resource definition"), "name")
     time, author, run, comment = (_maybe_text(value, name) for name in ("time", "author", "run", "comment"))
     place, number = _text(value, "place"), _id(value, "version")
-    return OverrideNote(data_source, place, number, time, author, run, comment)
+    return OverrideSummary(data_source, place, number, time, author, run, comment)
 
 
 def _is_id(value: Any) -> bool:

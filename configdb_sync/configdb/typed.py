@@ -10,20 +10,20 @@ from typing import Any
 
 import yaml
 
-from configdb_sync import jsonvalues
+from configdb_sync.common import jsonvalues
+from configdb_sync.common.jsonvalues import Json, is_valid_unicode
 from configdb_sync.errors import SettingsError
-from configdb_sync.jsonvalues import Json, is_unicode
 
 FORMATS = ("plain", "json", "yaml")
 
 
-def _int(text: str) -> int:
+def _parse_int(text: str) -> int:
     if not re.fullmatch(r"[+-]?\d{1,4000}", text.strip(), re.ASCII):
         raise ValueError("not a whole number of at most 4000 digits")
     return int(text)
 
 
-def _float(text: str) -> float:
+def _parse_float(text: str) -> float:
     if not re.fullmatch(r"[+-]?(\d+\.?\d*|\.\d+)([eE][+-]?\d+)?", text.strip(), re.ASCII):
         raise ValueError("not a decimal number")
     number = float(text)
@@ -32,7 +32,7 @@ def _float(text: str) -> float:
     return number
 
 
-def _bool(text: str) -> bool:
+def _parse_bool(text: str) -> bool:
     try:
         return {"true": True, "1": True, "false": False, "0": False}[text.strip().lower()]
     except KeyError:
@@ -43,12 +43,12 @@ def _str(text: str) -> str:
     return text
 
 
-def _null(text: str) -> None:
+def _parse_null(text: str) -> None:
     if text.strip() not in {"", "null"}:
         raise ValueError("null takes no value")
 
 
-class _Once(yaml.CSafeLoader):
+class _UniqueKeyLoader(yaml.CSafeLoader):
     """Refuses a key that a mapping has twice: of what a person wrote, one of both would be lost."""
 
     def construct_object(self, node: yaml.Node, deep: bool = False) -> Any:
@@ -69,8 +69,8 @@ class _Once(yaml.CSafeLoader):
         return super().construct_mapping(node, deep=deep)
 
 
-def _json(text: str) -> Json:
-    return jsonvalues.loads(text, once=True)
+def _parse_json(text: str) -> Json:
+    return jsonvalues.loads(text, unique_keys=True)
 
 
 def load_yaml(text: str) -> Any:
@@ -79,7 +79,7 @@ def load_yaml(text: str) -> Any:
     Raises ``ValueError`` for what is no YAML, for a mapping that has a key twice, and for too deep nesting.
     """
     try:
-        return yaml.load(text, Loader=_Once)  # noqa: S506 - a safe one
+        return yaml.load(text, Loader=_UniqueKeyLoader)  # noqa: S506 - a safe one
     except yaml.YAMLError as error:
         mark = getattr(error, "problem_mark", None)
         raise ValueError(f"not YAML{f', line {mark.line + 1}' if mark else ''}") from None
@@ -100,31 +100,31 @@ def load_spelling(text: str) -> Json:
 def check_json(value: Any) -> None:
     """Raise ``ValueError`` if a value holds what JSON doesn't, or is nested too deeply."""
     jsonvalues.check_depth(value)
-    if not all(map(_is_json, _nodes(value))):
+    if not all(map(_is_json, _walk(value))):
         raise ValueError(
             "it holds what JSON doesn't: dates, binary data, keys that aren't text, or numbers that are none"
         )
 
 
-def _yaml(text: str) -> Json:
+def _parse_yaml(text: str) -> Json:
     value = load_yaml(text)
     check_json(value)
     return value
 
 
-_READERS: Mapping[str, Callable[[str], Json]] = {
-    "null": _null,
-    "int": _int,
-    "float": _float,
+_PARSERS: Mapping[str, Callable[[str], Json]] = {
+    "null": _parse_null,
+    "int": _parse_int,
+    "float": _parse_float,
     "str": _str,
-    "bool": _bool,
-    "json": _json,
-    "yaml": _yaml,
+    "bool": _parse_bool,
+    "json": _parse_json,
+    "yaml": _parse_yaml,
 }
-TYPES = tuple(_READERS)
+TYPES = tuple(_PARSERS)
 
 
-_TAKES = {
+_TYPE_HINTS = {
     "null": "null takes no value",
     "int": "int takes digits, such as 5",
     "float": "float takes digits, such as 0.5",
@@ -134,60 +134,60 @@ _TAKES = {
 }
 
 
-def parse(text: str, kind: str, what: str = "the value") -> Json:
+def parse(text: str, type_name: str, label: str = "the value") -> Json:
     """Return the value of ``text`` read as ``kind`` (one of ``TYPES``).
 
     Raises ``SettingsError`` that calls the value ``what`` and doesn't show it.
     """
     try:
-        return _READERS[kind](text)
+        return _PARSERS[type_name](text)
     except json.JSONDecodeError as error:
         reason = f"not JSON, line {error.lineno}, column {error.colno}"
     except ValueError as error:
         reason = str(error)
-    raise SettingsError(f"{what} can't be read as {kind}: {reason}", way_out=f"{_TAKES[kind]}; see --type")
+    raise SettingsError(f"{label} can't be read as {type_name}: {reason}", hint=f"{_TYPE_HINTS[type_name]}; see --type")
 
 
-def check_texts(value: Json) -> None:
+def check_strings(value: Json) -> None:
     """Raise ``SettingsError`` if a text or a key holds what no file and no database can hold; it doesn't show it."""
-    for node in _nodes(value):
+    for node in _walk(value):
         for found in (*node, node) if isinstance(node, dict) else (node,):
-            if isinstance(found, str) and ("\0" in found or not is_unicode(found)):
+            if isinstance(found, str) and ("\0" in found or not is_valid_unicode(found)):
                 raise SettingsError(
                     "the value or key holds the character NUL or half of a surrogate pair",
-                    way_out="no file can hold it",
+                    hint="no file can hold it",
                 )
 
 
-def text(value: Json, form: str) -> str:
+def render(value: Json, output_format: str) -> str:
     """Return the text of ``value`` in a format of ``FORMATS``; plain is a text as it is, and JSON of all else."""
-    if form == "yaml":
+    if output_format == "yaml":
         return (
             yaml.dump(value, Dumper=_Dumper, sort_keys=False, allow_unicode=True, default_flow_style=False)
             .removesuffix("...\n")
             .removesuffix("\n")
         )
-    if form == "plain" and isinstance(value, str) and is_unicode(value):
+    if output_format == "plain" and isinstance(value, str) and is_valid_unicode(value):
         return value
     found = json.dumps(value, indent=2, ensure_ascii=False)
-    return found if is_unicode(found) else json.dumps(value, indent=2)
+    return found if is_valid_unicode(found) else json.dumps(value, indent=2)
 
 
-def lookup_text(found: Mapping[str, tuple[Json, str]], form: str) -> str:
+def render_lookup(entries: Mapping[str, tuple[Json, str]], output_format: str) -> str:
     """Return the text of keys, their values and the levels that gave them; plain is one line a key."""
-    if form != "plain":
-        return text({key: list(pair) for key, pair in found.items()}, form)
-    return "\n".join(f"{level}\t{key}\t{_line(value)}" for key, (value, level) in found.items())
+    if output_format != "plain":
+        return render({key: list(pair) for key, pair in entries.items()}, output_format)
+    return "\n".join(f"{level}\t{key}\t{_dump_json(value)}" for key, (value, level) in entries.items())
 
 
-def leaves(value: Json, path: tuple[str, ...] = ()) -> Iterator[tuple[tuple[str, ...], Json]]:
+def iter_leaves(value: Json, path: tuple[str, ...] = ()) -> Iterator[tuple[tuple[str, ...], Json]]:
     """Yield each leaf of mappings and lists with its path."""
     if isinstance(value, dict):
         for key, child in value.items():
-            yield from leaves(child, (*path, key))
+            yield from iter_leaves(child, (*path, key))
     elif isinstance(value, list):
         for index, child in enumerate(value):
-            yield from leaves(child, (*path, str(index)))
+            yield from iter_leaves(child, (*path, str(index)))
     else:
         yield path, value
 
@@ -205,21 +205,21 @@ class _Dumper(yaml.SafeDumper):
         return True
 
 
-def _line(value: Json) -> str:
+def _dump_json(value: Json) -> str:
     found = json.dumps(value, ensure_ascii=False)
-    return found if is_unicode(found) else json.dumps(value)
+    return found if is_valid_unicode(found) else json.dumps(value)
 
 
-def _nodes(value: Json) -> Iterator[Json]:
+def _walk(value: Json) -> Iterator[Json]:
     yield value
     if isinstance(value, dict):
         for key, child in value.items():
             if not isinstance(key, str):
                 yield {key}  # a set is no JSON
-            yield from _nodes(child)
+            yield from _walk(child)
     elif isinstance(value, list):
         for child in value:
-            yield from _nodes(child)
+            yield from _walk(child)
 
 
 def _is_json(value: Json) -> bool:

@@ -15,7 +15,13 @@ from werkzeug.wrappers import Request, Response
 
 from configdb_sync.configdb_server import components, documents, environments, overrides
 from configdb_sync.configdb_server.contents import ContentReader
-from configdb_sync.configdb_server.document_paths import DocumentPath, EtagsPath, OverridesPath, id_or_name, read_path
+from configdb_sync.configdb_server.document_paths import (
+    DocumentPath,
+    EtagsPath,
+    OverridesPath,
+    parse_id_or_name,
+    parse_path,
+)
 from configdb_sync.configdb_server.messages import (
     AUTHOR_HEADER,
     PRODUCT,
@@ -23,21 +29,21 @@ from configdb_sync.configdb_server.messages import (
     ConfigDBRequest,
     ServerLimits,
     header_text,
-    refused,
+    render_error,
 )
 from configdb_sync.configdb_server.schema import open_configdb
 from configdb_sync.errors import StateError
 from configdb_sync.store.database import Database
 from configdb_sync.store.keyring import EncryptionKeyError
 from configdb_sync.web.access import Access, Caller, OpenAccess, has_token
-from configdb_sync.web.refusals import FAILED, RefusalError, refuse
-from configdb_sync.web.requests import client_address
-from configdb_sync.web.responses import METRICS_TYPE, ApiResponse, json_response
+from configdb_sync.web.errors import INTERNAL_ERROR_MESSAGE, HTTPError, http_error
+from configdb_sync.web.requests import get_client_address
+from configdb_sync.web.responses import METRICS_CONTENT_TYPE, ApiResponse, json_response
 
 if TYPE_CHECKING:
     from _typeshed.wsgi import StartResponse, WSGIEnvironment
 
-    from configdb_sync.web.service import GunicornOptions, Listen
+    from configdb_sync.web.service import GunicornOptions, ListenAddress
 
 log = logging.getLogger(__name__)
 
@@ -61,7 +67,7 @@ class _Rest(BaseConverter):
 
 class _IdOrName(_Rest):
     def to_python(self, value: str) -> int | str:
-        return id_or_name(value)
+        return parse_id_or_name(value)
 
 
 _TABLE: dict[str, dict[str, Handler]] = {
@@ -111,10 +117,10 @@ _OPERATING = frozenset({"/healthz", "/metrics"})
 
 
 @dataclass(frozen=True)
-class Gauges:
+class MetricsSource:
     """What ``/metrics`` shows, and the token that reads it alone, if there is one."""
 
-    text: Callable[[], bytes]
+    render: Callable[[], bytes]
     token: str | None = field(default=None, repr=False)
 
 
@@ -142,7 +148,7 @@ class KeystoneRoles:
         if caller.roles.isdisjoint(role.lower() for role in wanted):
             doing = "change" if writing else "read"
             roles = " or ".join(wanted)
-            raise refuse(403, f"user {caller.name!r} may not {doing} anything here: it needs the role {roles}")
+            raise http_error(403, f"user {caller.name!r} may not {doing} anything here: it needs the role {roles}")
 
 
 @dataclass(frozen=True)
@@ -155,14 +161,14 @@ class ConfigDBApplication:
     limits: ServerLimits
     clock: Callable[[], datetime]
     behind_proxy: bool = field(kw_only=True)
-    gauges: Gauges | None = field(default=None, kw_only=True)
+    gauges: MetricsSource | None = field(default=None, kw_only=True)
     routes: MapAdapter = field(default_factory=lambda: _map().bind(""), init=False)
     contents: ContentReader = field(default_factory=ContentReader, init=False)
 
     def __call__(self, environ: WSGIEnvironment, start_response: StartResponse) -> Iterable[bytes]:
         """Answer one request."""
         if self.behind_proxy:
-            environ["REMOTE_ADDR"] = client_address(environ, behind_proxy=True)
+            environ["REMOTE_ADDR"] = get_client_address(environ, behind_proxy=True)
         response = self._answer(Request(environ, populate_request=False))
         response.headers[PRODUCT_HEADER] = PRODUCT
         return response(environ, start_response)
@@ -179,18 +185,18 @@ class ConfigDBApplication:
             handler, arguments = self._route(_path(request), request.method)
             call = ConfigDBRequest(request, self.database, self.limits, author, self.clock, self.contents)
             return handler(call, **arguments)
-        except RefusalError as refusal:
+        except HTTPError as refusal:
             if refusal.status >= 500:
-                log.warning("%s: %s", refusal.what, str(refusal.__cause__).partition("\n")[0])
-            return refused(refusal)
+                log.warning("%s: %s", refusal.message, str(refusal.__cause__).partition("\n")[0])
+            return render_error(refusal)
         except EncryptionKeyError as error:
             log.error("%s", error)
-            return refused(refuse(503, f"the server can't read what is stored: {error.what}"))
+            return render_error(http_error(503, f"the server can't read what is stored: {error.message}"))
         except HTTPException as error:
-            return refused(refuse(error.code or 500, error.description or error.name))
+            return render_error(http_error(error.code or 500, error.description or error.name))
         except Exception:
             log.exception("a fault of the server's own")
-            return refused(refuse(500, FAILED))
+            return render_error(http_error(500, INTERNAL_ERROR_MESSAGE))
 
     def _operating(self, path: str, request: Request) -> Response:
         """Return whether the database answers, for anyone; or the metrics, for who may read here or has their token.
@@ -198,25 +204,25 @@ class ConfigDBApplication:
         Raises ``RefusalError``.
         """
         if request.method not in _READING:
-            raise refuse(405, f"{request.method[:20]} isn't possible here, but GET, HEAD", ("Allow", "GET, HEAD"))
+            raise http_error(405, f"{request.method[:20]} isn't possible here, but GET, HEAD", ("Allow", "GET, HEAD"))
         if path == "/healthz":
             self.database.read(lambda connection: connection.execute(sa.select(sa.literal(1))).scalar())
             return json_response({"status": "ok"})
         if self.gauges is None:
-            raise refuse(404, "there is nothing at this URL")
+            raise http_error(404, "there is nothing at this URL")
         if not has_token(request.environ, self.gauges.token):
             self._author(request)
         try:
-            return ApiResponse(200, self.gauges.text(), kind=METRICS_TYPE)
+            return ApiResponse(200, self.gauges.render(), content_type=METRICS_CONTENT_TYPE)
         except StateError as error:
-            raise refuse(503, "the database of runs can't be used now", ("Retry-After", "5")) from error
+            raise http_error(503, "the database of runs can't be used now", ("Retry-After", "5")) from error
 
     def _author(self, request: Request) -> str:
         """Return under which name changes go into the history: a user's of Keystone, else what the caller says.
 
         Raises ``RefusalError``: 400 for a name that can't be read, 401, 403, 429.
         """
-        caller = self.access.caller(request.environ)
+        caller = self.access.authenticate(request.environ)
         if self.roles is None:
             return header_text(request.headers, AUTHOR_HEADER) or caller.name
         self.roles.check(caller, writing=request.method not in _READING)
@@ -226,7 +232,7 @@ class ConfigDBApplication:
         try:
             endpoint, arguments = self.routes.match(path, method="GET")
         except (NotFound, MethodNotAllowed):
-            raise refuse(404, "there is nothing at this URL") from None
+            raise http_error(404, "there is nothing at this URL") from None
         if endpoint == "below":
             methods, arguments = _below(int(arguments["environment"]), str(arguments["rest"]))
         else:
@@ -234,19 +240,19 @@ class ConfigDBApplication:
         handler = methods.get("GET" if method == "HEAD" else method)
         if handler is None:
             allowed = ", ".join(sorted({*methods, "HEAD"} if "GET" in methods else methods))
-            raise refuse(405, f"{method[:20]} isn't possible here, but {allowed}", ("Allow", allowed))
+            raise http_error(405, f"{method[:20]} isn't possible here, but {allowed}", ("Allow", allowed))
         return handler, dict(arguments)
 
 
 def _below(environment: int, rest: str) -> tuple[dict[str, Handler], dict[str, Any]]:
-    found = read_path(rest)
+    found = parse_path(rest)
     if isinstance(found, DocumentPath):
         return _DOCUMENT[found.action], {"environment": environment, "path": found}
     if isinstance(found, EtagsPath):
         return {"GET": documents.show_etags}, {"environment": environment, "levels": found.levels}
     if isinstance(found, OverridesPath):
         return {"GET": overrides.show_overrides}, {"environment": environment}
-    raise refuse(404, "there is nothing at this URL")
+    raise http_error(404, "there is nothing at this URL")
 
 
 def _path(request: Request) -> str:
@@ -254,9 +260,9 @@ def _path(request: Request) -> str:
     try:
         path = request.environ.get("PATH_INFO", "").encode("latin-1").decode("utf-8")
     except UnicodeError:
-        raise refuse(400, "the URL's path isn't percent-encoded UTF-8") from None
+        raise http_error(400, "the URL's path isn't percent-encoded UTF-8") from None
     if "\0" in path:
-        raise refuse(400, "the URL's path holds the character NUL")
+        raise http_error(400, "the URL's path holds the character NUL")
     return path or "/"
 
 
@@ -273,7 +279,7 @@ def create_app(
     clock: Callable[[], datetime] = _now,
     connections: int = 8,
     behind_proxy: bool = False,
-    gauges: Gauges | None = None,
+    gauges: MetricsSource | None = None,
 ) -> ConfigDBApplication:
     """Return the server on a database, which is brought up to date first.
 
@@ -291,14 +297,14 @@ class ServerSettings:
     """All that a server process needs. ``access`` and ``gauges`` are made in each worker; ``unguarded``: it lets anyone
     in."""
 
-    listen: Listen
+    listen: ListenAddress
     transport: GunicornOptions
     access: Callable[[], Access]
     database_url: str
     roles: KeystoneRoles | None = None
-    unguarded: bool = False
+    unauthenticated: bool = False
     limits: ServerLimits = field(default_factory=ServerLimits)
-    gauges: Callable[[], Gauges] | None = None
+    gauges: Callable[[], MetricsSource] | None = None
 
 
 def serve(settings: ServerSettings, announce: Callable[[str], None]) -> None:
@@ -308,10 +314,10 @@ def serve(settings: ServerSettings, announce: Callable[[str], None]) -> None:
     ``SettingsError`` if the server would be open to whom it must not: it holds every password of a cloud.
     """
     # Late: the server without a socket needs no gunicorn.
-    from configdb_sync.web.service import Gunicorn, check_bindable, check_reach
+    from configdb_sync.web.service import Gunicorn, check_bindable, check_exposure
 
     listen, transport = settings.listen, settings.transport
-    check_reach(listen, transport, unguarded=settings.unguarded)
+    check_exposure(listen, transport, unauthenticated=settings.unauthenticated)
     check_bindable(listen)
     open_configdb(settings.database_url, connections=1).close()  # connections don't outlive a fork
 
@@ -332,7 +338,7 @@ def serve(settings: ServerSettings, announce: Callable[[str], None]) -> None:
         [listen],
         transport,
         make,
-        refused=refused,
-        body_limit=settings.limits.body,
-        ready=lambda ports: announce(f"{transport.scheme}://{listen.address(ports[0])}"),
+        render_error=render_error,
+        body_limit=settings.limits.max_body_bytes,
+        on_ready=lambda ports: announce(f"{transport.scheme}://{listen.format(ports[0])}"),
     ).run()

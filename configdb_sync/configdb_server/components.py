@@ -10,9 +10,10 @@ from typing import Any
 from sqlalchemy import Connection, Row, Select, delete, insert, select, update
 from sqlalchemy.exc import IntegrityError
 
+from configdb_sync.common.jsonvalues import Json, loads
 from configdb_sync.configdb_server import schema
 from configdb_sync.configdb_server.contents import checked_text, sweep_all
-from configdb_sync.configdb_server.document_paths import id_or_name, is_id, quoted
+from configdb_sync.configdb_server.document_paths import is_id, parse_id_or_name, quoted
 from configdb_sync.configdb_server.key_operations import checked_result, operate, read_paths
 from configdb_sync.configdb_server.locks import change_catalog
 from configdb_sync.configdb_server.messages import (
@@ -27,8 +28,7 @@ from configdb_sync.configdb_server.messages import (
     refuse_twice,
     required,
 )
-from configdb_sync.jsonvalues import Json, loads
-from configdb_sync.web.refusals import RefusalError, refuse
+from configdb_sync.web.errors import HTTPError, http_error
 from configdb_sync.web.responses import ApiResponse, json_response
 
 _COMPONENTS = schema.components
@@ -56,7 +56,7 @@ def create_component(request: ConfigDBRequest) -> ApiResponse:
     try:
         return json_response(change_catalog(request.database, work), 201)
     except IntegrityError:
-        raise refuse(409, f"there is a component {quoted(name)} already") from None
+        raise http_error(409, f"there is a component {quoted(name)} already") from None
 
 
 def show_component(request: ConfigDBRequest, component: int) -> ApiResponse:
@@ -87,7 +87,7 @@ def change_component(request: ConfigDBRequest, component: int) -> ApiResponse:
     try:
         change_catalog(request.database, work)
     except IntegrityError:
-        raise refuse(409, f"the name {quoted(name)} is taken, or two of the definitions share a name") from None
+        raise http_error(409, f"the name {quoted(name)} is taken, or two of the definitions share a name") from None
     if wanted is not None:
         sweep_all(request.database)
     return no_content()
@@ -105,7 +105,7 @@ def delete_empty_component(request: ConfigDBRequest, component: int) -> ApiRespo
         _check(connection, component)
         held = select(_DEFINITIONS.c.id).where(_DEFINITIONS.c.component_id == component).limit(1)
         if connection.execute(held).first() is not None:
-            raise refuse(409, f"component {component} has resource definitions")
+            raise http_error(409, f"component {component} has resource definitions")
         connection.execute(delete(_COMPONENTS).where(_COMPONENTS.c.id == component))
 
     change_catalog(request.database, work)
@@ -140,8 +140,8 @@ def _components(connection: Connection, component: int | None) -> list[Json]:
     return list(found.values())
 
 
-def _no_component(component: int) -> RefusalError:
-    return refuse(404, f"component {quoted(component, 40)} not found")
+def _no_component(component: int) -> HTTPError:
+    return http_error(404, f"component {quoted(component, 40)} not found")
 
 
 def _check(connection: Connection, component: int) -> None:
@@ -230,7 +230,7 @@ def definition_keys(request: ConfigDBRequest, definition: int, operation: str) -
     def work(connection: Connection) -> Json:
         changed = operate(operation, _one_definition(connection, definition)["content"], paths)
         if operation != "get":
-            checked = checked_result(changed, request.limits.body)
+            checked = checked_result(changed, request.limits.max_body_bytes)
             connection.execute(update(_DEFINITIONS).where(_DEFINITIONS.c.id == definition).values(content=checked))
         return changed
 
@@ -267,7 +267,7 @@ def definition_name(value: Json) -> str:
     """Return the name of a definition, which stands in URLs. Raises ``RefusalError`` 422."""
     name = name_of(value, "a resource definition's name", numeric=True)
     if not reachable(name):
-        raise refuse(422, f"a resource definition can't be called {quoted(name)}: no URL could name it")
+        raise http_error(422, f"a resource definition can't be called {quoted(name)}: no URL could name it")
     return name
 
 
@@ -276,24 +276,24 @@ def _component_id(value: Json) -> int | None:
 
 
 def _number(text: str) -> int:
-    number = id_or_name(text)
+    number = parse_id_or_name(text)
     if isinstance(number, str):
-        raise refuse(400, f"component_id must be a number, not {quoted(text)}")
+        raise http_error(400, f"component_id must be a number, not {quoted(text)}")
     return number if is_id(number) else -1
 
 
-def _definition_conflict(component: int | None, name: str | None) -> RefusalError:
+def _definition_conflict(component: int | None, name: str | None) -> HTTPError:
     which = "the component" if component is None else f"component {component}"
     named = "of that name" if name is None else quoted(name)
-    return refuse(409, f"{which} is not there, or has a resource definition {named} already")
+    return http_error(409, f"{which} is not there, or has a resource definition {named} already")
 
 
-def no_definition(definition: int) -> RefusalError:
+def no_definition(definition: int) -> HTTPError:
     """Return the 404 of a definition."""
-    return refuse(404, f"resource definition {quoted(definition, 40)} not found")
+    return http_error(404, f"resource definition {quoted(definition, 40)} not found")
 
 
-def delete_row(request: ConfigDBRequest, table: Any, number: int, missing: RefusalError) -> ApiResponse:
+def delete_row(request: ConfigDBRequest, table: Any, number: int, missing: HTTPError) -> ApiResponse:
     """Delete one row, all that hangs on it, and the contents left over; raise ``missing`` if it is not there."""
 
     def work(connection: Connection) -> bool:

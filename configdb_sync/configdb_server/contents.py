@@ -20,20 +20,20 @@ from typing import Any, NamedTuple
 from sqlalchemy import Connection, bindparam, delete, exists
 from sqlalchemy.exc import IntegrityError
 
-from configdb_sync.configdb_server.schema import contents, versions
-from configdb_sync.jsonvalues import (
+from configdb_sync.common.jsonvalues import (
     EMPTY_DIGEST,
     Json,
     check_depth,
     combine_digests,
     dumps,
+    hash_value,
+    iter_members,
+    join_members,
     loads,
-    members,
-    object_text,
-    value_digest,
 )
+from configdb_sync.configdb_server.schema import contents, versions
 from configdb_sync.store.database import Database
-from configdb_sync.web.refusals import RefusalError, refuse
+from configdb_sync.web.errors import HTTPError, http_error
 
 MAX_VALUES = 1_000_000
 """Values in a body, those in others counted: each costs many times the bytes that it takes in the text. A document of
@@ -88,11 +88,11 @@ class ContentReader:
             return content_of(loads(text))
         _, known = self._last.get(data_source, (0, {}))
         found: dict[str, tuple[_Member, str]] = {}
-        for key, value, own in members(text, known):
+        for key, value, own in iter_members(text, known):
             if len(found) == MAX_KEYS and key not in found:
                 raise _too_many_keys()
             found[key] = value if isinstance(value, _Member) else _member(key, value), own
-        whole = object_text(member.text for member, _ in found.values())
+        whole = join_members(member.text for member, _ in found.values())
         cost = sum(map(sys.getsizeof, (data_source, text, whole, *found))) + _COST_OF_KEY * (len(found) + 1)
         if cost <= self._budget:
             self._remember(data_source, cost, found)
@@ -108,7 +108,7 @@ class ContentReader:
 
 def _member(key: str, value: Json) -> _Member:
     check_depth([value])
-    return _Member(value_digest(value), f"{checked_text(key)}:{checked_text(value)}")
+    return _Member(hash_value(value), f"{checked_text(key)}:{checked_text(value)}")
 
 
 def content_of(document: Json) -> DocumentContent:
@@ -117,10 +117,10 @@ def content_of(document: Json) -> DocumentContent:
     Raises ``RefusalError`` 422 for what is no object or holds NUL, which PostgreSQL can't hold and so nobody shall.
     """
     if not isinstance(document, dict):
-        raise refuse(422, f"a document is a JSON object, not {type_name(document)}")
+        raise http_error(422, f"a document is a JSON object, not {type_name(document)}")
     if len(document) > MAX_KEYS:
         raise _too_many_keys()
-    return _content(checked_text(document), {key: value_digest(value) for key, value in document.items()})
+    return _content(checked_text(document), {key: hash_value(value) for key, value in document.items()})
 
 
 def _content(text: str, digests: Mapping[str, str]) -> DocumentContent:
@@ -132,7 +132,7 @@ def checked_text(value: Json) -> str:
     """Return the JSON text of a value that came from a client. Raises ``RefusalError`` 422 if it holds NUL."""
     text = dumps(value)
     if "\\u0000" in text and _NUL.search(text):
-        raise refuse(422, "a text or a key in the body holds the character NUL (\\u0000)")
+        raise http_error(422, "a text or a key in the body holds the character NUL (\\u0000)")
     return text
 
 
@@ -140,15 +140,15 @@ def check_count(text: str, what: str) -> None:
     """Raise ``RefusalError`` 413 if a JSON text holds more than ``MAX_VALUES`` values. ``what`` names it."""
     # What stands in strings counts only for the first looks, which cost next to nothing.
     if len(text) > MAX_VALUES and _count(text) > MAX_VALUES and _count(_STRING.sub("", text)) > MAX_VALUES:
-        raise refuse(413, f"{what} holds more than {MAX_VALUES} values")
+        raise http_error(413, f"{what} holds more than {MAX_VALUES} values")
 
 
 def _count(text: str) -> int:
     return sum(map(text.count, ",[{"))
 
 
-def _too_many_keys() -> RefusalError:
-    return refuse(413, f"a document has at most {MAX_KEYS} keys at its top")
+def _too_many_keys() -> HTTPError:
+    return http_error(413, f"a document has at most {MAX_KEYS} keys at its top")
 
 
 def type_name(value: Json) -> str:
@@ -213,4 +213,4 @@ def sweep_all(database: Database) -> None:
     """Delete all contents that deletions left without a version; those just taken up again stay."""
     # A content may be referred to again at this moment: the foreign key then wins, and a later sweep takes the rest.
     with contextlib.suppress(IntegrityError):
-        database.write(sweep, meeting=True)
+        database.write(sweep, retry_on_conflict=True)

@@ -15,9 +15,9 @@ from typing import Any, Literal, TypeAlias
 
 from sqlalchemy import BigInteger, Connection, Row, Select, Text, bindparam, func, select, true
 
+from configdb_sync.common.names import MAX_NAME_LENGTH
 from configdb_sync.configdb_server import schema
-from configdb_sync.names import NAME_LIMIT
-from configdb_sync.web.refusals import RefusalError, refuse, shown
+from configdb_sync.web.errors import HTTPError, http_error, quote_value
 
 MAX_ID = 2**63 - 1
 
@@ -52,7 +52,7 @@ class OverridesPath:
 EnvironmentPath: TypeAlias = DocumentPath | EtagsPath | OverridesPath
 
 
-def id_or_name(text: str) -> int | str:
+def parse_id_or_name(text: str) -> int | str:
     """Return an id wherever an ASCII text parses as an integer, as in tuning-box, else the name: other scripts' digits
     are one."""
     if text.isascii():
@@ -63,7 +63,7 @@ def id_or_name(text: str) -> int | str:
 
 def quoted(value: object, limit: int = 200) -> str:
     """Return a name or a number from a request as this server's errors have it."""
-    return shown(value, limit)
+    return quote_value(value, limit)
 
 
 def is_id(number: int) -> bool:
@@ -71,12 +71,12 @@ def is_id(number: int) -> bool:
     return 0 <= number <= MAX_ID
 
 
-def no_environment(environment: int) -> RefusalError:
+def no_environment(environment: int) -> HTTPError:
     """Return the 404 of an environment."""
-    return refuse(404, f"environment {quoted(environment, 40)} not found")
+    return http_error(404, f"environment {quoted(environment, 40)} not found")
 
 
-def read_path(rest: str) -> EnvironmentPath | None:
+def parse_path(rest: str) -> EnvironmentPath | None:
     """Return what the decoded path after ``/environments/<id>/`` names; None if there is no such thing.
 
     Raises ``RefusalError`` 400 for a level value longer than ``NAME_LIMIT``.
@@ -99,10 +99,10 @@ def read_path(rest: str) -> EnvironmentPath | None:
 def _levels(segments: list[str]) -> Levels:
     levels = tuple(zip(segments[::2], segments[1::2], strict=True))
     for name, value in levels:
-        if len(value) > NAME_LIMIT:
-            raise refuse(
+        if len(value) > MAX_NAME_LENGTH:
+            raise http_error(
                 400,
-                f"the value of level {name[:NAME_LIMIT]!r} has {len(value)} characters, {NAME_LIMIT} are allowed",
+                f"the value of level {name[:MAX_NAME_LENGTH]!r} has {len(value)} characters, {MAX_NAME_LENGTH} are allowed",
             )
     return levels
 
@@ -111,7 +111,7 @@ def _document(levels: Levels, rest: list[str]) -> DocumentPath | None:
     def found(name: list[str], kind: str, action: Action, argument: str = "") -> DocumentPath | None:
         if not name or kind not in ("values", "overrides"):
             return None
-        return DocumentPath(levels, id_or_name("/".join(name)), kind, action, argument)  # type: ignore[arg-type]
+        return DocumentPath(levels, parse_id_or_name("/".join(name)), kind, action, argument)  # type: ignore[arg-type]
 
     match rest:
         case [*name, "values" | "overrides" as kind]:
@@ -224,10 +224,10 @@ def _find(
     check_levels(environment, [row.level for row in rows], levels)
     found = sorted({row.definition for row in rows if row.definition is not None})
     if not found:
-        raise refuse(404, f"resource definition {quoted(resource)} not found in environment {environment}")
+        raise http_error(404, f"resource definition {quoted(resource)} not found in environment {environment}")
     if len(found) > 1:
         ids = ", ".join(map(str, found))
-        raise refuse(
+        raise http_error(
             409,
             f"resource definition {quoted(resource)} is ambiguous in environment {environment}: use an id of {ids}",
         )
@@ -253,9 +253,9 @@ def check_levels(environment: int, rows: Sequence[str | None], levels: Levels) -
     declared = list(dict.fromkeys(name for name in rows if name is not None))
     for place, (name, _) in enumerate(levels):
         if place >= len(declared):
-            raise refuse(404, f"level {quoted(name)} not found: environment {environment} has {_listed(declared)}")
+            raise http_error(404, f"level {quoted(name)} not found: environment {environment} has {_listed(declared)}")
         if name != declared[place]:
-            raise refuse(
+            raise http_error(
                 404,
                 f"unexpected level {quoted(name)}, expected {quoted(declared[place])}: "
                 f"environment {environment} has {_listed(declared)}",

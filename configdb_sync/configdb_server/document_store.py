@@ -10,15 +10,15 @@ from typing import Any
 import sqlalchemy as sa
 from sqlalchemy import Connection
 
+from configdb_sync.common.jsonvalues import EMPTY_DIGEST, combine_digests
+from configdb_sync.common.names import PURGE_COMMENT, RECORDS_DATA_SOURCE, format_level_path
 from configdb_sync.configdb import level_merge
 from configdb_sync.configdb_server import schema
 from configdb_sync.configdb_server.contents import EMPTY, DocumentContent, columns_of, digests_of, sweep
 from configdb_sync.configdb_server.document_paths import ROOT, DocumentPath, DocumentPlace, Kind, lock_document
 from configdb_sync.configdb_server.messages import Authorship, ConfigDBRequest
-from configdb_sync.jsonvalues import EMPTY_DIGEST, combine_digests
-from configdb_sync.names import PURGE_COMMENT, RECORDS, place_of
-from configdb_sync.store.database import insert_of
-from configdb_sync.web.refusals import refuse
+from configdb_sync.store.database import get_dialect_insert
+from configdb_sync.web.errors import http_error
 from configdb_sync.web.requests import Preconditions
 
 _PRUNE_EVERY = 8
@@ -150,7 +150,7 @@ def merged_digest(halves: Sequence[Half], digests: Mapping[str | None, Mapping[s
     """Return the digest of what halves merge to; ``digests`` are of their keys, used only if they are several."""
     if len(halves) <= 1:
         return halves[0].digest if halves else EMPTY_DIGEST
-    merged = level_merge.effective((digests[half.address], {}) for half in halves)
+    merged = level_merge.merge_levels((digests[half.address], {}) for half in halves)
     return combine_digests(merged.items())
 
 
@@ -196,11 +196,11 @@ def change(
         _create(connection, place)
         place, row = lock_document(connection, environment, path)
     if row.id is None:
-        where = f"{place_of(place.levels)} of environment {place.environment}"
-        raise refuse(404, f"nothing is stored for resource definition {place.definition} at {where}")
+        where = f"{format_level_path(place.levels)} of environment {place.environment}"
+        raise http_error(404, f"nothing is stored for resource definition {place.definition} at {where}")
     present = Half(row.version, row.digest, row.content)
-    if not preconditions.hold(present.digest, exists=present.version > 0):
-        raise refuse(412, f"the {kind} aren't what the condition names", ("ETag", f'"{present.digest}"'))
+    if not preconditions.are_met(present.digest, exists=present.version > 0):
+        raise http_error(412, f"the {kind} aren't what the condition names", ("ETag", f'"{present.digest}"'))
     if must_exist and present.address is not None:
         body = connection.execute(_BODY, {"address": present.address}).scalar_one()
         present = Half(present.version, present.digest, present.address, body)
@@ -208,7 +208,7 @@ def change(
     if present.version > 0 and content.digest == present.digest:
         return Changed(present.version, present.digest)
     version = present.version + 1
-    address = request.database.sealing.address(content.address)
+    address = request.database.cipher.derive_address(content.address)
     told = {
         **columns_of(content),
         "address": address,
@@ -225,14 +225,16 @@ def change(
         connection.execute(statement, told)
     if authorship.comment == PURGE_COMMENT and _is_records(connection, place):
         _prune(connection, row.id, kind, version - 1)
-    elif version > request.limits.versions and not version % _PRUNE_EVERY:
-        _prune(connection, row.id, kind, version - request.limits.versions)
+    elif version > request.limits.max_versions and not version % _PRUNE_EVERY:
+        _prune(connection, row.id, kind, version - request.limits.max_versions)
     return Changed(version, content.digest)
 
 
 @functools.cache
 def _writes(dialect: str, kind: str) -> Sequence[Any]:
-    content = insert_of(dialect)(_CONTENTS).values({column.name: sa.bindparam(column.name) for column in _CONTENTS.c})
+    content = get_dialect_insert(dialect)(_CONTENTS).values(
+        {column.name: sa.bindparam(column.name) for column in _CONTENTS.c}
+    )
     content = content.on_conflict_do_nothing()
     version = sa.insert(_VERSIONS).values({column.name: sa.bindparam(column.name) for column in _VERSIONS.c})
     document = (
@@ -254,7 +256,7 @@ def _writes(dialect: str, kind: str) -> Sequence[Any]:
 
 @functools.cache
 def _new_document(dialect: str) -> Any:
-    return insert_of(dialect)(_DOCUMENTS).on_conflict_do_nothing()
+    return get_dialect_insert(dialect)(_DOCUMENTS).on_conflict_do_nothing()
 
 
 def _create(connection: Connection, place: DocumentPlace) -> None:
@@ -285,7 +287,10 @@ _PRUNE = (
 
 def _is_records(connection: Connection, place: DocumentPlace) -> bool:
     definitions = schema.resource_definitions
-    return bool(connection.scalar(sa.select(definitions.c.name).where(definitions.c.id == place.definition)) == RECORDS)
+    return bool(
+        connection.scalar(sa.select(definitions.c.name).where(definitions.c.id == place.definition))
+        == RECORDS_DATA_SOURCE
+    )
 
 
 def _prune(connection: Connection, document: int, kind: Kind, upto: int) -> None:

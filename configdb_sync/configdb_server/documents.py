@@ -14,6 +14,8 @@ from typing import Any
 
 from sqlalchemy import Connection, Select, select, union_all
 
+from configdb_sync.common.jsonvalues import Json, dumps
+from configdb_sync.common.names import format_level_path
 from configdb_sync.configdb import level_merge
 from configdb_sync.configdb_server import schema
 from configdb_sync.configdb_server.contents import DocumentContent, content_of, document_of, text_of
@@ -53,9 +55,7 @@ from configdb_sync.configdb_server.messages import (
     not_modified,
     text_response,
 )
-from configdb_sync.jsonvalues import Json, dumps
-from configdb_sync.names import place_of
-from configdb_sync.web.refusals import refuse
+from configdb_sync.web.errors import http_error
 from configdb_sync.web.requests import is_conditional
 from configdb_sync.web.responses import ApiResponse, json_response
 
@@ -76,9 +76,11 @@ def get_document(request: ConfigDBRequest, environment: int, path: DocumentPath)
     arguments = request.args
     effective = "effective" in arguments and path.kind == "values"
     if "show_lookup" in arguments and not effective:
-        raise refuse(409, "show_lookup tells where effective values come from: ask for values?effective&show_lookup")
+        raise http_error(
+            409, "show_lookup tells where effective values come from: ask for values?effective&show_lookup"
+        )
     if "version" in arguments and effective:
-        raise refuse(409, "effective data has no versions: leave out version or effective")
+        raise http_error(409, "effective data has no versions: leave out version or effective")
 
     def work(connection: Connection) -> ApiResponse:
         place = find_document(connection, environment, path)
@@ -107,7 +109,7 @@ def change_keys(request: ConfigDBRequest, environment: int, path: DocumentPath) 
 
     def new(half: Half) -> DocumentContent:
         result = operate(path.argument, document_of(half.body), paths)
-        checked_result(result, request.limits.body)
+        checked_result(result, request.limits.max_body_bytes)
         return content_of(result)
 
     return _written(request, environment, path, new, must_exist=True)
@@ -172,13 +174,13 @@ def _effective(request: ConfigDBRequest, connection: Connection, place: Document
 
 
 def _merged(chain: list[Both]) -> dict[str, Json]:
-    return level_merge.effective((document_of(both.values.body), document_of(both.overrides.body)) for both in chain)
+    return level_merge.merge_levels((document_of(both.values.body), document_of(both.overrides.body)) for both in chain)
 
 
 def _lookup(request: ConfigDBRequest, place: DocumentPlace, chain: list[Both]) -> ApiResponse:
-    found = level_merge.lookup(
+    found = level_merge.merge_with_origins(
         (
-            place_of(place.levels[:depth]),
+            format_level_path(place.levels[:depth]),
             document_of(both.values.body),
             document_of(both.overrides.body),
         )
@@ -196,9 +198,9 @@ def _one_key(request: ConfigDBRequest, document: Json) -> Json:
 
 def _condition(request: ConfigDBRequest, digest: str) -> ApiResponse | None:
     preconditions = request.preconditions()
-    if not preconditions.matches(digest):
-        raise refuse(412, "the document isn't what the condition names", ("ETag", f'"{digest}"'))
-    return None if preconditions.none_matches(digest) else not_modified(digest)
+    if not preconditions.passes_if_match(digest):
+        raise http_error(412, "the document isn't what the condition names", ("ETag", f'"{digest}"'))
+    return None if preconditions.passes_if_none_match(digest) else not_modified(digest)
 
 
 def show_history(request: ConfigDBRequest, environment: int, path: DocumentPath) -> ApiResponse:
@@ -252,7 +254,7 @@ def version_of(connection: Connection, place: DocumentPlace, kind: Kind, text: s
     Raises ``RefusalError``: 400 for no number, 404 if it isn't kept.
     """
     if not (text.isascii() and text.isdigit()):
-        raise refuse(400, f"a version is a number, not {quoted(text)}")
+        raise http_error(400, f"a version is a number, not {quoted(text)}")
     number = int(text) if len(text) < 10 else 0
     row = connection.execute(
         select(_VERSIONS.c.number, _CONTENTS.c.digest, _CONTENTS.c.address, _CONTENTS.c.body)
@@ -260,7 +262,7 @@ def version_of(connection: Connection, place: DocumentPlace, kind: Kind, text: s
         .where(*_kept(place, kind, limits), _VERSIONS.c.number == number)
     ).first()
     if row is None:
-        raise refuse(404, f"version {quoted(text, 20)} of these {kind} isn't kept; history lists those that are")
+        raise http_error(404, f"version {quoted(text, 20)} of these {kind} isn't kept; history lists those that are")
     return Half(row.number, row.digest, row.address, row.body)
 
 
@@ -277,7 +279,7 @@ def _kept(place: DocumentPlace, kind: Kind, limits: ServerLimits) -> tuple[Any, 
         _DOCUMENTS.c.level == level,
         _DOCUMENTS.c.level_value == value,
         _VERSIONS.c.kind == kind,
-        _VERSIONS.c.number > _DOCUMENTS.c[f"{kind}_version"] - limits.versions,
+        _VERSIONS.c.number > _DOCUMENTS.c[f"{kind}_version"] - limits.max_versions,
     )
 
 

@@ -6,10 +6,11 @@ from typing import Any
 
 from sqlalchemy import Connection, delete, func, insert, select, update
 
+from configdb_sync.common.jsonvalues import Json
 from configdb_sync.configdb_server import schema
 from configdb_sync.configdb_server.contents import sweep_all, type_name
 from configdb_sync.configdb_server.document_paths import MAX_ID, is_id, no_environment, quoted
-from configdb_sync.configdb_server.locks import change_catalog, change_places
+from configdb_sync.configdb_server.locks import change_catalog, change_structure
 from configdb_sync.configdb_server.messages import (
     ConfigDBRequest,
     id_of,
@@ -21,8 +22,7 @@ from configdb_sync.configdb_server.messages import (
     refuse_twice,
     required,
 )
-from configdb_sync.jsonvalues import Json
-from configdb_sync.web.refusals import refuse
+from configdb_sync.web.errors import http_error
 from configdb_sync.web.responses import ApiResponse, json_response
 
 _ENVIRONMENTS = schema.environments
@@ -49,7 +49,7 @@ def create_environment(request: ConfigDBRequest) -> ApiResponse:
         found = _component_ids(connection, components)
         number = _free_id(connection) if wanted is None else wanted
         if _environments(connection, number):
-            raise refuse(409, f"there is an environment {number} already")
+            raise http_error(409, f"there is an environment {number} already")
         connection.execute(insert(_ENVIRONMENTS).values(id=number))
         _link(connection, number, found)
         for position, name in enumerate(levels):
@@ -87,7 +87,7 @@ def change_environment(request: ConfigDBRequest, environment: int) -> ApiRespons
         if levels is not None:
             _set_levels(connection, environment, levels)
 
-    change_places(request.database, environment, work)
+    change_structure(request.database, environment, work)
     if levels is not None:
         sweep_all(request.database)
     return no_content()
@@ -100,7 +100,7 @@ def delete_environment(request: ConfigDBRequest, environment: int) -> ApiRespons
         statement = delete(_ENVIRONMENTS).where(_ENVIRONMENTS.c.id == environment)
         return is_id(environment) and connection.execute(statement).rowcount == 1
 
-    if not change_places(request.database, environment, work):
+    if not change_structure(request.database, environment, work):
         raise no_environment(environment)
     sweep_all(request.database)
     return no_content()
@@ -128,19 +128,19 @@ def change_level(request: ConfigDBRequest, environment: int, level: int | str) -
         if name is None or name == found["name"]:
             return
         if name in level_names(connection, environment):
-            raise refuse(409, f"environment {environment} has a hierarchy level {quoted(name)} already")
+            raise http_error(409, f"environment {environment} has a hierarchy level {quoted(name)} already")
         connection.execute(update(_LEVELS).where(_LEVELS.c.id == found["id"]).values(name=name))
         here = (_DOCUMENTS.c.environment_id == environment) & (_DOCUMENTS.c.level == found["name"])
         connection.execute(update(_DOCUMENTS).where(here).values(level=name))
 
-    change_places(request.database, environment, work)
+    change_structure(request.database, environment, work)
     return no_content()
 
 
 def _free_id(connection: Connection) -> int:
     newest: int | None = connection.execute(select(func.max(_ENVIRONMENTS.c.id))).scalar()
     if newest == MAX_ID:
-        raise refuse(409, f"there is no id above that of environment {newest}: give one")
+        raise http_error(409, f"there is no id above that of environment {newest}: give one")
     return 1 if newest is None else newest + 1
 
 
@@ -219,7 +219,7 @@ def _pick(levels: list[Json], environment: int, level: int | str) -> Json:
     for found in levels:
         if found[field] == level:
             return found
-    raise refuse(404, f"hierarchy level {quoted(level)} not found in environment {environment}")
+    raise http_error(404, f"hierarchy level {quoted(level)} not found in environment {environment}")
 
 
 def _link(connection: Connection, environment: int, components: list[int]) -> None:
@@ -233,9 +233,9 @@ def _component_ids(connection: Connection, references: list[int | str]) -> list[
         column = _COMPONENTS.c.id if isinstance(reference, int) else _COMPONENTS.c.name
         number = connection.execute(select(_COMPONENTS.c.id).where(column == reference)).scalar_one_or_none()
         if number is None:
-            raise refuse(404, f"component {quoted(reference)} not found")
+            raise http_error(404, f"component {quoted(reference)} not found")
         if number in found:
-            raise refuse(409, f"component {quoted(reference)} is given twice")
+            raise http_error(409, f"component {quoted(reference)} is given twice")
         found.append(number)
     return found
 
@@ -256,7 +256,7 @@ def _level_names(value: Json) -> list[str]:
 def _level_name(value: Json) -> str:
     name = name_of(value, "a hierarchy level's name")
     if "/" in name or name == "resources" or not reachable(name):
-        raise refuse(422, f"a hierarchy level can't be called {quoted(name)}: no URL could name it")
+        raise http_error(422, f"a hierarchy level can't be called {quoted(name)}: no URL could name it")
     return name
 
 
@@ -265,6 +265,6 @@ def _environment_id(value: Json) -> int | None:
         return None
     if isinstance(value, str):
         if not (value.isascii() and value.isdigit() and len(value) < 20):
-            raise refuse(422, f"an environment's id must be a number, not {type_name(value)}")
+            raise http_error(422, f"an environment's id must be a number, not {type_name(value)}")
         value = int(value)
     return id_of(value, "an environment's id")

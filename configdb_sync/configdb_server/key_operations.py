@@ -12,11 +12,11 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import TypeGuard
 
+from configdb_sync.common.jsonvalues import Json, check_depth
 from configdb_sync.configdb_server.contents import check_count, checked_text
 from configdb_sync.configdb_server.messages import ConfigDBRequest
 from configdb_sync.errors import ConfigDBError
-from configdb_sync.jsonvalues import Json, check_depth
-from configdb_sync.web.refusals import refuse
+from configdb_sync.web.errors import http_error
 
 _PLACE = re.compile(r"-?[0-9]{1,19}")  # no list is longer
 
@@ -118,7 +118,7 @@ def read_paths(request: ConfigDBRequest) -> list[list[Json]]:
     """Return the body of a keys operation. Raises ``RefusalError`` 422 for anything but a list of lists."""
     body = request.body()
     if not is_paths(body):
-        raise refuse(422, "a keys operation takes an array of paths, each an array")
+        raise http_error(422, "a keys operation takes an array of paths, each an array")
     return body
 
 
@@ -128,7 +128,7 @@ def operate(operation: str, value: Json, paths: list[list[Json]]) -> Json:
     try:
         return operations[operation](value, paths)
     except KeyPathError as fault:
-        raise refuse(409, fault.what) from None
+        raise http_error(409, fault.message) from None
 
 
 def checked_result(value: Json, limit: int) -> str:
@@ -136,9 +136,9 @@ def checked_result(value: Json, limit: int) -> str:
     try:
         check_depth(value)
     except ValueError as error:
-        raise refuse(422, f"the result would be {error}") from None
+        raise http_error(422, f"the result would be {error}") from None
     text = checked_text(value)
     check_count(text, "the result")
     if len(text) > limit:
-        raise refuse(413, f"the result would be larger than {limit} bytes")
+        raise http_error(413, f"the result would be larger than {limit} bytes")
     return text

@@ -29,32 +29,34 @@ from configdb_sync.store.database import Database
 Result = TypeVar("Result")
 Work = Callable[[Connection], Result]
 
-_CATALOG, _ENVIRONMENT = 0x636F6E66, 0x636F6E67
+_CATALOG_KEY, _ENVIRONMENT_KEY = 0x636F6E66, 0x636F6E67
 """PostgreSQL's first key of advisory locks: any numbers, the same in all processes."""
 
 _NUMBER = bindparam("number", type_=Integer)
 _SHARED, _EXCLUSIVE = func.pg_advisory_xact_lock_shared, func.pg_advisory_xact_lock
-_CONTENTS = select(_SHARED(_CATALOG, 0), _SHARED(_ENVIRONMENT, _NUMBER))
-_PLACES = select(_SHARED(_CATALOG, 0), _EXCLUSIVE(_ENVIRONMENT, _NUMBER))
-_ALL = select(_EXCLUSIVE(_CATALOG, 0))
+_CONTENTS_LOCKS = select(_SHARED(_CATALOG_KEY, 0), _SHARED(_ENVIRONMENT_KEY, _NUMBER))
+_STRUCTURE_LOCKS = select(_SHARED(_CATALOG_KEY, 0), _EXCLUSIVE(_ENVIRONMENT_KEY, _NUMBER))
+_CATALOG_LOCK = select(_EXCLUSIVE(_CATALOG_KEY, 0))
 
 
 def change_contents(database: Database, environment: int, work: Work[Result]) -> Result:
     """Return what ``work`` does to documents of an environment, whose structure stays as it is meanwhile."""
     # A content that another transaction's sweep takes away at this moment breaks the version's foreign key.
-    return database.write(work, meeting=True, locks=(_CONTENTS, {"number": _key(environment)}))
+    return database.write(
+        work, retry_on_conflict=True, locks=(_CONTENTS_LOCKS, {"number": _get_lock_number(environment)})
+    )
 
 
-def change_places(database: Database, environment: int, work: Work[Result]) -> Result:
+def change_structure(database: Database, environment: int, work: Work[Result]) -> Result:
     """Return what ``work`` does to one environment; nothing is written in it meanwhile."""
-    return database.write(work, locks=(_PLACES, {"number": _key(environment)}))
+    return database.write(work, locks=(_STRUCTURE_LOCKS, {"number": _get_lock_number(environment)}))
 
 
 def change_catalog(database: Database, work: Work[Result]) -> Result:
     """Return what ``work`` does to components, definitions or the set of environments; it is alone meanwhile."""
-    return database.write(work, locks=(_ALL, {}))
+    return database.write(work, locks=(_CATALOG_LOCK, {}))
 
 
-def _key(environment: int) -> int:
+def _get_lock_number(environment: int) -> int:
     # Ids have 63 bits, keys 32 with a sign. Two environments of one key only wait for each other.
     return environment % 2**31

@@ -15,7 +15,10 @@ from sqlalchemy import Connection
 from werkzeug.datastructures import Headers, MultiDict
 from werkzeug.wrappers import Request
 
-from configdb_sync import __version__, jsonvalues
+from configdb_sync import __version__
+from configdb_sync.common import jsonvalues
+from configdb_sync.common.jsonvalues import Json, is_valid_unicode
+from configdb_sync.common.names import MAX_NAME_LENGTH
 from configdb_sync.configdb_server.contents import (
     ContentReader,
     DocumentContent,
@@ -24,16 +27,14 @@ from configdb_sync.configdb_server.contents import (
     type_name,
 )
 from configdb_sync.configdb_server.document_paths import MAX_ID, quoted
-from configdb_sync.jsonvalues import Json, is_unicode
-from configdb_sync.names import NAME_LIMIT
 from configdb_sync.store.database import Database
-from configdb_sync.web.refusals import RefusalError, refuse
+from configdb_sync.web.errors import HTTPError, http_error
 from configdb_sync.web.requests import (
     Environ,
     Preconditions,
-    content_coding,
-    json_fault,
-    media_type,
+    describe_json_error,
+    get_content_encoding,
+    get_media_type,
     read_body,
     read_preconditions,
 )
@@ -53,8 +54,8 @@ class ServerLimits:
     """``body``: bytes of a request's body, and of a document that keys operations let grow. ``versions``: how many
     of each document's values, and of its overrides, are kept, the present one counted."""
 
-    body: int = 64 * 1024 * 1024
-    versions: int = 30
+    max_body_bytes: int = 64 * 1024 * 1024
+    max_versions: int = 30
 
 
 @dataclass(frozen=True)
@@ -102,21 +103,21 @@ class ConfigDBRequest:
         try:
             return convert(text)
         except ValueError as error:
-            raise refuse(400, f"the body isn't the JSON that is taken here: {json_fault(error)}") from None
+            raise http_error(400, f"the body isn't the JSON that is taken here: {describe_json_error(error)}") from None
 
     def _text(self) -> str:
-        kind, coding = media_type(self.environ), content_coding(self.environ)
+        kind, coding = get_media_type(self.environ), get_content_encoding(self.environ)
         if kind != "application/json" and not (kind.startswith("application/") and kind.endswith("+json")):
-            raise refuse(415, f"a body must be of type application/json, not {kind[:100] or 'without any'}")
+            raise http_error(415, f"a body must be of type application/json, not {kind[:100] or 'without any'}")
         if coding:
-            raise refuse(415, f"a body must come without Content-Encoding, not as {coding[:100]}")
-        content = read_body(self.environ, self.limits.body)
+            raise http_error(415, f"a body must come without Content-Encoding, not as {coding[:100]}")
+        content = read_body(self.environ, self.limits.max_body_bytes)
         if not content:
-            raise refuse(400, "the body is empty")
+            raise http_error(400, "the body is empty")
         try:
             return content.decode("utf-8-sig")
         except UnicodeDecodeError as error:
-            raise refuse(400, f"the body isn't UTF-8: byte {error.start + 1}") from None
+            raise http_error(400, f"the body isn't UTF-8: byte {error.start + 1}") from None
 
     def read(self, work: Callable[[Connection], Result]) -> Result:
         """Return what ``work`` reads: all its statements see the same structure and the same contents (``locks``)."""
@@ -128,7 +129,7 @@ class ConfigDBRequest:
         ``look`` raises the 404."""
         try:
             yield
-        except RefusalError:
+        except HTTPError:
             self.read(look)
             raise
 
@@ -150,21 +151,21 @@ class ConfigDBRequest:
 def object_of(body: Json, what: str) -> dict[str, Json]:
     """Return a body that must be an object."""
     if not isinstance(body, dict):
-        raise refuse(422, f"{what} is a JSON object, not {type_name(body)}")
+        raise http_error(422, f"{what} is a JSON object, not {type_name(body)}")
     return body
 
 
 def list_of(value: Json, what: str) -> list[Json]:
     """Return a field that must be a list."""
     if not isinstance(value, list):
-        raise refuse(422, f"{what} must be an array, not {type_name(value)}")
+        raise http_error(422, f"{what} must be an array, not {type_name(value)}")
     return value
 
 
 def required(fields: dict[str, Json], name: str, what: str) -> Json:
     """Return a field that must be there."""
     if name not in fields:
-        raise refuse(422, f"{what} needs the field {name!r}")
+        raise http_error(422, f"{what} needs the field {name!r}")
     return fields[name]
 
 
@@ -174,12 +175,12 @@ def name_of(value: Json, what: str, *, numeric: bool = False) -> str:
     if numeric and isinstance(value, int) and not isinstance(value, bool):
         value = str(value)
     if not isinstance(value, str):
-        raise refuse(422, f"{what} must be a string, not {type_name(value)}")
-    if not 1 <= len(value) <= NAME_LIMIT:
-        raise refuse(422, f"{what} must have 1 to {NAME_LIMIT} characters, not {len(value)}")
+        raise http_error(422, f"{what} must be a string, not {type_name(value)}")
+    if not 1 <= len(value) <= MAX_NAME_LENGTH:
+        raise http_error(422, f"{what} must have 1 to {MAX_NAME_LENGTH} characters, not {len(value)}")
     checked_text(value)
-    if not is_unicode(value):
-        raise refuse(422, f"{what} holds half a surrogate pair")
+    if not is_valid_unicode(value):
+        raise http_error(422, f"{what} holds half a surrogate pair")
     return value
 
 
@@ -187,7 +188,7 @@ def refuse_twice(names: Sequence[str], what: str) -> None:
     """Raise ``RefusalError`` 409 if one of the names is given twice; ``what`` says of what they are."""
     for place, name in enumerate(names):
         if name in names[:place]:
-            raise refuse(409, f"the {what} {quoted(name)} is given twice")
+            raise http_error(409, f"the {what} {quoted(name)} is given twice")
 
 
 def reachable(name: str) -> bool:
@@ -198,9 +199,9 @@ def reachable(name: str) -> bool:
 def id_of(value: Json, what: str) -> int:
     """Return an id that is a number."""
     if not isinstance(value, int) or isinstance(value, bool):
-        raise refuse(422, f"{what} must be a number, not {type_name(value)}")
+        raise http_error(422, f"{what} must be a number, not {type_name(value)}")
     if not 0 <= value <= MAX_ID:
-        raise refuse(422, f"{what} must lie between 0 and {MAX_ID}, not {quoted(value, 40)}")
+        raise http_error(422, f"{what} must lie between 0 and {MAX_ID}, not {quoted(value, 40)}")
     return value
 
 
@@ -214,15 +215,15 @@ def header_text(headers: Headers, name: str, longest: int = 255) -> str | None:
     if not raw:
         return None
     if _BROKEN_ESCAPE.search(raw):
-        raise refuse(400, f"{name} must be percent-encoded UTF-8")
+        raise http_error(400, f"{name} must be percent-encoded UTF-8")
     try:
         text = unquote_to_bytes(raw.encode("latin-1")).decode("utf-8")
     except UnicodeError:
-        raise refuse(400, f"{name} must be percent-encoded UTF-8") from None
+        raise http_error(400, f"{name} must be percent-encoded UTF-8") from None
     if len(text) > longest:
-        raise refuse(400, f"{name} has {len(text)} characters, {longest} are allowed")
+        raise http_error(400, f"{name} has {len(text)} characters, {longest} are allowed")
     if any(ord(character) < 32 and character not in "\n\t" for character in text):
-        raise refuse(400, f"{name} holds control characters")
+        raise http_error(400, f"{name} holds control characters")
     return text.strip() or None
 
 
@@ -250,7 +251,7 @@ def listing(value: Json, preconditions: Preconditions) -> ApiResponse:
     """Return ``value`` as JSON with the digest of its text as ETag, or 304 if the reader has it."""
     text = jsonvalues.dumps(value)
     digest = hashlib.sha256(text.encode("ascii")).hexdigest()
-    return text_response(text, digest) if preconditions.none_matches(digest) else not_modified(digest)
+    return text_response(text, digest) if preconditions.passes_if_none_match(digest) else not_modified(digest)
 
 
 def _tags(digest: str | None, version: int | None = None) -> HeaderLines:
@@ -258,7 +259,7 @@ def _tags(digest: str | None, version: int | None = None) -> HeaderLines:
     return tag if version is None else (*tag, (VERSION_HEADER, str(version)))
 
 
-def refused(refusal: RefusalError) -> ApiResponse:
+def render_error(refusal: HTTPError) -> ApiResponse:
     """Return a refusal in the one shape; both names for its text, since tuning-box's two modes use one each."""
-    shape = {"msg": refusal.what, "message": refusal.what, "status": refusal.status}
+    shape = {"msg": refusal.message, "message": refusal.message, "status": refusal.status}
     return json_response(shape, refusal.status, (*refusal.headers, (PRODUCT_HEADER, PRODUCT)))

@@ -12,14 +12,14 @@ from typing import Any
 
 from sqlalchemy import Connection, select
 
+from configdb_sync.common.jsonvalues import EMPTY_DIGEST
+from configdb_sync.common.names import RECORDS_DATA_SOURCE, format_level_path, format_records_component_name
 from configdb_sync.configdb import level_merge
 from configdb_sync.configdb_server import schema
 from configdb_sync.configdb_server.document_store import key_digests
 from configdb_sync.configdb_server.documents import time_text
 from configdb_sync.configdb_server.environments import level_names
 from configdb_sync.configdb_server.messages import ConfigDBRequest
-from configdb_sync.jsonvalues import EMPTY_DIGEST
-from configdb_sync.names import RECORDS, place_of, records_component
 from configdb_sync.web.responses import ApiResponse, json_response
 
 _DOCUMENTS = schema.documents
@@ -76,14 +76,14 @@ def _of_definition(connection: Connection, documents: Sequence[_Stored]) -> list
             "resource_definition": {"id": document.row.definition_id, "name": document.row.name},
             "level": document.row.level or None,
             "level_value": document.row.level_value or None,
-            "place": place_of([(document.row.level, document.row.level_value)] if document.row.level else []),
+            "place": format_level_path([(document.row.level, document.row.level_value)] if document.row.level else []),
             "version": document.row.overrides_version,
             "digest": document.row.overrides_digest,
             "author": document.row.author,
             "run": document.row.run,
             "comment": document.row.comment,
             "time": None if document.row.time is None else time_text(document.row.time),
-            "keys": key_effects(
+            "keys": compute_key_effects(
                 layers[document.row.id],
                 [layer for number, layer in layers.items() if number != document.row.id],
             ),
@@ -97,8 +97,10 @@ def _rows(connection: Connection, environment: int) -> Sequence[Any]:
     here = _DOCUMENTS.c.environment_id == environment
     overridden = select(_DOCUMENTS.c.definition_id).where(here, _DOCUMENTS.c.overrides_version > 0)
     # Our own records hold rules and ledgers, which override nothing.
-    own_component = select(schema.components.c.id).where(schema.components.c.name == records_component(environment))
-    is_records = (_DEFINITIONS.c.name == RECORDS) & _DEFINITIONS.c.component_id.in_(own_component)
+    own_component = select(schema.components.c.id).where(
+        schema.components.c.name == format_records_component_name(environment)
+    )
+    is_records = (_DEFINITIONS.c.name == RECORDS_DATA_SOURCE) & _DEFINITIONS.c.component_id.in_(own_component)
     newest = (
         (_VERSIONS.c.document_id == _DOCUMENTS.c.id)
         & (_VERSIONS.c.kind == "overrides")
@@ -138,7 +140,7 @@ class LevelDigests:
         return key in self.values or key in self.overrides
 
 
-def key_effects(layer: LevelDigests, others: Sequence[LevelDigests]) -> dict[str, dict[str, Any]]:
+def compute_key_effects(layer: LevelDigests, others: Sequence[LevelDigests]) -> dict[str, dict[str, Any]]:
     """Return for each overridden key ``effect`` (full, partial, none), ``reason`` and ``hidden_by``.
 
     ``others`` are the data source's other documents of the environment. An override has none if it equals what
@@ -167,4 +169,4 @@ def _covered(key: str, layer: LevelDigests, above: Sequence[LevelDigests]) -> st
         return layer.values[key]
     if any(other.has(key) for other in above if other.depth):
         return None
-    return level_merge.effective((other.values, other.overrides) for other in above if not other.depth).get(key)
+    return level_merge.merge_levels((other.values, other.overrides) for other in above if not other.depth).get(key)

@@ -16,13 +16,13 @@ from sqlalchemy import Connection
 from sqlalchemy.types import TypeEngine
 
 from configdb_sync.errors import ConfigDBError
+from configdb_sync.store.bootstrap import TableSet, open_and_migrate
 from configdb_sync.store.database import Database
-from configdb_sync.store.encryption import Sealed, SealedTable, SealedText
-from configdb_sync.store.opening import TableSet, opened
-from configdb_sync.store.schema import NAMING
-from configdb_sync.web.refusals import RefusalError
+from configdb_sync.store.encryption import EncryptedBytes, EncryptedTable, EncryptedText
+from configdb_sync.store.schema import NAMING_CONVENTION
+from configdb_sync.web.errors import HTTPError
 
-metadata = sa.MetaData(naming_convention=NAMING)
+metadata = sa.MetaData(naming_convention=NAMING_CONVENTION)
 
 
 def _id_type() -> TypeEngine[int]:
@@ -78,9 +78,9 @@ contents = sa.Table(
     "contents",
     metadata,
     sa.Column("address", sa.String(64), primary_key=True),
-    sa.Column("digest", SealedText, nullable=False),
-    sa.Column("body", Sealed, nullable=False),
-    sa.Column("key_digests", Sealed, nullable=False),
+    sa.Column("digest", EncryptedText, nullable=False),
+    sa.Column("body", EncryptedBytes, nullable=False),
+    sa.Column("key_digests", EncryptedBytes, nullable=False),
 )
 
 # The current contents have no foreign key: each is also a version's, and that one has it.
@@ -99,10 +99,10 @@ documents = sa.Table(
     sa.Column("level", sa.Text, nullable=False),
     sa.Column("level_value", sa.Text, nullable=False),
     sa.Column("values_version", sa.Integer, nullable=False, server_default="0"),
-    sa.Column("values_digest", SealedText, nullable=False),
+    sa.Column("values_digest", EncryptedText, nullable=False),
     sa.Column("values_content", sa.String(64), nullable=True),
     sa.Column("overrides_version", sa.Integer, nullable=False, server_default="0"),
-    sa.Column("overrides_digest", SealedText, nullable=False),
+    sa.Column("overrides_digest", EncryptedText, nullable=False),
     sa.Column("overrides_content", sa.String(64), nullable=True),
     sa.UniqueConstraint("environment_id", "definition_id", "level", "level_value"),
     sa.Index("ix_documents_place", "environment_id", "level", "level_value"),
@@ -132,20 +132,22 @@ def _readdress(connection: Connection, old: str, new: str) -> None:
 
 
 SCHEMA = TableSet(
-    folder=Path(__file__).parent / "migrations",
+    migrations_directory=Path(__file__).parent / "migrations",
     head="v0001",
-    table="configdb_schema",
-    sealed=(SealedTable(contents, _readdress), SealedTable(documents)),
+    version_table="configdb_schema",
+    encrypted_tables=(EncryptedTable(contents, _readdress), EncryptedTable(documents)),
 )
 
 
 def open_configdb(url: str, *, connections: int = 8) -> Database:
     """Return the database at a URL, its tables up to date; ``StateError`` if it can't be used."""
-    return opened(url, SCHEMA, what="the ConfigDB database", connections=connections, unavailable=_unavailable)
+    return open_and_migrate(
+        url, SCHEMA, description="the ConfigDB database", connections=connections, error_factory=_unavailable
+    )
 
 
 @dataclass(eq=False)
-class DatabaseOutageError(RefusalError, ConfigDBError):
+class DatabaseOutageError(HTTPError, ConfigDBError):
     """The server's database can't be used now: 503 for a client, ConfigDB's failure for a command."""
 
 

@@ -7,13 +7,13 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
+from configdb_sync.common.jsonvalues import Json
 from configdb_sync.errors import SettingsError
-from configdb_sync.hiera.data_sources import DataSource, problem_of_name, problem_of_path
+from configdb_sync.hiera.data_sources import DataSource, find_name_problem, find_path_problem
 from configdb_sync.hiera.layouts import Layout
-from configdb_sync.jsonvalues import Json
 
 
-def _hierarchy(*base: str) -> tuple[DataSource, ...]:
+def _build_defaults(*base: str) -> tuple[DataSource, ...]:
     entries: tuple[str | tuple[str, str], ...] = (
         "plugins/*",
         ("override/node", "override/node/%{fqdn}"),
@@ -39,9 +39,9 @@ def _hierarchy(*base: str) -> tuple[DataSource, ...]:
     return tuple(DataSource(*entry) if isinstance(entry, tuple) else DataSource(entry, entry) for entry in entries)
 
 
-DEFAULT: Mapping[Layout, tuple[DataSource, ...]] = {
-    Layout.FUEL9: _hierarchy("astute"),
-    Layout.FUEL10: _hierarchy("node", "cluster"),
+DEFAULT_DATA_SOURCES: Mapping[Layout, tuple[DataSource, ...]] = {
+    Layout.FUEL9: _build_defaults("astute"),
+    Layout.FUEL10: _build_defaults("node", "cluster"),
 }
 """The data sources of each layout, in Hiera's order.
 
@@ -49,8 +49,8 @@ Two are the source document's (``docs/decisions/which-files-are-data-sources.md`
 on nodes, and ``override/hostname`` for ``override/<hostname>.yaml``.
 """
 
-_FORMS = 'an entry is a name, "name=path", {"name": ..., "path": ...}, a family "folder/*", or "-name"'
-_KNOWN = frozenset(source.name for sources in DEFAULT.values() for source in sources)
+_SYNTAX_HINT = 'an entry is a name, "name=path", {"name": ..., "path": ...}, a family "folder/*", or "-name"'
+_DEFAULT_NAMES = frozenset(source.name for sources in DEFAULT_DATA_SOURCES.values() for source in sources)
 
 
 PLUGIN_ENTRIES_KEY = ("configdb-sync", "metadata", "data_sources")
@@ -68,9 +68,9 @@ def list_data_sources(layout: Layout, facts: Mapping[str, Json], entries: Sequen
     if not isinstance(plugin_entries, list):
         raise SettingsError(
             f"{'.'.join(PLUGIN_ENTRIES_KEY)} is {type(plugin_entries).__name__}, not a list",
-            way_out="correct the plugin's settings",
+            hint="correct the plugin's settings",
         )
-    return parse_entries(entries, parse_entries(plugin_entries, DEFAULT[layout]))
+    return parse_entries(entries, parse_entries(plugin_entries, DEFAULT_DATA_SOURCES[layout]))
 
 
 def parse_entries(entries: Sequence[Json], base: Sequence[DataSource]) -> tuple[DataSource, ...]:
@@ -83,56 +83,58 @@ def parse_entries(entries: Sequence[Json], base: Sequence[DataSource]) -> tuple[
     check_entries(entries)
     sources = {source.name: source for source in base}
     for entry in entries:
-        name = _taken_out(entry)
+        name = _parse_removal(entry)
         if name is not None:
-            if name not in sources and name not in _KNOWN:
-                raise _bad(entry, f"there is no data source {name!r} to take out")
+            if name not in sources and name not in _DEFAULT_NAMES:
+                raise _build_entry_error(entry, f"there is no data source {name!r} to take out")
             sources.pop(name, None)
             continue
-        source = _parse(entry)
+        source = _parse_entry(entry)
         sources[source.name] = source
-        _check_alone(entry, source, sources)
+        _check_unique_path(entry, source, sources)
     return tuple(sources.values())
 
 
 def check_entries(entries: Sequence[Json]) -> None:
     """Raise ``SettingsError`` for entries that are wrong whatever data sources they are applied to."""
     if isinstance(entries, (str, Mapping)):
-        raise SettingsError(f"data_sources is no list: {_shown(entries)}", way_out=_FORMS)
+        raise SettingsError(f"data_sources is no list: {_format_entry(entries)}", hint=_SYNTAX_HINT)
     given: dict[str, str] = {}
     for entry in entries:
-        if _taken_out(entry) is None:
-            source = _parse(entry)
+        if _parse_removal(entry) is None:
+            source = _parse_entry(entry)
             if given.setdefault(source.name, source.path) != source.path:
-                raise _bad(entry, f"{source.name} has the path {given[source.name]} by an entry before it")
+                raise _build_entry_error(
+                    entry, f"{source.name} has the path {given[source.name]} by an entry before it"
+                )
 
 
-def _taken_out(entry: Json) -> str | None:
+def _parse_removal(entry: Json) -> str | None:
     text = entry.strip() if isinstance(entry, str) else ""
     return text[1:].strip() if text.startswith("-") else None
 
 
-def _parse(entry: Json) -> DataSource:
-    name, path = _name_and_path(entry)
-    problem = problem_of_path(path)
+def _parse_entry(entry: Json) -> DataSource:
+    name, path = _split_entry(entry)
+    problem = find_path_problem(path)
     if problem:
-        raise _bad(entry, f"the path {problem}")
+        raise _build_entry_error(entry, f"the path {problem}")
     source = DataSource(name, path)
     if source.is_family:
         if name != path:
-            raise _bad(entry, "a family is named by its path, and its members by theirs")
+            raise _build_entry_error(entry, "a family is named by its path, and its members by theirs")
         return source
     if "%{" in name:
-        raise _bad(entry, "a path with placeholders needs a name: name=path")
+        raise _build_entry_error(entry, "a path with placeholders needs a name: name=path")
     if name.startswith("-") or "*" in name:
-        raise _bad(entry, "a name neither begins with - nor holds a *")
-    problem = problem_of_name(name)
+        raise _build_entry_error(entry, "a name neither begins with - nor holds a *")
+    problem = find_name_problem(name)
     if problem:
-        raise _bad(entry, f"the name {problem}")
+        raise _build_entry_error(entry, f"the name {problem}")
     return source
 
 
-def _name_and_path(entry: Json) -> tuple[str, str]:
+def _split_entry(entry: Json) -> tuple[str, str]:
     if isinstance(entry, str):
         name, equals, path = (part.strip() for part in entry.partition("="))
         return (name, path) if equals else (name, name)
@@ -140,19 +142,19 @@ def _name_and_path(entry: Json) -> tuple[str, str]:
         name, path = entry["name"], entry.get("path", entry["name"])
         if isinstance(name, str) and isinstance(path, str):
             return name, path
-    raise _bad(entry, "it has none of the forms")
+    raise _build_entry_error(entry, "it has none of the forms")
 
 
-def _check_alone(entry: Json, source: DataSource, sources: Mapping[str, DataSource]) -> None:
+def _check_unique_path(entry: Json, source: DataSource, sources: Mapping[str, DataSource]) -> None:
     for other in sources.values():
         if other is not source and str(other.template) == str(source.template):
-            raise _bad(entry, f"{other.name} has the same path; take it out with -{other.name}")
+            raise _build_entry_error(entry, f"{other.name} has the same path; take it out with -{other.name}")
 
 
-def _bad(entry: Json, why: str) -> SettingsError:
-    return SettingsError(f"data_sources has a bad entry {_shown(entry)}: {why}", way_out=_FORMS)
+def _build_entry_error(entry: Json, why: str) -> SettingsError:
+    return SettingsError(f"data_sources has a bad entry {_format_entry(entry)}: {why}", hint=_SYNTAX_HINT)
 
 
-def _shown(entry: Json) -> str:
+def _format_entry(entry: Json) -> str:
     text = ascii(entry)
     return text if len(text) <= 120 else text[:117] + "..."

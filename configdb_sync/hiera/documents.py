@@ -13,20 +13,28 @@ from collections.abc import Iterable, Mapping
 from functools import cache
 from typing import TypeAlias
 
-from configdb_sync.hiera import rewriting
-from configdb_sync.hiera.blocks import decode, link_hint, split
-from configdb_sync.hiera.builder import Anchored
-from configdb_sync.hiera.entries import MAX_JSON, Block, BlockCache, Blocks, KeyEntry, meaning, repeat_warning
+from configdb_sync.common.jsonvalues import Json, combine_digests, join_members
+from configdb_sync.hiera import writer
+from configdb_sync.hiera.block_parser import (
+    MAX_JSON_BYTES,
+    Block,
+    BlockCache,
+    BlockParser,
+    KeyEntry,
+    format_duplicate_warning,
+    hash_anchor,
+)
+from configdb_sync.hiera.builder import Anchor
 from configdb_sync.hiera.errors import UnreadableDocumentError
-from configdb_sync.hiera.events import KeyPlace, PlainScalars, Repeat
-from configdb_sync.hiera.file_text import FileText, FileTexts
-from configdb_sync.hiera.rewriting import KeptText, Rewrite
-from configdb_sync.jsonvalues import Json, combine_digests, object_text
+from configdb_sync.hiera.events import DuplicateKey, KeyPosition, ScalarCache
+from configdb_sync.hiera.file_text import FileText, FileTextParser
+from configdb_sync.hiera.splitter import add_symlink_hint, decode, split_document
+from configdb_sync.hiera.writer import OriginalText, Rewrite
 
-_BUDGET = 4 << 20
+_CACHE_CHARS = 4 << 20
 """Characters of text and JSON of remembered blocks; grows to four times the largest document."""
 
-_Parsed: TypeAlias = tuple[dict[str, KeyEntry], list[str]]
+_EntriesAndWarnings: TypeAlias = tuple[dict[str, KeyEntry], list[str]]
 """A file's entries by key, in file order, and the warnings about it."""
 
 
@@ -35,7 +43,7 @@ class HieraDocument:
 
     __slots__ = ("_digest", "_entries", "_reader", "raw", "values", "warnings")
 
-    def __init__(self, raw: bytes, entries: dict[str, KeyEntry], warnings: Iterable[str], reader: Reader) -> None:
+    def __init__(self, raw: bytes, entries: dict[str, KeyEntry], warnings: Iterable[str], reader: HieraReader) -> None:
         self.raw = raw
         self.values: Mapping[str, Json] = {key: entry.value for key, entry in entries.items()}
         self.warnings = tuple(warnings)
@@ -55,18 +63,18 @@ class HieraDocument:
             self._digest = combine_digests((key, entry.digest) for key, entry in self._entries.items())
         return self._digest
 
-    def json_bytes(self) -> bytes:
+    def to_json_bytes(self) -> bytes:
         """Return ``values`` as compact ASCII JSON in file order, what ``jsonvalues.dumps`` gives."""
-        return object_text(entry.member for entry in self._entries.values()).encode("ascii")
+        return join_members(entry.member for entry in self._entries.values()).encode("ascii")
 
-    def type_marks(self) -> Mapping[str, Json]:
+    def get_type_marks(self) -> Mapping[str, Json]:
         """Return ``{"key": KIND, "value": MARKS}`` (see ``marks``) of each top-level key that holds what JSON lacks."""
         return {key: entry.marks for key, entry in self._entries.items() if entry.marks is not None}
 
-    def rewritten(
+    def rewrite(
         self,
         target: Mapping[str, Json],
-        kept: Mapping[str, KeptText] | None = None,
+        original_texts: Mapping[str, OriginalText] | None = None,
         marks: Mapping[str, Json] | None = None,
     ) -> Rewrite:
         """Return the file's new content that holds ``target``, and the node's own texts of what was replaced.
@@ -75,18 +83,18 @@ class HieraDocument:
         the type marks by top-level key for what the node's own text doesn't tell. See ``rewriting`` for the rules.
         Raises ``DocumentError`` where Ruby wouldn't read ``target`` from any text that could be written.
         """
-        return rewriting.rewritten(self._reader, self, target, kept or {}, marks or {})
+        return writer.rewrite_document(self._reader, self, target, original_texts or {}, marks or {})
 
 
-class Reader:
+class HieraReader:
     """Reads documents and remembers their blocks, within bounds. A run has one; threads may share it."""
 
     def __init__(self) -> None:
-        self._plain = PlainScalars()
-        self._blocks = Blocks(self._plain, _BUDGET)
-        self._memory: BlockCache[Block] = BlockCache(_BUDGET)
-        self._texts = FileTexts(self._plain, _BUDGET)
-        self._reading = threading.Lock()
+        self._scalar_cache = ScalarCache()
+        self._parser = BlockParser(self._scalar_cache, _CACHE_CHARS)
+        self._block_cache: BlockCache[Block] = BlockCache(_CACHE_CHARS)
+        self._text_parser = FileTextParser(self._scalar_cache, _CACHE_CHARS)
+        self._lock = threading.Lock()
 
     def read(self, raw: bytes) -> HieraDocument:
         """Return the document of a file's bytes.
@@ -94,21 +102,21 @@ class Reader:
         Raises ``DocumentError`` with the reason and the line; the caller adds node and file (``located``).
         """
         # One at a time: nothing here waits, and threads that began together would each parse the same blocks.
-        with self._reading:
-            return HieraDocument(raw, *self._parsed(decode(raw)), self)
+        with self._lock:
+            return HieraDocument(raw, *self._parse(decode(raw)), self)
 
-    def _parsed(self, text: str) -> _Parsed:
-        self._memory.grow(4 * len(text))
-        self._blocks.parts.grow(6 * len(text))
-        pieces = split(text)
-        found = self._joined(text, pieces) if pieces is not None else None
-        return self._whole(text) if found is None else found
+    def _parse(self, text: str) -> _EntriesAndWarnings:
+        self._block_cache.grow(4 * len(text))
+        self._parser.part_cache.grow(6 * len(text))
+        pieces = split_document(text)
+        found = self._parse_chunks(text, pieces) if pieces is not None else None
+        return self._parse_unsplit(text) if found is None else found
 
-    def file_text(self, raw: bytes) -> FileText | None:
+    def parse_file_text(self, raw: bytes) -> FileText | None:
         """Return a file's text by top-level keys, None for one that can only be written as a whole."""
-        return self._texts.file_text(raw)
+        return self._text_parser.parse(raw)
 
-    def _joined(self, text: str, pieces: list[str]) -> _Parsed | None:
+    def _parse_chunks(self, text: str, pieces: list[str]) -> _EntriesAndWarnings | None:
         """Return what the pieces of ``text`` hold together, a later key over an earlier one.
 
         None where only the whole text tells: a piece that doesn't parse alone, keys that JSON can't tell apart, a
@@ -123,78 +131,88 @@ class Reader:
             return bisect_left(line_ends(), offset)
 
         entries: dict[str, KeyEntry] = {}
-        anchors: dict[str, Anchored] = {}
+        anchors: dict[str, Anchor] = {}
         homes: dict[str, tuple[int, Block]] = {}
-        repeats: list[Repeat] = []
+        repeats: list[DuplicateKey] = []
         length = 0
         offset = len(text) - sum(map(len, pieces))
         for piece in pieces:
             try:
-                block = self._block(piece, anchors)
+                block = self._parse_chunk(piece, anchors)
             except UnreadableDocumentError:
                 return None
             length += block.cost
-            if length > MAX_JSON:
+            if length > MAX_JSON_BYTES:
                 return None
             for entry in block.entries:
                 key = entry.key
                 if key in entries:
                     before, home = homes[key]
-                    if not _alone(home) or not _alone(block) or _key_kind(entries[key]) != _key_kind(entry):
+                    if (
+                        not _has_single_key(home)
+                        or not _has_single_key(block)
+                        or _get_key_kind(entries[key]) != _get_key_kind(entry)
+                    ):
                         return None
-                    repeats.append(Repeat(*(KeyPlace((), key, lines_before(at) + 1) for at in (before, offset))))
+                    repeats.append(
+                        DuplicateKey(*(KeyPosition((), key, lines_before(at) + 1) for at in (before, offset)))
+                    )
                 entries[key] = entry
                 homes[key] = offset, block
             anchors.update(block.anchors)
-            if block.repeats:
-                repeats.extend(repeat.shifted(lines_before(offset)) for repeat in block.repeats)
+            if block.duplicates:
+                repeats.extend(repeat.shift(lines_before(offset)) for repeat in block.duplicates)
             offset += len(piece)
-        return entries, [repeat_warning(repeat) for repeat in repeats]
+        return entries, [format_duplicate_warning(repeat) for repeat in repeats]
 
-    def _block(self, piece: str, anchors: Mapping[str, Anchored]) -> Block:
+    def _parse_chunk(self, piece: str, anchors: Mapping[str, Anchor]) -> Block:
         """Return the block of a piece of a file; ``anchors`` are those of the pieces before it."""
-        block = self._memory.get(piece)
-        if block is not None and block.uses and block.uses <= anchors.keys():
+        block = self._block_cache.get(piece)
+        if block is not None and block.external_anchors and block.external_anchors <= anchors.keys():
             # Its meaning depends on other pieces: it is remembered once for each meaning of their anchors.
-            key = (piece, *((name, meaning(anchors[name])) for name in sorted(block.uses)))
-            block = self._memory.get(key)
+            key = (piece, *((name, hash_anchor(anchors[name])) for name in sorted(block.external_anchors)))
+            block = self._block_cache.get(key)
             if block is None:
-                block = self._blocks.parse(piece, anchors)
-                self._memory.put(key, block, len(piece) + block.cost)
-        if block is None or block.uses - anchors.keys():
-            block = self._blocks.parse(piece, anchors)
-            self._memory.put(piece, block, len(piece) + block.cost)
+                block = self._parser.parse(piece, anchors)
+                self._block_cache.put(key, block, len(piece) + block.cost)
+        if block is None or block.external_anchors - anchors.keys():
+            block = self._parser.parse(piece, anchors)
+            self._block_cache.put(piece, block, len(piece) + block.cost)
         return block
 
-    def _whole(self, text: str) -> _Parsed:
+    def _parse_unsplit(self, text: str) -> _EntriesAndWarnings:
         key = ("whole", text)
-        block = self._memory.get(key)
+        block = self._block_cache.get(key)
         if block is None:
             try:
-                block = self._blocks.parse_whole(text)
+                block = self._parser.parse_unsplit(text)
             except UnreadableDocumentError as error:
-                raise link_hint(error, text) from None
-            self._memory.put(key, block, len(text) + block.cost)
-        return {entry.key: entry for entry in block.entries}, [repeat_warning(repeat) for repeat in block.repeats]
+                raise add_symlink_hint(error, text) from None
+            self._block_cache.put(key, block, len(text) + block.cost)
+        return {entry.key: entry for entry in block.entries}, [
+            format_duplicate_warning(repeat) for repeat in block.duplicates
+        ]
 
 
-def _alone(block: Block) -> bool:
+def _has_single_key(block: Block) -> bool:
     """Tell whether a block holds one key once, so that its first line is the key's."""
-    return len(block.entries) == 1 and not block.repeats
+    return len(block.entries) == 1 and not block.duplicates
 
 
-def _key_kind(entry: KeyEntry) -> Json:
+def _get_key_kind(entry: KeyEntry) -> Json:
     return (entry.marks or {}).get("key")
 
 
-def created(target: Mapping[str, Json], marks: Mapping[str, Json] | None = None) -> bytes:
+def render_new_file(target: Mapping[str, Json], marks: Mapping[str, Json] | None = None) -> bytes:
     """Return a new file's content that holds ``target``; at least ``--- {}`` and a line end.
 
     Raises ``DocumentError`` where Ruby wouldn't read ``target`` from any text that could be written.
     """
-    return rewriting.created(Reader(), target, marks or {})
+    return writer.render_file(HieraReader(), target, marks or {})
 
 
-def document_of(values: Mapping[str, Json]) -> HieraDocument:
+def wrap_values(values: Mapping[str, Json]) -> HieraDocument:
     """Return the document of JSON values that no file holds: no types that JSON lacks, not for rewriting."""
-    return HieraDocument(b"", {key: KeyEntry.of(key, value) for key, value in values.items()}, (), Reader())
+    return HieraDocument(
+        b"", {key: KeyEntry.from_value(key, value) for key, value in values.items()}, (), HieraReader()
+    )

@@ -16,23 +16,21 @@ class UnreadableDocumentError(DocumentError):
     reason: str = ""
 
 
-def fault(
-    reason: str, *, line: int | None = None, path: Iterable[object] = (), way_out: str | None = None
+def build_document_error(
+    reason: str, *, line: int | None = None, path: Iterable[object] = (), hint: str | None = None
 ) -> UnreadableDocumentError:
     """Return the error for ``reason`` at a line (from 1) and below the keys of ``path``."""
-    name = path_text(path)
+    name = format_error_path(path)
     full = f"{reason}, at key {name}" if name else reason
-    return UnreadableDocumentError(
-        full if line is None else f"line {line}: {full}", way_out=way_out, line=line, reason=full
-    )
+    return UnreadableDocumentError(full if line is None else f"line {line}: {full}", hint=hint, line=line, reason=full)
 
 
-def path_text(path: Iterable[object]) -> str:
+def format_error_path(path: Iterable[object]) -> str:
     """Return keys and list indexes as one short printable text, ``nodes.0.fqdn``."""
-    return printable(".".join(str(step) for step in path), 200)
+    return escape_and_truncate(".".join(str(step) for step in path), 200)
 
 
-def printable(text: str, limit: int = 80) -> str:
+def escape_and_truncate(text: str, limit: int = 80) -> str:
     """Return ``text`` on one line, escaped where it can't be shown and cut at ``limit`` characters."""
     shown = text if text.isprintable() else text.encode("unicode_escape", "replace").decode("ascii")
     return shown if len(shown) <= limit else shown[: limit - 3] + "..."

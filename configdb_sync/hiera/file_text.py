@@ -11,9 +11,8 @@ from typing import Any
 
 from yaml.error import YAMLError
 
-from configdb_sync.hiera.blocks import BOM, split
-from configdb_sync.hiera.dumper import Style
-from configdb_sync.hiera.entries import BlockCache
+from configdb_sync.hiera.block_parser import BlockCache
+from configdb_sync.hiera.dumper import YamlStyle
 from configdb_sync.hiera.events import (
     ALIAS,
     DOCUMENT_END,
@@ -22,12 +21,13 @@ from configdb_sync.hiera.events import (
     SCALAR,
     SEQUENCE,
     SEQUENCE_END,
-    PlainScalars,
-    each_event,
-    key_value,
-    scalar_of,
+    ScalarCache,
+    convert_key,
+    iter_events,
+    resolve_scalar_event,
 )
 from configdb_sync.hiera.scalars import MERGE, ScalarError
+from configdb_sync.hiera.splitter import BOM, split_document
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,7 +42,7 @@ class KeyText:
     key: str | None
     text: str
     gap: str
-    uses: frozenset[int] = frozenset()
+    dependencies: frozenset[int] = frozenset()
 
 
 @dataclass(frozen=True, slots=True)
@@ -50,63 +50,63 @@ class FileText:
     """``head``, the places and ``tail`` (from ``...`` on) make the file's text; keys stand at ``column``."""
 
     head: str
-    places: tuple[KeyText, ...]
+    sections: tuple[KeyText, ...]
     tail: str
     column: int
-    style: Style
+    style: YamlStyle
 
-    def text(self) -> str:
+    def render(self) -> str:
         """Return the file's text."""
-        return self.head + "".join(place.text + place.gap for place in self.places) + self.tail
+        return self.head + "".join(place.text + place.gap for place in self.sections) + self.tail
 
-    def indexes(self, key: str) -> list[int]:
+    def find_key(self, key: str) -> list[int]:
         """Return where ``key`` stands: nowhere, at one place, or at several (the last counts)."""
-        return [index for index, place in enumerate(self.places) if place.key == key]
+        return [index for index, place in enumerate(self.sections) if place.key == key]
 
-    def exchanged(self, texts: dict[int, str]) -> FileText:
+    def replace_sections(self, texts: dict[int, str]) -> FileText:
         """Return the file with other texts at some places."""
-        places = [replace(place, text=texts.get(index, place.text)) for index, place in enumerate(self.places)]
-        return replace(self, places=tuple(places))
+        places = [replace(place, text=texts.get(index, place.text)) for index, place in enumerate(self.sections)]
+        return replace(self, sections=tuple(places))
 
-    def appended(self, key: str, text: str) -> FileText:
+    def append_section(self, key: str, text: str) -> FileText:
         """Return the file with one more key at its end. A file that lacks the last line end goes on lacking it."""
-        before = self.places[-1].gap if self.places else self.head
+        before = self.sections[-1].gap if self.sections else self.head
         newline = self.style.newline
-        if before.endswith("\n") or not (before or self.places):
-            return _ended(self, before, KeyText(key, text, newline))
-        return _ended(self, before + newline, KeyText(key, text, ""))
+        if before.endswith("\n") or not (before or self.sections):
+            return _replace_ending(self, before, KeyText(key, text, newline))
+        return _replace_ending(self, before + newline, KeyText(key, text, ""))
 
-    def removed(self, index: int) -> FileText:
+    def remove_section(self, index: int) -> FileText:
         """Return the file without one place: undoes ``appended`` to the byte; comments after the place stay."""
-        end = self.places[index - 1].gap if index else self.head
-        gap = self.places[index].gap
+        end = self.sections[index - 1].gap if index else self.head
+        gap = self.sections[index].gap
         if gap:
             end += gap.partition("\n")[2]
         elif end.endswith("\n"):
             end = end[:-1].removesuffix("\r")
-        return _ended(replace(self, places=self.places[:index]), end, *self.places[index + 1 :])
+        return _replace_ending(replace(self, sections=self.sections[:index]), end, *self.sections[index + 1 :])
 
 
-def _ended(file: FileText, end: str, *following: KeyText) -> FileText:
+def _replace_ending(file: FileText, end: str, *following: KeyText) -> FileText:
     """Return the file with another text after its last place (or as its head), then the places ``following``."""
-    if not file.places:
-        return replace(file, head=end, places=following)
-    *others, last = file.places
-    return replace(file, places=(*others, replace(last, gap=end), *following))
+    if not file.sections:
+        return replace(file, head=end, sections=following)
+    *others, last = file.sections
+    return replace(file, sections=(*others, replace(last, gap=end), *following))
 
 
 _BLANK = " \t\r\n"
 _REST_OF_LINE = re.compile(r"[ \t]*(?:#[^\n]*)?\r?(?=\n|\Z)")
 
 
-class FileTexts:
+class FileTextParser:
     """Finds the keys in files' texts, and remembers what it has found in each piece. Safe to share by threads."""
 
-    def __init__(self, plain: PlainScalars, budget: int) -> None:
-        self._plain = plain
-        self._memory: BlockCache[_PieceScan] = BlockCache(budget)
+    def __init__(self, plain: ScalarCache, budget: int) -> None:
+        self._scalar_cache = plain
+        self._scan_cache: BlockCache[_ChunkScan] = BlockCache(budget)
 
-    def file_text(self, raw: bytes) -> FileText | None:
+    def parse(self, raw: bytes) -> FileText | None:
         """Return the text of a file that reads as a mapping or as no keys.
 
         None if some key doesn't have lines of its own: a root in flow style, ``? `` keys, several keys on a line, line
@@ -117,15 +117,15 @@ class FileTexts:
         text = text.removeprefix(BOM)
         if "\r" in text.replace("\r\n", ""):
             return None
-        pieces = split(text)
+        pieces = split_document(text)
         for cut in ([text[: len(text) - sum(map(len, pieces))], *pieces], ["", text]) if pieces else (["", text],):
             try:
-                return self._joined(head, cut)
-            except (YAMLError, ScalarError, _NoLinesError):
+                return self._parse_chunks(head, cut)
+            except (YAMLError, ScalarError, _UnsupportedLayoutError):
                 continue
         return None
 
-    def _joined(self, head: str, cut: list[str]) -> FileText:
+    def _parse_chunks(self, head: str, cut: list[str]) -> FileText:
         """Return the text that the pieces of ``cut`` make together, the first of which is no key's."""
         head += cut[0]
         tail = ""
@@ -133,56 +133,56 @@ class FileTexts:
         owners: dict[str, int] = {}
         column = step = dash = None
         for piece in cut[1:]:
-            scan = self._scanned(piece)
-            starts = [*(found.start for found in scan.found), scan.tail]
+            scan = self._scan(piece)
+            starts = [*(found.start for found in scan.spans), scan.tail]
             if tail or (column is not None and scan.column != column) or (places and starts[0]):
-                raise _NoLinesError
+                raise _UnsupportedLayoutError
             column = scan.column
-            step = step or scan.step
-            dash = scan.dash if dash is None else dash
+            step = step or scan.indent
+            dash = scan.dash_offset if dash is None else dash
             head += piece[: starts[0]]
             tail = piece[scan.tail :]
-            for found, stop in zip(scan.found, starts[1:], strict=True):
-                end = _end(piece, found, stop)
-                uses = frozenset(owners[name] for name in found.uses if name in owners)
-                owners.update(dict.fromkeys(found.defines, len(places)))
+            for found, stop in zip(scan.spans, starts[1:], strict=True):
+                end = _find_span_end(piece, found, stop)
+                uses = frozenset(owners[name] for name in found.external_anchors if name in owners)
+                owners.update(dict.fromkeys(found.anchors, len(places)))
                 places.append(KeyText(found.key, piece[found.start : end], piece[end:stop], uses))
         newline = "\r\n" if any("\r\n" in piece for piece in cut) else "\n"
-        return FileText(head, tuple(places), tail, column or 0, Style(step or 2, dash or 0, newline))
+        return FileText(head, tuple(places), tail, column or 0, YamlStyle(step or 2, dash or 0, newline))
 
-    def _scanned(self, piece: str) -> _PieceScan:
-        scan = self._memory.get(piece)
+    def _scan(self, piece: str) -> _ChunkScan:
+        scan = self._scan_cache.get(piece)
         if scan is None:
-            scan = _Scanner(piece, self._plain).scan()
-            self._memory.put(piece, scan, len(piece))
+            scan = _Scanner(piece, self._scalar_cache).scan()
+            self._scan_cache.put(piece, scan, len(piece))
         return scan
 
 
-class _NoLinesError(Exception):
+class _UnsupportedLayoutError(Exception):
     """A key doesn't have lines of its own."""
 
 
 @dataclass(slots=True)
-class _KeyFound:
+class _KeySpan:
     """One key in a piece of a file; ``uses`` are aliases to anchors from before it, ``defines`` its own anchors."""
 
     key: str | None
     start: int
     end: int
-    uses: set[str] = field(default_factory=set)
-    defines: set[str] = field(default_factory=set)
+    external_anchors: set[str] = field(default_factory=set)
+    anchors: set[str] = field(default_factory=set)
 
 
 @dataclass(frozen=True, slots=True)
-class _PieceScan:
-    found: list[_KeyFound]
+class _ChunkScan:
+    spans: list[_KeySpan]
     column: int | None
-    step: int | None
-    dash: int | None
+    indent: int | None
+    dash_offset: int | None
     tail: int
 
 
-def _end(text: str, found: _KeyFound, stop: int) -> int:
+def _find_span_end(text: str, found: _KeySpan, stop: int) -> int:
     """Return where the last line of a key ends, comments on it included, its line end not.
 
     Blank lines at the end of a block scalar belong to the text after it, though they may be part of its value: the text
@@ -195,7 +195,7 @@ def _end(text: str, found: _KeyFound, stop: int) -> int:
     else:
         rest = _REST_OF_LINE.match(text, end)
         if rest is None:
-            raise _NoLinesError
+            raise _UnsupportedLayoutError
         end = rest.end() - (1 if text.endswith("\r", 0, rest.end()) else 0)
     if text[end - 1] in _BLANK:
         content = found.start + len(text[found.start : end].rstrip(_BLANK))
@@ -203,94 +203,94 @@ def _end(text: str, found: _KeyFound, stop: int) -> int:
         if line_end >= 0:
             end = line_end - (1 if text[content:line_end].endswith("\r") else 0)
     if not found.start < end <= stop or (end < stop and text[end] not in "\r\n"):
-        raise _NoLinesError
+        raise _UnsupportedLayoutError
     return end
 
 
 class _Scanner:
-    def __init__(self, text: str, plain: PlainScalars) -> None:
+    def __init__(self, text: str, plain: ScalarCache) -> None:
         self.text = text
-        self.plain = plain
-        self.found: list[_KeyFound] = []
-        self.keys: dict[str, Any] = {}
+        self.scalar_cache = plain
+        self.spans: list[_KeySpan] = []
+        self.anchored_keys: dict[str, Any] = {}
         # Of each open container whether it is in flow style, and the column of its keys if it is a mapping that tells.
-        self.open: list[tuple[bool, int | None]] = []
-        self.at_root = 0
+        self.stack: list[tuple[bool, int | None]] = []
+        self.root_node_count = 0
         self.column: int | None = None
         self.tail = len(text)
-        self.step: int | None = None
-        self.dash: int | None = None
+        self.indent: int | None = None
+        self.dash_offset: int | None = None
 
-    def scan(self) -> _PieceScan:
-        for event in each_event(self.text):
-            self._take(event)
-        return _PieceScan(self.found, self.column, self.step, self.dash, self.tail)
+    def scan(self) -> _ChunkScan:
+        for event in iter_events(self.text):
+            self._handle_event(event)
+        return _ChunkScan(self.spans, self.column, self.indent, self.dash_offset, self.tail)
 
-    def _take(self, event: Any) -> None:
+    def _handle_event(self, event: Any) -> None:
         kind = type(event)
         if kind is SCALAR or kind is ALIAS:
-            self._node(event)
-            if self.found:
-                self.found[-1].end = event.end_mark.index
+            self._handle_node(event)
+            if self.spans:
+                self.spans[-1].end = event.end_mark.index
         elif kind is MAPPING or kind is SEQUENCE:
-            self._node(event)
-            self.open.append((bool(event.flow_style), self._measured(event)))
+            self._handle_node(event)
+            self.stack.append((bool(event.flow_style), self._measure_indentation(event)))
         elif kind is MAPPING_END or kind is SEQUENCE_END:
             # The end of a block collection is marked where the next token stands, too late.
-            if self.open.pop()[0] and self.found:
-                self.found[-1].end = event.end_mark.index
+            if self.stack.pop()[0] and self.spans:
+                self.spans[-1].end = event.end_mark.index
         elif kind is DOCUMENT_END and event.explicit:
             self.tail = event.start_mark.index
 
-    def _node(self, event: Any) -> None:
-        if len(self.open) == 1:
-            if self.at_root % 2 == 0:
-                self._key(event)
-            self.at_root += 1
-        elif not self.open and (
+    def _handle_node(self, event: Any) -> None:
+        if len(self.stack) == 1:
+            if self.root_node_count % 2 == 0:
+                self._start_span(event)
+            self.root_node_count += 1
+        elif not self.stack and (
             event.flow_style if type(event) is MAPPING else type(event) is not SCALAR or event.value
         ):
-            raise _NoLinesError
-        if event.anchor is None or not self.found:
+            raise _UnsupportedLayoutError
+        if event.anchor is None or not self.spans:
             return
-        found = self.found[-1]
+        found = self.spans[-1]
         if type(event) is not ALIAS:
-            found.defines.add(event.anchor)
-        elif event.anchor not in found.defines:
-            found.uses.add(event.anchor)
+            found.anchors.add(event.anchor)
+        elif event.anchor not in found.anchors:
+            found.external_anchors.add(event.anchor)
 
-    def _measured(self, event: Any) -> int | None:
+    def _measure_indentation(self, event: Any) -> int | None:
         """Note how a block collection is indented below its key; return the column of a mapping's own keys."""
         if event.flow_style or event.anchor is not None or event.tag is not None:
             return None  # Marked where its anchor or tag stands, not where its content does.
         column: int = event.start_mark.column
-        above = self.open[-1][1] if self.open else None
+        above = self.stack[-1][1] if self.stack else None
         if type(event) is MAPPING:
-            if above is not None and self.step is None and column > above:
-                self.step = column - above
+            if above is not None and self.indent is None and column > above:
+                self.indent = column - above
             return column
-        if above is not None and self.dash is None:
-            self.dash = max(column - above, 0)
+        if above is not None and self.dash_offset is None:
+            self.dash_offset = max(column - above, 0)
         return None
 
-    def _key(self, event: Any) -> None:
+    def _start_span(self, event: Any) -> None:
         start = event.start_mark.index
         line = self.text.rfind("\n", 0, start) + 1
         column = start - line
         if self.text[line:start].strip(" ") or (self.column is not None and column != self.column):
-            raise _NoLinesError
+            raise _UnsupportedLayoutError
         self.column = column
-        self.found.append(_KeyFound(self._key_text(event), line, line))
+        self.spans.append(_KeySpan(self._resolve_key(event), line, line))
 
-    def _key_text(self, event: Any) -> str | None:
+    def _resolve_key(self, event: Any) -> str | None:
         if type(event) is ALIAS:
-            value = self.keys.get(event.anchor)
+            value = self.anchored_keys.get(event.anchor)
         elif type(event) is SCALAR:
-            value = scalar_of(event, self.plain)
+            value = resolve_scalar_event(event, self.scalar_cache)
             if event.anchor is not None:
-                self.keys[event.anchor] = value
+                self.anchored_keys[event.anchor] = value
         else:
-            raise _NoLinesError
+            raise _UnsupportedLayoutError
         if value is MERGE:
             return None
-        return str(key_value(value))
+        return str(convert_key(value))

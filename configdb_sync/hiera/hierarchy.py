@@ -6,16 +6,16 @@ import re
 from collections.abc import Mapping
 from dataclasses import dataclass
 
+from configdb_sync.common.jsonvalues import Json
 from configdb_sync.errors import DocumentError
-from configdb_sync.hiera.documents import Reader
+from configdb_sync.hiera.documents import HieraReader
 from configdb_sync.hiera.lookup import HieraLookupError, interpolate
-from configdb_sync.jsonvalues import Json
 
-FOLDER = "/etc/hiera"
+HIERA_DATADIR = "/etc/hiera"
 _BACKENDS = frozenset({"yaml", "configdb"})
 _FUNCTIONS = frozenset({"yaml_data", "configdb::data"})
-_LOCATIONS = ("path", "paths", "uri", "uris")
-_UNUSABLE = re.compile(r"^/|//|/$|^$")
+_LOCATION_KEYS = ("path", "paths", "uri", "uris")
+_INVALID_PATH = re.compile(r"^/|//|/$|^$")
 
 
 @dataclass(frozen=True)
@@ -28,7 +28,7 @@ class Hierarchy:
     levels: tuple[str, ...]
     notes: tuple[str, ...] = ()
 
-    def paths(self, scope: Mapping[str, Json]) -> list[str]:
+    def resolve_paths(self, scope: Mapping[str, Json]) -> list[str]:
         """Return the paths on a node whose variables are ``scope``; a level that comes to no path is left out, as
         Hiera does: ``class/%{calling_class}`` without a class. An unknown variable is an empty text."""
         found: list[str] = []
@@ -37,7 +37,7 @@ class Hierarchy:
                 path, _ = interpolate(level, scope)
             except HieraLookupError:
                 continue
-            if isinstance(path, str) and not _UNUSABLE.search(path) and path not in found:
+            if isinstance(path, str) and not _INVALID_PATH.search(path) and path not in found:
                 found.append(path)
         return found
 
@@ -63,20 +63,20 @@ def from_json(value: Json) -> Hierarchy | None:
 
 def parse(raw: bytes) -> Hierarchy:
     """Return the hierarchy of a ``hiera.yaml``. Raises ``DocumentError`` if it isn't one or reads no settings files."""
-    values = Reader().read(raw).values
+    values = HieraReader().read(raw).values
     whole = {key.removeprefix(":"): value for key, value in values.items()}
     levels = whole.get("hierarchy", [] if whole.get("version") == 5 else ["common"])
     if isinstance(levels, str):
         levels = [levels]
     if not isinstance(levels, list):
         raise DocumentError("is no hiera.yaml: hierarchy is no list")
-    found = _version5(whole, levels) if whole.get("version") == 5 else _version3(whole, levels)
+    found = _parse_version5(whole, levels) if whole.get("version") == 5 else _parse_version3(whole, levels)
     if not found.levels:
-        raise DocumentError(f"reads no files of {FOLDER}")
+        raise DocumentError(f"reads no files of {HIERA_DATADIR}")
     return found
 
 
-def _version3(whole: Mapping[str, Json], levels: list[Json]) -> Hierarchy:
+def _parse_version3(whole: Mapping[str, Json], levels: list[Json]) -> Hierarchy:
     backends = whole.get("backends", ["yaml"])
     backends = backends if isinstance(backends, list) else [backends]
     notes = [f"the backend {name} is not followed" for name in backends if name not in _BACKENDS]
@@ -84,15 +84,15 @@ def _version3(whole: Mapping[str, Json], levels: list[Json]) -> Hierarchy:
         raise DocumentError("reads no files: yaml is not among its backends")
     settings = whole.get("yaml")
     folder = settings.get(":datadir", settings.get("datadir")) if isinstance(settings, dict) else None
-    if isinstance(folder, str) and "yaml" in backends and folder.rstrip("/") != FOLDER:
-        raise DocumentError(f"reads files of {folder}, not of {FOLDER}")
+    if isinstance(folder, str) and "yaml" in backends and folder.rstrip("/") != HIERA_DATADIR:
+        raise DocumentError(f"reads files of {folder}, not of {HIERA_DATADIR}")
     texts = [level for level in levels if isinstance(level, str)]
     if len(texts) < len(levels):
         notes.append("levels that are not text are left out")
     return Hierarchy(tuple(texts), tuple(notes))
 
 
-def _version5(whole: Mapping[str, Json], levels: list[Json]) -> Hierarchy:
+def _parse_version5(whole: Mapping[str, Json], levels: list[Json]) -> Hierarchy:
     defaults = whole.get("defaults")
     found: list[str] = []
     notes: list[str] = []
@@ -102,20 +102,20 @@ def _version5(whole: Mapping[str, Json], levels: list[Json]) -> Hierarchy:
         entry = {**(defaults if isinstance(defaults, dict) else {}), **level}
         name = level.get("name", number)
         other = any(key in level for key in ("lookup_key", "data_dig", "hiera3_backend"))
-        texts = None if other else _locations(level)
+        texts = None if other else _list_locations(level)
         function = entry.get("data_hash", "yaml_data")
         folder = entry.get("datadir")
         if function not in _FUNCTIONS or texts is None:
             notes.append(f"the entry {name} is not followed: it reads something other than named YAML files")
-        elif function == "yaml_data" and (not isinstance(folder, str) or folder.rstrip("/") != FOLDER):
-            notes.append(f"the entry {name} is not followed: it reads files of {folder}, not of {FOLDER}")
+        elif function == "yaml_data" and (not isinstance(folder, str) or folder.rstrip("/") != HIERA_DATADIR):
+            notes.append(f"the entry {name} is not followed: it reads files of {folder}, not of {HIERA_DATADIR}")
         else:
             found += texts
     return Hierarchy(tuple(found), tuple(notes))
 
 
-def _locations(level: Mapping[str, Json]) -> list[str] | None:
-    for key in _LOCATIONS:
+def _list_locations(level: Mapping[str, Json]) -> list[str] | None:
+    for key in _LOCATION_KEYS:
         if key in level:
             value = level[key]
             texts = value if isinstance(value, list) else [value]

@@ -10,12 +10,12 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 from enum import Enum
 
+from configdb_sync.common.jsonvalues import Document, Json
+from configdb_sync.common.names import MAX_NAME_LENGTH
 from configdb_sync.errors import NodeError
-from configdb_sync.hiera.path_template import has_odd_characters
-from configdb_sync.jsonvalues import Document, Json
-from configdb_sync.names import NAME_LIMIT
+from configdb_sync.hiera.path_template import has_control_characters
 
-_RESTORE = "deploy the node, or restore the file"
+_RESTORE_HINT = "deploy the node, or restore the file"
 
 
 class Layout(Enum):
@@ -30,7 +30,7 @@ class Layout(Enum):
         return tuple(self.value)
 
 
-def layout_of(paths: Collection[str]) -> Layout:
+def detect_layout(paths: Collection[str]) -> Layout:
     """Return the layout of a node with the files ``paths`` (below ``/etc/hiera``); ``NodeError`` if none.
 
     Files that can't be read count too. ``astute.yaml`` decides if the base files of both are there: no release with
@@ -42,19 +42,19 @@ def layout_of(paths: Collection[str]) -> Layout:
     there = [path for path in Layout.FUEL10.base_files if path in paths]
     if there:
         missing = next(path for path in Layout.FUEL10.base_files if path not in paths)
-        raise NodeError(f"has {there[0]} but no {missing} in /etc/hiera", way_out=_RESTORE)
+        raise NodeError(f"has {there[0]} but no {missing} in /etc/hiera", hint=_RESTORE_HINT)
     raise NodeError(
-        "has no base file in /etc/hiera: neither astute.yaml nor node.yaml and cluster.yaml", way_out=_RESTORE
+        "has no base file in /etc/hiera: neither astute.yaml nor node.yaml and cluster.yaml", hint=_RESTORE_HINT
     )
 
 
-def is_foreign(path: str, layout: Layout) -> bool:
+def would_change_layout(path: str, layout: Layout) -> bool:
     """Tell whether a new file at ``path`` would give a node of this layout the other one."""
-    return layout_of({*layout.base_files, path}) is not layout
+    return detect_layout({*layout.base_files, path}) is not layout
 
 
 _NUMBER = re.compile(r"[1-9][0-9]{0,17}")
-_LOOK = "look at the file: is it one that Fuel made?"
+_INSPECT_HINT = "look at the file: is it one that Fuel made?"
 
 
 @dataclass(frozen=True)
@@ -68,7 +68,7 @@ class NodeFacts:
     scope: Mapping[str, Json] = field(repr=False, compare=False)
 
 
-def facts_of(layout: Layout, documents: Mapping[str, Document]) -> NodeFacts:
+def extract_facts(layout: Layout, documents: Mapping[str, Document]) -> NodeFacts:
     """Return a node's facts from its base documents by path (``astute.yaml``, or the two of Fuel 10).
 
     ``deployment_id`` and ``uid`` may each be an integer or text. ``fqdn`` and ``hostname`` are texts that may
@@ -78,30 +78,30 @@ def facts_of(layout: Layout, documents: Mapping[str, Document]) -> NodeFacts:
     scope: dict[str, Json] = {}
     for path in reversed(layout.base_files):
         if path not in documents:
-            raise NodeError(f"its base file {path} can't be used", way_out="see the fault of that file")
+            raise NodeError(f"its base file {path} can't be used", hint="see the fault of that file")
         scope.update(documents[path])
     where = " and ".join(layout.base_files)
-    environment = _text(scope, "deployment_id", where)
-    uid = _text(scope, "uid", where)
+    environment = _get_string_fact(scope, "deployment_id", where)
+    uid = _get_string_fact(scope, "uid", where)
     for name, value in (("deployment_id", environment), ("uid", uid)):
         if value is None:
-            raise NodeError(f"has no fact {name} in {where}", way_out=_LOOK)
+            raise NodeError(f"has no fact {name} in {where}", hint=_INSPECT_HINT)
     if environment is None or not _NUMBER.fullmatch(environment):
-        raise NodeError(f"its fact deployment_id in {where} is no environment's number", way_out=_LOOK)
-    if uid is None or len(uid) > NAME_LIMIT or "/" in uid:
-        raise NodeError(f"its fact uid in {where} can't be a node's id", way_out=_LOOK)
-    fqdn = _text(scope, "fqdn", where)
-    hostname = _text(scope, "hostname", where) or (fqdn.partition(".")[0] or None if fqdn else None)
+        raise NodeError(f"its fact deployment_id in {where} is no environment's number", hint=_INSPECT_HINT)
+    if uid is None or len(uid) > MAX_NAME_LENGTH or "/" in uid:
+        raise NodeError(f"its fact uid in {where} can't be a node's id", hint=_INSPECT_HINT)
+    fqdn = _get_string_fact(scope, "fqdn", where)
+    hostname = _get_string_fact(scope, "hostname", where) or (fqdn.partition(".")[0] or None if fqdn else None)
     scope.update(uid=uid, deployment_id=int(environment), **({"hostname": hostname} if hostname else {}))
     return NodeFacts(uid=uid, environment=int(environment), fqdn=fqdn, hostname=hostname, scope=scope)
 
 
-def _text(scope: Mapping[str, Json], name: str, where: str) -> str | None:
+def _get_string_fact(scope: Mapping[str, Json], name: str, where: str) -> str | None:
     value = scope.get(name)
     if value is None:
         return None
     if isinstance(value, int) and not isinstance(value, bool):
         return str(value)
-    if not isinstance(value, str) or not value or has_odd_characters(value):
-        raise NodeError(f"its fact {name} in {where} is no text", way_out=_LOOK)
+    if not isinstance(value, str) or not value or has_control_characters(value):
+        raise NodeError(f"its fact {name} in {where} is no text", hint=_INSPECT_HINT)
     return value

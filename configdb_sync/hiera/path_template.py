@@ -13,15 +13,15 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from functools import lru_cache
 
-from configdb_sync.jsonvalues import Json
+from configdb_sync.common.jsonvalues import Json
 
 _PLACEHOLDER = re.compile(r"%\{\s*(?:::)?([^{}]*?)\s*\}")
 _VARIABLE = re.compile(r"[A-Za-z_]\w*(?:\.\w[\w-]*)*", re.ASCII)
-_NOT_IN_NAMES = frozenset({"Cc", "Cs", "Zl", "Zp"})
+_CONTROL_CATEGORIES = frozenset({"Cc", "Cs", "Zl", "Zp"})
 
 
 @dataclass(frozen=True)
-class Template:
+class PathTemplate:
     """A path in parts: literal texts at even places, names of facts at odd ones."""
 
     parts: tuple[str, ...]
@@ -41,7 +41,7 @@ class Template:
 
 
 @lru_cache(maxsize=1024)
-def parse(text: str) -> Template:
+def parse(text: str) -> PathTemplate:
     """Return the parts of a path. Raises ValueError that names the wrong placeholder and the reason."""
     parts = _PLACEHOLDER.split(text)
     for name in parts[1::2]:
@@ -49,30 +49,30 @@ def parse(text: str) -> Template:
             raise ValueError(f"%{{{name}}} is no variable; Hiera's functions can't be used here")
     if any("%{" in literal for literal in parts[::2]):
         raise ValueError("a placeholder isn't closed")
-    return Template(tuple(parts))
+    return PathTemplate(tuple(parts))
 
 
-def expand(template: Template, facts: Mapping[str, Json]) -> str:
+def expand(template: PathTemplate, facts: Mapping[str, Json]) -> str:
     """Return the path for a node with these facts. Raises ValueError with the reason if there is none.
 
     The text of the error names the fact, never its value: a fact may be a password.
     """
     parts = list(template.parts)
     for place in range(1, len(parts), 2):
-        parts[place] = _text_of(parts[place], facts)
+        parts[place] = _format_fact(parts[place], facts)
     path = "".join(parts)
     if any(step in {"", ".", ".."} for step in path.split("/")):
         raise ValueError(f"{template} would leave its folder on this node")
     return path
 
 
-def has_odd_characters(text: str) -> bool:
+def has_control_characters(text: str) -> bool:
     """Tell whether ``text`` holds control characters, line ends or surrogates."""
-    return any(unicodedata.category(char) in _NOT_IN_NAMES for char in text)
+    return any(unicodedata.category(char) in _CONTROL_CATEGORIES for char in text)
 
 
-def _text_of(name: str, facts: Mapping[str, Json]) -> str:
-    value = _look_up(name, facts)
+def _format_fact(name: str, facts: Mapping[str, Json]) -> str:
+    value = _look_up_fact(name, facts)
     if value is None:
         raise ValueError(f"the node has no fact {name}")
     if isinstance(value, bool):
@@ -81,12 +81,12 @@ def _text_of(name: str, facts: Mapping[str, Json]) -> str:
         value = str(value)
     if not isinstance(value, str):
         raise ValueError(f"the fact {name} is no text or integer")
-    if not value or value in {".", ".."} or "/" in value or "\\" in value or has_odd_characters(value):
+    if not value or value in {".", ".."} or "/" in value or "\\" in value or has_control_characters(value):
         raise ValueError(f"the fact {name} can't be part of a file's name")
     return value
 
 
-def _look_up(name: str, facts: Mapping[str, Json]) -> Json:
+def _look_up_fact(name: str, facts: Mapping[str, Json]) -> Json:
     if name in facts:
         return facts[name]
     value: Json = facts

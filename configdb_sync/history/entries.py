@@ -8,15 +8,15 @@ from dataclasses import dataclass, field, replace
 from datetime import datetime
 from typing import Any, TypeAlias
 
-from configdb_sync.errors import ProductError
+from configdb_sync.common.jsonvalues import ABSENT
+from configdb_sync.common.masking import Masker
+from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.history.undo import group_blocks, read_blocks
-from configdb_sync.jsonvalues import ABSENT
-from configdb_sync.masking import Masker
 from configdb_sync.overrides.raw_documents import RawDocuments
 from configdb_sync.overrides.rules import BlockChange, Change, Rule
-from configdb_sync.store.runs import PastRun, RunNode
+from configdb_sync.store.runs import RunNode, StoredRun
 from configdb_sync.sync import diff
-from configdb_sync.sync.history import Histories
+from configdb_sync.sync.version_history import HistoryProvider
 
 
 @dataclass(frozen=True)
@@ -31,12 +31,12 @@ class ChangeEntry:
         """Return the entry for a stored change."""
 
         def mask(rules: Iterable[Rule]) -> tuple[Rule, ...]:
-            return tuple(replace(rule, value=masker.shown(rule.key, rule.value)) for rule in rules)
+            return tuple(replace(rule, value=masker.mask(rule.key, rule.value)) for rule in rules)
 
         return cls(environment_id, replace(change, added=mask(change.added), removed=mask(change.removed)))
 
 
-Entry: TypeAlias = PastRun | ChangeEntry
+Entry: TypeAlias = StoredRun | ChangeEntry
 
 
 @dataclass(frozen=True)
@@ -44,7 +44,7 @@ class Log:
     """Runs and changes, the newest first. ``errors`` says why changes are missing, if any are."""
 
     entries: Sequence[Entry]
-    errors: Sequence[ProductError] = ()
+    errors: Sequence[ConfigDBSyncError] = ()
 
 
 @dataclass(frozen=True)
@@ -56,10 +56,10 @@ class RunDetails:
         errors: If the last entry was requested, why a later change may be missing.
     """
 
-    run: PastRun
+    run: StoredRun
     nodes: Sequence[RunNode]
     report: Mapping[str, Any] | None = field(repr=False)
-    errors: Sequence[ProductError] = ()
+    errors: Sequence[ConfigDBSyncError] = ()
 
 
 @dataclass(frozen=True)
@@ -71,7 +71,7 @@ class ChangeDetails(ChangeEntry):
 
 def get_time(entry: Entry) -> datetime:
     """Return when a run started or a change was made."""
-    return entry.started if isinstance(entry, PastRun) else entry.change.time
+    return entry.started if isinstance(entry, StoredRun) else entry.change.time
 
 
 def merge_entries(*logs: Iterable[Entry]) -> list[Entry]:
@@ -79,7 +79,7 @@ def merge_entries(*logs: Iterable[Entry]) -> list[Entry]:
     return list(heapq.merge(*logs, key=get_time, reverse=True))
 
 
-def read_details(documents: RawDocuments, histories: Histories, change: Change, masker: Masker) -> ChangeDetails:
+def read_details(documents: RawDocuments, histories: HistoryProvider, change: Change, masker: Masker) -> ChangeDetails:
     """Look up what a change did to raw documents. Raises ``ConfigDBError``."""
     storage = documents.manager.storage
     differences: dict[BlockChange, Sequence[diff.LeafChange] | None] = dict.fromkeys(change.blocks)
@@ -91,6 +91,6 @@ def read_details(documents: RawDocuments, histories: Histories, change: Change, 
             key = block.key
             if key in before and key in after:
                 old, new = ({} if side[key] is ABSENT else {key: side[key]} for side in (before, after))
-                differences[block] = diff.changes(old, new, masker)
+                differences[block] = diff.diff_documents(old, new, masker)
     entry = ChangeEntry.from_change(storage.environment_id, change, masker)
     return ChangeDetails(entry.environment_id, entry.change, differences)

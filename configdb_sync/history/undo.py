@@ -7,16 +7,16 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
 from functools import partial
 
+from configdb_sync.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent
 from configdb_sync.configdb.model import DocumentAddress
 from configdb_sync.errors import SettingsError
 from configdb_sync.inventory.keys import replace_value
-from configdb_sync.jsonvalues import ABSENT, Document, Json, Slot
 from configdb_sync.overrides.expiry import format_time
 from configdb_sync.overrides.ledger import compute_digest
 from configdb_sync.overrides.manager import ChangeRequest
 from configdb_sync.overrides.raw_documents import RawDocuments, RawEdit, RawResult
 from configdb_sync.overrides.rules import BlockChange, Change, Rule, RuleSet
-from configdb_sync.sync.history import Histories
+from configdb_sync.sync.version_history import HistoryProvider
 
 _LIST_HINT = "`configdb-sync history list` shows the history"
 _ABSENT_DIGEST = compute_digest(ABSENT)
@@ -37,14 +37,14 @@ def find_change(rule_set: RuleSet, revision: int | None) -> Change:
             return change
     if revision is None:
         raise NoSuchEntryError(
-            "no change has been recorded", way_out=f"{_LIST_HINT}, with --data-source that of a document"
+            "no change has been recorded", hint=f"{_LIST_HINT}, with --data-source that of a document"
         )
     problem = "is no longer kept" if 0 < revision <= rule_set.revision else "does not exist"
-    raise NoSuchEntryError(f"change {revision} {problem}", way_out=_LIST_HINT)
+    raise NoSuchEntryError(f"change {revision} {problem}", hint=_LIST_HINT)
 
 
 def undo_change(
-    documents: RawDocuments, histories: Histories, revision: int | None, *, reason: str | None, dry_run: bool
+    documents: RawDocuments, histories: HistoryProvider, revision: int | None, *, reason: str | None, dry_run: bool
 ) -> RawResult:
     """Reverse a change, or the last one for None. Restored rules keep their reason, author and expiry.
 
@@ -79,9 +79,11 @@ def group_blocks(
     return groups
 
 
-def read_blocks(histories: Histories, address: DocumentAddress, kind: str, digests: dict[str, str]) -> dict[str, Slot]:
+def read_blocks(
+    histories: HistoryProvider, address: DocumentAddress, kind: str, digests: dict[str, str]
+) -> dict[str, JsonOrAbsent]:
     """Find blocks in a document's versions, given their digests by key. Those that are no longer kept are omitted."""
-    blocks: dict[str, Slot] = {key: ABSENT for key, digest in digests.items() if digest == _ABSENT_DIGEST}
+    blocks: dict[str, JsonOrAbsent] = {key: ABSENT for key, digest in digests.items() if digest == _ABSENT_DIGEST}
     versions = _iter_versions(histories, address, kind)
     while (missing := digests.keys() - blocks.keys()) and (document := next(versions, None)) is not None:
         blocks |= {key: document[key] for key in missing if compute_digest(document.get(key, ABSENT)) == digests[key]}
@@ -90,7 +92,7 @@ def read_blocks(histories: Histories, address: DocumentAddress, kind: str, diges
 
 def restore_blocks(
     changed: Sequence[BlockChange],
-    originals: dict[str, Slot],
+    originals: dict[str, JsonOrAbsent],
     build_conflict: Callable[[BlockChange], UndoConflictError],
     document: Json,
 ) -> Json:
@@ -105,9 +107,9 @@ def restore_blocks(
     return document
 
 
-def _iter_versions(histories: Histories, address: DocumentAddress, kind: str) -> Iterator[Document]:
-    for version in histories.history(address, kind):
-        yield histories.version(address, kind, version.number)
+def _iter_versions(histories: HistoryProvider, address: DocumentAddress, kind: str) -> Iterator[Document]:
+    for version in histories.list_versions(address, kind):
+        yield histories.get_version(address, kind, version.number)
 
 
 def _reverse_rules(change: Change, current: RuleSet) -> list[Rule]:
@@ -119,7 +121,9 @@ def _reverse_rules(change: Change, current: RuleSet) -> list[Rule]:
     return [*(rule for rule in current.rules if rule.id not in expected), *change.removed]
 
 
-def _reverse_blocks(documents: RawDocuments, histories: Histories, rule_set: RuleSet, change: Change) -> list[RawEdit]:
+def _reverse_blocks(
+    documents: RawDocuments, histories: HistoryProvider, rule_set: RuleSet, change: Change
+) -> list[RawEdit]:
     edits = []
     for (address, kind), blocks in group_blocks(documents, change.blocks).items():
         originals = read_blocks(histories, address, kind, {block.key: block.before for block in blocks})
@@ -127,7 +131,7 @@ def _reverse_blocks(documents: RawDocuments, histories: Histories, rule_set: Rul
             if block.key not in originals:
                 raise NoSuchEntryError(
                     f"change {change.revision} cannot be undone: the earlier value of {block} is no longer kept",
-                    way_out="set it again; with tuning-box, only the master that made a change has its versions",
+                    hint="set it again; with tuning-box, only the master that made a change has its versions",
                 )
         update = partial(restore_blocks, blocks, originals, partial(_build_conflict, rule_set, change))
         edits.append(RawEdit(address, kind, update, tuple(originals)))
@@ -141,9 +145,9 @@ def _build_conflict(rule_set: RuleSet, change: Change, subject: Rule | BlockChan
         if later.revision > change.revision and subject.id in ids:
             return UndoConflictError(
                 f"{prefix} change {later.revision} ({later.action} by {later.author})",
-                way_out=f"see `configdb-sync history show {later.revision}`, and undo that first",
+                hint=f"see `configdb-sync history show {later.revision}`, and undo that first",
             )
     return UndoConflictError(
         f"{prefix} a sync or another tool",
-        way_out="`configdb-sync history list --data-source NAME --level LEVEL` shows a document's versions",
+        hint="`configdb-sync history list --data-source NAME --level LEVEL` shows a document's versions",
     )

@@ -5,16 +5,16 @@ from __future__ import annotations
 from dataclasses import dataclass, field, replace
 from functools import cached_property, partial
 
+from configdb_sync.common.jsonvalues import ABSENT, Json, is_json_equal
 from configdb_sync.configdb.model import OVERRIDES, DocumentAddress, DocumentEdit, DocumentVersion
 from configdb_sync.errors import SettingsError
 from configdb_sync.hiera.keys import format_key
 from configdb_sync.history.undo import NoSuchEntryError, UndoConflictError, restore_blocks
-from configdb_sync.jsonvalues import ABSENT, Json, same
 from configdb_sync.overrides.raw_documents import RawDocuments, RawEdit, RawResult, build_request, describe_blocks
 from configdb_sync.overrides.rules import BlockChange, RuleSet
 from configdb_sync.overrides.storage import RENDER_COMMENT
 from configdb_sync.sync import diff
-from configdb_sync.sync.history import Histories
+from configdb_sync.sync.version_history import HistoryProvider
 
 
 @dataclass(frozen=True)
@@ -36,7 +36,7 @@ class DocumentVersions:
     """
 
     documents: RawDocuments
-    histories: Histories
+    histories: HistoryProvider
     address: DocumentAddress
     kind: str
     _contents: dict[int, dict[str, Json]] = field(default_factory=lambda: {0: {}}, repr=False)
@@ -44,7 +44,7 @@ class DocumentVersions:
     @cached_property
     def versions(self) -> list[DocumentVersion]:
         """The versions that are kept, the newest first."""
-        return self.histories.history(self.address, self.kind)
+        return self.histories.list_versions(self.address, self.kind)
 
     @cached_property
     def _rule_set(self) -> RuleSet:
@@ -56,7 +56,9 @@ class DocumentVersions:
         if old is None:
             old = next((version.number for version in self.versions if version.number < new), 0)
         masker = self._rule_set.extend_masker(self.documents.manager.masker)
-        return VersionDiff(self.address, self.kind, old, new, diff.changes(self._read(old), self._read(new), masker))
+        return VersionDiff(
+            self.address, self.kind, old, new, diff.diff_documents(self._read(old), self._read(new), masker)
+        )
 
     def restore(self, number: int, *, reason: str | None, dry_run: bool) -> RawResult:
         """Write a version's content as a new version, except for the blocks that rules had rendered in it."""
@@ -78,7 +80,7 @@ class DocumentVersions:
         if version.comment == RENDER_COMMENT or not blocks:
             raise SettingsError(
                 f"version {version.number} changed only what override rules manage",
-                way_out="undo the change of rules, which `configdb-sync history list` shows, or use --to VERSION",
+                hint="undo the change of rules, which `configdb-sync history list` shows, or use --to VERSION",
             )
         originals = {block.key: before.get(block.key, ABSENT) for block in blocks}
         update = partial(restore_blocks, blocks, originals, partial(self._build_conflict, version.number))
@@ -92,12 +94,12 @@ class DocumentVersions:
         problem = "no versions" if number is None else f"no version {number}"
         raise NoSuchEntryError(
             f"the {self.kind} of {self.address.data_source} at {self.address.level_text} have {problem}",
-            way_out=f"kept: {', '.join(str(version.number) for version in self.versions) or 'none'}",
+            hint=f"kept: {', '.join(str(version.number) for version in self.versions) or 'none'}",
         )
 
     def _read(self, number: int) -> dict[str, Json]:
         if number not in self._contents:
-            self._contents[number] = self.histories.version(self.address, self.kind, self._find(number).number)
+            self._contents[number] = self.histories.get_version(self.address, self.kind, self._find(number).number)
         return self._contents[number]
 
     def _read_raw(self, number: int) -> dict[str, Json]:
@@ -108,8 +110,8 @@ class DocumentVersions:
         return {
             key: block
             for key, block in document.items()
-            if same(block, raw.get(key, ABSENT))
-            or not (same(block, rendered.get(key, ABSENT)) or self._was_rendered(number, key))
+            if is_json_equal(block, raw.get(key, ABSENT))
+            or not (is_json_equal(block, rendered.get(key, ABSENT)) or self._was_rendered(number, key))
         }
 
     def _was_rendered(self, number: int, key: str) -> bool:
@@ -125,7 +127,7 @@ class DocumentVersions:
         """Return the version that gave a key the value it has in version ``number``, or None if that is not known."""
         kept = {0, *(version.number for version in self.versions)}
         while number - 1 in kept:
-            if not same(self._read(number - 1).get(key, ABSENT), self._read(number).get(key, ABSENT)):
+            if not is_json_equal(self._read(number - 1).get(key, ABSENT), self._read(number).get(key, ABSENT)):
                 return self._find(number)
             number -= 1
         return None
@@ -135,5 +137,5 @@ class DocumentVersions:
         later = f"version {origin.number}" if origin and origin.number > number else "another writer"
         return UndoConflictError(
             f"version {number} cannot be undone: {format_key([block.key])} was changed again by {later}",
-            way_out="undo that first, or restore a whole version with --to",
+            hint="undo that first, or restore a whole version with --to",
         )

@@ -17,7 +17,7 @@ from requests.adapters import HTTPAdapter
 from urllib3.connection import HTTPConnection, HTTPSConnection
 from urllib3.connectionpool import HTTPConnectionPool, HTTPSConnectionPool
 
-from configdb_sync.http.urls import REDIRECTS, https_target, shown
+from configdb_sync.http.urls import REDIRECT_STATUSES, get_https_origin, redact_url
 
 if TYPE_CHECKING:
     import socket
@@ -103,15 +103,15 @@ class DeadlineAdapter(HTTPAdapter):
         """Make the pools of ending connections."""
         options |= self._tls
         super().init_poolmanager(*args, **options)
-        self.poolmanager.pool_classes_by_scheme = self._pools()
+        self.poolmanager.pool_classes_by_scheme = self._build_pool_classes()
 
     def proxy_manager_for(self, *args: Any, **options: Any) -> Any:
         """Return a proxy's pools, of ending connections too."""
         manager = super().proxy_manager_for(*args, **options)
-        manager.pool_classes_by_scheme = self._pools()
+        manager.pool_classes_by_scheme = self._build_pool_classes()
         return manager
 
-    def _pools(self) -> dict[str, type[HTTPConnectionPool]]:
+    def _build_pool_classes(self) -> dict[str, type[HTTPConnectionPool]]:
         settings = {"total": self._total, "clock": staticmethod(self._clock)}
         plain = type("EndingHTTPConnection", (_DeadlineConnection, HTTPConnection), settings)
         secure = type("EndingHTTPSConnection", (_DeadlineConnection, HTTPSConnection), settings)
@@ -121,10 +121,10 @@ class DeadlineAdapter(HTTPAdapter):
         }
 
 
-_KEPT = frozenset({"accept", "accept-encoding", "connection", "user-agent"})
+_HARMLESS_HEADERS = frozenset({"accept", "accept-encoding", "connection", "user-agent"})
 
 
-class LedAwayError(requests.exceptions.RequestException):
+class UnsafeRedirectError(requests.exceptions.RequestException):
     """A plain http address leads to https elsewhere. Its text is fit to be shown; nothing secret was sent."""
 
 
@@ -137,48 +137,54 @@ class TlsRedirectAdapter(DeadlineAdapter):
 
     def __init__(self, *args: Any, **options: Any) -> None:
         super().__init__(*args, **options)
-        self._leads: dict[str, str] = {}
+        self._target_origins: dict[str, str] = {}
 
     def send(self, request: requests.PreparedRequest, *args: Any, **options: Any) -> requests.Response:
         """Send a request where it belongs."""
-        server, path = _split(request.url or "")
+        server, path = _split_origin(request.url or "")
         if not server.startswith("http://"):
             return super().send(request, *args, **options)
-        if server not in self._leads:
-            bare = _bare(request)
+        if server not in self._target_origins:
+            bare = _build_probe(request)
             answer = super().send(bare, *args, **options)
-            self._leads[server] = _lead(bare.url or "", answer) or server
-            if self._leads[server] == server and not _tells(request):
+            self._target_origins[server] = _find_https_origin(bare.url or "", answer) or server
+            if self._target_origins[server] == server and not _differs_from_probe(request):
                 return answer
             answer.close()
-        if self._leads[server] != server:
+        if self._target_origins[server] != server:
             request = request.copy()
-            request.url = self._leads[server] + path
+            request.url = self._target_origins[server] + path
         return super().send(request, *args, **options)
 
 
-def _split(url: str) -> tuple[str, str]:
+def _split_origin(url: str) -> tuple[str, str]:
     parts = urlsplit(url)
     server = f"{parts.scheme}://{parts.netloc}"
     return server, url[len(server) :]
 
 
-def _tells(request: requests.PreparedRequest) -> bool:
+def _differs_from_probe(request: requests.PreparedRequest) -> bool:
     """Whether a request carries something that another one for its address wouldn't."""
-    return request.method != "GET" or bool(request.body) or any(name.lower() not in _KEPT for name in request.headers)
+    return (
+        request.method != "GET"
+        or bool(request.body)
+        or any(name.lower() not in _HARMLESS_HEADERS for name in request.headers)
+    )
 
 
-def _bare(request: requests.PreparedRequest) -> requests.PreparedRequest:
-    headers = {name: value for name, value in request.headers.items() if name.lower() in _KEPT}
+def _build_probe(request: requests.PreparedRequest) -> requests.PreparedRequest:
+    headers = {name: value for name, value in request.headers.items() if name.lower() in _HARMLESS_HEADERS}
     return requests.Request("GET", request.url, headers=headers).prepare()
 
 
-def _lead(url: str, answer: requests.Response) -> str | None:
+def _find_https_origin(url: str, answer: requests.Response) -> str | None:
     location = answer.headers.get("Location", "")
-    if answer.status_code not in REDIRECTS or not location:
+    if answer.status_code not in REDIRECT_STATUSES or not location:
         return None
-    found = https_target(url, location)
+    found = get_https_origin(url, location)
     if found is None and answer.status_code != 308 and location.lower().startswith("https:"):
         answer.close()
-        raise LedAwayError(f"it leads to {shown(location)[:120]}, which isn't followed: nothing secret was sent")
+        raise UnsafeRedirectError(
+            f"it leads to {redact_url(location)[:120]}, which isn't followed: nothing secret was sent"
+        )
     return found

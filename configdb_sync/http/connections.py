@@ -9,13 +9,13 @@ from pathlib import Path
 import requests
 import urllib3
 
-from configdb_sync import tls_errors
-from configdb_sync.errors import ConnectionLostError, TLSError, UnexpectedAnswerError
+from configdb_sync.common import tls_errors
+from configdb_sync.errors import ConnectionLostError, TLSError, UnexpectedResponseError
 from configdb_sync.http import urls
-from configdb_sync.http.adapters import DeadlineAdapter, LedAwayError, TlsRedirectAdapter
-from configdb_sync.http.transport import HttpAnswer, HttpRequest, TransferLimits
+from configdb_sync.http.adapters import DeadlineAdapter, TlsRedirectAdapter, UnsafeRedirectError
+from configdb_sync.http.transport import HttpRequest, HttpResponse, TransferLimits
 
-_CHUNK = 256 * 1024
+_CHUNK_BYTES = 256 * 1024
 
 
 class HttpTransport:
@@ -30,43 +30,43 @@ class HttpTransport:
 
     def __init__(
         self,
-        base: str,
+        base_url: str,
         *,
         limits: TransferLimits | None = None,
         workers: int = 4,
         ca_file: Path | None = None,
         insecure: bool = False,
         any_name: bool = False,
-        authority: str,
-        to_tls: bool = False,
+        ca_option: str,
+        upgrade_to_tls: bool = False,
     ) -> None:
-        self._base = base
-        self._authority = authority
+        self._base_url = base_url
+        self._ca_option = ca_option
         self._limits = limits or TransferLimits()
         self._session = requests.Session()
         self._session.cookies.set_policy(http.cookiejar.DefaultCookiePolicy(allowed_domains=[]))
-        kind = TlsRedirectAdapter if to_tls and not urls.is_loopback(self._base) else DeadlineAdapter
+        kind = TlsRedirectAdapter if upgrade_to_tls and not urls.is_loopback(self._base_url) else DeadlineAdapter
         adapter = kind(self._limits.total, workers, any_name=any_name and ca_file is not None)
         self._session.mount("http://", adapter)
         self._session.mount("https://", adapter)
         verify: bool | str = str(ca_file) if ca_file is not None else not insecure
-        self._options = self._session.merge_environment_settings(self._base, {}, True, verify, None)
-        if urls.is_loopback(self._base):
+        self._options = self._session.merge_environment_settings(self._base_url, {}, True, verify, None)
+        if urls.is_loopback(self._base_url):
             self._options["proxies"] = {}
         if insecure and ca_file is None:
             self._options["verify"] = False
             urllib3.disable_warnings(urllib3.exceptions.InsecureRequestWarning)
 
     @property
-    def base(self) -> str:
+    def base_url(self) -> str:
         """The server's address without credentials."""
-        return self._base
+        return self._base_url
 
-    def send(self, request: HttpRequest) -> HttpAnswer:
+    def send(self, request: HttpRequest) -> HttpResponse:
         """See ``Transport.send``."""
         made = requests.Request(
             request.method,
-            self._base + request.path,
+            self._base_url + request.path,
             headers={"Accept-Encoding": "identity", "User-Agent": "configdb-sync", **request.headers},
             data=request.body,
         )
@@ -75,29 +75,31 @@ class HttpTransport:
             prepared = made.prepare()
             with self._session.send(prepared, timeout=timeout, allow_redirects=False, **self._options) as response:
                 headers = {name.lower(): value for name, value in response.headers.items()}
-                return HttpAnswer(response.status_code, headers, self._body(response))
+                return HttpResponse(response.status_code, headers, self._read_body(response))
         except requests.exceptions.SSLError as error:
-            what, way_out = tls_errors.explain(error, self._authority)
-            raise TLSError(f"{self._base}: {what}; nothing was sent", way_out=way_out) from None
-        except LedAwayError as error:
-            raise UnexpectedAnswerError(f"{self._base}: {error}", way_out="give the address that it leads to") from None
+            what, hint = tls_errors.explain(error, self._ca_option)
+            raise TLSError(f"{self._base_url}: {what}; nothing was sent", hint=hint) from None
+        except UnsafeRedirectError as error:
+            raise UnexpectedResponseError(
+                f"{self._base_url}: {error}", hint="give the address that it leads to"
+            ) from None
         except (requests.exceptions.InvalidURL, UnicodeError, requests.exceptions.InvalidHeader) as error:
-            raise UnexpectedAnswerError(
-                f"{self._base}: the request can't be made ({tls_errors.reason(error)})"
+            raise UnexpectedResponseError(
+                f"{self._base_url}: the request can't be made ({tls_errors.describe_cause(error)})"
             ) from None
         except (requests.exceptions.RequestException, urllib3.exceptions.HTTPError, OSError) as error:
-            raise ConnectionLostError(f"{self._base}: {tls_errors.reason(error)}") from None
+            raise ConnectionLostError(f"{self._base_url}: {tls_errors.describe_cause(error)}") from None
 
-    def _body(self, response: requests.Response) -> bytes:
+    def _read_body(self, response: requests.Response) -> bytes:
         if response.headers.get("Content-Encoding", "identity").lower() != "identity":
-            raise UnexpectedAnswerError(f"{self._base} answered in an encoding that wasn't asked for")
+            raise UnexpectedResponseError(f"{self._base_url} answered in an encoding that wasn't asked for")
         chunks: list[bytes] = []
         size = 0
-        for chunk in response.iter_content(_CHUNK):
+        for chunk in response.iter_content(_CHUNK_BYTES):
             size += len(chunk)
-            if size > self._limits.answer:
-                raise UnexpectedAnswerError(
-                    f"{self._base} answered more than the {self._limits.answer} bytes that are read of it"
+            if size > self._limits.max_response_bytes:
+                raise UnexpectedResponseError(
+                    f"{self._base_url} answered more than the {self._limits.max_response_bytes} bytes that are read of it"
                 )
             chunks.append(chunk)
         return b"".join(chunks)

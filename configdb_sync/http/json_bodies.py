@@ -11,12 +11,12 @@ import re
 from collections.abc import Iterator
 from typing import Any
 
-from configdb_sync import jsonvalues
+from configdb_sync.common import jsonvalues
+from configdb_sync.common.jsonvalues import Json, Loads
 from configdb_sync.errors import DocumentError
-from configdb_sync.http.transport import HttpAnswer
-from configdb_sync.jsonvalues import Json, Loads
+from configdb_sync.http.transport import HttpResponse
 
-MESSAGE_LIMIT = 200
+MAX_MESSAGE_LENGTH = 200
 _WORD = re.compile(r"""[^\s'"\\(),:=\[\]{}<>]{3,}""")
 _KINDS = {dict: "an object", list: "a list", str: "a text", bool: "a truth value", type(None): "missing or null"}
 
@@ -30,17 +30,17 @@ def encode(document: dict[str, Json]) -> bytes:
     except (ValueError, TypeError, RecursionError) as error:
         raise DocumentError(
             f"a document can't be carried as JSON: {type(error).__name__}",
-            way_out="NaN, infinities and dates aren't JSON",
+            hint="NaN, infinities and dates aren't JSON",
         ) from None
 
 
-def is_json(answer: HttpAnswer) -> bool:
+def is_json(answer: HttpResponse) -> bool:
     """Tell whether the answer calls its body JSON."""
     kind = answer.headers.get("content-type", "").partition(";")[0].strip().lower()
     return kind == "application/json" or (kind.startswith("application/") and kind.endswith("+json"))
 
 
-def decode(answer: HttpAnswer, loads: Loads = jsonvalues.loads) -> Json:
+def decode(answer: HttpResponse, loads: Loads = jsonvalues.loads) -> Json:
     """Return the JSON value of an answer's body, as ``loads`` reads it."""
     if not is_json(answer):
         kind = re.sub(r"[^\w/+.; =-]", "?", answer.headers.get("content-type", "") or "no type")[:60]
@@ -82,13 +82,13 @@ def texts(value: Any, what: str) -> tuple[str, ...]:
     return tuple(found)
 
 
-def message(answer: HttpAnswer, *, secrets: bytes | None = None, token: str | None = None) -> str:
+def extract_error_message(answer: HttpResponse, *, secrets: bytes | None = None, token: str | None = None) -> str:
     """Return a short text of the server's own message, or an empty one where it says nothing of use.
 
     The server may echo what was sent: words that stand in ``secrets`` (the request's body) or the token are masked.
     """
     try:
-        text = _error_text(decode(answer))
+        text = _find_message(decode(answer))
     except ValueError:
         return ""
     text = " ".join(re.split(r"\[(?:SQL|parameters)\b", text)[0].split())
@@ -96,12 +96,12 @@ def message(answer: HttpAnswer, *, secrets: bytes | None = None, token: str | No
     if text.rstrip(".").lower() == "internal server error":
         return ""
     if secrets or token:
-        sent = _searchable(secrets or b"") + (token or "")
+        sent = _join_leaves(secrets or b"") + (token or "")
         text = _WORD.sub(lambda word: "***" if word.group() in sent else word.group(), text)
-    return text if len(text) <= MESSAGE_LIMIT else f"{text[: MESSAGE_LIMIT - 3]}..."
+    return text if len(text) <= MAX_MESSAGE_LENGTH else f"{text[: MAX_MESSAGE_LENGTH - 3]}..."
 
 
-def _error_text(value: Json) -> str:
+def _find_message(value: Json) -> str:
     if not isinstance(value, dict):
         return ""
     inner = value.get("error")
@@ -112,18 +112,18 @@ def _error_text(value: Json) -> str:
     return ""
 
 
-def _searchable(body: bytes) -> str:
+def _join_leaves(body: bytes) -> str:
     """Return the leaves of a document's text, one a line; keys aren't secret, and messages name them."""
     text = body.decode("utf-8", "replace")
     try:
-        return "\n".join(str(leaf) for leaf in _leaves(json.loads(text)))
+        return "\n".join(str(leaf) for leaf in _iter_leaves(json.loads(text)))
     except (ValueError, RecursionError):
         return text
 
 
-def _leaves(value: Json) -> Iterator[Json]:
+def _iter_leaves(value: Json) -> Iterator[Json]:
     if isinstance(value, (dict, list)):
         for child in value.values() if isinstance(value, dict) else value:
-            yield from _leaves(child)
+            yield from _iter_leaves(child)
     else:
         yield value

@@ -7,19 +7,19 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Protocol
 
-from configdb_sync.closed_files import read_closed
+from configdb_sync.common.private_files import read_private_file
 from configdb_sync.errors import SettingsError
 
-_TOKEN_LIMIT = 16 * 1024
+_MAX_TOKEN_LENGTH = 16 * 1024
 
 
 class TokenSource(Protocol):
     """Gives tokens to several threads."""
 
-    def token(self) -> str:
+    def get_token(self) -> str:
         """Return the token to send; raises ``AccessError`` or ``UnavailableError`` if there is none."""
 
-    def renewed(self, refused: str) -> str | None:
+    def renew(self, refused: str) -> str | None:
         """Return another token than the one that was refused, or None if there is no other."""
 
 
@@ -27,18 +27,18 @@ class FixedToken:
     """One token, given."""
 
     def __init__(self, token: str) -> None:
-        self._token = checked(token, "the token")
+        self._token = validate_token(token, "the token")
 
-    def token(self) -> str:
+    def get_token(self) -> str:
         """Return it."""
         return self._token
 
-    def renewed(self, refused: str) -> str | None:
+    def renew(self, refused: str) -> str | None:
         """Return it if another one was refused, else None."""
         return self._token if refused != self._token else None
 
 
-class RenewedToken:
+class RenewableToken:
     """A token that ``fetch`` gets; asked again only when the one in hand was refused, by one thread for all."""
 
     def __init__(self, fetch: Callable[[], str], renew: Callable[[], str] | None = None) -> None:
@@ -47,14 +47,14 @@ class RenewedToken:
         self._lock = threading.Lock()
         self._token: str | None = None
 
-    def token(self) -> str:
+    def get_token(self) -> str:
         """Return the token in hand, or fetch the first."""
         with self._lock:
             if self._token is None:
                 self._token = self._fetch()
             return self._token
 
-    def renewed(self, refused: str) -> str | None:
+    def renew(self, refused: str) -> str | None:
         """Return the token that another thread got meanwhile, or get a new one; None if it is the same again."""
         with self._lock:
             if self._token is None or self._token == refused:
@@ -62,19 +62,19 @@ class RenewedToken:
             return self._token if self._token != refused else None
 
 
-def from_file(path: Path) -> RenewedToken:
+def from_file(path: Path) -> RenewableToken:
     """Return the token of a file, read anew when it was refused (the file may have been changed meanwhile)."""
-    return RenewedToken(lambda: _read(path))
+    return RenewableToken(lambda: _read_token_file(path))
 
 
-def checked(token: str, what: str) -> str:
+def validate_token(token: str, label: str) -> str:
     """Return a token that can stand in a header; ``SettingsError`` names ``what`` and never shows it."""
     found = token.strip()
-    if not found or len(found) > _TOKEN_LIMIT or not found.isascii() or not found.isprintable() or " " in found:
-        raise SettingsError(f"{what} is no token", way_out="give one line of printable ASCII characters without spaces")
+    if not found or len(found) > _MAX_TOKEN_LENGTH or not found.isascii() or not found.isprintable() or " " in found:
+        raise SettingsError(f"{label} is no token", hint="give one line of printable ASCII characters without spaces")
     return found
 
 
-def _read(path: Path) -> str:
-    content = read_closed(path, "the token file", limit=_TOKEN_LIMIT + 1, way_out="see --configdb-token-file")
-    return checked(content.decode("latin-1"), f"the content of {path}")
+def _read_token_file(path: Path) -> str:
+    content = read_private_file(path, "the token file", limit=_MAX_TOKEN_LENGTH + 1, hint="see --configdb-token-file")
+    return validate_token(content.decode("latin-1"), f"the content of {path}")

@@ -21,7 +21,7 @@ class HttpRequest:
 
 
 @dataclass(frozen=True)
-class HttpAnswer:
+class HttpResponse:
     """Status, headers (names in lower case) and the whole body."""
 
     status: int
@@ -36,17 +36,17 @@ class TransferLimits:
     connect: float = 5.0
     read: float = 60.0
     total: float = 180.0
-    answer: int = 64 * 1024 * 1024
+    max_response_bytes: int = 64 * 1024 * 1024
 
 
 class Transport(Protocol):
     """Carries requests to one server. Safe for several threads."""
 
     @property
-    def base(self) -> str:
+    def base_url(self) -> str:
         """The server's address, fit to be shown."""
 
-    def send(self, request: HttpRequest) -> HttpAnswer:
+    def send(self, request: HttpRequest) -> HttpResponse:
         """Carry out one request, once, without following redirects.
 
         Raises ``ConnectionLostError`` if no whole answer came in time, ``TLSError`` if the peer couldn't be verified,
@@ -68,11 +68,11 @@ class InProcessTransport:
         self._shutdown = shutdown
 
     @property
-    def base(self) -> str:
+    def base_url(self) -> str:
         """The text that stands for this server; it has no address."""
         return "embedded:"
 
-    def send(self, request: HttpRequest) -> HttpAnswer:
+    def send(self, request: HttpRequest) -> HttpResponse:
         """See ``Transport.send``; what the application raises comes through."""
         started: list[tuple[str, list[tuple[str, str]]]] = []
         written: list[bytes] = []
@@ -83,7 +83,7 @@ class InProcessTransport:
             started.append((status, headers))
             return written.append
 
-        chunks = self._application(_environ(request), start_response)
+        chunks = self._application(_build_environ(request), start_response)
         try:
             written.extend(chunks)
         finally:
@@ -91,7 +91,7 @@ class InProcessTransport:
             if close is not None:
                 close()
         status, headers = started[-1]
-        return HttpAnswer(int(status[:3]), {name.lower(): value for name, value in headers}, b"".join(written))
+        return HttpResponse(int(status[:3]), {name.lower(): value for name, value in headers}, b"".join(written))
 
     def close(self) -> None:
         """Close the application, with its database connections."""
@@ -99,7 +99,7 @@ class InProcessTransport:
             self._shutdown()
 
 
-def _environ(request: HttpRequest) -> dict[str, Any]:
+def _build_environ(request: HttpRequest) -> dict[str, Any]:
     path, _, query = request.path.partition("?")
     body = request.body or b""
     environ: dict[str, Any] = {

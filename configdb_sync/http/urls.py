@@ -8,7 +8,7 @@ from urllib.parse import urlsplit, urlunsplit
 
 from configdb_sync.errors import SettingsError
 
-REDIRECTS = frozenset({301, 302, 303, 307, 308})
+REDIRECT_STATUSES = frozenset({301, 302, 303, 307, 308})
 _LOOPBACK = re.compile(r"localhost|127(\.\d{1,3}){3}|::1", re.IGNORECASE)
 
 
@@ -17,28 +17,28 @@ class Peer:
     """How messages name a server, and which settings they refer the user to."""
 
     name: str
-    address: str
+    example_url: str
     """What its address looks like."""
-    login: str
+    login_hint: str
     """How to give credentials."""
-    authority: str
+    ca_option: str
     """The option that names the authority of its certificate."""
 
-    def base_url(self, text: str) -> str:
+    def parse_base_url(self, text: str) -> str:
         """Return the server's address without a trailing slash.
 
         Raises ``SettingsError`` unless it is http or https with a host, and without credentials, query or fragment.
         """
-        way_out = f"it looks like {self.address}"
+        hint = f"it looks like {self.example_url}"
         try:
             parts = urlsplit(text.strip())
             host, _ = parts.hostname, parts.port
         except ValueError:
-            raise SettingsError(f"the {self.name} address can't be read", way_out=way_out) from None
+            raise SettingsError(f"the {self.name} address can't be read", hint=hint) from None
         if parts.username is not None or parts.password is not None:
-            raise SettingsError(f"the {self.name} address of {host} holds credentials", way_out=self.login)
+            raise SettingsError(f"the {self.name} address of {host} holds credentials", hint=self.login_hint)
         if parts.scheme not in {"http", "https"} or not host or parts.query or parts.fragment:
-            raise SettingsError(f"{shown(text)!r} is no {self.name} address", way_out=way_out)
+            raise SettingsError(f"{redact_url(text)!r} is no {self.name} address", hint=hint)
         return urlunsplit((parts.scheme, parts.netloc, parts.path.rstrip("/"), "", ""))
 
 
@@ -55,7 +55,7 @@ def is_loopback(url: str) -> bool:
     return _LOOPBACK.fullmatch(get_host(url)) is not None
 
 
-def shown(url: str) -> str:
+def redact_url(url: str) -> str:
     """Return an address fit to be shown: without credentials, and of the query only the names."""
     try:
         parts = urlsplit(url)
@@ -68,7 +68,7 @@ def shown(url: str) -> str:
     return urlunsplit((parts.scheme, host, parts.path, query, ""))
 
 
-def https_target(url: str, location: str) -> str | None:
+def get_https_origin(url: str, location: str) -> str | None:
     """Return the server (``https://host:port``) that a redirect of a plain http address leads to; None if the redirect
     isn't followed (U12).
 

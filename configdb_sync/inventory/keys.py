@@ -6,9 +6,9 @@ import difflib
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
+from configdb_sync.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent, is_valid_unicode
 from configdb_sync.errors import SettingsError
 from configdb_sync.hiera.keys import KeyPath, format_key, split_key
-from configdb_sync.jsonvalues import ABSENT, Document, Json, Slot, is_unicode
 
 _SYNTAX_HINT = 'write a.b, or a."b.c" if a segment contains a dot'
 _ASSIGNMENT = re.compile(r"""((?:"[^"]*"|'[^']*'|[^='"])+)=(.*)""", re.DOTALL)
@@ -29,15 +29,15 @@ def parse_key(key: str | Sequence[str]) -> KeyPath:
         try:
             path = tuple(segment for segment, _ in split_key(key))
         except ValueError as error:
-            raise SettingsError(str(error), way_out=_SYNTAX_HINT) from None
+            raise SettingsError(str(error), hint=_SYNTAX_HINT) from None
         if not all(segment.strip() for segment in path):
-            raise SettingsError(f"the key {key!r} is empty or has an empty segment", way_out=_SYNTAX_HINT)
+            raise SettingsError(f"the key {key!r} is empty or has an empty segment", hint=_SYNTAX_HINT)
     else:
         path = tuple(key)
     if not 0 < len(path) <= _MAX_SEGMENTS:
-        raise SettingsError(f"the key has {len(path)} segments", way_out=f"use 1 to {_MAX_SEGMENTS}")
-    if not all(isinstance(segment, str) and is_unicode(segment) and "\0" not in segment for segment in path):
-        raise SettingsError(f"the key {key!a} is not UTF-8 text without NUL characters", way_out=_SYNTAX_HINT)
+        raise SettingsError(f"the key has {len(path)} segments", hint=f"use 1 to {_MAX_SEGMENTS}")
+    if not all(isinstance(segment, str) and is_valid_unicode(segment) and "\0" not in segment for segment in path):
+        raise SettingsError(f"the key {key!a} is not UTF-8 text without NUL characters", hint=_SYNTAX_HINT)
     return path
 
 
@@ -45,7 +45,7 @@ def parse_assignment(text: str) -> tuple[KeyPath, str]:
     """Split ``KEY=VALUE`` at the first ``=`` outside quotes. Raises ``SettingsError``, which never shows the value."""
     match = _ASSIGNMENT.fullmatch(text)
     if match is None:
-        raise SettingsError("an argument is not of the form KEY=VALUE", way_out="for example: debug=true")
+        raise SettingsError("an argument is not of the form KEY=VALUE", hint="for example: debug=true")
     return parse_key(match[1]), match[2]
 
 
@@ -59,7 +59,7 @@ def is_overlapping(first: KeyPath, second: KeyPath) -> bool:
     return is_prefix(first, second) or is_prefix(second, first)
 
 
-def get_value(data: Slot, path: KeyPath) -> Slot:
+def get_value(data: JsonOrAbsent, path: KeyPath) -> JsonOrAbsent:
     """Return the value at ``path``, or ``ABSENT``. Lists are not entered."""
     for segment in path:
         if not isinstance(data, (dict, Mapping)):
@@ -68,7 +68,7 @@ def get_value(data: Slot, path: KeyPath) -> Slot:
     return data
 
 
-def replace_value(data: Slot, path: KeyPath, value: Slot) -> Slot:
+def replace_value(data: JsonOrAbsent, path: KeyPath, value: JsonOrAbsent) -> JsonOrAbsent:
     """Return a copy of ``data`` with ``value`` at ``path``; ``ABSENT`` removes the key.
 
     Missing and null parents become mappings. Raises ``NotAMappingError`` if a parent has any other type.

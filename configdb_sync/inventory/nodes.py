@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
-from configdb_sync.addresses import Addresses
+from configdb_sync.common.jsonvalues import Json
+from configdb_sync.common.names import LevelPath, format_names, suggest_names
+from configdb_sync.configdb.addresses import Addresses
 from configdb_sync.errors import SettingsError
 from configdb_sync.hiera.layouts import NodeFacts
-from configdb_sync.jsonvalues import Json
-from configdb_sync.names import LevelPath, did_you_mean, format_names
 
 
 class UnknownNodeError(SettingsError):
@@ -74,11 +74,11 @@ def resolve_node(name: str, nodes: Sequence[Node]) -> Node:
     matches = [node for node in nodes if node.id == name] or [node for node in nodes if node.has_name(name)]
     if len(matches) > 1:
         node_ids = format_names(node.id for node in matches)
-        raise AmbiguousNodeError(f"nodes {node_ids} all have the name {name!r}", way_out="use the node's ID")
+        raise AmbiguousNodeError(f"nodes {node_ids} all have the name {name!r}", hint="use the node's ID")
     if not matches:
-        hint = did_you_mean(name, (alias for node in nodes for alias in node.aliases)).strip()
+        hint = suggest_names(name, (alias for node in nodes for alias in node.aliases)).strip()
         node_ids = format_names(node.id for node in nodes) or "none"
-        raise UnknownNodeError(f"there is no node {name!r}", way_out=hint or f"known nodes: {node_ids}")
+        raise UnknownNodeError(f"there is no node {name!r}", hint=hint or f"known nodes: {node_ids}")
     return matches[0]
 
 
@@ -101,8 +101,8 @@ def _find_by_role(role: str, nodes: Sequence[Node]) -> list[Node]:
     matches = [node for node in nodes if node.has_role(role)]
     if not matches:
         roles = list_roles(nodes)
-        hint = did_you_mean(role, roles).strip() or f"known roles: {', '.join(roles) or 'none'}"
-        raise UnknownNodeError(f"no node has the role {role!r}", way_out=hint)
+        hint = suggest_names(role, roles).strip() or f"known roles: {', '.join(roles) or 'none'}"
+        raise UnknownNodeError(f"no node has the role {role!r}", hint=hint)
     return matches
 
 
@@ -161,18 +161,18 @@ class Inventory:
         for level, value in levels:
             if level != self.addresses.node_level and (level, value) not in node.levels:
                 actual = ",".join(map("=".join, node.levels))
-                raise SettingsError(f"node {node.id} is not in {level}={value}", way_out=f"its levels are {actual}")
+                raise SettingsError(f"node {node.id} is not in {level}={value}", hint=f"its levels are {actual}")
         return node.levels
 
     def _locate_new_node(self, name: str, levels: LevelPath) -> LevelPath:
         addresses = self.addresses
-        node_value = name if addresses.is_node_value(name) else addresses.value_of(self.resolve_id(name), None)
+        node_value = name if addresses.is_node_value(name) else addresses.get_level_value(self.resolve_id(name), None)
         values = {**addresses.constant_levels, **dict(levels), addresses.node_level: node_value}
         level_names = [level for level, _ in addresses.levels]
         path = tuple((level, value) for level in level_names if (value := values.get(level)))
         if not len(path) == len(level_names) == len(values):
             raise SettingsError(
                 f"the levels of the new node {name!r} cannot be derived from its name",
-                way_out=f"give a value for each level: {','.join(map('='.join, addresses.levels))}",
+                hint=f"give a value for each level: {','.join(map('='.join, addresses.levels))}",
             )
         return path

@@ -12,16 +12,16 @@ from dataclasses import dataclass
 
 import msgspec
 
-from configdb_sync.addresses import Addresses, Seen, from_records
+from configdb_sync.common.jsonvalues import Document, Json, dumps, loads
+from configdb_sync.common.names import RECORDS_DATA_SOURCE, LevelPath, natural_sort_key
 from configdb_sync.configdb import changes
+from configdb_sync.configdb.addresses import Addresses, KnownFqdns, read_recorded_levels
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.model import Definition, DocumentAddress, StoredEnvironment
 from configdb_sync.errors import NodeError, UnsupportedError
-from configdb_sync.hiera.arrangement import BASE_SOURCES, identify_node
+from configdb_sync.hiera.layers import BASE_SOURCES, identify_node
 from configdb_sync.inventory.nodes import Inventory, Node
-from configdb_sync.jsonvalues import Document, Json, dumps, loads
-from configdb_sync.names import RECORDS, LevelPath, natural_key
-from configdb_sync.setting_values import Levels
+from configdb_sync.settings.parsers import Levels
 
 _INDEX_KEY = "inventory"
 
@@ -33,7 +33,7 @@ class _Index:
 
 
 def load_inventory(
-    client: ConfigDBClient, environment_id: int, *, levels: Levels, data_sources: Sequence[Json], fqdns: Seen
+    client: ConfigDBClient, environment_id: int, *, levels: Levels, data_sources: Sequence[Json], fqdns: KnownFqdns
 ) -> Inventory:
     """Read the inventory of an environment.
 
@@ -43,10 +43,14 @@ def load_inventory(
 
     Raises ``UnknownNameError`` if the environment does not exist, and ``ConfigDBError``.
     """
-    environment = changes.existing(client, environment_id)
-    definitions = client.definitions(environment)
-    records = client.values(environment_id, (), definitions[RECORDS].id) if RECORDS in definitions else {}
-    addresses = Addresses(environment_id, from_records(records) or levels)
+    environment = changes.require_environment(client, environment_id)
+    definitions = client.get_definitions(environment)
+    records = (
+        client.get_values(environment_id, (), definitions[RECORDS_DATA_SOURCE].id)
+        if RECORDS_DATA_SOURCE in definitions
+        else {}
+    )
+    addresses = Addresses(environment_id, read_recorded_levels(records) or levels)
     index = _parse_index(records)
     level_names = [name for name, _ in addresses.levels]
     nodes = {node.id: node for node in index.nodes if [name for name, _ in node.levels] == level_names}
@@ -68,9 +72,13 @@ def load_inventory(
 
 def load_addresses(client: ConfigDBClient, environment_id: int, levels: Levels) -> Addresses:
     """Return only the ``addresses`` of ``load_inventory``, without looking for nodes."""
-    definitions = client.definitions(changes.existing(client, environment_id))
-    records = client.values(environment_id, (), definitions[RECORDS].id) if RECORDS in definitions else {}
-    return Addresses(environment_id, from_records(records) or levels)
+    definitions = client.get_definitions(changes.require_environment(client, environment_id))
+    records = (
+        client.get_values(environment_id, (), definitions[RECORDS_DATA_SOURCE].id)
+        if RECORDS_DATA_SOURCE in definitions
+        else {}
+    )
+    return Addresses(environment_id, read_recorded_levels(records) or levels)
 
 
 def add_to_index(records: Document, nodes: Collection[Node], data_sources: Sequence[Json]) -> dict[str, Json]:
@@ -105,24 +113,24 @@ def _replace_index(records: Document, index: _Index) -> dict[str, Json]:
 
 
 def _sort_nodes(nodes: Iterable[Node]) -> tuple[Node, ...]:
-    return tuple(sorted(nodes, key=lambda node: natural_key(node.id)))
+    return tuple(sorted(nodes, key=lambda node: natural_sort_key(node.id)))
 
 
 def _list_levels(
-    client: ConfigDBClient, environment: StoredEnvironment, addresses: Addresses, fqdns: Seen
+    client: ConfigDBClient, environment: StoredEnvironment, addresses: Addresses, fqdns: KnownFqdns
 ) -> list[LevelPath]:
     """Return a path to every level value of the environment."""
     paths: list[LevelPath] = []
     parent: LevelPath = ()
     try:
         for name in environment.levels:
-            values = client.level_values(environment.id, name)
+            values = client.list_level_values(environment.id, name)
             paths += [(*parent, (name, value)) for value in values]
             # A document belongs to its innermost level, so any value of an outer level leads to it. The embedded
             # server lists only the values that have documents of their own, which may be none.
             parent = (*parent, (name, values[0] if values else addresses.constant_levels.get(name, "any")))
     except UnsupportedError:
-        candidates = (addresses.of_node(node_id, fqdn) for node_id in fqdns for fqdn in fqdns[node_id])
+        candidates = (addresses.resolve_node(node_id, fqdn) for node_id in fqdns for fqdn in fqdns[node_id])
         return [path for path in candidates if path is not None]
     return paths
 
@@ -131,10 +139,10 @@ def _read_node(
     client: ConfigDBClient, definitions: Mapping[str, Definition], addresses: Addresses, path: LevelPath
 ) -> Node:
     documents = {
-        name: client.values(addresses.environment, path, definitions[name].id)
+        name: client.get_values(addresses.environment, path, definitions[name].id)
         for name in BASE_SOURCES
         if name in definitions
     }
     _, facts = identify_node(documents)
-    levels = addresses.of_facts(facts.scope)
+    levels = addresses.resolve_facts(facts.scope)
     return Node.from_facts(facts, (*levels[:-1], path[-1]) if len(levels) == len(path) else path)

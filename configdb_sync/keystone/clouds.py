@@ -9,10 +9,10 @@ from typing import Any
 
 import yaml
 
-from configdb_sync import setting_values
-from configdb_sync.closed_files import is_trusted
+from configdb_sync.common.private_files import has_trusted_owner
 from configdb_sync.errors import SettingsError
 from configdb_sync.http.urls import get_host
+from configdb_sync.settings import parsers
 
 SERVICE_TYPE = "config"
 """ConfigDB's type in Keystone's service catalog."""
@@ -20,7 +20,7 @@ SERVICE_TYPE = "config"
 MASTER_DOMAIN = "fuel"
 """The name of the domain that holds a Fuel master's users and projects. Its ID is random."""
 
-_NOT_AUTH = frozenset(
+_NON_AUTH_OPTIONS = frozenset(
     {
         "cloud",
         "auth_type",
@@ -113,10 +113,10 @@ def read(environ: Mapping[str, str]) -> Cloud:
     ``/etc/openstack``; ``secure.yaml`` beside it is laid over it). Raises ``SettingsError``.
     """
     named = environ.get("OS_CLOUD")
-    entry = _cloud(named, environ) if named else {}
+    entry = _load_cloud_entry(named, environ) if named else {}
     given = {name[3:].lower(): value for name, value in environ.items() if name.startswith("OS_") and value != ""}
     auth = dict(entry.get("auth", {}))
-    auth |= {name: value for name, value in given.items() if name not in _NOT_AUTH}
+    auth |= {name: value for name, value in given.items() if name not in _NON_AUTH_OPTIONS}
     if "tenant_name" in auth:
         auth.setdefault("project_name", auth.pop("tenant_name"))
 
@@ -124,7 +124,7 @@ def read(environ: Mapping[str, str]) -> Cloud:
         return next((place[name] for place in (given, entry) for name in names if place.get(name)), None)
 
     if "auth_url" not in auth:
-        raise SettingsError("Keystone's address isn't known", way_out="set OS_AUTH_URL, or OS_CLOUD and a clouds.yaml")
+        raise SettingsError("Keystone's address isn't known", hint="set OS_AUTH_URL, or OS_CLOUD and a clouds.yaml")
     ca_file = one("cacert")
     return Cloud(
         auth_type=one("auth_type") or "password",
@@ -136,47 +136,47 @@ def read(environ: Mapping[str, str]) -> Cloud:
     )
 
 
-def _cloud(name: str, environ: Mapping[str, str]) -> dict[str, Any]:
-    path = _file(environ)
-    clouds = _clouds(path)
+def _load_cloud_entry(name: str, environ: Mapping[str, str]) -> dict[str, Any]:
+    path = _find_clouds_file(environ)
+    clouds = _load_clouds(path)
     if name not in clouds:
-        raise SettingsError(
-            f"{path} has no cloud {name!r}", way_out=f"it has {', '.join(clouds) or 'none'}: set OS_CLOUD"
-        )
-    entry = _mapping(clouds[name], f"cloud {name} of {path}")
+        raise SettingsError(f"{path} has no cloud {name!r}", hint=f"it has {', '.join(clouds) or 'none'}: set OS_CLOUD")
+    entry = _require_mapping(clouds[name], f"cloud {name} of {path}")
     secure_file = path.with_name("secure.yaml")
     if secure_file.is_file():
-        secure = _mapping(_clouds(secure_file).get(name, {}), f"cloud {name} of {secure_file}")
+        secure = _require_mapping(_load_clouds(secure_file).get(name, {}), f"cloud {name} of {secure_file}")
         auth = {
-            **_mapping(entry.get("auth", {}), f"auth of cloud {name}"),
-            **_mapping(secure.get("auth", {}), f"auth of cloud {name}"),
+            **_require_mapping(entry.get("auth", {}), f"auth of cloud {name}"),
+            **_require_mapping(secure.get("auth", {}), f"auth of cloud {name}"),
         }
         entry = {**entry, **secure, "auth": auth}
-    return _checked(f"{path}, cloud {name}", entry)
+    return _validate_entry(f"{path}, cloud {name}", entry)
 
 
-def _checked(place: str, entry: Mapping[str, Any]) -> dict[str, Any]:
+def _validate_entry(place: str, entry: Mapping[str, Any]) -> dict[str, Any]:
     """Return what is used of a cloud, each value by the rule of all settings; what is empty is left out."""
-    auth = _mapping(entry.get("auth", {}), f"auth of {place}")
+    auth = _require_mapping(entry.get("auth", {}), f"auth of {place}")
     texts = {
-        name: setting_values.given(place, entry, name, setting_values.login(name))
+        name: parsers.parse_optional_setting(place, entry, name, parsers.get_login_parser(name))
         for name in ("auth_type", "region_name", "interface", "endpoint_type", "cacert")
     }
     logins = {
-        str(name): setting_values.given(place, {f"auth.{name}": value}, f"auth.{name}", setting_values.login(str(name)))
+        str(name): parsers.parse_optional_setting(
+            place, {f"auth.{name}": value}, f"auth.{name}", parsers.get_login_parser(str(name))
+        )
         for name, value in auth.items()
     }
     return {
         **texts,
         "auth": {name: value for name, value in logins.items() if value is not None},
-        "verify": setting_values.given(place, entry, "verify", setting_values.flag),
+        "verify": parsers.parse_optional_setting(place, entry, "verify", parsers.parse_bool),
     }
 
 
-def _file(environ: Mapping[str, str]) -> Path:
+def _find_clouds_file(environ: Mapping[str, str]) -> Path:
     named = environ.get("OS_CLIENT_CONFIG_FILE")
     if named and not Path(named).is_file():
-        raise SettingsError(f"OS_CLIENT_CONFIG_FILE names {named}, which is no file", way_out="name a clouds.yaml")
+        raise SettingsError(f"OS_CLIENT_CONFIG_FILE names {named}, which is no file", hint="name a clouds.yaml")
     home = environ.get("XDG_CONFIG_HOME") or (f"{environ['HOME']}/.config" if environ.get("HOME") else None)
     places = [
         *([Path(named)] if named else []),
@@ -186,26 +186,24 @@ def _file(environ: Mapping[str, str]) -> Path:
     ]
     found = next((place for place in places if place.is_file()), None)
     if found is None:
-        raise SettingsError(
-            "OS_CLOUD is set, but there is no clouds.yaml", way_out="name it with OS_CLIENT_CONFIG_FILE"
-        )
-    if not is_trusted(found.stat()):
+        raise SettingsError("OS_CLOUD is set, but there is no clouds.yaml", hint="name it with OS_CLIENT_CONFIG_FILE")
+    if not has_trusted_owner(found.stat()):
         # The working folder may belong to anybody. Whoever writes this file decides which Keystone gets the password.
-        raise SettingsError(f"{found} belongs to another user", way_out="name another with OS_CLIENT_CONFIG_FILE")
+        raise SettingsError(f"{found} belongs to another user", hint="name another with OS_CLIENT_CONFIG_FILE")
     return found
 
 
-def _clouds(path: Path) -> dict[str, Any]:
+def _load_clouds(path: Path) -> dict[str, Any]:
     try:
         content = yaml.safe_load(path.read_bytes())
     except (OSError, yaml.YAMLError, UnicodeDecodeError) as error:
         raise SettingsError(
-            f"{path} can't be read: {type(error).__name__}", way_out="is it the clouds.yaml that openstackclient reads?"
+            f"{path} can't be read: {type(error).__name__}", hint="is it the clouds.yaml that openstackclient reads?"
         ) from None
-    return _mapping(_mapping(content, str(path)).get("clouds", {}), f"clouds of {path}")
+    return _require_mapping(_require_mapping(content, str(path)).get("clouds", {}), f"clouds of {path}")
 
 
-def _mapping(value: Any, what: str) -> dict[str, Any]:
+def _require_mapping(value: Any, what: str) -> dict[str, Any]:
     if not isinstance(value, dict):
-        raise SettingsError(f"{what} is no mapping", way_out="write `name: value` lines")
+        raise SettingsError(f"{what} is no mapping", hint="write `name: value` lines")
     return value

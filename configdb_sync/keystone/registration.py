@@ -10,10 +10,10 @@ from keystoneauth1 import exceptions as faults
 from keystoneauth1 import plugin as plugins
 from keystoneauth1.identity import v3
 
-from configdb_sync.errors import AccessError, MissingError, SettingsError, UnexpectedAnswerError
+from configdb_sync.errors import AccessError, NotFoundError, SettingsError, UnexpectedResponseError
 from configdb_sync.http import urls
 from configdb_sync.keystone.clouds import SERVICE_TYPE, Domain
-from configdb_sync.keystone.login import Login, version_url
+from configdb_sync.keystone.login import Login, choose_version_url
 
 KeystoneObject = Mapping[str, Any]
 """An object of the API, with its ``id``."""
@@ -45,8 +45,8 @@ class Registration:
 class RegistrationStep:
     """One object. ``done``: what was done for it, None if it was there already."""
 
-    what: str
-    done: str | None = None
+    description: str
+    action: str | None = None
 
 
 def register(login: Login, wanted: Registration) -> Iterator[RegistrationStep]:
@@ -78,7 +78,7 @@ def register(login: Login, wanted: Registration) -> Iterator[RegistrationStep]:
             done = "made"
         elif endpoint.get("url") != wanted.url:
             api.change("endpoints", endpoint, url=wanted.url, enabled=True)
-            done = f"changed, it was {urls.shown(str(endpoint.get('url')))}"
+            done = f"changed, it was {urls.redact_url(str(endpoint.get('url')))}"
         elif endpoint.get("enabled", True) is False:
             api.change("endpoints", endpoint, enabled=True)
             done = "enabled"
@@ -92,7 +92,7 @@ def _user_steps(api: KeystoneApi, wanted: Registration, name: str, domain_id: st
     done = None
     if user is None:
         if wanted.password is None:
-            raise SettingsError(f"user {name!r} is to be made, and has no password", way_out="give --password-file")
+            raise SettingsError(f"user {name!r} is to be made, and has no password", hint="give --password-file")
         user = api.make("users", name=name, domain_id=domain_id, enabled=True, password=wanted.password)
         done = "made"
     elif _needs_password(api, user, wanted):
@@ -109,12 +109,12 @@ def _user_steps(api: KeystoneApi, wanted: Registration, name: str, domain_id: st
 def _needs_password(api: KeystoneApi, user: KeystoneObject, wanted: Registration) -> bool:
     """Tell whether a user is to get the password that is given; it was asked whether it has it already."""
     if user.get("enabled", True) is False:
-        raise AccessError(f"user {wanted.user!r} is disabled", way_out="enable it: `openstack user set --enable`")
+        raise AccessError(f"user {wanted.user!r} is disabled", hint="enable it: `openstack user set --enable`")
     if wanted.password is None or api.takes(user, wanted.password):
         return False
     if not wanted.renew:
         raise AccessError(
-            f"user {wanted.user!r} is there already, with another password", way_out="--new-password gives it this one"
+            f"user {wanted.user!r} is there already, with another password", hint="--new-password gives it this one"
         )
     return True
 
@@ -123,11 +123,11 @@ def _region(api: KeystoneApi, wanted: str | None) -> str:
     there = sorted(str(region["id"]) for region in api.listed("regions"))
     known = f"there are: {', '.join(there) or 'none'}"
     if wanted is None and len(there) != 1:
-        raise SettingsError("which region isn't said", way_out=f"give --region; {known}")
+        raise SettingsError("which region isn't said", hint=f"give --region; {known}")
     if wanted is not None and wanted not in there:
-        raise MissingError(
+        raise NotFoundError(
             f"Keystone {api.where} has no region {wanted!r}",
-            way_out=f"{known}; `openstack region create` makes one",
+            hint=f"{known}; `openstack region create` makes one",
         )
     return wanted or there[0]
 
@@ -149,8 +149,8 @@ def _endpoint(api: KeystoneApi, service: KeystoneObject | None, interface: str, 
 def _only(api: KeystoneApi, what: str, found: list[KeystoneObject]) -> KeystoneObject | None:
     if len(found) > 1:
         numbers = ", ".join(str(one["id"]) for one in found)
-        raise UnexpectedAnswerError(
-            f"Keystone {api.where} has several {what}: {numbers}", way_out="delete all but one of them"
+        raise UnexpectedResponseError(
+            f"Keystone {api.where} has several {what}: {numbers}", hint="delete all but one of them"
         )
     return found[0] if found else None
 
@@ -158,9 +158,9 @@ def _only(api: KeystoneApi, what: str, found: list[KeystoneObject]) -> KeystoneO
 def _one(api: KeystoneApi, kind: str, name: str, **more: str) -> KeystoneObject:
     found = api.listed(f"{kind}s", name=name, **more)
     if not found:
-        raise MissingError(
+        raise NotFoundError(
             f"Keystone {api.where} has no {kind} {name!r}",
-            way_out=f"give --{kind}, or make it: `openstack {kind} create`",
+            hint=f"give --{kind}, or make it: `openstack {kind} create`",
         )
     return found[0]
 
@@ -176,7 +176,7 @@ class KeystoneApi:
     @property
     def where(self) -> str:
         """Keystone's address, fit to be shown."""
-        return self._login.where
+        return self._login.display_url
 
     def listed(self, kind: str, *, parent: str = "", **query: str) -> list[KeystoneObject]:
         """Return the things of a kind (``users``) that the query (``name``, ``domain_id``) finds.
@@ -186,7 +186,7 @@ class KeystoneApi:
         answer = self._asked("GET", f"{parent}/{kind}", params=query)
         found = answer.get(kind) if isinstance(answer, dict) else None
         if not isinstance(found, list) or not all(isinstance(one, dict) and "id" in one for one in found):
-            raise UnexpectedAnswerError(f"Keystone {self.where} lists no {kind}", way_out="is OS_AUTH_URL right?")
+            raise UnexpectedResponseError(f"Keystone {self.where} lists no {kind}", hint="is OS_AUTH_URL right?")
         # The master's nginx drops the query string of requests below /keystone, and Keystone then lists everything.
         return [item for item in found if all(item.get(name) == value for name, value in query.items())]
 
@@ -196,7 +196,7 @@ class KeystoneApi:
         answer = self._asked("POST", f"/{kind}", {name: facts})
         found = answer.get(name) if isinstance(answer, dict) else None
         if not isinstance(found, dict) or "id" not in found:
-            raise UnexpectedAnswerError(f"Keystone {self.where} made no {name}")
+            raise UnexpectedResponseError(f"Keystone {self.where} made no {name}")
         return found
 
     def change(self, kind: str, thing: KeystoneObject, **facts: Any) -> None:
@@ -227,7 +227,7 @@ class KeystoneApi:
 
     def _v3(self) -> str:
         login = self._login
-        login.token()
+        login.get_token()
         try:
             found = login.run(
                 lambda: login.plugin.get_endpoint(
@@ -237,11 +237,11 @@ class KeystoneApi:
                     version="3",
                 )
             )
-        except UnexpectedAnswerError:
+        except UnexpectedResponseError:
             found = None
         if not found:
-            raise UnexpectedAnswerError(f"Keystone {login.where} has no v3", way_out="is OS_AUTH_URL right?")
-        return version_url(login.cloud.auth["auth_url"], str(found), (3,)).rstrip("/")
+            raise UnexpectedResponseError(f"Keystone {login.display_url} has no v3", hint="is OS_AUTH_URL right?")
+        return choose_version_url(login.cloud.auth["auth_url"], str(found), (3,)).rstrip("/")
 
     def _asked(self, method: str, path: str, body: Any = None, *, params: Mapping[str, str] | None = None) -> Any:
         """Return the answer's JSON, an empty text without any."""
@@ -257,18 +257,18 @@ class KeystoneApi:
                 headers={"Accept": "application/json"},
             )
         )
-        what = f"{method} {urls.shown(self._base + path)}"
+        what = f"{method} {urls.redact_url(self._base + path)}"
         if answer.status_code in {401, 403}:
             raise AccessError(
-                f"Keystone refuses {what} to this user", way_out="log in as an administrator of the cloud: OS_*"
+                f"Keystone refuses {what} to this user", hint="log in as an administrator of the cloud: OS_*"
             )
         if not 200 <= answer.status_code < 300:
-            raise UnexpectedAnswerError(
+            raise UnexpectedResponseError(
                 f"{what} answered {answer.status_code}",
-                way_out="see Keystone's log",
+                hint="see Keystone's log",
                 request_id=answer.headers.get("x-openstack-request-id"),
             )
         try:
             return answer.json() if answer.content else ""
         except ValueError:
-            raise UnexpectedAnswerError(f"{what} answered no JSON", way_out="is OS_AUTH_URL right?") from None
+            raise UnexpectedResponseError(f"{what} answered no JSON", hint="is OS_AUTH_URL right?") from None

@@ -13,7 +13,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from configdb_sync.errors import BusError, SettingsError
-from configdb_sync.mcollective.envelope import CALLER, FUEL_TTL, IDENTITY, Signer
+from configdb_sync.mcollective.envelope import CALLER_PATTERN, FUEL_TTL_SECONDS, IDENTITY_PATTERN, Signer
 
 
 @dataclass(frozen=True)
@@ -25,15 +25,15 @@ class Destination:
 
 
 @dataclass(frozen=True)
-class Replies:
+class ReplyQueue:
     """Where replies to a connection's requests go: the ``reply-to`` to send, and what to subscribe to, if anything."""
 
     reply_to: str
-    subscribe: str | None = None
+    subscription: str | None = None
 
 
 @dataclass(frozen=True)
-class RabbitMQ:
+class RabbitMQConnector:
     """Where messages go: MCollective's connector ``rabbitmq``, two exchanges and temporary queues for replies.
 
     Another connector (ActiveMQ's topics and selectors) is a class with the same methods.
@@ -44,28 +44,28 @@ class RabbitMQ:
     collective: str = "mcollective"
     multiplex: bool = False
 
-    def replies(self, name: str) -> Replies:
+    def build_reply_queue(self, name: str) -> ReplyQueue:
         """Return a temporary queue. The broker makes it from the header alone; subscribing to it is a fault."""
-        return Replies(f"/temp-queue/mcollective_reply_{name}")
+        return ReplyQueue(f"/temp-queue/mcollective_reply_{name}")
 
-    def directed(self, identity: str, replies: Replies) -> Destination:
+    def route_to_node(self, identity: str, replies: ReplyQueue) -> Destination:
         """Return the directed exchange with the node as the key. Raises ``BusError`` for what is no identity."""
-        if not IDENTITY.fullmatch(identity):
-            raise BusError(f"{identity[:80]!r} is no identity", way_out="letters, digits, and . _ -")
-        return Destination(f"/exchange/{self.collective}_directed/{identity}", self._headers(replies))
+        if not IDENTITY_PATTERN.fullmatch(identity):
+            raise BusError(f"{identity[:80]!r} is no identity", hint="letters, digits, and . _ -")
+        return Destination(f"/exchange/{self.collective}_directed/{identity}", self._build_headers(replies))
 
-    def broadcast(self, agent: str, replies: Replies) -> Destination:
+    def route_to_all(self, agent: str, replies: ReplyQueue) -> Destination:
         """Return the broadcast exchange with the agent as the key."""
         place = f"/exchange/{self.collective}_broadcast"
-        return Destination(place if self.multiplex else f"{place}/{agent}", self._headers(replies))
+        return Destination(place if self.multiplex else f"{place}/{agent}", self._build_headers(replies))
 
-    def _headers(self, replies: Replies) -> dict[str, str]:
+    def _build_headers(self, replies: ReplyQueue) -> dict[str, str]:
         expiration = min((self.ttl + 10) * 1000, (1 << 32) - 1)
         return {"reply-to": replies.reply_to, "expiration": str(expiration), "mc_sender": self.sender}
 
 
 @dataclass(frozen=True)
-class Tls:
+class BrokerTLS:
     """TLS to a host.
 
     ``ca``: files of certificates to trust (none: the system's). ``cert`` and ``key``: files of our own. Without
@@ -80,21 +80,21 @@ class Tls:
 
 
 @dataclass(frozen=True)
-class Host:
+class BrokerHost:
     """One broker of the pool."""
 
     name: str
     port: int
     user: str
     password: str = field(repr=False)
-    tls: Tls | None = None
+    tls: BrokerTLS | None = None
 
     def __str__(self) -> str:
         return f"{self.name}:{self.port}"
 
 
 @dataclass(frozen=True)
-class Bounds:
+class BusLimits:
     """Limits of time and size.
 
     ``connect``: seconds for one try at one host, login included. ``attempts``: tries at each host of the pool.
@@ -116,20 +116,20 @@ class Bounds:
 class BusSettings:
     """The settings of a client of the bus. ``heartbeat``: seconds between the broker's heartbeats, 0 for none."""
 
-    hosts: tuple[Host, ...]
+    hosts: tuple[BrokerHost, ...]
     signer: Signer
     vhost: str = "mcollective"
     heartbeat: int = 30
     base64: bool = False
     multiplex: bool = False
-    bounds: Bounds = Bounds()
+    bounds: BusLimits = BusLimits()
     warnings: tuple[str, ...] = ()
 
     @property
-    def connector(self) -> RabbitMQ:
+    def connector(self) -> RabbitMQConnector:
         """Where messages go."""
         signer = self.signer
-        return RabbitMQ(signer.identity, signer.ttl, signer.collective, self.multiplex)
+        return RabbitMQConnector(signer.identity, signer.ttl, signer.collective, self.multiplex)
 
     @property
     def secrets(self) -> tuple[str, ...]:
@@ -138,71 +138,77 @@ class BusSettings:
         return tuple(sorted((one for one in found if one), key=len, reverse=True))
 
 
-DEFAULT_FILE = Path("/etc/mcollective/client.cfg")
-_LINE = re.compile(r"(.+?)\s*=\s*(.+)")
-_TRUE, _FALSE = frozenset({"1", "y", "yes", "true", "t"}), frozenset({"0", "n", "no", "false", "f"})
-_POOL = 64
+DEFAULT_CONFIG_FILE = Path("/etc/mcollective/client.cfg")
+_OPTION_PATTERN = re.compile(r"(.+?)\s*=\s*(.+)")
+_TRUE_VALUES, _FALSE_VALUES = frozenset({"1", "y", "yes", "true", "t"}), frozenset({"0", "n", "no", "false", "f"})
+_MAX_POOL_SIZE = 64
 
 
 @dataclass(frozen=True)
-class _Options:
+class _ClientConfig:
     """All options of the files by name (those of plugins without ``plugin.``), and the environment over them."""
 
     file: Path
     values: Mapping[str, str] = field(repr=False)
     environ: Mapping[str, str] = field(repr=False)
 
-    def text(self, name: str, default: str | None = None, variable: str | None = None) -> str:
+    def get_string(self, name: str, default: str | None = None, variable: str | None = None) -> str:
         value = self.get(name, variable) or default
         if value is None:
             named = f" and no variable {variable}" if variable else ""
-            raise SettingsError(f"{self.file} has no {_shown(name)}{named}", way_out="name the file that has it")
+            raise SettingsError(
+                f"{self.file} has no {_format_option_name(name)}{named}", hint="name the file that has it"
+            )
         return value
 
     def get(self, name: str, variable: str | None = None) -> str | None:
         found = self.environ.get(variable) if variable else None
         return found or self.values.get(name)
 
-    def number(self, name: str, default: int, low: int, high: int) -> int:
+    def get_int(self, name: str, default: int, low: int, high: int) -> int:
         value = self.values.get(name)
         if value is None:
             return default
         if not (value.isascii() and value.isdigit() and len(value) < 12 and low <= int(value) <= high):
             raise SettingsError(
-                f"{self.file}: {_shown(name)} is {value[:40]!r}", way_out=f"give a whole number from {low} to {high}"
+                f"{self.file}: {_format_option_name(name)} is {value[:40]!r}",
+                hint=f"give a whole number from {low} to {high}",
             )
         return int(value)
 
-    def flag(self, name: str) -> bool:
+    def get_bool(self, name: str) -> bool:
         value = self.values.get(name, "0").lower()
-        if value not in _TRUE | _FALSE:
-            raise SettingsError(f"{self.file}: {_shown(name)} is {value[:40]!r}", way_out="give 1 or 0")
-        return value in _TRUE
+        if value not in _TRUE_VALUES | _FALSE_VALUES:
+            raise SettingsError(f"{self.file}: {_format_option_name(name)} is {value[:40]!r}", hint="give 1 or 0")
+        return value in _TRUE_VALUES
 
 
-def read_config(file: Path, environ: Mapping[str, str], *, identity: str, uid: int, bounds: Bounds) -> BusSettings:
+def read_config(file: Path, environ: Mapping[str, str], *, identity: str, uid: int, bounds: BusLimits) -> BusSettings:
     """Return the settings that a ``client.cfg`` gives.
 
     ``identity``: ours if the file names none; ``uid``: the caller's, shown to the nodes. Raises ``SettingsError`` that
     names the file and the option, never a secret.
     """
-    options = _Options(file, _files(file), environ)
+    options = _ClientConfig(file, _read_all_options(file), environ)
     for name, wanted in (("connector", "rabbitmq"), ("securityprovider", "psk")):
-        value = options.text(name, "activemq" if name == "connector" else "psk").lower()
+        value = options.get_string(name, "activemq" if name == "connector" else "psk").lower()
         if value != wanted:
-            raise SettingsError(f"{file}: {name} is {value[:40]!r}", way_out=f"set it to {wanted}, as Fuel does")
-    if options.flag("rabbitmq.use_reply_exchange"):
-        raise SettingsError(f"{file}: plugin.rabbitmq.use_reply_exchange is set", way_out="Fuel has no such exchange")
-    options.text("rabbitmq.pool.size")
-    hosts = tuple(_host(options, place) for place in range(1, options.number("rabbitmq.pool.size", 1, 1, _POOL) + 1))
-    heartbeat = options.number("rabbitmq.heartbeat_interval", 0, 0, 86400)
+            raise SettingsError(f"{file}: {name} is {value[:40]!r}", hint=f"set it to {wanted}, as Fuel does")
+    if options.get_bool("rabbitmq.use_reply_exchange"):
+        raise SettingsError(f"{file}: plugin.rabbitmq.use_reply_exchange is set", hint="Fuel has no such exchange")
+    options.get_string("rabbitmq.pool.size")
+    hosts = tuple(
+        _parse_host(options, place)
+        for place in range(1, options.get_int("rabbitmq.pool.size", 1, 1, _MAX_POOL_SIZE) + 1)
+    )
+    heartbeat = options.get_int("rabbitmq.heartbeat_interval", 0, 0, 86400)
     return BusSettings(
         hosts=hosts,
-        signer=_signer(options, identity, uid),
-        vhost=options.text("rabbitmq.vhost", "/"),
+        signer=_parse_signer(options, identity, uid),
+        vhost=options.get_string("rabbitmq.vhost", "/"),
         heartbeat=max(heartbeat, 30) if heartbeat else 0,
-        base64=options.flag("rabbitmq.base64"),
-        multiplex=options.flag("rabbitmq.agents_multiplex"),
+        base64=options.get_bool("rabbitmq.base64"),
+        multiplex=options.get_bool("rabbitmq.agents_multiplex"),
         bounds=bounds,
         warnings=tuple(
             f"{host}: TLS without verification ({file}: plugin.rabbitmq.pool.{place}.ssl.fallback)"
@@ -212,66 +218,68 @@ def read_config(file: Path, environ: Mapping[str, str], *, identity: str, uid: i
     )
 
 
-def _signer(options: _Options, identity: str, uid: int) -> Signer:
-    identity = options.text("identity", identity)
-    if not IDENTITY.fullmatch(identity):
-        raise SettingsError(f"{options.file}: identity is {identity[:40]!r}", way_out="letters, digits, and . _ -")
-    kind = options.text("psk.callertype", "uid")
+def _parse_signer(options: _ClientConfig, identity: str, uid: int) -> Signer:
+    identity = options.get_string("identity", identity)
+    if not IDENTITY_PATTERN.fullmatch(identity):
+        raise SettingsError(f"{options.file}: identity is {identity[:40]!r}", hint="letters, digits, and . _ -")
+    kind = options.get_string("psk.callertype", "uid")
     caller = f"identity={identity}" if kind == "identity" else f"uid={uid}"
-    assert CALLER.fullmatch(caller)
+    assert CALLER_PATTERN.fullmatch(caller)
     return Signer(
         identity=identity,
-        psk=options.text("psk", variable="MCOLLECTIVE_PSK").encode("utf-8", "surrogateescape"),
+        psk=options.get_string("psk", variable="MCOLLECTIVE_PSK").encode("utf-8", "surrogateescape"),
         caller=caller,
-        collective=options.text("main_collective", options.text("collectives", "mcollective").split(",")[0].strip()),
-        ttl=options.number("ttl", FUEL_TTL, 1, (1 << 32) // 1000 - 10),
+        collective=options.get_string(
+            "main_collective", options.get_string("collectives", "mcollective").split(",")[0].strip()
+        ),
+        ttl=options.get_int("ttl", FUEL_TTL_SECONDS, 1, (1 << 32) // 1000 - 10),
     )
 
 
-def _host(options: _Options, place: int) -> Host:
+def _parse_host(options: _ClientConfig, place: int) -> BrokerHost:
     pool = f"rabbitmq.pool.{place}"
-    return Host(
-        name=options.text(f"{pool}.host"),
-        port=options.number(f"{pool}.port", 61613, 1, 65535),
-        user=options.text(f"{pool}.user", variable="STOMP_USER"),
-        password=options.text(f"{pool}.password", variable="STOMP_PASSWORD"),
-        tls=_tls(options, place) if options.flag(f"{pool}.ssl") else None,
+    return BrokerHost(
+        name=options.get_string(f"{pool}.host"),
+        port=options.get_int(f"{pool}.port", 61613, 1, 65535),
+        user=options.get_string(f"{pool}.user", variable="STOMP_USER"),
+        password=options.get_string(f"{pool}.password", variable="STOMP_PASSWORD"),
+        tls=_parse_tls(options, place) if options.get_bool(f"{pool}.ssl") else None,
     )
 
 
-def _tls(options: _Options, place: int) -> Tls:
+def _parse_tls(options: _ClientConfig, place: int) -> BrokerTLS:
     pool, variable = f"rabbitmq.pool.{place}.ssl", f"MCOLLECTIVE_RABBITMQ_POOL{place}_SSL"
-    ca = tuple(one.strip() for one in options.text(f"{pool}.ca", "").split(",") if one.strip())
-    return Tls(
+    ca = tuple(one.strip() for one in options.get_string(f"{pool}.ca", "").split(",") if one.strip())
+    return BrokerTLS(
         ca=ca,
         cert=options.get(f"{pool}.cert", f"{variable}_CERT"),
         key=options.get(f"{pool}.key", f"{variable}_KEY"),
         ciphers=options.get(f"{pool}.ciphers"),
         # Ruby's client falls back to no verification where it lacks a file; here only where there is nothing to trust.
-        verify=bool(ca) or not options.flag(f"{pool}.fallback"),
+        verify=bool(ca) or not options.get_bool(f"{pool}.fallback"),
     )
 
 
-def _files(file: Path) -> dict[str, str]:
-    values = {name.removeprefix("plugin."): value for name, value in _lines(file)}
+def _read_all_options(file: Path) -> dict[str, str]:
+    values = {name.removeprefix("plugin."): value for name, value in _read_option_file(file)}
     folder = file.parent / "plugin.d"
     for more in sorted(folder.glob("*.cfg")) if folder.is_dir() else ():
-        values |= {f"{more.stem}.{name}": value for name, value in _lines(more)}
+        values |= {f"{more.stem}.{name}": value for name, value in _read_option_file(more)}
     return values
 
 
-def _lines(file: Path) -> list[tuple[str, str]]:
+def _read_option_file(file: Path) -> list[tuple[str, str]]:
     try:
         content = file.read_bytes()
     except OSError as error:
         raise SettingsError(
-            f"MCollective's settings {file} can't be read: {error.strerror}", way_out="name them with --mco-config"
+            f"MCollective's settings {file} can't be read: {error.strerror}", hint="name them with --mco-config"
         ) from error
     # A key may be any bytes: they must come out as they went in.
     lines = content.decode("utf-8", "surrogateescape").split("\n")
-    found = (_LINE.fullmatch(line.rstrip()) for line in lines if not line.lstrip().startswith("#"))
+    found = (_OPTION_PATTERN.fullmatch(line.rstrip()) for line in lines if not line.lstrip().startswith("#"))
     return [(match[1].strip(), match[2]) for match in found if match]
 
 
-def _shown(name: str) -> str:
+def _format_option_name(name: str) -> str:
     return name if name in {"connector", "identity", "ttl", "main_collective"} else f"plugin.{name}"

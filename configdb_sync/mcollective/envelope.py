@@ -14,42 +14,42 @@ import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
-from configdb_sync.errors import ProductError
+from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.mcollective.marshal import (
     US_ASCII,
     UTF_8,
     MarshalError,
     MarshalLimits,
-    Ruby,
+    RpcValue,
+    RubyValue,
     String,
     Symbol,
-    Value,
+    describe_type,
     dumps,
-    keyed,
-    kind,
     loads,
-    plain,
-    text,
+    to_dict,
+    to_text,
+    unwrap_strings,
 )
 
-IDENTITY = re.compile(r"[\w.-]{1,200}", flags=re.ASCII)
-CALLER = re.compile(r"\w+=[\w.-]+", flags=re.ASCII)
-FUEL_TTL = 4294957
+IDENTITY_PATTERN = re.compile(r"[\w.-]{1,200}", flags=re.ASCII)
+CALLER_PATTERN = re.compile(r"\w+=[\w.-]+", flags=re.ASCII)
+FUEL_TTL_SECONDS = 4294957
 """Seconds that a request may be old: Fuel's value, in effect unlimited (B11)."""
 
 PING, PONG = String(b"ping", UTF_8), String(b"pong", UTF_8)
 
-_ENVELOPE = MarshalLimits(depth=8, values=2000)
-_NAME = 200
-_SETTING = "plugin.rabbitmq.base64"
-_MARSHAL_IN_BASE64 = b"BAh"
+_ENVELOPE_LIMITS = MarshalLimits(depth=8, values=2000)
+_MAX_NAME_BYTES = 200
+_BASE64_OPTION = "plugin.rabbitmq.base64"
+_BASE64_MARSHAL_PREFIX = b"BAh"
 
 
-class UnreadableMessageError(ProductError):
+class UnreadableMessageError(ConfigDBSyncError):
     """A message that isn't what the protocol says: cut, too big, of other types."""
 
 
-class ForgedError(UnreadableMessageError):
+class ForgedMessageError(UnreadableMessageError):
     """A message whose hash isn't made with our pre-shared key."""
 
 
@@ -61,9 +61,9 @@ class Signer:
     psk: bytes = field(repr=False)
     caller: str = "uid=0"
     collective: str = "mcollective"
-    ttl: int = FUEL_TTL
+    ttl: int = FUEL_TTL_SECONDS
 
-    def hash(self, body: bytes) -> bytes:
+    def sign(self, body: bytes) -> bytes:
         """Return the hash that belongs to a body."""
         digest = hashlib.md5(body, usedforsecurity=False)
         digest.update(self.psk)
@@ -82,7 +82,7 @@ class Envelope:
     request_id: str
     agent: str
     body: bytes = field(repr=False)
-    sent: int = 0
+    sent_at: int = 0
     ttl: int = 0
     filters: Mapping[str, Sequence[str]] = field(default_factory=dict)
 
@@ -93,13 +93,15 @@ class RpcReply:
 
     code: int
     text: str
-    data: Mapping[str, Value] = field(repr=False)
+    data: Mapping[str, RpcValue] = field(repr=False)
 
 
-def request(signer: Signer, *, body: bytes, agent: str, request_id: str, now: int, only: Sequence[str] = ()) -> bytes:
+def build_request(
+    signer: Signer, *, body: bytes, agent: str, request_id: str, now: int, identities: Sequence[str] = ()
+) -> bytes:
     """Return a request with ``body`` to an agent; ``only`` names the nodes that are to act on it (none: all)."""
-    filters = {"fact": [], "cf_class": [], "agent": [agent], "identity": list(only), "compound": []}
-    return sealed(
+    filters = {"fact": [], "cf_class": [], "agent": [agent], "identity": list(identities), "compound": []}
+    return build_envelope(
         signer,
         {
             "body": body,
@@ -115,34 +117,34 @@ def request(signer: Signer, *, body: bytes, agent: str, request_id: str, now: in
     )
 
 
-def read_reply(raw: bytes, signer: Signer) -> Envelope:
+def parse_reply(raw: bytes, signer: Signer) -> Envelope:
     """Return a reply. Raises ``ForgedError`` for a wrong hash, ``UnreadableMessageError`` for what isn't one."""
-    return opened(raw, signer, "senderagent")
+    return parse_envelope(raw, signer, "senderagent")
 
 
-def rpc_request(agent: str, action: str, caller: str, data: Mapping[str, Value]) -> bytes:
+def build_rpc_request(agent: str, action: str, caller: str, data: Mapping[str, RpcValue]) -> bytes:
     """Return the body of an RPC request. Raises ``MarshalError`` for data that can't be sent."""
     inputs = {Symbol(name): value for name, value in data.items()}
     inputs[Symbol("process_results")] = True
     return dumps({Symbol("agent"): agent, Symbol("action"): action, Symbol("caller"): caller, Symbol("data"): inputs})
 
 
-def read_rpc_reply(body: bytes) -> RpcReply:
+def parse_rpc_reply(body: bytes) -> RpcReply:
     """Return the RPC reply in a body; its text is made fit for one line. Raises ``UnreadableMessageError``."""
     try:
-        fields = keyed(loads(body))
+        fields = to_dict(loads(body))
         code = fields.get("statuscode")
         if isinstance(code, bool) or not isinstance(code, int):
-            raise MarshalError(f"the status code is {kind(code)}")
+            raise MarshalError(f"the status code is {describe_type(code)}")
         message = fields.get("statusmsg")
-        shown = printable(message.content) if isinstance(message, String) else ""
-        data = {name: plain(value) for name, value in keyed(fields.get("data", {})).items()}
+        shown = sanitize_line(message.content) if isinstance(message, String) else ""
+        data = {name: unwrap_strings(value) for name, value in to_dict(fields.get("data", {})).items()}
     except MarshalError as error:
-        raise UnreadableMessageError(f"unreadable reply: body of {len(body)} bytes: {error.what}") from None
+        raise UnreadableMessageError(f"unreadable reply: body of {len(body)} bytes: {error.message}") from None
     return RpcReply(code, shown, data)
 
 
-def ping() -> bytes:
+def build_ping() -> bytes:
     """Return the body of a discovery request."""
     return dumps(PING)
 
@@ -150,93 +152,97 @@ def ping() -> bytes:
 def is_pong(body: bytes) -> bool:
     """Tell whether a body answers ``ping``."""
     try:
-        return bool(plain(loads(body, _ENVELOPE)) == PONG.content)
+        return bool(unwrap_strings(loads(body, _ENVELOPE_LIMITS)) == PONG.content)
     except MarshalError:
         return False
 
 
-def encode(raw: bytes, *, wrapped: bool) -> bytes:
+def encode(raw: bytes, *, use_base64: bool) -> bytes:
     """Return a message as it is sent: in base64 if ``wrapped`` (B13)."""
-    return base64.b64encode(raw) if wrapped else raw
+    return base64.b64encode(raw) if use_base64 else raw
 
 
-def decode(raw: bytes, *, wrapped: bool) -> bytes:
+def decode(raw: bytes, *, use_base64: bool) -> bytes:
     """Undo ``encode``. Raises ``UnreadableMessageError`` that names the setting."""
-    if not wrapped:
-        if raw.startswith(_MARSHAL_IN_BASE64):
-            raise UnreadableMessageError(f"a message of {len(raw)} bytes in base64, and {_SETTING} is not set here")
+    if not use_base64:
+        if raw.startswith(_BASE64_MARSHAL_PREFIX):
+            raise UnreadableMessageError(
+                f"a message of {len(raw)} bytes in base64, and {_BASE64_OPTION} is not set here"
+            )
         return raw
     try:
         # Ruby breaks the lines.
         return base64.b64decode(raw.translate(None, b"\r\n"), validate=True)
     except binascii.Error:
         raise UnreadableMessageError(
-            f"a message of {len(raw)} bytes that is not in base64, and {_SETTING} is set here"
+            f"a message of {len(raw)} bytes that is not in base64, and {_BASE64_OPTION} is set here"
         ) from None
 
 
-def printable(content: bytes | str, longest: int = 300) -> str:
+def sanitize_line(content: bytes | str, max_length: int = 300) -> str:
     """Return a peer's text fit for one line: control characters escaped, cut at ``longest`` characters."""
     line = content.decode("utf-8", errors="backslashreplace") if isinstance(content, bytes) else content
     line = " ".join(line.split())
-    line = "".join(one if one.isprintable() else one.encode("unicode_escape").decode() for one in line[: longest + 1])
-    return line if len(line) <= longest else f"{line[:longest]}..."
+    line = "".join(
+        one if one.isprintable() else one.encode("unicode_escape").decode() for one in line[: max_length + 1]
+    )
+    return line if len(line) <= max_length else f"{line[:max_length]}..."
 
 
-def sealed(signer: Signer, fields: Mapping[str, Ruby]) -> bytes:
+def build_envelope(signer: Signer, fields: Mapping[str, RubyValue]) -> bytes:
     """Return a message of these fields with its hash."""
     whole = {Symbol(name): value for name, value in fields.items()}
-    whole[Symbol("hash")] = String(signer.hash(fields["body"]), US_ASCII)
+    whole[Symbol("hash")] = String(signer.sign(fields["body"]), US_ASCII)
     return dumps(whole)
 
 
-def opened(raw: bytes, signer: Signer, agent: str) -> Envelope:
+def parse_envelope(raw: bytes, signer: Signer, agent: str) -> Envelope:
     """Return a message with the right hash; ``agent`` names the field with the agent. Raises as ``read_reply``."""
     try:
-        fields = keyed(loads(raw, _ENVELOPE))
+        fields = to_dict(loads(raw, _ENVELOPE_LIMITS))
         body, digest = fields.get("body"), fields.get("hash")
         if not isinstance(body, String) or not isinstance(digest, String):
             raise MarshalError("body or hash is missing")
     except MarshalError as error:
-        raise UnreadableMessageError(f"unreadable message of {len(raw)} bytes: {error.what}") from None
-    if not hmac.compare_digest(signer.hash(body.content), digest.content):
-        raise ForgedError(f"a message of {len(raw)} bytes whose hash isn't made with our pre-shared key")
+        raise UnreadableMessageError(f"unreadable message of {len(raw)} bytes: {error.message}") from None
+    if not hmac.compare_digest(signer.sign(body.content), digest.content):
+        raise ForgedMessageError(f"a message of {len(raw)} bytes whose hash isn't made with our pre-shared key")
     try:
         return Envelope(
-            sender=_identity(fields.get("senderid")),
-            request_id=text(fields.get("requestid"), _NAME),
-            agent=text(fields.get(agent), _NAME),
+            sender=_parse_identity(fields.get("senderid")),
+            request_id=to_text(fields.get("requestid"), _MAX_NAME_BYTES),
+            agent=to_text(fields.get(agent), _MAX_NAME_BYTES),
             body=body.content,
-            sent=_seconds(fields.get("msgtime")),
-            ttl=_seconds(fields.get("ttl")),
-            filters=_filters(fields.get("filter")),
+            sent_at=_parse_seconds(fields.get("msgtime")),
+            ttl=_parse_seconds(fields.get("ttl")),
+            filters=_parse_filters(fields.get("filter")),
         )
     except MarshalError as error:
-        raise UnreadableMessageError(f"unreadable message of {len(raw)} bytes: {error.what}") from None
+        raise UnreadableMessageError(f"unreadable message of {len(raw)} bytes: {error.message}") from None
 
 
-def _identity(value: Ruby) -> str:
-    name = text(value, _NAME)
-    if not IDENTITY.fullmatch(name):
+def _parse_identity(value: RubyValue) -> str:
+    name = to_text(value, _MAX_NAME_BYTES)
+    if not IDENTITY_PATTERN.fullmatch(name):
         raise MarshalError("the sender is no identity")
     return name
 
 
-def _seconds(value: Ruby) -> int:
+def _parse_seconds(value: RubyValue) -> int:
     if value is None:
         return 0
     if isinstance(value, bool) or not isinstance(value, int):
-        raise MarshalError(f"a time is {kind(value)}")
+        raise MarshalError(f"a time is {describe_type(value)}")
     return value
 
 
-def _filters(value: Ruby) -> dict[str, list[str]]:
+def _parse_filters(value: RubyValue) -> dict[str, list[str]]:
     if value is None:
         return {}
     found = {}
-    for name, items in keyed(value).items():
+    for name, items in to_dict(value).items():
         if not isinstance(items, list):
-            raise MarshalError(f"a filter is {kind(items)}")
+            raise MarshalError(f"a filter is {describe_type(items)}")
         # Filters by fact are Hashes; nothing here makes or applies them.
-        found[name] = [text(item) for item in items if isinstance(item, String)]
+        found[name] = [to_text(item) for item in items if isinstance(item, String)]
     return found

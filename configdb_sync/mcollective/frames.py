@@ -9,18 +9,18 @@ import re
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 
-from configdb_sync.errors import ProductError
+from configdb_sync.errors import ConfigDBSyncError
 
-HEAD = 64 << 10
+MAX_HEAD_BYTES = 64 << 10
 """Longest command and headers, in bytes."""
 
-_END = re.compile(rb"\r?\n\r?\n")
-_LENGTH = re.compile(rb"^content-length:[ \t]*([^\r\n]*)", flags=re.MULTILINE)
+_HEAD_END_PATTERN = re.compile(rb"\r?\n\r?\n")
+_CONTENT_LENGTH_PATTERN = re.compile(rb"^content-length:[ \t]*([^\r\n]*)", flags=re.MULTILINE)
 _LINE_ENDS = b"\r\n"
-_DIGITS = 12
+_MAX_LENGTH_DIGITS = 12
 
 
-class FrameError(ProductError):
+class FrameError(ConfigDBSyncError):
     """Bytes that can't be STOMP."""
 
 
@@ -36,15 +36,15 @@ class RawFrame:
     size: int
 
 
-class Splitter:
+class FrameSplitter:
     """Takes bytes as they come and yields frames as they end."""
 
     def __init__(self, limit: int) -> None:
-        self._limit = limit
+        self._max_body_bytes = limit
         self._buffer = bytearray()
         self._head: bytes | None = None
         self._size = 0
-        self._left: int | None = None
+        self._remaining: int | None = None
 
     def feed(self, chunk: bytes) -> Iterator[RawFrame]:
         """Yield the frames that end in ``chunk``. Raises ``FrameError`` for what can't be STOMP.
@@ -54,13 +54,13 @@ class Splitter:
         rest = memoryview(chunk)
         while rest:
             if self._head is None:
-                rest = self._in_head(rest)
+                rest = self._consume_head(rest)
             else:
-                frame, rest = self._in_body(rest)
+                frame, rest = self._consume_body(rest)
                 if frame is not None:
                     yield frame
 
-    def _in_head(self, rest: memoryview) -> memoryview:
+    def _consume_head(self, rest: memoryview) -> memoryview:
         taken = bytes(rest)
         if not self._buffer:
             taken = taken.lstrip(_LINE_ENDS)
@@ -68,61 +68,61 @@ class Splitter:
                 return rest[:0]
         # The empty line may have begun in what came before.
         start = max(0, len(self._buffer) - 3)
-        self._buffer += taken[: HEAD + 4]
-        end = _END.search(self._buffer, start)
+        self._buffer += taken[: MAX_HEAD_BYTES + 4]
+        end = _HEAD_END_PATTERN.search(self._buffer, start)
         nul = self._buffer.find(b"\0", start, end.start() if end else len(self._buffer))
         if nul >= 0:
             raise FrameError(f"a STOMP frame that ends within its headers, after {nul} bytes")
         if end is None:
-            if len(self._buffer) > HEAD:
-                raise FrameError(f"STOMP headers of more than {HEAD} bytes")
+            if len(self._buffer) > MAX_HEAD_BYTES:
+                raise FrameError(f"STOMP headers of more than {MAX_HEAD_BYTES} bytes")
             return rest[:0]
         # What of this chunk belongs to the body: all beyond the end of the empty line.
-        over = len(self._buffer) - end.end() + max(0, len(taken) - HEAD - 4)
+        over = len(self._buffer) - end.end() + max(0, len(taken) - MAX_HEAD_BYTES - 4)
         self._head = bytes(self._buffer[: end.start()])
-        self._left = self._length(self._head)
+        self._remaining = self._parse_content_length(self._head)
         self._buffer = bytearray()
         self._size = 0
         return rest[len(rest) - over :]
 
     @staticmethod
-    def _length(head: bytes) -> int | None:
-        found = _LENGTH.search(head)
+    def _parse_content_length(head: bytes) -> int | None:
+        found = _CONTENT_LENGTH_PATTERN.search(head)
         if found is None:
             return None
         digits = found[1].strip()
-        if not digits.isdigit() or len(digits) > _DIGITS:
+        if not digits.isdigit() or len(digits) > _MAX_LENGTH_DIGITS:
             raise FrameError("a STOMP frame whose content-length is no number")
         return int(digits)
 
-    def _in_body(self, rest: memoryview) -> tuple[RawFrame | None, memoryview]:
-        if self._left is None:
-            return self._until_nul(rest)
-        if self._left:
-            part = rest[: self._left]
-            self._keep(part, self._size + self._left)
-            self._left -= len(part)
+    def _consume_body(self, rest: memoryview) -> tuple[RawFrame | None, memoryview]:
+        if self._remaining is None:
+            return self._consume_until_nul(rest)
+        if self._remaining:
+            part = rest[: self._remaining]
+            self._append_body(part, self._size + self._remaining)
+            self._remaining -= len(part)
             return None, rest[len(part) :]
         if rest[0]:
             raise FrameError(f"a STOMP frame of {self._size} bytes that doesn't end where it should")
-        return self._done(), rest[1:]
+        return self._finish_frame(), rest[1:]
 
-    def _until_nul(self, rest: memoryview) -> tuple[RawFrame | None, memoryview]:
+    def _consume_until_nul(self, rest: memoryview) -> tuple[RawFrame | None, memoryview]:
         end = bytes(rest).find(b"\0")
         part = rest if end < 0 else rest[:end]
-        self._keep(part, self._size + len(part))
-        return (None, rest[:0]) if end < 0 else (self._done(), rest[end + 1 :])
+        self._append_body(part, self._size + len(part))
+        return (None, rest[:0]) if end < 0 else (self._finish_frame(), rest[end + 1 :])
 
-    def _keep(self, part: memoryview, due: int) -> None:
+    def _append_body(self, part: memoryview, due: int) -> None:
         self._size += len(part)
-        if due <= self._limit:
+        if due <= self._max_body_bytes:
             self._buffer += part
         else:
             self._buffer.clear()
 
-    def _done(self) -> RawFrame:
+    def _finish_frame(self) -> RawFrame:
         assert self._head is not None
-        body = bytes(self._buffer) if self._size <= self._limit else None
+        body = bytes(self._buffer) if self._size <= self._max_body_bytes else None
         frame = RawFrame(self._head, body, self._size)
         self._head, self._buffer = None, bytearray()
         return frame

@@ -14,19 +14,19 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any, TypeAlias
 
-from configdb_sync.errors import ProductError
+from configdb_sync.errors import ConfigDBSyncError
 
-Ruby: TypeAlias = Any
+RubyValue: TypeAlias = Any
 """None, bool, int, String, Symbol, list of Ruby, or dict with String, Symbol or int keys. The writer also takes str
 (a UTF-8 String), bytes (a binary String) and tuples."""
 
-Value: TypeAlias = Any
+RpcValue: TypeAlias = Any
 """Inputs and outputs of actions: None, bool, int, bytes, Symbol, list and dict of these; str as an input only."""
 
 UTF_8 = "UTF-8"
 US_ASCII = "US-ASCII"
 
-_KINDS: Mapping[type, str] = {
+_TYPE_NAMES: Mapping[type, str] = {
     type(None): "nil",
     bool: "a boolean",
     int: "an Integer",
@@ -35,7 +35,7 @@ _KINDS: Mapping[type, str] = {
 }
 
 
-class MarshalError(ProductError):
+class MarshalError(ConfigDBSyncError):
     """Bytes that aren't the subset of Ruby's Marshal format that is read here, or a value that it can't carry."""
 
 
@@ -54,48 +54,48 @@ class Symbol:
     name: str
 
 
-def plain(value: Ruby) -> Value:
+def unwrap_strings(value: RubyValue) -> RpcValue:
     """Return a value as actions give it: Strings become their bytes, at every depth."""
     if isinstance(value, String):
         return value.content
     if isinstance(value, list):
-        return [plain(item) for item in value]
+        return [unwrap_strings(item) for item in value]
     if isinstance(value, dict):
-        return {plain(key): plain(item) for key, item in value.items()}
+        return {unwrap_strings(key): unwrap_strings(item) for key, item in value.items()}
     return value
 
 
-def keyed(value: Ruby) -> dict[str, Ruby]:
+def to_dict(value: RubyValue) -> dict[str, RubyValue]:
     """Return a Hash whose keys are Symbols (or Strings in UTF-8) by their names. Raises ``MarshalError``."""
     if not isinstance(value, dict):
-        raise MarshalError(f"expected a Hash, found {kind(value)}")
-    found: dict[str, Ruby] = {}
+        raise MarshalError(f"expected a Hash, found {describe_type(value)}")
+    found: dict[str, RubyValue] = {}
     for key, item in value.items():
-        name = key.name if isinstance(key, Symbol) else text(key)
+        name = key.name if isinstance(key, Symbol) else to_text(key)
         if name in found:
             raise MarshalError("a Hash has a key twice")
         found[name] = item
     return found
 
 
-def text(value: Ruby, longest: int = 4096) -> str:
+def to_text(value: RubyValue, max_bytes: int = 4096) -> str:
     """Return a String's text, bytes that aren't UTF-8 escaped. Raises ``MarshalError`` for anything else."""
     if not isinstance(value, String):
-        raise MarshalError(f"expected a String, found {kind(value)}")
-    if len(value.content) > longest:
-        raise MarshalError(f"a String of {len(value.content)} bytes, more than {longest}")
+        raise MarshalError(f"expected a String, found {describe_type(value)}")
+    if len(value.content) > max_bytes:
+        raise MarshalError(f"a String of {len(value.content)} bytes, more than {max_bytes}")
     return value.content.decode("utf-8", errors="backslashreplace")
 
 
-def kind(value: Ruby) -> str:
+def describe_type(value: RubyValue) -> str:
     """Return the Ruby name of a value's type, for errors."""
-    return _KINDS.get(type(value), f"a {type(value).__name__}")
+    return _TYPE_NAMES.get(type(value), f"a {type(value).__name__}")
 
 
 VERSION = b"\x04\x08"
 _IVARS = 2
-_LARGEST_INTEGER = 1024
-_TRUTH = {"0": None, "T": True, "F": False}
+_MAX_INTEGER_BYTES = 1024
+_SINGLETONS = {"0": None, "T": True, "F": False}
 
 
 @dataclass(frozen=True)
@@ -107,19 +107,19 @@ class MarshalLimits:
     size: int = 64 << 20
 
 
-DEFAULT = MarshalLimits()
+DEFAULT_LIMITS = MarshalLimits()
 
 
-def loads(raw: bytes, limits: MarshalLimits = DEFAULT) -> Ruby:
+def loads(raw: bytes, limits: MarshalLimits = DEFAULT_LIMITS) -> RubyValue:
     """Return the value of a whole Marshal dump. Raises ``MarshalError`` for everything else, whatever it is."""
     if len(raw) > limits.size:
         raise MarshalError(f"{len(raw)} bytes of Marshal data, more than {limits.size}")
     if raw[:2] != VERSION:
         raise MarshalError(f"{len(raw)} bytes that don't begin as Marshal 4.8 does")
     reader = _MarshalReader(raw, limits)
-    value = reader.value(0)
-    if reader.left:
-        raise MarshalError(f"{reader.left} bytes are left over after the value")
+    value = reader.read_value(0)
+    if reader.remaining:
+        raise MarshalError(f"{reader.remaining} bytes are left over after the value")
     return value
 
 
@@ -127,107 +127,107 @@ def loads(raw: bytes, limits: MarshalLimits = DEFAULT) -> Ruby:
 class _LinkedObject:
     """An object that links may lead to; ``weight`` is how many values it stands for, 0 while it is being read."""
 
-    value: Ruby = None
+    value: RubyValue = None
     weight: int = 0
 
 
 class _MarshalReader:
     def __init__(self, raw: bytes, limits: MarshalLimits) -> None:
         self._raw = raw
-        self._place = 2
+        self._offset = 2
         self._limits = limits
-        self._count = 0
+        self._value_count = 0
         self._objects: list[_LinkedObject] = []
         self._symbols: list[Symbol | None] = []
 
     @property
-    def left(self) -> int:
-        return len(self._raw) - self._place
+    def remaining(self) -> int:
+        return len(self._raw) - self._offset
 
-    def value(self, depth: int) -> Ruby:
-        self._add(1)
+    def read_value(self, depth: int) -> RubyValue:
+        self._count_values(1)
         if depth > self._limits.depth:
             raise MarshalError(f"nested more than {self._limits.depth} levels deep")
-        value: Ruby
-        match mark := chr(self._byte()):
+        value: RubyValue
+        match mark := chr(self._read_byte()):
             case "0" | "T" | "F":
-                value = _TRUTH[mark]
+                value = _SINGLETONS[mark]
             case "i":
-                value = self._long()
+                value = self._read_long()
             case ":":
-                value = self._symbol()
+                value = self._read_symbol()
             case ";":
-                value = self._symbol_link()
+                value = self._read_symbol_link()
             case "I":
-                value = self._with_encoding(depth)
+                value = self._read_encoded_value(depth)
             case "@":
-                value = self._link()
+                value = self._read_object_link()
             case '"' | "l" | "[" | "{":
-                entry = self._enter()
-                before = self._count
-                value = entry.value = self._compound(mark, depth)
-                entry.weight = 1 + self._count - before
+                entry = self._register_object()
+                before = self._value_count
+                value = entry.value = self._read_object(mark, depth)
+                entry.weight = 1 + self._value_count - before
             case _:
-                raise MarshalError(f"type 0x{ord(mark):02x} at byte {self._place - 1} is not supported")
+                raise MarshalError(f"type 0x{ord(mark):02x} at byte {self._offset - 1} is not supported")
         return value
 
-    def _compound(self, mark: str, depth: int) -> Ruby:
+    def _read_object(self, mark: str, depth: int) -> RubyValue:
         if mark == '"':
-            return String(self._bytes())
+            return String(self._read_byte_string())
         if mark == "l":
-            return self._bignum()
+            return self._read_bignum()
         if mark == "[":
-            return [self.value(depth + 1) for _ in range(self._size(1))]
-        return self._hash(depth)
+            return [self.read_value(depth + 1) for _ in range(self._read_entry_count(1))]
+        return self._read_hash(depth)
 
-    def _hash(self, depth: int) -> Ruby:
-        found: dict[Ruby, Ruby] = {}
+    def _read_hash(self, depth: int) -> RubyValue:
+        found: dict[RubyValue, RubyValue] = {}
         seen: set[object] = set()
-        for _ in range(self._size(2)):
-            key = self.value(depth + 1)
+        for _ in range(self._read_entry_count(2)):
+            key = self.read_value(depth + 1)
             if isinstance(key, bool) or not isinstance(key, (String, Symbol, int)):
-                raise MarshalError(f"{kind(key)} is the key of a Hash")
+                raise MarshalError(f"{describe_type(key)} is the key of a Hash")
             # To Ruby the same characters are the same key, whatever their encoding.
             same = key.content if isinstance(key, String) else key
             if same in seen:
                 raise MarshalError("a Hash has a key twice")
             seen.add(same)
-            found[key] = self.value(depth + 1)
+            found[key] = self.read_value(depth + 1)
         return found
 
-    def _with_encoding(self, depth: int) -> Ruby:
-        mark = chr(self._byte())
+    def _read_encoded_value(self, depth: int) -> RubyValue:
+        mark = chr(self._read_byte())
         if mark == ":":
-            return self._symbol(encoded=True, depth=depth)
+            return self._read_symbol(encoded=True, depth=depth)
         if mark != '"':
-            raise MarshalError(f"instance variables on type 0x{ord(mark):02x} at byte {self._place - 1}")
-        entry = self._enter()
-        content = self._bytes()
-        entry.value = String(content, self._encoding(depth))
+            raise MarshalError(f"instance variables on type 0x{ord(mark):02x} at byte {self._offset - 1}")
+        entry = self._register_object()
+        content = self._read_byte_string()
+        entry.value = String(content, self._read_encoding(depth))
         entry.weight = 1
         return entry.value
 
-    def _encoding(self, depth: int) -> str | None:
-        count = self._long()
+    def _read_encoding(self, depth: int) -> str | None:
+        count = self._read_long()
         if count not in range(_IVARS):
             raise MarshalError(f"{count} instance variables on a String")
         if not count:
             return None
-        name = self.value(depth + 1)
+        name = self.read_value(depth + 1)
         if not isinstance(name, Symbol):
-            raise MarshalError(f"{kind(name)} names an instance variable")
-        value = plain(self.value(depth + 1))
+            raise MarshalError(f"{describe_type(name)} names an instance variable")
+        value = unwrap_strings(self.read_value(depth + 1))
         if name.name == "E" and isinstance(value, bool):
             return UTF_8 if value else US_ASCII
         if name.name == "encoding" and isinstance(value, bytes) and value.isascii() and 0 < len(value) <= 40:
             return value.decode("ascii")
         raise MarshalError("an instance variable on a String that is not its encoding")
 
-    def _symbol(self, *, encoded: bool = False, depth: int = 0) -> Symbol:
+    def _read_symbol(self, *, encoded: bool = False, depth: int = 0) -> Symbol:
         place = len(self._symbols)
         self._symbols.append(None)
-        content = self._bytes()
-        encoding = self._encoding(depth) if encoded else None
+        content = self._read_byte_string()
+        encoding = self._read_encoding(depth) if encoded else None
         if encoding not in {None, UTF_8, US_ASCII}:
             raise MarshalError("a Symbol in an encoding other than UTF-8")
         try:
@@ -237,8 +237,8 @@ class _MarshalReader:
         self._symbols[place] = symbol
         return symbol
 
-    def _symbol_link(self) -> Symbol:
-        place = self._long()
+    def _read_symbol_link(self) -> Symbol:
+        place = self._read_long()
         if not 0 <= place < len(self._symbols):
             raise MarshalError(f"a link to symbol {place} of {len(self._symbols)}")
         symbol = self._symbols[place]
@@ -246,168 +246,168 @@ class _MarshalReader:
             raise MarshalError("a symbol that holds itself")
         return symbol
 
-    def _link(self) -> Ruby:
-        place = self._long()
+    def _read_object_link(self) -> RubyValue:
+        place = self._read_long()
         if not 0 <= place < len(self._objects):
             raise MarshalError(f"a link to object {place} of {len(self._objects)}")
         entry = self._objects[place]
         if not entry.weight:
             raise MarshalError("an object that holds itself")
-        self._add(entry.weight)
+        self._count_values(entry.weight)
         return entry.value
 
-    def _enter(self) -> _LinkedObject:
+    def _register_object(self) -> _LinkedObject:
         entry = _LinkedObject()
         self._objects.append(entry)
         return entry
 
-    def _add(self, count: int) -> None:
-        self._count += count
-        if self._count > self._limits.values:
+    def _count_values(self, count: int) -> None:
+        self._value_count += count
+        if self._value_count > self._limits.values:
             raise MarshalError(f"more than {self._limits.values} values")
 
-    def _take(self, count: int) -> bytes:
-        if not 0 <= count <= self.left:
-            raise MarshalError(f"{count} bytes expected at byte {self._place}, {self.left} left")
-        self._place += count
-        return self._raw[self._place - count : self._place]
+    def _read_exactly(self, count: int) -> bytes:
+        if not 0 <= count <= self.remaining:
+            raise MarshalError(f"{count} bytes expected at byte {self._offset}, {self.remaining} left")
+        self._offset += count
+        return self._raw[self._offset - count : self._offset]
 
-    def _byte(self) -> int:
-        return self._take(1)[0]
+    def _read_byte(self) -> int:
+        return self._read_exactly(1)[0]
 
-    def _bytes(self) -> bytes:
-        return self._take(self._long())
+    def _read_byte_string(self) -> bytes:
+        return self._read_exactly(self._read_long())
 
-    def _size(self, least: int) -> int:
+    def _read_entry_count(self, least: int) -> int:
         """Return the number of entries of a collection, each of which takes at least ``least`` bytes."""
-        count = self._long()
-        if not 0 <= count * least <= self.left:
-            raise MarshalError(f"{count} entries in {self.left} bytes")
+        count = self._read_long()
+        if not 0 <= count * least <= self.remaining:
+            raise MarshalError(f"{count} entries in {self.remaining} bytes")
         return count
 
-    def _long(self) -> int:
-        first = int.from_bytes(self._take(1), signed=True)
+    def _read_long(self) -> int:
+        first = int.from_bytes(self._read_exactly(1), signed=True)
         if first == 0:
             return 0
         if abs(first) > 4:
             return first - 5 if first > 0 else first + 5
-        value = int.from_bytes(self._take(abs(first)), "little")
+        value = int.from_bytes(self._read_exactly(abs(first)), "little")
         return value if first > 0 else value - (1 << 8 * -first)
 
-    def _bignum(self) -> int:
-        sign = chr(self._byte())
+    def _read_bignum(self) -> int:
+        sign = chr(self._read_byte())
         if sign not in "+-":
             raise MarshalError("an Integer without a sign")
-        words = self._long()
-        if not 0 <= words * 2 <= _LARGEST_INTEGER:
-            raise MarshalError(f"an Integer of {words * 2} bytes, more than {_LARGEST_INTEGER}")
-        value = int.from_bytes(self._take(words * 2), "little")
+        words = self._read_long()
+        if not 0 <= words * 2 <= _MAX_INTEGER_BYTES:
+            raise MarshalError(f"an Integer of {words * 2} bytes, more than {_MAX_INTEGER_BYTES}")
+        value = int.from_bytes(self._read_exactly(words * 2), "little")
         return -value if sign == "-" else value
 
 
 MAX_DEPTH = 64
-_FIXNUM = 1 << 30
+_FIXNUM_LIMIT = 1 << 30
 
 
-def dumps(value: Ruby) -> bytes:
+def dumps(value: RubyValue) -> bytes:
     """Return the dump of a value (see ``Ruby``; bool keys are refused).
 
     Raises ``MarshalError`` for other types, for text that isn't Unicode and for nesting beyond ``MAX_DEPTH``.
     """
     writer = _MarshalWriter()
-    writer.value(value, 0)
-    return VERSION + b"".join(writer.pieces)
+    writer.write_value(value, 0)
+    return VERSION + b"".join(writer.chunks)
 
 
 class _MarshalWriter:
     def __init__(self) -> None:
-        self.pieces: list[bytes] = []
+        self.chunks: list[bytes] = []
         self._symbols: dict[str, int] = {}
 
-    def value(self, value: Ruby, depth: int) -> None:
+    def write_value(self, value: RubyValue, depth: int) -> None:
         if depth > MAX_DEPTH:
             raise MarshalError(f"nested more than {MAX_DEPTH} levels deep")
         match value:
             case None:
-                self._put(b"0")
+                self._write(b"0")
             case bool():
-                self._put(b"T" if value else b"F")
+                self._write(b"T" if value else b"F")
             case int():
-                self._integer(value)
+                self._write_integer(value)
             case str():
-                self._string(String(_encoded(value), UTF_8))
+                self._write_string(String(_encode_utf8(value), UTF_8))
             case bytes():
-                self._string(String(value))
+                self._write_string(String(value))
             case String():
-                self._string(value)
+                self._write_string(value)
             case Symbol():
-                self._symbol(value)
+                self._write_symbol(value)
             case list() | tuple():
-                self._put(b"[" + _long(len(value)))
+                self._write(b"[" + _encode_long(len(value)))
                 for item in value:
-                    self.value(item, depth + 1)
+                    self.write_value(item, depth + 1)
             case Mapping():
-                self._hash(value, depth)
+                self._write_hash(value, depth)
             case _:
                 raise MarshalError(f"a {type(value).__name__} can't be sent")
 
-    def _put(self, piece: bytes) -> None:
-        self.pieces.append(piece)
+    def _write(self, piece: bytes) -> None:
+        self.chunks.append(piece)
 
-    def _hash(self, value: Mapping[Ruby, Ruby], depth: int) -> None:
-        self._put(b"{" + _long(len(value)))
+    def _write_hash(self, value: Mapping[RubyValue, RubyValue], depth: int) -> None:
+        self._write(b"{" + _encode_long(len(value)))
         for key, item in value.items():
             if isinstance(key, bool) or not isinstance(key, (str, bytes, String, Symbol, int)):
                 raise MarshalError(f"a {type(key).__name__} can't be the key of a Hash")
-            self.value(key, depth + 1)
-            self.value(item, depth + 1)
+            self.write_value(key, depth + 1)
+            self.write_value(item, depth + 1)
 
-    def _integer(self, value: int) -> None:
-        if -_FIXNUM <= value < _FIXNUM:
-            self._put(b"i" + _long(value))
+    def _write_integer(self, value: int) -> None:
+        if -_FIXNUM_LIMIT <= value < _FIXNUM_LIMIT:
+            self._write(b"i" + _encode_long(value))
             return
         words = (abs(value).bit_length() + 15) // 16
-        self._put((b"l-" if value < 0 else b"l+") + _long(words) + abs(value).to_bytes(words * 2, "little"))
+        self._write((b"l-" if value < 0 else b"l+") + _encode_long(words) + abs(value).to_bytes(words * 2, "little"))
 
-    def _string(self, value: String) -> None:
+    def _write_string(self, value: String) -> None:
         if value.encoding is not None:
-            self._put(b"I")
-        self._put(b'"' + _sized(value.content))
+            self._write(b"I")
+        self._write(b'"' + _prefix_length(value.content))
         if value.encoding is not None:
-            self._encoding(value.encoding)
+            self._write_encoding(value.encoding)
 
-    def _encoding(self, name: str) -> None:
-        self._put(_long(1))
+    def _write_encoding(self, name: str) -> None:
+        self._write(_encode_long(1))
         if name in {UTF_8, US_ASCII}:
-            self._symbol(Symbol("E"))
-            self._put(b"T" if name == UTF_8 else b"F")
+            self._write_symbol(Symbol("E"))
+            self._write(b"T" if name == UTF_8 else b"F")
         else:
-            self._symbol(Symbol("encoding"))
-            self._put(b'"' + _sized(_encoded(name)))
+            self._write_symbol(Symbol("encoding"))
+            self._write(b'"' + _prefix_length(_encode_utf8(name)))
 
-    def _symbol(self, symbol: Symbol) -> None:
+    def _write_symbol(self, symbol: Symbol) -> None:
         known = self._symbols.get(symbol.name)
         if known is not None:
-            self._put(b";" + _long(known))
+            self._write(b";" + _encode_long(known))
             return
         self._symbols[symbol.name] = len(self._symbols)
-        self._put((b":" if symbol.name.isascii() else b"I:") + _sized(_encoded(symbol.name)))
+        self._write((b":" if symbol.name.isascii() else b"I:") + _prefix_length(_encode_utf8(symbol.name)))
         if not symbol.name.isascii():
-            self._encoding(UTF_8)
+            self._write_encoding(UTF_8)
 
 
-def _encoded(text: str) -> bytes:
+def _encode_utf8(text: str) -> bytes:
     try:
         return text.encode("utf-8")
     except UnicodeEncodeError:
         raise MarshalError("text with a lone surrogate can't be sent; give bytes") from None
 
 
-def _sized(content: bytes) -> bytes:
-    return _long(len(content)) + content
+def _prefix_length(content: bytes) -> bytes:
+    return _encode_long(len(content)) + content
 
 
-def _long(value: int) -> bytes:
+def _encode_long(value: int) -> bytes:
     """Return an integer of at most 31 bits in Marshal's own form."""
     if value == 0:
         return b"\0"

@@ -6,9 +6,9 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Protocol, TypeAlias
 
-from configdb_sync.mcollective.marshal import Value
+from configdb_sync.mcollective.marshal import RpcValue
 
-UNREADABLE = -1
+UNREADABLE_REPLY_CODE = -1
 """Code of a reply with the right hash that couldn't be read."""
 
 
@@ -21,8 +21,8 @@ class Reply:
     """
 
     identity: str
-    data: Mapping[str, Value] = field(repr=False)
-    sent: int = field(default=0, compare=False)
+    data: Mapping[str, RpcValue] = field(repr=False)
+    sent_at: int = field(default=0, compare=False)
 
 
 @dataclass(frozen=True)
@@ -35,14 +35,14 @@ class ErrorReply:
 
 
 @dataclass(frozen=True)
-class Missing:
+class NoReply:
     """No valid reply came in time. ``hint``: what is known, and what may be the cause."""
 
     identity: str
-    hint: str
+    reason: str
 
 
-Outcome: TypeAlias = Reply | ErrorReply | Missing
+Outcome: TypeAlias = Reply | ErrorReply | NoReply
 
 
 @dataclass
@@ -73,7 +73,7 @@ class Rpc(Protocol):
         self,
         agent: str,
         action: str,
-        requests: Mapping[str, Mapping[str, Value]],
+        requests: Mapping[str, Mapping[str, RpcValue]],
         *,
         timeout: float,
         repeatable: bool = True,
@@ -90,7 +90,7 @@ class Rpc(Protocol):
         self,
         agent: str,
         action: str,
-        data: Mapping[str, Value],
+        data: Mapping[str, RpcValue],
         identities: Sequence[str],
         *,
         timeout: float,

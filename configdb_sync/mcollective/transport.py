@@ -18,8 +18,8 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 
 from configdb_sync.errors import BusError
-from configdb_sync.mcollective.bus_settings import Bounds, Host, Tls
-from configdb_sync.mcollective.frames import FrameError, RawFrame, Splitter
+from configdb_sync.mcollective.bus_settings import BrokerHost, BrokerTLS, BusLimits
+from configdb_sync.mcollective.frames import FrameError, FrameSplitter, RawFrame
 
 # At import stomp.py looks up host names, which can take minutes without a name server.
 os.environ.setdefault("STOMP_SKIP_HOSTNAME_SCAN", "1")
@@ -34,13 +34,13 @@ from stomp.utils import Frame, parse_frame
 # Its debug log shows bodies whole, and hides a passcode only in one of the forms in which it prints it.
 logging.getLogger("stomp.py").disabled = True
 
-CHUNK = 256 << 10
+CHUNK_BYTES = 256 << 10
 """Bytes read at once; small reads make big messages slow."""
 
-Monotonic = Callable[[], float]
+MonotonicClock = Callable[[], float]
 
 
-def connect(host: Host, deadline: float, clock: Monotonic) -> socket.socket:
+def connect(host: BrokerHost, deadline: float, clock: MonotonicClock) -> socket.socket:
     """Return a socket connected to ``host``, non-blocking. Raises ``OSError``; ``TimeoutError`` past ``deadline``.
 
     Looking the name up takes as long as the system's resolver is set to wait.
@@ -66,17 +66,17 @@ def connect(host: Host, deadline: float, clock: Monotonic) -> socket.socket:
     raise OSError("the name leads to no address")
 
 
-def secure(sock: socket.socket, host: Host, deadline: float, clock: Monotonic) -> ssl.SSLSocket:
+def start_tls(sock: socket.socket, host: BrokerHost, deadline: float, clock: MonotonicClock) -> ssl.SSLSocket:
     """Return the socket with TLS around it. Raises ``OSError`` (``ssl.SSLError`` among them)."""
     assert host.tls is not None
-    secured = tls_context(host.tls).wrap_socket(sock, server_hostname=host.name, do_handshake_on_connect=False)
+    secured = create_tls_context(host.tls).wrap_socket(sock, server_hostname=host.name, do_handshake_on_connect=False)
     try:
         while True:
             try:
                 secured.do_handshake()
             except (ssl.SSLWantReadError, ssl.SSLWantWriteError) as error:
                 event = select.POLLIN if isinstance(error, ssl.SSLWantReadError) else select.POLLOUT
-                if not _ready(secured, event, deadline - clock()):
+                if not _wait_until_ready(secured, event, deadline - clock()):
                     raise TimeoutError("timed out") from None
             else:
                 return secured
@@ -85,7 +85,7 @@ def secure(sock: socket.socket, host: Host, deadline: float, clock: Monotonic) -
         raise
 
 
-def tls_context(tls: Tls) -> ssl.SSLContext:
+def create_tls_context(tls: BrokerTLS) -> ssl.SSLContext:
     """Return the TLS context for a host. Raises ``OSError`` that names the file which can't be used."""
     found = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     found.minimum_version = ssl.TLSVersion.TLSv1_2
@@ -109,7 +109,7 @@ def tls_context(tls: Tls) -> ssl.SSLContext:
     return found
 
 
-def _ready(sock: socket.socket, event: int, seconds: float) -> bool:
+def _wait_until_ready(sock: socket.socket, event: int, seconds: float) -> bool:
     """Tell whether ``sock`` got ready for reading or writing within ``seconds``."""
     poll = select.poll()
     poll.register(sock, event)
@@ -119,7 +119,7 @@ def _ready(sock: socket.socket, event: int, seconds: float) -> bool:
 def _receive(sock: socket.socket) -> bytes | None:
     """Return what has come: some bytes, none at the end, None if there is nothing now. Raises ``OSError``."""
     try:
-        return sock.recv(CHUNK)
+        return sock.recv(CHUNK_BYTES)
     except (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError):
         return None
 
@@ -127,13 +127,13 @@ def _receive(sock: socket.socket) -> bytes | None:
 def _send(sock: socket.socket, content: memoryview) -> int:
     """Send what goes now; return how many bytes that were. Raises ``OSError``."""
     try:
-        return sock.send(content[:CHUNK])
+        return sock.send(content[:CHUNK_BYTES])
     except (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError):
         return 0
 
 
-_ROUNDS = 16
-_BACKLOG = 32 << 20
+_MAX_READS_PER_POLL = 16
+_MAX_INBOX_BYTES = 32 << 20
 
 
 @dataclass(eq=False)
@@ -143,8 +143,8 @@ class BrokerLostError(BusError):
     ``text``: the broker's words, if it gave any; ``lasting``: by them it would do so again.
     """
 
-    text: str | None = None
-    lasting: bool = False
+    broker_message: str | None = None
+    is_permanent: bool = False
 
 
 @dataclass(frozen=True)
@@ -163,13 +163,13 @@ class Inbox(ConnectionListener):  # type: ignore[misc]
 
     def __init__(self) -> None:
         self.size = 0
-        self.connected: Mapping[str, str] | None = None
+        self.connected_headers: Mapping[str, str] | None = None
         self.error: str | None = None
         self._messages: deque[Message] = deque()
 
     def on_connected(self, frame: Frame) -> None:
         """Keep the headers of a successful login."""
-        self.connected = frame.headers
+        self.connected_headers = frame.headers
 
     def on_error(self, frame: Frame) -> None:
         """Keep the broker's error."""
@@ -189,7 +189,7 @@ class Inbox(ConnectionListener):  # type: ignore[misc]
         self._messages.append(message)
         self.size += len(message.body or b"")
 
-    def take(self) -> Message | None:
+    def pop(self) -> Message | None:
         """Return the oldest message, None if there is none."""
         if not self._messages:
             return None
@@ -198,7 +198,7 @@ class Inbox(ConnectionListener):  # type: ignore[misc]
         return message
 
 
-class PumpedTransport(BaseTransport):  # type: ignore[misc]
+class PollingTransport(BaseTransport):  # type: ignore[misc]
     """Moves frames between stomp.py and a connected, non-blocking socket.
 
     ``inbox`` gets what comes. ``bounds.stall`` seconds without progress are the end of sending.
@@ -209,65 +209,67 @@ class PumpedTransport(BaseTransport):  # type: ignore[misc]
         sock: socket.socket,
         vhost: str,
         inbox: Inbox,
-        bounds: Bounds,
-        clock: Monotonic,
+        bounds: BusLimits,
+        clock: MonotonicClock,
     ) -> None:
         super().__init__(auto_decode=False)
         self.set_listener("inbox", inbox)
         self.vhost = vhost
-        self.heard = clock()
+        self.last_received_at = clock()
         """When bytes came last."""
         self._socket: socket.socket | None = sock
         self._inbox = inbox
-        self._splitter = Splitter(bounds.frame)
-        self._stall = bounds.stall
+        self._splitter = FrameSplitter(bounds.frame)
+        self._stall_seconds = bounds.stall
         self._clock = clock
-        self._more = False
+        self._has_unread_data = False
 
     def send(self, encoded_frame: bytes) -> None:
         """Send a frame, and read what comes meanwhile. Raises ``BrokerLostError``."""
         rest = memoryview(encoded_frame)
         moved = self._clock()
         while rest:
-            sock = self._alive()
+            sock = self._require_socket()
             try:
                 sent = _send(sock, rest)
             except OSError as error:
                 # The broker's last words give the reason.
                 with suppress(BrokerLostError):
-                    self.pump(0)
-                raise self._lost(_reason(error)) from error
+                    self.poll(0)
+                raise self._close_with_error(_describe_socket_error(error)) from error
             rest = rest[sent:]
             now = self._clock()
             if sent:
                 moved = now
-            elif now - moved > self._stall:
-                raise self._lost(f"the broker accepted no data for {self._stall:g} s")
+            elif now - moved > self._stall_seconds:
+                raise self._close_with_error(f"the broker accepted no data for {self._stall_seconds:g} s")
             else:
                 # The broker may be unable to accept more before we have read something of it.
-                full = self._inbox.size > _BACKLOG
-                _ready(sock, select.POLLOUT if full else select.POLLIN | select.POLLOUT, min(1.0, self._stall))
+                full = self._inbox.size > _MAX_INBOX_BYTES
+                _wait_until_ready(
+                    sock, select.POLLOUT if full else select.POLLIN | select.POLLOUT, min(1.0, self._stall_seconds)
+                )
                 if not full:
-                    self.pump(0)
+                    self.poll(0)
 
-    def pump(self, seconds: float) -> None:
+    def poll(self, seconds: float) -> None:
         """Read what has come, or comes first within ``seconds``. Raises ``BrokerLostError``."""
-        sock = self._alive()
-        if not self._more and not _ready(sock, select.POLLIN, seconds):
+        sock = self._require_socket()
+        if not self._has_unread_data and not _wait_until_ready(sock, select.POLLIN, seconds):
             return
-        self._more = True
-        for _ in range(_ROUNDS):
+        self._has_unread_data = True
+        for _ in range(_MAX_READS_PER_POLL):
             try:
                 chunk = _receive(sock)
             except OSError as error:
-                raise self._lost(_reason(error)) from error
+                raise self._close_with_error(_describe_socket_error(error)) from error
             if chunk is None:
-                self._more = False
+                self._has_unread_data = False
                 return
             if not chunk:
-                raise self._lost("the broker closed the connection")
-            self.heard = self._clock()
-            self._take(chunk)
+                raise self._close_with_error("the broker closed the connection")
+            self.last_received_at = self._clock()
+            self._process_chunk(chunk)
 
     def close(self) -> None:
         """Close the socket at once. May be called again."""
@@ -288,24 +290,26 @@ class PumpedTransport(BaseTransport):  # type: ignore[misc]
         """Tell whether we are logged in and the socket is open."""
         return self._socket is not None and bool(self.connected)
 
-    def _take(self, chunk: bytes) -> None:
+    def _process_chunk(self, chunk: bytes) -> None:
         try:
             for raw in self._splitter.feed(chunk):
-                frame = _parsed(raw)
+                frame = _parse_raw_frame(raw)
                 self.process_frame(frame, raw.head)
         except BrokerLostError:
             raise
         except FrameError as error:
-            raise self._lost(f"the broker sent {error.what}") from error
+            raise self._close_with_error(f"the broker sent {error.message}") from error
         except Exception as error:  # stomp.py's own handling of a frame
-            raise self._lost(f"the broker sent a frame that can't be read ({type(error).__name__})") from None
+            raise self._close_with_error(
+                f"the broker sent a frame that can't be read ({type(error).__name__})"
+            ) from None
 
-    def _alive(self) -> socket.socket:
+    def _require_socket(self) -> socket.socket:
         if self._socket is None:
             raise BrokerLostError("the connection is closed")
         return self._socket
 
-    def _lost(self, why: str) -> BrokerLostError:
+    def _close_with_error(self, why: str) -> BrokerLostError:
         self.close()
         return BrokerLostError(why)
 
@@ -313,7 +317,7 @@ class PumpedTransport(BaseTransport):  # type: ignore[misc]
 class StompConnection(BaseConnection, Protocol11):  # type: ignore[misc]
     """STOMP 1.1 over a pumped transport; heartbeats are the link's, not stomp.py's."""
 
-    def __init__(self, transport: PumpedTransport) -> None:
+    def __init__(self, transport: PollingTransport) -> None:
         BaseConnection.__init__(self, transport)
         Protocol11.__init__(self, transport, heartbeats=(0, 0))
 
@@ -323,7 +327,7 @@ class StompConnection(BaseConnection, Protocol11):  # type: ignore[misc]
             Protocol11.disconnect(self, receipt, headers, **more)
 
 
-def _parsed(raw: RawFrame) -> Frame:
+def _parse_raw_frame(raw: RawFrame) -> Frame:
     frame = parse_frame(raw.head + b"\n\n")
     if frame is None:
         raise FrameError("a STOMP frame without a command")
@@ -332,5 +336,5 @@ def _parsed(raw: RawFrame) -> Frame:
     return frame
 
 
-def _reason(error: OSError) -> str:
+def _describe_socket_error(error: OSError) -> str:
     return f"the connection broke: {error.strerror or error}"

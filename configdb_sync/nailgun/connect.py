@@ -19,7 +19,7 @@ from configdb_sync.nailgun.client import NAILGUN, NailgunClient
 MASTER_CERTIFICATE = Path("/var/lib/fuel/keys/master/nginx/nginx.crt")
 """The self-signed certificate of the master's web server, where the master itself keeps it."""
 
-LIMITS = TransferLimits(connect=5.0, read=120.0, total=240.0)
+DEFAULT_LIMITS = TransferLimits(connect=5.0, read=120.0, total=240.0)
 """Nailgun computes deployment data when it is asked: a minute passes before the first byte."""
 
 
@@ -38,21 +38,21 @@ def is_master_web_server(url: str, master_hosts: Collection[str], nailgun_url: s
         return False
 
 
-def trust_in(ca_file: Path | None, own_certificate: Path = MASTER_CERTIFICATE) -> Trust:
+def get_nailgun_trust(ca_file: Path | None, master_certificate: Path = MASTER_CERTIFICATE) -> Trust:
     """Return what verifies Nailgun: the file that was named, else the master's own certificate if it is there."""
     if ca_file is not None:
         # Fuel writes the master's IP addresses into its certificate as DNS names, which no name check accepts.
         return Trust(ca_file, any_name=is_server_certificate(ca_file))
-    return Trust(own_certificate, any_name=True) if own_certificate.is_file() else Trust()
+    return Trust(master_certificate, any_name=True) if master_certificate.is_file() else Trust()
 
 
 def connect(
-    where: str,
+    url: str,
     *,
     environ: Mapping[str, str],
     ca_file: Path | None = None,
-    own_certificate: Path = MASTER_CERTIFICATE,
-    limits: TransferLimits = LIMITS,
+    master_certificate: Path = MASTER_CERTIFICATE,
+    limits: TransferLimits = DEFAULT_LIMITS,
     policy: RetryPolicy | None = None,
     timing: Timing | None = None,
 ) -> NailgunClient:
@@ -64,12 +64,12 @@ def connect(
     Keystone is one of the Keystone beside Nailgun, behind the same web server. Raises ``SettingsError``.
     """
     if ca_file is not None and not ca_file.is_file():
-        raise SettingsError(f"the authority file {ca_file} isn't there", way_out="see --nailgun-ca")
-    trust = trust_in(ca_file, own_certificate)
+        raise SettingsError(f"the authority file {ca_file} isn't there", hint="see --nailgun-ca")
+    trust = get_nailgun_trust(ca_file, master_certificate)
 
     def way(base: str) -> Transport:
         secure = trust.file if base.startswith("https:") else None
-        return HttpTransport(base, limits=limits, ca_file=secure, any_name=trust.any_name, authority=NAILGUN.authority)
+        return HttpTransport(base, limits=limits, ca_file=secure, any_name=trust.any_name, ca_option=NAILGUN.ca_option)
 
     def login(base: str) -> TokenSource | None:
         given = environ
@@ -84,4 +84,4 @@ def connect(
         own = get_keystone_trust(trust, given, base)
         return read_login(given, default_ca=own.file, any_name=own.any_name, limits=limits)
 
-    return NailgunClient(where, way, login, policy, timing)
+    return NailgunClient(url, way, login, policy, timing)

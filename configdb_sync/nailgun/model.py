@@ -9,13 +9,13 @@ import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
+from configdb_sync.common.jsonvalues import Json
 from configdb_sync.http.json_bodies import a_list, an_object, kind_of
-from configdb_sync.jsonvalues import Json
 
-MASTER = "master"
+MASTER_UID = "master"
 """The identity of the Fuel Master: never a node of an environment, though Nailgun lists data for it."""
 
-COMMON = "common"
+COMMON_UID = "common"
 """What stands for all nodes where Nailgun tells deployment data in parts."""
 
 
@@ -34,7 +34,7 @@ class Cluster:
     id: int
     name: str
     status: str
-    customized: bool = False
+    is_customized: bool = False
 
 
 @dataclass(frozen=True)
@@ -50,7 +50,7 @@ class NailgunNode:
     name: str | None = None
 
     @property
-    def identity(self) -> str:
+    def uid(self) -> str:
         """The id as text."""
         return str(self.id)
 
@@ -62,23 +62,23 @@ class DeploymentData:
     common: Mapping[str, Json] = field(default_factory=dict, repr=False)
     nodes: Mapping[str, Mapping[str, Json]] = field(default_factory=dict, repr=False)
 
-    def replaced_by(self, other: DeploymentData) -> DeploymentData:
+    def apply_custom_data(self, other: DeploymentData) -> DeploymentData:
         """Return the data with what was uploaded in place of it, as Nailgun puts it together: what is common is laid
         over, a node's own replaced."""
         nodes = {identity: other.nodes.get(identity, own) for identity, own in self.nodes.items()}
-        return DeploymentData(_merged(self.common, other.common), nodes)
+        return DeploymentData(_deep_merge(self.common, other.common), nodes)
 
-    def whole(self) -> dict[str, Mapping[str, Json]]:
+    def merge_per_node(self) -> dict[str, Mapping[str, Json]]:
         """Return each node's data, by identity; what is the same for several is the same object."""
-        return {identity: _merged(self.common, own) for identity, own in self.nodes.items()}
+        return {identity: _deep_merge(self.common, own) for identity, own in self.nodes.items()}
 
 
-def _merged(below: Mapping[str, Json], above: Mapping[str, Json]) -> dict[str, Json]:
+def _deep_merge(below: Mapping[str, Json], above: Mapping[str, Json]) -> dict[str, Json]:
     """Return ``above`` laid over ``below``, mappings into mappings."""
     found = dict(below)
     for key, value in above.items():
         inner = found.get(key)
-        found[key] = _merged(inner, value) if isinstance(inner, dict) and isinstance(value, dict) else value
+        found[key] = _deep_merge(inner, value) if isinstance(inner, dict) and isinstance(value, dict) else value
     return found
 
 
@@ -99,7 +99,7 @@ class PluginLink:
     title: str
     url: str
     description: str = ""
-    number: int | None = None
+    id: int | None = None
 
 
 _LONGEST = 255
@@ -107,7 +107,7 @@ _ID_LIMIT = 10**18
 _UID = re.compile(r"[1-9][0-9]{0,17}")
 
 
-def version(value: Json) -> NailgunVersion:
+def parse_version(value: Json) -> NailgunVersion:
     """Return the version. A Nailgun that doesn't say whether it wants a token wants one."""
     found = an_object(value, "the version")
     required = found.get("auth_required", True)
@@ -116,14 +116,14 @@ def version(value: Json) -> NailgunVersion:
     return NailgunVersion(_text(found, "release"), required)
 
 
-def cluster(value: Json) -> Cluster:
+def parse_cluster(value: Json) -> Cluster:
     """Return an environment."""
     found = an_object(value, "an environment")
     customized = found.get("is_customized") is True
     return Cluster(_id(found, "id"), _text(found, "name"), _text(found, "status"), customized)
 
 
-def nodes(value: Json, env: int) -> tuple[NailgunNode, ...]:
+def parse_nodes(value: Json, env: int) -> tuple[NailgunNode, ...]:
     """Return the nodes of environment ``env``, by id; one that says it is of another environment is no answer."""
     found: dict[int, NailgunNode] = {}
     for item in a_list(value, "the nodes"):
@@ -152,7 +152,7 @@ def _node(value: dict[str, Json]) -> NailgunNode:
     )
 
 
-def plugin_settings(value: Json, plugin: str) -> PluginSettings | None:
+def parse_plugin_settings(value: Json, plugin: str) -> PluginSettings | None:
     """Return a plugin's settings of an environment's attributes, of the version chosen; None if it has none."""
     editable = an_object(an_object(value, "the attributes").get("editable"), "editable")
     if plugin not in editable:
@@ -173,7 +173,7 @@ def plugin_settings(value: Json, plugin: str) -> PluginSettings | None:
     return PluginSettings(general.get("enabled") is True, values, section.get("metadata", {}))
 
 
-def links(value: Json) -> tuple[PluginLink, ...]:
+def parse_links(value: Json) -> tuple[PluginLink, ...]:
     """Return the links of an environment; texts are as whoever made them wrote them."""
     found = []
     for item in a_list(value, "the links"):
@@ -184,12 +184,12 @@ def links(value: Json) -> tuple[PluginLink, ...]:
     return tuple(found)
 
 
-def notification(value: Json) -> int:
+def parse_notification_id(value: Json) -> int:
     """Return the number of a notification that was made."""
     return _id(an_object(value, "the notification"), "id")
 
 
-def deployment(value: Json) -> DeploymentData:
+def parse_deployment_data(value: Json) -> DeploymentData:
     """Return the deployment data, the master's left out.
 
     A node stands once in it: this Nailgun merges its roles. Whether ``uid`` is the node's is for others to check.
@@ -199,9 +199,9 @@ def deployment(value: Json) -> DeploymentData:
     for item in a_list(value, "the deployment data"):
         uid = an_object(item, "a node's deployment data").get("uid")
         identity = str(uid) if isinstance(uid, int) and not isinstance(uid, bool) else uid
-        if identity == MASTER:
+        if identity == MASTER_UID:
             continue
-        if identity == COMMON:
+        if identity == COMMON_UID:
             if common:
                 raise ValueError("what is common to all nodes stands twice in it")
             common = {key: each for key, each in item.items() if key != "uid"}

@@ -13,27 +13,27 @@ import time
 from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 
+from configdb_sync.common.names import natural_sort_key
 from configdb_sync.errors import NodeError, NodeFileError, SettingsError
-from configdb_sync.names import natural_key
 from configdb_sync.nodes import node_files, tree_writing
 from configdb_sync.nodes.node_files import (
-    DIRECTORY_PLACE_PREFIX,
-    HIERA,
+    DIRECTORY_LOCATION_PREFIX,
+    HIERA_DIR,
     NodeFile,
-    NodeRead,
+    NodeSnapshot,
     ReadLimits,
-    as_file,
-    is_plain,
-    located,
-    shown,
+    annotate_file_errors,
+    build_node_file,
+    escape_name,
+    is_printable_name,
 )
-from configdb_sync.nodes.tree import OPEN_FOLDER, NodeTree, ResolvedPath
-from configdb_sync.nodes.tree_reading import open_regular, read_tree
-from configdb_sync.nodes.writable import BASE, writable_files
-from configdb_sync.settings import DEFAULT_WRITABLE
+from configdb_sync.nodes.tree import DIRECTORY_OPEN_FLAGS, NodeTree, ResolvedPath
+from configdb_sync.nodes.tree_reading import open_regular_file, read_tree
+from configdb_sync.nodes.writable import ASTUTE_LINK, parse_writable_setting
+from configdb_sync.settings.loader import DEFAULT_WRITABLE
 
-_PREFIX = "node-"
-_EXPECTED = "a folder with node-<id>/etc/hiera in it is expected"
+_NODE_PREFIX = "node-"
+_LAYOUT_HINT = "a folder with node-<id>/etc/hiera in it is expected"
 
 
 class DirectoryNodes:
@@ -53,119 +53,119 @@ class DirectoryNodes:
         clock: Callable[[], float] = time.time,
     ) -> None:
         self._root = Path(os.path.normpath(root.absolute()))
-        self._writable = writable_files(writable, env)
+        self._writable = parse_writable_setting(writable, env)
         self._limits = limits or ReadLimits()
         self._clock = clock
 
     @property
-    def place(self) -> str:
+    def location(self) -> str:
         """``directory:`` and the absolute path of the folder."""
-        return f"{DIRECTORY_PLACE_PREFIX}{shown(str(self._root))}"
+        return f"{DIRECTORY_LOCATION_PREFIX}{escape_name(str(self._root))}"
 
-    def identities(self) -> Sequence[str]:
+    def list_ids(self) -> Sequence[str]:
         """Return the ids of all ``node-<id>`` folders, ``2`` before ``10``; ``SettingsError`` for none."""
-        root = shown(str(self._root))
+        root = escape_name(str(self._root))
         try:
             with os.scandir(self._root) as entries:
                 names = [
                     entry.name
                     for entry in entries
                     if entry.is_symlink() or entry.is_dir(follow_symlinks=False)
-                    if entry.name.startswith(_PREFIX) and entry.name != _PREFIX
+                    if entry.name.startswith(_NODE_PREFIX) and entry.name != _NODE_PREFIX
                 ]
         except OSError as error:
-            raise SettingsError(f"{root} can't be used: {error.strerror}", way_out=_EXPECTED) from error
+            raise SettingsError(f"{root} can't be used: {error.strerror}", hint=_LAYOUT_HINT) from error
         if not names:
-            raise SettingsError(f"{root} holds no node-<id> folders", way_out=_EXPECTED)
-        return sorted((shown(name.removeprefix(_PREFIX)) for name in names), key=natural_key)
+            raise SettingsError(f"{root} holds no node-<id> folders", hint=_LAYOUT_HINT)
+        return sorted((escape_name(name.removeprefix(_NODE_PREFIX)) for name in names), key=natural_sort_key)
 
-    def read(self, identities: Sequence[str]) -> Iterator[NodeRead | NodeError]:
+    def read(self, identities: Sequence[str]) -> Iterator[NodeSnapshot | NodeError]:
         """Yield each node when it is asked for, one held at a time."""
         for identity in identities:
             try:
-                with self._tree(identity) as tree:
-                    item: NodeRead | NodeError = read_tree(tree, identity, self._limits)
+                with self._open_tree(identity) as tree:
+                    item: NodeSnapshot | NodeError = read_tree(tree, identity, self._limits)
             except NodeError as error:
                 item = error
             yield item
 
     def write(self, identity: str, path: str, content: bytes, expected: NodeFile | None) -> NodeFile:
         """Replace the file, or create it; see ``Nodes.write`` and ``tree_writing``."""
-        with self._tree(identity) as tree, located(identity, path, "written"):
+        with self._open_tree(identity) as tree, annotate_file_errors(identity, path, "written"):
             node_files.check_path(path)
-            if len(content) > self._limits.file:
-                raise NodeFileError(f"would be larger than {self._limits.file} bytes")
+            if len(content) > self._limits.file_bytes:
+                raise NodeFileError(f"would be larger than {self._limits.file_bytes} bytes")
             if expected is None:
                 return self._create(tree, path, content)
-            with self._live(tree, path, expected) as (place, live):
-                return as_file(path, place.target, content, tree_writing.replace(place.folder, live, content))
+            with self._open_unchanged_file(tree, path, expected) as (place, live):
+                return build_node_file(path, place.target, content, tree_writing.replace(place.dir_fd, live, content))
 
     def remove(self, identity: str, expected: NodeFile) -> None:
         """Remove the file, and the folders that were made for it and are empty now."""
-        with self._tree(identity) as tree, located(identity, expected.path, "removed"):
+        with self._open_tree(identity) as tree, annotate_file_errors(identity, expected.path, "removed"):
             node_files.check_path(expected.path)
-            with self._live(tree, expected.path, expected) as (place, live):
+            with self._open_unchanged_file(tree, expected.path, expected) as (place, live):
                 node_files.check_removable(expected)
-                tree_writing.remove(place.folder, live)
-            tree_writing.prune_folders(tree, expected.path)
+                tree_writing.remove(place.dir_fd, live)
+            tree_writing.prune_directories(tree, expected.path)
 
     def _create(self, tree: NodeTree, path: str, content: bytes) -> NodeFile:
         try:
-            tree_writing.make_folders(tree, path, self._writable.check)
-            with tree.at(f"{HIERA}/{path}") as place:
+            tree_writing.create_directories(tree, path, self._writable.check)
+            with tree.resolve(f"{HIERA_DIR}/{path}") as place:
                 self._writable.check(place.target)
-                if place.found is not None:
-                    raise node_files.appeared()
-                if place.linked:
-                    raise node_files.dangling(place.target)
-                tree_writing.clean(place.folder, self._clock(), None)
-                found = tree_writing.create(place.folder, place.name, content, node_files.NEW_MODE)
-                return as_file(path, place.target, content, found)
+                if place.file_stat is not None:
+                    raise node_files.build_already_exists_error()
+                if place.is_symlink:
+                    raise node_files.build_dangling_link_error(place.target)
+                tree_writing.remove_stale_temp_files(place.dir_fd, self._clock(), None)
+                found = tree_writing.create(place.dir_fd, place.name, content, node_files.NEW_FILE_MODE)
+                return build_node_file(path, place.target, content, found)
         except BaseException:
-            tree_writing.prune_folders(tree, path)
+            tree_writing.prune_directories(tree, path)
             raise
 
     @contextlib.contextmanager
-    def _live(
+    def _open_unchanged_file(
         self, tree: NodeTree, path: str, expected: NodeFile
     ) -> Iterator[tuple[ResolvedPath, tree_writing.OpenFile]]:
         """Yield the file, open, if it is as ``expected`` and may be written."""
         with contextlib.ExitStack() as stack:
             try:
-                place = stack.enter_context(tree.at(f"{HIERA}/{path}"))
+                place = stack.enter_context(tree.resolve(f"{HIERA_DIR}/{path}"))
             except FileNotFoundError as error:
-                raise node_files.changed() from error
-            if place.target != expected.target or not place.regular:
-                raise node_files.changed()
+                raise node_files.build_changed_error() from error
+            if place.target != expected.target or not place.is_file:
+                raise node_files.build_changed_error()
             self._check_writable(tree, place.target)
-            tree_writing.clean(place.folder, self._clock(), place.found)
-            descriptor = stack.enter_context(open_regular(place))
-            live = tree_writing.look(descriptor, place.name, self._limits.file)
+            tree_writing.remove_stale_temp_files(place.dir_fd, self._clock(), place.file_stat)
+            descriptor = stack.enter_context(open_regular_file(place))
+            live = tree_writing.inspect_file(descriptor, place.name, self._limits.file_bytes)
             if live.sha256 != expected.sha256:
-                raise node_files.changed()
+                raise node_files.build_changed_error()
             yield place, live
 
     def _check_writable(self, tree: NodeTree, target: str) -> None:
-        if self._writable.allows_linked(target):
-            with contextlib.suppress(OSError), tree.at(BASE) as place:
+        if self._writable.allows_via_astute_link(target):
+            with contextlib.suppress(OSError), tree.resolve(ASTUTE_LINK) as place:
                 if place.target == target:
                     return
         self._writable.check(target)
 
     @contextlib.contextmanager
-    def _tree(self, identity: str) -> Iterator[NodeTree]:
-        if not identity or not is_plain(identity) or "/" in identity:
-            raise NodeError("can't be the name of a node", node=shown(identity))
+    def _open_tree(self, identity: str) -> Iterator[NodeTree]:
+        if not identity or not is_printable_name(identity) or "/" in identity:
+            raise NodeError("can't be the name of a node", node=escape_name(identity))
         try:
             root = os.open(self._root, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
             try:
-                top = os.open(_PREFIX + identity, OPEN_FOLDER, dir_fd=root)
+                top = os.open(_NODE_PREFIX + identity, DIRECTORY_OPEN_FLAGS, dir_fd=root)
             finally:
                 os.close(root)
         except OSError as error:
             raise NodeError(
-                f"{shown(str(self._root))}/{_PREFIX}{identity} can't be opened: {node_files.system_text(error)}",
-                way_out=_EXPECTED,
+                f"{escape_name(str(self._root))}/{_NODE_PREFIX}{identity} can't be opened: {node_files.describe_os_error(error)}",
+                hint=_LAYOUT_HINT,
                 node=identity,
             ) from error
         try:

@@ -15,15 +15,15 @@ from typing import Any, TypeVar
 
 from configdb_sync.errors import NodeError, SettingsError
 from configdb_sync.mcollective.outcomes import Rpc
-from configdb_sync.nodes.node_files import is_plain, shown
+from configdb_sync.nodes.node_files import escape_name, is_printable_name
 from configdb_sync.nodes.remote.agents import Agents
-from configdb_sync.nodes.remote.command_output import CommandOutput, fault
-from configdb_sync.nodes.remote.commands import Commands
+from configdb_sync.nodes.remote.command_output import CommandOutput, describe_command_failure
+from configdb_sync.nodes.remote.commands import CommandBuilder
 
-LIBRARY = Path("deployment_scripts/puppet/configdb/lib/configdb_hiera")
+RUBY_LIBRARY_DIR = Path("deployment_scripts/puppet/configdb/lib/configdb_hiera")
 """Where the Ruby code is, below the folder that holds this package."""
 
-_PARTS = (
+_RUBY_FILES = (
     "errors",
     "private_files",
     "settings",
@@ -32,28 +32,28 @@ _PARTS = (
     "setup/installation",
     "setup/removal",
 )
-_CALL = "ConfigdbHiera::Setup::Removal.main(*ARGV)\n"
-_MAGIC = b"configdb-sync 1 "
-_LOCAL_LIMIT = 60
+_RUBY_ENTRY_POINT = "ConfigdbHiera::Setup::Removal.main(*ARGV)\n"
+_OUTPUT_PREFIX = b"configdb-sync 1 "
+_LOCAL_TIMEOUT_SECONDS = 60
 _T = TypeVar("_T")
 
 
 @dataclass(frozen=True)
-class RemovalOrder:
+class RemovalRequest:
     """What to do: ``named`` says that the user named these nodes, ``look`` that nothing may be changed."""
 
     environment: int
-    named: bool
-    look: bool
+    explicit_nodes: bool
+    dry_run: bool
 
     @property
-    def words(self) -> tuple[str, str, str]:
+    def arguments(self) -> tuple[str, str, str]:
         """The arguments of the Ruby program, after the root."""
-        return str(self.environment), "yes" if self.named else "no", "look" if self.look else "remove"
+        return str(self.environment), "yes" if self.explicit_nodes else "no", "look" if self.dry_run else "remove"
 
 
 @dataclass(frozen=True)
-class Removal:
+class RemovalResult:
     """The result for one node.
 
     ``found``: paths of the backend's parts; they are removed now, unless the order was to look. ``own``: the
@@ -61,86 +61,86 @@ class Removal:
     was done then.
     """
 
-    identity: str
-    found: tuple[str, ...] = ()
-    own: str | None = None
-    other: int | None = None
+    node_id: str
+    paths: tuple[str, ...] = ()
+    operator_config: str | None = None
+    other_environment: int | None = None
 
 
-def program(folder: Path) -> bytes:
+def build_removal_program(folder: Path) -> bytes:
     """Return the Ruby program; ``folder`` holds this package. Raises ``SettingsError`` if the code isn't there."""
     try:
-        parts = [(folder / LIBRARY / f"{name}.rb").read_bytes() for name in _PARTS]
+        parts = [(folder / RUBY_LIBRARY_DIR / f"{name}.rb").read_bytes() for name in _RUBY_FILES]
     except OSError as error:
         raise SettingsError(
             f"the Hiera backend's code isn't here: {error.filename}: {error.strerror}",
-            way_out="use configdb-sync of the plugin or of its source folder",
+            hint="use configdb-sync of the plugin or of its source folder",
         ) from error
-    return b"\n".join([*parts, _CALL.encode()])
+    return b"\n".join([*parts, _RUBY_ENTRY_POINT.encode()])
 
 
 def remove_over_bus(
-    rpc: Rpc, code: bytes, identities: Sequence[str], order: RemovalOrder, *, timeout: float
-) -> Iterator[Removal | NodeError]:
+    rpc: Rpc, code: bytes, identities: Sequence[str], order: RemovalRequest, *, timeout: float
+) -> Iterator[RemovalResult | NodeError]:
     """Remove the backend from nodes; yield one item for each, as they come. Raises ``BusError``."""
-    command = Commands(max(1, round(timeout))).ruby(code, "/", *order.words)
+    command = CommandBuilder(max(1, round(timeout))).run_ruby(code, "/", *order.arguments)
     for identity, output in Agents(rpc, timeout).run_all(command, identities):
-        yield output if isinstance(output, NodeError) else _result(identity, output, order)
+        yield output if isinstance(output, NodeError) else _parse_result(identity, output, order)
 
 
 def remove_in_trees(
-    root: Path, code: bytes, identities: Sequence[str], order: RemovalOrder
-) -> Iterator[Removal | NodeError]:
+    root: Path, code: bytes, identities: Sequence[str], order: RemovalRequest
+) -> Iterator[RemovalResult | NodeError]:
     """Remove the backend from trees ``<root>/node-<id>``; yield one item for each. Raises ``SettingsError`` if this
     machine has no Ruby."""
     ruby = shutil.which("ruby")
     if ruby is None:
-        raise SettingsError("there is no ruby on this machine", way_out="install it, or use --from mcollective")
+        raise SettingsError("there is no ruby on this machine", hint="install it, or use --from mcollective")
     for identity in identities:
         tree = root / f"node-{identity}"
-        if not is_plain(identity) or "/" in identity or tree.is_symlink() or not tree.is_dir():
-            yield NodeError(f"{shown(str(tree))} is no folder of a node", node=identity)
+        if not is_printable_name(identity) or "/" in identity or tree.is_symlink() or not tree.is_dir():
+            yield NodeError(f"{escape_name(str(tree))} is no folder of a node", node=identity)
             continue
-        command = [ruby, "-", str(tree), *order.words]
+        command = [ruby, "-", str(tree), *order.arguments]
         try:
             done = subprocess.run(  # noqa: S603  # our own program; a folder's name is an argument of it
-                command, input=code, capture_output=True, check=False, timeout=_LOCAL_LIMIT
+                command, input=code, capture_output=True, check=False, timeout=_LOCAL_TIMEOUT_SECONDS
             )
         except subprocess.TimeoutExpired:
             yield NodeError("its files take too long", node=identity)
         else:
-            yield _result(identity, CommandOutput(done.stdout, done.stderr, done.returncode), order)
+            yield _parse_result(identity, CommandOutput(done.stdout, done.stderr, done.returncode), order)
 
 
-def _result(identity: str, output: CommandOutput, order: RemovalOrder) -> Removal | NodeError:
+def _parse_result(identity: str, output: CommandOutput, order: RemovalRequest) -> RemovalResult | NodeError:
     """Return what a node's answer says."""
     try:
-        environment, found, own, error = _answer(output.stdout)
+        environment, found, own, error = _parse_report(output.stdout)
     except (ValueError, TypeError, KeyError, RecursionError):
         environment, found, own, error = None, (), None, "its answer can't be understood"
-    error = fault(output) or error
+    error = describe_command_failure(output) or error
     if error is not None:
         return NodeError(error, node=identity)
-    if environment == order.environment or (environment is None and (order.named or not found)):
-        return Removal(identity, found, own)
+    if environment == order.environment or (environment is None and (order.explicit_nodes or not found)):
+        return RemovalResult(identity, found, own)
     if environment is None:
         return NodeError(
             f"has the backend ({', '.join(found)}) and doesn't say of which environment it is",
-            way_out=f"name it: --node {identity}",
+            hint=f"name it: --node {identity}",
             node=identity,
         )
-    if order.named:
-        return NodeError(f"belongs to environment {environment}", way_out="nothing was changed on it", node=identity)
-    return Removal(identity, other=environment)
+    if order.explicit_nodes:
+        return NodeError(f"belongs to environment {environment}", hint="nothing was changed on it", node=identity)
+    return RemovalResult(identity, other_environment=environment)
 
 
-def _answer(stdout: bytes) -> tuple[int | None, tuple[str, ...], str | None, str | None]:
+def _parse_report(stdout: bytes) -> tuple[int | None, tuple[str, ...], str | None, str | None]:
     """Return environment, paths found, the operator's own file and the error of an answer. Raises for any other."""
-    answer: Any = json.loads(stdout.removeprefix(_MAGIC)) if stdout.startswith(_MAGIC) else None
+    answer: Any = json.loads(stdout.removeprefix(_OUTPUT_PREFIX)) if stdout.startswith(_OUTPUT_PREFIX) else None
     environment, found = _checked(answer["environment"], int), _checked(answer["found"], list)
     own, error = _checked(answer["own"], str), _checked(answer["error"], str)
-    paths = tuple(shown(_checked(path, str) or "") for path in found or ())
-    return environment, paths, None if own is None else shown(own), None if error is None else shown(error)
+    paths = tuple(escape_name(_checked(path, str) or "") for path in found or ())
+    return environment, paths, None if own is None else escape_name(own), None if error is None else escape_name(error)
 
 
 def _checked(value: Any, kind: type[_T]) -> _T | None:

@@ -20,22 +20,22 @@ from typing import Protocol
 
 from configdb_sync.errors import FileChangedError, NodeError, NodeFileError, NotDeployedError
 
-HIERA = "/etc/hiera"
+HIERA_DIR = "/etc/hiera"
 """The folder of the settings files on a node."""
 
-HIERA_YAML = ("/etc/puppetlabs/puppet/hiera.yaml", "/etc/puppet/hiera.yaml", "/etc/hiera.yaml")
+HIERA_YAML_PATHS = ("/etc/puppetlabs/puppet/hiera.yaml", "/etc/puppet/hiera.yaml", "/etc/hiera.yaml")
 """Where a node's own ``hiera.yaml`` is: the first of these that is a file. It is read, and never written."""
 
-HIERA_YAML_LIMIT = 64 << 10
+MAX_HIERA_YAML_BYTES = 64 << 10
 """Bytes of a ``hiera.yaml``; a larger one is left out."""
 
-NEW_MODE = 0o640
+NEW_FILE_MODE = 0o640
 """The mode of files that are created: they may hold passwords, so the stricter one of Fuel's two."""
 
-SUFFIX = ".yaml"
-NOT_PLAIN = "has a name that is not plain UTF-8 text"
+YAML_SUFFIX = ".yaml"
+UNPRINTABLE_NAME_MESSAGE = "has a name that is not plain UTF-8 text"
 
-_ODD_CATEGORIES = frozenset({"Cc", "Cs", "Zl", "Zp"})
+_UNPRINTABLE_CATEGORIES = frozenset({"Cc", "Cs", "Zl", "Zp"})
 
 
 @dataclass(frozen=True)
@@ -47,12 +47,12 @@ class ReadLimits:
     how often a file that changes meanwhile is read, ``requests`` the most commands.
     """
 
-    file: int = 32 << 20
-    node: int = 256 << 20
-    stream: int = 64 << 20
+    file_bytes: int = 32 << 20
+    node_bytes: int = 256 << 20
+    stream_bytes: int = 64 << 20
     entries: int = 20_000
     depth: int = 16
-    tries: int = 3
+    attempts: int = 3
     requests: int = 400
 
 
@@ -74,7 +74,7 @@ class NodeFile:
 
 
 @dataclass(frozen=True)
-class NodeRead:
+class NodeSnapshot:
     """What was read of one node. ``faults`` holds what could not be read, by path.
 
     A path in ``faults`` that ends in ``/`` is a folder that could not be listed: a file below it may exist, so do not
@@ -83,20 +83,20 @@ class NodeRead:
     ``hiera_yaml`` is the node's ``hiera.yaml``, None if there is none that can be read; that is no fault.
     """
 
-    identity: str
+    node_id: str
     files: Mapping[str, NodeFile]
-    faults: Mapping[str, NodeFileError]
+    errors: Mapping[str, NodeFileError]
     hiera_yaml: bytes | None = field(default=None, repr=False, kw_only=True)
 
-    def fault_of(self, path: str) -> NodeFileError | None:
+    def find_error(self, path: str) -> NodeFileError | None:
         """Return why the file ``path``, or a folder above it, could not be read; None if all were read."""
         steps = path.split("/")
         folders = ("/".join(steps[:count]) + "/" for count in range(1, len(steps)))
-        return next((self.faults[place] for place in (path, *folders) if place in self.faults), None)
+        return next((self.errors[place] for place in (path, *folders) if place in self.errors), None)
 
 
 @dataclass(frozen=True)
-class SkippedNode(NodeRead):
+class SkippedNode(NodeSnapshot):
     """A node that this run skips. That is not an error; ``reason`` explains it to the user."""
 
     reason: str
@@ -104,25 +104,25 @@ class SkippedNode(NodeRead):
 
 
 # The values of ``Nodes.place``. They are stored with each run.
-BUS_PLACE = "nodes"
-NAILGUN_PLACE = "nailgun"
-DIRECTORY_PLACE_PREFIX = "directory:"
+BUS_LOCATION = "nodes"
+NAILGUN_LOCATION = "nailgun"
+DIRECTORY_LOCATION_PREFIX = "directory:"
 
 
 class Nodes(Protocol):
     """One way to reach the nodes of an environment (U8, U10)."""
 
     @property
-    def place(self) -> str:
+    def location(self) -> str:
         """A text that names where these nodes are, the same at every run (``directory:/srv/trees``)."""
 
-    def identities(self) -> Sequence[str]:
+    def list_ids(self) -> Sequence[str]:
         """Return the identities of all nodes in a stable order.
 
         Raises ``SettingsError``, ``NodeError`` or ``BusError`` if the place itself can't be used.
         """
 
-    def read(self, identities: Sequence[str]) -> Iterator[NodeRead | NodeError]:
+    def read(self, identities: Sequence[str]) -> Iterator[NodeSnapshot | NodeError]:
         """Yield each node's files as they come, in any order: exactly one item an identity.
 
         Lazy: no more than a few nodes are held at a time. A node that fails is an item, never an exception.
@@ -141,23 +141,23 @@ class Nodes(Protocol):
 
 
 @functools.lru_cache(maxsize=1024)
-def is_plain(name: str) -> bool:
+def is_printable_name(name: str) -> bool:
     """Tell whether a name is UTF-8 without control characters, line ends and backslashes.
 
     Backslashes are out so that a name as ``shown`` is never another file's plain name.
     """
-    return "\\" not in name and not any(unicodedata.category(char) in _ODD_CATEGORIES for char in name)
+    return "\\" not in name and not any(unicodedata.category(char) in _UNPRINTABLE_CATEGORIES for char in name)
 
 
-def shown(name: str) -> str:
+def escape_name(name: str) -> str:
     """Return ``name`` fit for a message: odd characters, and bytes that are no UTF-8, as ``\\xff``."""
-    return name if is_plain(name) else "".join(map(_escaped, name))
+    return name if is_printable_name(name) else "".join(map(_escape_char, name))
 
 
-def _escaped(char: str) -> str:
+def _escape_char(char: str) -> str:
     if char == "\\":
         return "\\\\"
-    if unicodedata.category(char) not in _ODD_CATEGORIES:
+    if unicodedata.category(char) not in _UNPRINTABLE_CATEGORIES:
         return char
     # The file system's codec maps a byte that isn't UTF-8 to one of these code points.
     code = ord(char) - 0xDC00 if 0xDC80 <= ord(char) <= 0xDCFF else ord(char)
@@ -167,24 +167,24 @@ def _escaped(char: str) -> str:
 def check_path(path: str) -> None:
     """Raise ``NodeFileError`` (without node and file) unless ``path`` can be a settings file below the hiera folder."""
     steps = path.split("/")
-    if not is_plain(path) or not path.endswith(SUFFIX) or any(step in {"", ".", ".."} for step in steps):
-        raise NodeFileError(f"can't be a settings file below {HIERA}")
+    if not is_printable_name(path) or not path.endswith(YAML_SUFFIX) or any(step in {"", ".", ".."} for step in steps):
+        raise NodeFileError(f"can't be a settings file below {HIERA_DIR}")
 
 
 def check_removable(file: NodeFile) -> None:
     """Raise ``NodeFileError`` for a file that links lead elsewhere."""
-    if file.target != f"{HIERA}/{file.path}":
+    if file.target != f"{HIERA_DIR}/{file.path}":
         raise NodeFileError(f"leads to {file.target}; only a file that was created here can be removed")
 
 
-def aliases(files: Mapping[str, NodeFile]) -> dict[str, NodeFileError]:
+def find_duplicate_paths(files: Mapping[str, NodeFile]) -> dict[str, NodeFileError]:
     """Return the faults of all paths but one of each file: one file is one data source's.
 
     The file's own path counts, or else the first.
     """
     owners: dict[str, str] = {}
     for path, file in sorted(files.items()):
-        if file.target == f"{HIERA}/{path}" or file.target not in owners:
+        if file.target == f"{HIERA_DIR}/{path}" or file.target not in owners:
             owners[file.target] = path
     return {
         path: NodeFileError(f"leads to the same file as {owners[file.target]}, {file.target}")
@@ -193,13 +193,13 @@ def aliases(files: Mapping[str, NodeFile]) -> dict[str, NodeFileError]:
     }
 
 
-def as_file(path: str, target: str, content: bytes, found: os.stat_result) -> NodeFile:
+def build_node_file(path: str, target: str, content: bytes, found: os.stat_result) -> NodeFile:
     """Return a file with the state that the system gives for it."""
     sha256 = hashlib.sha256(content).hexdigest()
     return NodeFile(path, target, content, sha256, stat.S_IMODE(found.st_mode), found.st_uid, found.st_gid)
 
 
-WAYS_OUT = {
+ERRNO_HINTS = {
     errno.EROFS: "its file system is read-only: copy the trees to a place that can be written",
     errno.EACCES: "run as root or as the owner of the tree",
     errno.EPERM: "run as root or as the owner of the tree, and look for an immutable flag (lsattr)",
@@ -211,50 +211,50 @@ WAYS_OUT = {
 """What to do about an error of the system, by its number."""
 
 
-def system_text(error: OSError) -> str:
+def describe_os_error(error: OSError) -> str:
     """Return the system's own words for an error."""
     return os.strerror(error.errno) if error.errno else str(error)
 
 
-def file_error(error: OSError, doing: str, *, node: str, file: str) -> NodeFileError:
+def build_file_error(error: OSError, doing: str, *, node: str, file: str) -> NodeFileError:
     """Return the error for a file that couldn't be ``doing`` (``read``, ``written``, ``removed``)."""
     return NodeFileError(
-        f"can't be {doing}: {system_text(error)}", way_out=WAYS_OUT.get(error.errno or 0), node=node, file=file
+        f"can't be {doing}: {describe_os_error(error)}", hint=ERRNO_HINTS.get(error.errno or 0), node=node, file=file
     )
 
 
 @contextlib.contextmanager
-def located(identity: str, path: str, doing: str) -> Iterator[None]:
+def annotate_file_errors(identity: str, path: str, doing: str) -> Iterator[None]:
     """Give every error of the block its node and file; an OSError becomes a ``NodeFileError``."""
-    file = shown(path)
+    file = escape_name(path)
     try:
         yield
     except NodeFileError as error:
         error.node, error.file = identity, file
         raise
     except OSError as error:
-        raise file_error(error, doing, node=identity, file=file) from error
+        raise build_file_error(error, doing, node=identity, file=file) from error
 
 
-def changed() -> FileChangedError:
+def build_changed_error() -> FileChangedError:
     """Return the error for a file that someone else changed, moved or removed since it was read."""
-    return FileChangedError("was changed after it was read; it was left alone", way_out="run again")
+    return FileChangedError("was changed after it was read; it was left alone", hint="run again")
 
 
-def appeared() -> FileChangedError:
+def build_already_exists_error() -> FileChangedError:
     """Return the error for a file that exists though it was to be created."""
-    return FileChangedError("was created by someone else after the node was read", way_out="run again")
+    return FileChangedError("was created by someone else after the node was read", hint="run again")
 
 
-def hard_linked(names: int) -> NodeFileError:
+def build_hard_link_error(names: int) -> NodeFileError:
     """Return the error for a file with several names."""
     return NodeFileError(
         f"has {names} names (hard links), which a write would separate",
-        way_out="make it a file of its own: copy it, and move the copy over it",
+        hint="make it a file of its own: copy it, and move the copy over it",
     )
 
 
-def dangling(target: str) -> NodeFileError:
+def build_dangling_link_error(target: str) -> NodeFileError:
     """Return the error for a link to a file that isn't there."""
     return NodeFileError(f"is a link to {target}, which isn't there")
 
@@ -265,21 +265,21 @@ def build_missing_hiera_error(node_id: str, hiera_yaml: bytes | None) -> NodeErr
     Fuel creates the directory and points ``hiera.yaml`` at it before any task of the plugin runs. If neither has
     happened, the error is a ``NotDeployedError``. The ``hiera.yaml`` of Hiera's own package names another directory.
     """
-    is_configured = re.search(rf"datadir\W+{HIERA}\b".encode(), hiera_yaml or b"")
+    is_configured = re.search(rf"datadir\W+{HIERA_DIR}\b".encode(), hiera_yaml or b"")
     error_type = NodeError if is_configured else NotDeployedError
-    return error_type(f"{HIERA} does not exist", way_out="deploy the node", node=node_id)
+    return error_type(f"{HIERA_DIR} does not exist", hint="deploy the node", node=node_id)
 
 
-def too_large(limit: int) -> NodeFileError:
+def build_file_too_large_error(limit: int) -> NodeFileError:
     """Return the error for a file that is larger than the limit for one."""
-    return NodeFileError(f"is larger than {limit} bytes", way_out="no settings file is; check what it is")
+    return NodeFileError(f"is larger than {limit} bytes", hint="no settings file is; check what it is")
 
 
-def node_too_large(limit: int) -> NodeFileError:
+def build_node_too_large_error(limit: int) -> NodeFileError:
     """Return the error for the file with which a node's files exceed the limit for one node."""
     return NodeFileError(f"was not read: the node's files are larger than {limit} bytes together")
 
 
-def unsteady() -> NodeFileError:
+def build_concurrent_write_error() -> NodeFileError:
     """Return the error for a file that changes each time it is read."""
-    return NodeFileError("is being written at this moment", way_out="run again")
+    return NodeFileError("is being written at this moment", hint="run again")

@@ -10,20 +10,20 @@ from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 
+from configdb_sync.common.names import natural_sort_key
 from configdb_sync.errors import NodeError, NotDeployedError
-from configdb_sync.nailgun.roster import DEPLOYING, READY, Roster, why_not
-from configdb_sync.names import natural_key
-from configdb_sync.nodes.node_files import NodeFile, NodeRead, Nodes, SkippedNode
+from configdb_sync.nailgun.roster import DEPLOYING, READY, Roster, get_skip_reason
+from configdb_sync.nodes.node_files import NodeFile, Nodes, NodeSnapshot, SkippedNode
 
 
-def is_awaiting_deployment(result: NodeRead | NodeError, status: str | None) -> bool:
+def is_awaiting_deployment(result: NodeSnapshot | NodeError, status: str | None) -> bool:
     """Return whether a node has no settings because no deployment has included it yet.
 
     ``result`` is what reading the node returned. ``status`` is its status in Nailgun, or None without Nailgun.
     """
     if status in {DEPLOYING, READY}:
         return False
-    if isinstance(result, NodeRead):
+    if isinstance(result, NodeSnapshot):
         # Without Nailgun, the mere existence of /etc/hiera is the sign that a deployment has reached the node.
         return status is not None and not result.files
     return isinstance(result, NotDeployedError)
@@ -45,24 +45,24 @@ class SelectedNodes:
     on_ignored: Callable[[Sequence[str]], None] = lambda _node_ids: None
 
     @property
-    def place(self) -> str:
+    def location(self) -> str:
         """See ``Nodes.place``."""
-        return self.source.place
+        return self.source.location
 
     @cached_property
     def _reachable_ids(self) -> frozenset[str]:
-        node_ids = frozenset(self.source.identities())
+        node_ids = frozenset(self.source.list_ids())
         ignored_ids = frozenset() if self.member_ids is None else node_ids.difference(self.member_ids)
         if ignored_ids:
-            self.on_ignored(sorted(ignored_ids, key=natural_key))
+            self.on_ignored(sorted(ignored_ids, key=natural_sort_key))
         return node_ids - ignored_ids
 
-    def identities(self) -> Sequence[str]:
+    def list_ids(self) -> Sequence[str]:
         """Return the IDs of the environment's nodes, reachable or not, in natural order."""
-        listed_ids = self.roster.by_identity if self.roster else self.member_ids or ()
-        return sorted({*self._reachable_ids, *listed_ids}, key=natural_key)
+        listed_ids = self.roster.by_id if self.roster else self.member_ids or ()
+        return sorted({*self._reachable_ids, *listed_ids}, key=natural_sort_key)
 
-    def read(self, identities: Sequence[str]) -> Iterator[NodeRead | NodeError]:
+    def read(self, identities: Sequence[str]) -> Iterator[NodeSnapshot | NodeError]:
         """Yield one result for each node, starting with those that are skipped without being read."""
         readable_ids = []
         for node_id in identities:
@@ -74,18 +74,18 @@ class SelectedNodes:
             yield from map(self._skip_undeployed, self.source.read(readable_ids))
 
     def _skip_unavailable(self, node_id: str) -> SkippedNode | None:
-        node = self.roster.by_identity.get(node_id) if self.roster else None
-        if node is not None and (reason := why_not(node)):
+        node = self.roster.by_id.get(node_id) if self.roster else None
+        if node is not None and (reason := get_skip_reason(node)):
             return SkippedNode(node_id, {}, {}, f"Nailgun says that {reason} (status {node.status})", node.fqdn)
         if node_id in self._reachable_ids:
             return None
         if node is None:
             return SkippedNode(node_id, {}, {}, "it does not respond", None)
-        return SkippedNode(node_id, {}, {}, f"Nailgun has it, but it isn't at {self.place}", node.fqdn)
+        return SkippedNode(node_id, {}, {}, f"Nailgun has it, but it isn't at {self.location}", node.fqdn)
 
-    def _skip_undeployed(self, result: NodeRead | NodeError) -> NodeRead | NodeError:
-        node_id = result.identity if isinstance(result, NodeRead) else result.node or ""
-        node = self.roster.by_identity.get(node_id) if self.roster else None
+    def _skip_undeployed(self, result: NodeSnapshot | NodeError) -> NodeSnapshot | NodeError:
+        node_id = result.node_id if isinstance(result, NodeSnapshot) else result.node or ""
+        node = self.roster.by_id.get(node_id) if self.roster else None
         status, fqdn = (node.status, node.fqdn) if node else (None, None)
         if is_awaiting_deployment(result, status) and node_id not in self.requested:
             return SkippedNode(node_id, {}, {}, "it has not been deployed yet", fqdn)

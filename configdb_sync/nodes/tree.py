@@ -17,15 +17,15 @@ from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 
-OPEN_FOLDER = os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC
-OPEN_FILE = os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_CLOEXEC
+DIRECTORY_OPEN_FLAGS = os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC
+FILE_OPEN_FLAGS = os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_CLOEXEC
 
 MAX_LINKS = 40
 """As many links in one path as Linux itself follows."""
 
-_LINK_TEXT_LIMIT = 4096
+_MAX_LINK_TEXT_BYTES = 4096
 # No colon, space, brace or line end: no text of these characters is a YAML mapping, so none can be settings.
-_LINK_TEXT = re.compile(r"[\w./@%+=,~-]+")
+_LINK_TEXT_PATTERN = re.compile(r"[\w./@%+=,~-]+")
 
 
 @dataclass(frozen=True)
@@ -36,42 +36,42 @@ class ResolvedPath:
     last name is a symbolic link; with a ``found`` of None it is a dangling one.
     """
 
-    folder: int
+    dir_fd: int
     name: str
     target: str
-    found: os.stat_result | None
-    linked: bool
+    file_stat: os.stat_result | None
+    is_symlink: bool
 
     @property
-    def regular(self) -> bool:
+    def is_file(self) -> bool:
         """Whether a regular file is there."""
-        return self.found is not None and stat.S_ISREG(self.found.st_mode)
+        return self.file_stat is not None and stat.S_ISREG(self.file_stat.st_mode)
 
     @property
-    def is_folder(self) -> bool:
+    def is_directory(self) -> bool:
         """Whether a folder is there."""
-        return self.found is not None and stat.S_ISDIR(self.found.st_mode)
+        return self.file_stat is not None and stat.S_ISDIR(self.file_stat.st_mode)
 
 
 class NodeTree:
     """One node's tree; ``top`` is a descriptor of the folder that is ``/`` on the node, not closed here."""
 
     def __init__(self, top: int) -> None:
-        self._top = top
+        self._root_fd = top
 
     @contextmanager
-    def at(self, path: str) -> Iterator[ResolvedPath]:
+    def resolve(self, path: str) -> Iterator[ResolvedPath]:
         """Yield where the absolute node path ``path`` leads, links followed; its folder is open until then.
 
         A regular file that holds nothing but the text of a link, as in copies without symbolic links, is
         followed like that link. Raises OSError: ENOENT for a missing folder on the way, ELOOP for too
         many links, ENOTDIR, EACCES.
         """
-        with _Steps(self._top) as steps:
+        with _DirectoryStack(self._root_fd) as steps:
             place = _walk(steps, path)
             for _ in range(MAX_LINKS):
-                following = _flattened(place)
-                if following is None or not self._leads_to_file(following):
+                following = _read_flattened_link(place)
+                if following is None or not self._is_file(following):
                     break
                 place = _walk(steps, following)
             else:
@@ -79,80 +79,80 @@ class NodeTree:
             yield place
 
     @contextmanager
-    def inside(self, path: str) -> Iterator[OpenFolder]:
+    def open_directory(self, path: str) -> Iterator[OpenDirectory]:
         """Yield the folder that ``path`` leads to, open until then. Raises OSError as ``at`` does."""
-        with _Steps(self._top) as steps:
+        with _DirectoryStack(self._root_fd) as steps:
             place = _walk(steps, path)
             if place.name != ".":
-                steps.into(place.name)
-            yield OpenFolder(self, path, steps)
+                steps.push(place.name)
+            yield OpenDirectory(self, path, steps)
 
-    def _leads_to_file(self, path: str) -> bool:
-        with suppress(OSError), _Steps(self._top) as steps:
-            return _walk(steps, path).regular
+    def _is_file(self, path: str) -> bool:
+        with suppress(OSError), _DirectoryStack(self._root_fd) as steps:
+            return _walk(steps, path).is_file
         return False
 
 
-class OpenFolder:
+class OpenDirectory:
     """An open folder, whose entries are found without another walk."""
 
-    def __init__(self, tree: NodeTree, path: str, steps: _Steps) -> None:
+    def __init__(self, tree: NodeTree, path: str, steps: _DirectoryStack) -> None:
         self._tree = tree
         self._path = path
-        self._steps = steps
+        self._stack = steps
 
     @property
     def descriptor(self) -> int:
         """The folder itself."""
-        return self._steps.folder
+        return self._stack.dir_fd
 
     @contextmanager
-    def at(self, name: str) -> Iterator[ResolvedPath]:
+    def resolve(self, name: str) -> Iterator[ResolvedPath]:
         """Yield where a name in the folder leads, as ``NodeTree.at`` does for its path."""
-        found = look(self.descriptor, name)
+        found = lstat_or_none(self.descriptor, name)
         if found is not None and stat.S_ISREG(found.st_mode):
-            place = ResolvedPath(self.descriptor, name, self._steps.path_of(name), found, linked=False)
-            if _flattened(place) is None:
+            place = ResolvedPath(self.descriptor, name, self._stack.build_path(name), found, is_symlink=False)
+            if _read_flattened_link(place) is None:
                 yield place
                 return
-        with self._tree.at(posixpath.join(self._path, name)) as place:
+        with self._tree.resolve(posixpath.join(self._path, name)) as place:
             yield place
 
 
-class _Steps:
+class _DirectoryStack:
     """The open folders from the tree's top to where a walk stands."""
 
     def __init__(self, top: int) -> None:
-        self._top = top
-        self._below: list[tuple[str, int]] = []
+        self._root_fd = top
+        self._entries: list[tuple[str, int]] = []
 
-    def __enter__(self) -> _Steps:
+    def __enter__(self) -> _DirectoryStack:
         return self
 
     def __exit__(self, *_: object) -> None:
-        self.to_top()
+        self.reset()
 
     @property
-    def folder(self) -> int:
-        return self._below[-1][1] if self._below else self._top
+    def dir_fd(self) -> int:
+        return self._entries[-1][1] if self._entries else self._root_fd
 
-    def path_of(self, name: str) -> str:
-        return "/" + "/".join([*(step for step, _ in self._below), name])
+    def build_path(self, name: str) -> str:
+        return "/" + "/".join([*(step for step, _ in self._entries), name])
 
-    def into(self, name: str) -> None:
-        self._below.append((name, os.open(name, OPEN_FOLDER, dir_fd=self.folder)))
+    def push(self, name: str) -> None:
+        self._entries.append((name, os.open(name, DIRECTORY_OPEN_FLAGS, dir_fd=self.dir_fd)))
 
-    def back(self) -> None:
-        if self._below:
-            os.close(self._below.pop()[1])
+    def pop(self) -> None:
+        if self._entries:
+            os.close(self._entries.pop()[1])
 
-    def to_top(self) -> None:
-        while self._below:
-            self.back()
+    def reset(self) -> None:
+        while self._entries:
+            self.pop()
 
 
-def _walk(steps: _Steps, path: str) -> ResolvedPath:
-    steps.to_top()
+def _walk(steps: _DirectoryStack, path: str) -> ResolvedPath:
+    steps.reset()
     ahead = deque(path.split("/"))
     links = 0
     linked = False
@@ -161,31 +161,31 @@ def _walk(steps: _Steps, path: str) -> ResolvedPath:
         if part in {"", "."}:
             continue
         if part == "..":
-            steps.back()
+            steps.pop()
             continue
-        found = look(steps.folder, part)
+        found = lstat_or_none(steps.dir_fd, part)
         if found is not None and stat.S_ISLNK(found.st_mode):
             links += 1
             if links > MAX_LINKS:
                 raise OSError(errno.ELOOP, os.strerror(errno.ELOOP))
-            linked = linked or not _any_name(ahead)
-            text = os.readlink(part, dir_fd=steps.folder)
+            linked = linked or not _has_components(ahead)
+            text = os.readlink(part, dir_fd=steps.dir_fd)
             if text.startswith("/"):
-                steps.to_top()
+                steps.reset()
             ahead.extendleft(reversed(text.split("/")))
-        elif _any_name(ahead):
-            steps.into(part)
+        elif _has_components(ahead):
+            steps.push(part)
         else:
-            return ResolvedPath(steps.folder, part, steps.path_of(part), found, linked)
+            return ResolvedPath(steps.dir_fd, part, steps.build_path(part), found, linked)
     # The path ends on a folder that was stepped into already: the top, or a link's "..".
-    return ResolvedPath(steps.folder, ".", steps.path_of("."), os.fstat(steps.folder), linked)
+    return ResolvedPath(steps.dir_fd, ".", steps.build_path("."), os.fstat(steps.dir_fd), linked)
 
 
-def _any_name(steps: Iterable[str]) -> bool:
+def _has_components(steps: Iterable[str]) -> bool:
     return any(step not in {"", "."} for step in steps)
 
 
-def look(folder: int, name: str) -> os.stat_result | None:
+def lstat_or_none(folder: int, name: str) -> os.stat_result | None:
     """Return the state of a name in an open folder, a link's own; None if nothing is there."""
     try:
         return os.stat(name, dir_fd=folder, follow_symlinks=False)
@@ -193,19 +193,19 @@ def look(folder: int, name: str) -> os.stat_result | None:
         return None
 
 
-def _flattened(place: ResolvedPath) -> str | None:
+def _read_flattened_link(place: ResolvedPath) -> str | None:
     """Return the node path that the file at ``place`` leads to if it is a link's text, else None."""
-    if not place.regular or place.found is None or not 0 < place.found.st_size <= _LINK_TEXT_LIMIT:
+    if not place.is_file or place.file_stat is None or not 0 < place.file_stat.st_size <= _MAX_LINK_TEXT_BYTES:
         return None
-    descriptor = os.open(place.name, OPEN_FILE, dir_fd=place.folder)
+    descriptor = os.open(place.name, FILE_OPEN_FLAGS, dir_fd=place.dir_fd)
     try:
-        content = os.read(descriptor, _LINK_TEXT_LIMIT + 1)
+        content = os.read(descriptor, _MAX_LINK_TEXT_BYTES + 1)
     finally:
         os.close(descriptor)
     try:
         text = content.decode("utf-8")
     except UnicodeDecodeError:
         return None
-    if len(content) > _LINK_TEXT_LIMIT or not _LINK_TEXT.fullmatch(text):
+    if len(content) > _MAX_LINK_TEXT_BYTES or not _LINK_TEXT_PATTERN.fullmatch(text):
         return None
     return posixpath.join(posixpath.dirname(place.target), text)

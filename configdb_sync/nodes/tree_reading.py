@@ -13,35 +13,35 @@ from contextlib import contextmanager
 from configdb_sync.errors import NodeError, NodeFileError
 from configdb_sync.nodes import node_files
 from configdb_sync.nodes.node_files import (
-    HIERA,
-    HIERA_YAML,
-    HIERA_YAML_LIMIT,
-    NOT_PLAIN,
-    SUFFIX,
+    HIERA_DIR,
+    HIERA_YAML_PATHS,
+    MAX_HIERA_YAML_BYTES,
+    UNPRINTABLE_NAME_MESSAGE,
+    YAML_SUFFIX,
     NodeFile,
-    NodeRead,
+    NodeSnapshot,
     ReadLimits,
-    is_plain,
-    shown,
+    escape_name,
+    is_printable_name,
 )
-from configdb_sync.nodes.tree import OPEN_FILE, NodeTree, OpenFolder, ResolvedPath, look
+from configdb_sync.nodes.tree import FILE_OPEN_FLAGS, NodeTree, OpenDirectory, ResolvedPath, lstat_or_none
 
-_TRIES = 3
+_READ_ATTEMPTS = 3
 
 _Inode = tuple[int, int]
 
 
 @contextmanager
-def open_regular(place: ResolvedPath) -> Iterator[int]:
+def open_regular_file(place: ResolvedPath) -> Iterator[int]:
     """Yield a descriptor (read only) of the regular file at ``place``.
 
     Raises ``NodeFileError`` (without node and file) if nothing or something else is there, OSError otherwise.
     """
-    if place.found is None:
-        raise node_files.dangling(place.target) if place.linked else NodeFileError("is not there")
-    if not place.regular:
+    if place.file_stat is None:
+        raise node_files.build_dangling_link_error(place.target) if place.is_symlink else NodeFileError("is not there")
+    if not place.is_file:
         raise NodeFileError("is not a regular file")
-    descriptor = os.open(place.name, OPEN_FILE, dir_fd=place.folder)
+    descriptor = os.open(place.name, FILE_OPEN_FLAGS, dir_fd=place.dir_fd)
     try:
         if not stat.S_ISREG(os.fstat(descriptor).st_mode):
             raise NodeFileError("is not a regular file")
@@ -50,25 +50,25 @@ def open_regular(place: ResolvedPath) -> Iterator[int]:
         os.close(descriptor)
 
 
-def read_whole(descriptor: int, limit: int) -> tuple[bytes, os.stat_result]:
+def read_stable_content(descriptor: int, limit: int) -> tuple[bytes, os.stat_result]:
     """Return content and state of an open regular file.
 
     Raises ``NodeFileError`` (without node and file) for more than ``limit`` bytes and for a file that is
     being written in place, as Astute's ``uploadfile`` agent does.
     """
-    for _ in range(_TRIES):
+    for _ in range(_READ_ATTEMPTS):
         before = os.fstat(descriptor)
         if before.st_size > limit:
-            raise node_files.too_large(limit)
-        content = _read(descriptor, before.st_size + 1)
+            raise node_files.build_file_too_large_error(limit)
+        content = _read_up_to(descriptor, before.st_size + 1)
         after = os.fstat(descriptor)
         same = (before.st_size, before.st_mtime_ns) == (after.st_size, after.st_mtime_ns)
         if len(content) == after.st_size and same:
             return content, after
-    raise node_files.unsteady()
+    raise node_files.build_concurrent_write_error()
 
 
-def _read(descriptor: int, most: int) -> bytes:
+def _read_up_to(descriptor: int, most: int) -> bytes:
     parts: list[bytes] = []
     place = 0
     while place < most:
@@ -80,29 +80,29 @@ def _read(descriptor: int, most: int) -> bytes:
     return b"".join(parts)
 
 
-def read_tree(tree: NodeTree, identity: str, limits: ReadLimits) -> NodeRead:
+def read_tree(tree: NodeTree, identity: str, limits: ReadLimits) -> NodeSnapshot:
     """Return what lies below the node's hiera folder, and its ``hiera.yaml``.
 
     A fault's key that ends in ``/`` is a folder that could not be listed. Raises ``NodeError`` if the hiera folder
     itself can't be listed.
     """
-    reading = _TreeReading(tree, identity, limits)
-    reading.folder("", ())
-    for path, error in node_files.aliases(reading.files).items():
+    reading = _TreeReader(tree, identity, limits)
+    reading.read_directory("", ())
+    for path, error in node_files.find_duplicate_paths(reading.files).items():
         del reading.files[path]
-        reading.fault(path, error)
-    files, faults = dict(sorted(reading.files.items())), dict(sorted(reading.faults.items()))
-    return NodeRead(identity, files, faults, hiera_yaml=_read_hiera_yaml(tree))
+        reading.record_error(path, error)
+    files, faults = dict(sorted(reading.files.items())), dict(sorted(reading.errors.items()))
+    return NodeSnapshot(identity, files, faults, hiera_yaml=_read_hiera_yaml(tree))
 
 
 def _read_hiera_yaml(tree: NodeTree) -> bytes | None:
-    for path in HIERA_YAML:
+    for path in HIERA_YAML_PATHS:
         try:
-            with tree.at(path) as place:
-                if not place.regular:
+            with tree.resolve(path) as place:
+                if not place.is_file:
                     continue
-                with open_regular(place) as descriptor:
-                    return read_whole(descriptor, HIERA_YAML_LIMIT)[0]
+                with open_regular_file(place) as descriptor:
+                    return read_stable_content(descriptor, MAX_HIERA_YAML_BYTES)[0]
         except NodeFileError:
             return None
         except OSError:
@@ -110,91 +110,91 @@ def _read_hiera_yaml(tree: NodeTree) -> bytes | None:
     return None
 
 
-class _TreeReading:
+class _TreeReader:
     def __init__(self, tree: NodeTree, identity: str, limits: ReadLimits) -> None:
         self.files: dict[str, NodeFile] = {}
-        self.faults: dict[str, NodeFileError] = {}
+        self.errors: dict[str, NodeFileError] = {}
         self._tree = tree
-        self._identity = identity
+        self._node_id = identity
         self._limits = limits
-        self._room = limits.node
-        self._entries = 0
+        self._remaining_bytes = limits.node_bytes
+        self._entry_count = 0
 
-    def fault(self, path: str, error: NodeFileError | OSError) -> None:
-        file = shown(path)
+    def record_error(self, path: str, error: NodeFileError | OSError) -> None:
+        file = escape_name(path)
         if isinstance(error, OSError):
-            error = node_files.file_error(error, "read", node=self._identity, file=file)
-        error.node, error.file = self._identity, file
-        self.faults[file] = error
+            error = node_files.build_file_error(error, "read", node=self._node_id, file=file)
+        error.node, error.file = self._node_id, file
+        self.errors[file] = error
 
-    def folder(self, prefix: str, above: tuple[_Inode, ...]) -> None:
+    def read_directory(self, prefix: str, above: tuple[_Inode, ...]) -> None:
         """Read what lies in a folder and below it; ``above`` are the folders that it lies in."""
         try:
-            with self._tree.inside(f"{HIERA}/{prefix}") as folder:
-                names, inode = self._listed(folder.descriptor, above)
-                self._read_files(folder, prefix, [name for name, _ in names if name.endswith(SUFFIX)])
+            with self._tree.open_directory(f"{HIERA_DIR}/{prefix}") as folder:
+                names, inode = self._list_directory(folder.descriptor, above)
+                self._read_files(folder, prefix, [name for name, _ in names if name.endswith(YAML_SUFFIX)])
         except (OSError, NodeFileError) as error:
             if prefix:
-                self.fault(prefix, error)
+                self.record_error(prefix, error)
                 return
             if isinstance(error, FileNotFoundError):
-                raise node_files.build_missing_hiera_error(self._identity, _read_hiera_yaml(self._tree)) from error
-            why = node_files.system_text(error) if isinstance(error, OSError) else error.what
+                raise node_files.build_missing_hiera_error(self._node_id, _read_hiera_yaml(self._tree)) from error
+            why = node_files.describe_os_error(error) if isinstance(error, OSError) else error.message
             raise NodeError(
-                f"{HIERA} can't be listed: {why}", way_out="a node needs this folder", node=self._identity
+                f"{HIERA_DIR} can't be listed: {why}", hint="a node needs this folder", node=self._node_id
             ) from error
         for name, mode in names:
             path = prefix + name
-            if name.endswith(SUFFIX):
+            if name.endswith(YAML_SUFFIX):
                 continue
-            if stat.S_ISDIR(mode) or (stat.S_ISLNK(mode) and self._leads_to_folder(path)):
-                if is_plain(name):
-                    self.folder(path + "/", (*above, inode))
+            if stat.S_ISDIR(mode) or (stat.S_ISLNK(mode) and self._is_directory_link(path)):
+                if is_printable_name(name):
+                    self.read_directory(path + "/", (*above, inode))
                 else:
-                    self.fault(path + "/", NodeFileError(NOT_PLAIN))
+                    self.record_error(path + "/", NodeFileError(UNPRINTABLE_NAME_MESSAGE))
 
-    def _listed(self, folder: int, above: tuple[_Inode, ...]) -> tuple[list[tuple[str, int]], _Inode]:
+    def _list_directory(self, folder: int, above: tuple[_Inode, ...]) -> tuple[list[tuple[str, int]], _Inode]:
         """Return the names in a folder with their modes, and its inode. Raises ``NodeFileError`` if it is too much."""
         names = sorted(os.listdir(folder))
-        self._entries += len(names)
-        if self._entries > self._limits.entries:
-            raise NodeFileError(f"holds more than {self._limits.entries} entries", way_out="check what fills it")
+        self._entry_count += len(names)
+        if self._entry_count > self._limits.entries:
+            raise NodeFileError(f"holds more than {self._limits.entries} entries", hint="check what fills it")
         found = os.fstat(folder)
         inode = (found.st_dev, found.st_ino)
         if inode in above:
             raise NodeFileError("is a link to a folder that it lies in")
         if len(above) > self._limits.depth:
             raise NodeFileError(f"lies more than {self._limits.depth} folders deep")
-        return [(name, _mode(folder, name)) for name in names], inode
+        return [(name, _get_mode(folder, name)) for name in names], inode
 
-    def _leads_to_folder(self, path: str) -> bool:
+    def _is_directory_link(self, path: str) -> bool:
         """Tell whether a link not named ``*.yaml`` leads to a folder, or to nothing, where one may have been."""
         try:
-            with self._tree.at(f"{HIERA}/{path}") as place:
-                return place.is_folder or place.found is None
+            with self._tree.resolve(f"{HIERA_DIR}/{path}") as place:
+                return place.is_directory or place.file_stat is None
         except OSError:
             return True
 
-    def _read_files(self, folder: OpenFolder, prefix: str, names: Sequence[str]) -> None:
+    def _read_files(self, folder: OpenDirectory, prefix: str, names: Sequence[str]) -> None:
         for name in names:
             path = prefix + name
             try:
-                if not is_plain(path):
-                    raise NodeFileError(NOT_PLAIN)
+                if not is_printable_name(path):
+                    raise NodeFileError(UNPRINTABLE_NAME_MESSAGE)
                 self.files[path] = self._read_file(folder, path, name)
             except (NodeFileError, OSError) as error:
-                self.fault(path, error)
+                self.record_error(path, error)
 
-    def _read_file(self, folder: OpenFolder, path: str, name: str) -> NodeFile:
-        with folder.at(name) as place:
-            with open_regular(place) as descriptor:
-                content, found = read_whole(descriptor, self._limits.file)
-            if len(content) > self._room:
-                raise node_files.node_too_large(self._limits.node)
-            self._room -= len(content)
-            return node_files.as_file(path, place.target, content, found)
+    def _read_file(self, folder: OpenDirectory, path: str, name: str) -> NodeFile:
+        with folder.resolve(name) as place:
+            with open_regular_file(place) as descriptor:
+                content, found = read_stable_content(descriptor, self._limits.file_bytes)
+            if len(content) > self._remaining_bytes:
+                raise node_files.build_node_too_large_error(self._limits.node_bytes)
+            self._remaining_bytes -= len(content)
+            return node_files.build_node_file(path, place.target, content, found)
 
 
-def _mode(folder: int, name: str) -> int:
-    found = look(folder, name)
+def _get_mode(folder: int, name: str) -> int:
+    found = lstat_or_none(folder, name)
     return 0 if found is None else found.st_mode

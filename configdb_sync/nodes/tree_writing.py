@@ -19,18 +19,23 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 
 from configdb_sync.errors import NodeFileError
-from configdb_sync.nodes.node_files import HIERA, appeared, changed, hard_linked
-from configdb_sync.nodes.tree import OPEN_FOLDER, NodeTree, ResolvedPath
-from configdb_sync.nodes.tree_reading import read_whole
+from configdb_sync.nodes.node_files import (
+    HIERA_DIR,
+    build_already_exists_error,
+    build_changed_error,
+    build_hard_link_error,
+)
+from configdb_sync.nodes.tree import DIRECTORY_OPEN_FLAGS, NodeTree, ResolvedPath
+from configdb_sync.nodes.tree_reading import read_stable_content
 
-LEFTOVER_AGE = 600.0
+STALE_TEMP_FILE_SECONDS = 600.0
 """Seconds after which a temporary file can't belong to a write in progress."""
-MARK = ".configdb-sync.folder"
+MARKER_FILE = ".configdb-sync.folder"
 
-_TEMPORARY = re.compile(r"\.configdb-sync\.[0-9a-f]{16}\.tmp")
-_ACL = "system.posix_acl_access"
+_TEMP_NAME_PATTERN = re.compile(r"\.configdb-sync\.[0-9a-f]{16}\.tmp")
+_ACL_XATTR = "system.posix_acl_access"
 # Made by the kernel from the content or tied to the program in it: wrong on other content.
-_NOT_COPIED = frozenset({"security.ima", "security.evm", "security.capability"})
+_CONTENT_BOUND_XATTRS = frozenset({"security.ima", "security.evm", "security.capability"})
 
 
 @dataclass(frozen=True)
@@ -39,13 +44,13 @@ class OpenFile:
 
     descriptor: int
     name: str
-    found: os.stat_result
+    file_stat: os.stat_result
     sha256: str
 
 
-def look(descriptor: int, name: str, limit: int) -> OpenFile:
+def inspect_file(descriptor: int, name: str, limit: int) -> OpenFile:
     """Read an open regular file of at most ``limit`` bytes. Raises as ``read_whole`` does."""
-    content, found = read_whole(descriptor, limit)
+    content, found = read_stable_content(descriptor, limit)
     return OpenFile(descriptor, name, found, hashlib.sha256(content).hexdigest())
 
 
@@ -55,18 +60,18 @@ def replace(folder: int, live: OpenFile, content: bytes) -> os.stat_result:
     Raises ``FileChangedError`` if the file isn't ``live`` any more, ``NodeFileError`` or OSError for what
     fails; the old file is then intact and the temporary one gone.
     """
-    if live.found.st_nlink > 1:
-        raise hard_linked(live.found.st_nlink)
-    with _temporary(folder) as (temporary, descriptor):
-        _fill(descriptor, content)
-        _own(descriptor, live.found.st_uid, live.found.st_gid)
-        _label(descriptor, live.descriptor)
-        os.fchmod(descriptor, stat.S_IMODE(live.found.st_mode))
+    if live.file_stat.st_nlink > 1:
+        raise build_hard_link_error(live.file_stat.st_nlink)
+    with _create_temp_file(folder) as (temporary, descriptor):
+        _write_all(descriptor, content)
+        _set_owner(descriptor, live.file_stat.st_uid, live.file_stat.st_gid)
+        _copy_xattrs(descriptor, live.descriptor)
+        os.fchmod(descriptor, stat.S_IMODE(live.file_stat.st_mode))
         os.fsync(descriptor)
-        _verify(descriptor, content)
+        _verify_content(descriptor, content)
         _check_unchanged(folder, live)
         os.rename(temporary, live.name, src_dir_fd=folder, dst_dir_fd=folder)
-        _settle(folder)
+        _fsync_directory(folder)
         return os.fstat(descriptor)
 
 
@@ -75,19 +80,19 @@ def create(folder: int, name: str, content: bytes, mode: int) -> os.stat_result:
 
     Raises ``FileChangedError`` if something has that name already, even if it came this very moment.
     """
-    with _temporary(folder) as (temporary, descriptor):
-        _fill(descriptor, content)
-        _own_like_folder(descriptor, folder)
+    with _create_temp_file(folder) as (temporary, descriptor):
+        _write_all(descriptor, content)
+        _inherit_owner(descriptor, folder)
         os.fchmod(descriptor, mode)
         os.fsync(descriptor)
-        _verify(descriptor, content)
+        _verify_content(descriptor, content)
         try:
             # Unlike a rename, a link never replaces.
             os.link(temporary, name, src_dir_fd=folder, dst_dir_fd=folder, follow_symlinks=False)
         except FileExistsError as error:
-            raise appeared() from error
+            raise build_already_exists_error() from error
         os.unlink(temporary, dir_fd=folder)
-        _settle(folder)
+        _fsync_directory(folder)
         return os.fstat(descriptor)
 
 
@@ -95,87 +100,87 @@ def remove(folder: int, live: OpenFile) -> None:
     """Remove ``live``. Raises ``FileChangedError`` if the file isn't that any more."""
     _check_unchanged(folder, live)
     os.unlink(live.name, dir_fd=folder)
-    _settle(folder)
+    _fsync_directory(folder)
 
 
-def clean(folder: int, now: float, beside: os.stat_result | None) -> None:
+def remove_stale_temp_files(folder: int, now: float, beside: os.stat_result | None) -> None:
     """Remove temporary files of killed runs, older than ``LEFTOVER_AGE`` at ``now`` (seconds, epoch).
 
     One that is a second name of the file ``beside``, left between a creation's last two steps, goes at once.
     Failures are ignored: a leftover is harmless.
     """
     for name in os.listdir(folder):
-        if not _TEMPORARY.fullmatch(name):
+        if not _TEMP_NAME_PATTERN.fullmatch(name):
             continue
         with contextlib.suppress(OSError):
             found = os.stat(name, dir_fd=folder, follow_symlinks=False)
             twin = beside is not None and (found.st_dev, found.st_ino) == (beside.st_dev, beside.st_ino)
-            if stat.S_ISREG(found.st_mode) and (twin or now - found.st_mtime > LEFTOVER_AGE):
+            if stat.S_ISREG(found.st_mode) and (twin or now - found.st_mtime > STALE_TEMP_FILE_SECONDS):
                 os.unlink(name, dir_fd=folder)
 
 
-def make_folders(tree: NodeTree, path: str, check: Callable[[str], None]) -> None:
+def create_directories(tree: NodeTree, path: str, check: Callable[[str], None]) -> None:
     """Make each missing folder between the node's hiera folder and the file ``path`` below it.
 
     They get owner, group and mode of the folder that they are made in. ``check`` gets the absolute path of each and
     raises if it mustn't be made. Raises ``NodeFileError`` (without node and file) if
     something else is in the way, OSError otherwise.
     """
-    for parent in _parents(path):
-        with tree.at(parent) as place:
-            if place.is_folder:
+    for parent in _list_parents(path):
+        with tree.resolve(parent) as place:
+            if place.is_directory:
                 continue
-            if place.found is not None or place.linked:
+            if place.file_stat is not None or place.is_symlink:
                 raise NodeFileError(f"can't be created: {place.target} is in the way and is no folder")
             check(place.target)
-            _make_folder(place)
+            _create_directory(place)
 
 
-def prune_folders(tree: NodeTree, path: str) -> None:
+def prune_directories(tree: NodeTree, path: str) -> None:
     """Remove the folders above the file ``path`` that this product made and that are empty again."""
-    for parent in reversed(_parents(path)):
+    for parent in reversed(_list_parents(path)):
         try:
-            with tree.at(parent) as place:
-                if not place.is_folder or place.linked or not _remove_folder(place):
+            with tree.resolve(parent) as place:
+                if not place.is_directory or place.is_symlink or not _remove_marked_directory(place):
                     return
         except OSError:
             return
 
 
-def _parents(path: str) -> list[str]:
+def _list_parents(path: str) -> list[str]:
     steps = path.split("/")[:-1]
-    return ["/".join([HIERA, *steps[: count + 1]]) for count in range(len(steps))]
+    return ["/".join([HIERA_DIR, *steps[: count + 1]]) for count in range(len(steps))]
 
 
-def _make_folder(place: ResolvedPath) -> None:
+def _create_directory(place: ResolvedPath) -> None:
     with contextlib.suppress(FileExistsError):
-        os.mkdir(place.name, 0o700, dir_fd=place.folder)
-        made = os.open(place.name, OPEN_FOLDER, dir_fd=place.folder)
+        os.mkdir(place.name, 0o700, dir_fd=place.dir_fd)
+        made = os.open(place.name, DIRECTORY_OPEN_FLAGS, dir_fd=place.dir_fd)
         try:
-            _own_like_folder(made, place.folder)
-            os.fchmod(made, stat.S_IMODE(os.fstat(place.folder).st_mode))
-            os.close(os.open(MARK, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, 0o600, dir_fd=made))
-            _settle(made)
-            _settle(place.folder)
+            _inherit_owner(made, place.dir_fd)
+            os.fchmod(made, stat.S_IMODE(os.fstat(place.dir_fd).st_mode))
+            os.close(os.open(MARKER_FILE, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, 0o600, dir_fd=made))
+            _fsync_directory(made)
+            _fsync_directory(place.dir_fd)
         finally:
             os.close(made)
 
 
-def _remove_folder(place: ResolvedPath) -> bool:
-    folder = os.open(place.name, OPEN_FOLDER, dir_fd=place.folder)
+def _remove_marked_directory(place: ResolvedPath) -> bool:
+    folder = os.open(place.name, DIRECTORY_OPEN_FLAGS, dir_fd=place.dir_fd)
     try:
-        if os.listdir(folder) != [MARK]:  # noqa: PTH208  a descriptor, no path
+        if os.listdir(folder) != [MARKER_FILE]:  # noqa: PTH208  a descriptor, no path
             return False
-        os.unlink(MARK, dir_fd=folder)
+        os.unlink(MARKER_FILE, dir_fd=folder)
     finally:
         os.close(folder)
-    os.rmdir(place.name, dir_fd=place.folder)
-    _settle(place.folder)
+    os.rmdir(place.name, dir_fd=place.dir_fd)
+    _fsync_directory(place.dir_fd)
     return True
 
 
 @contextlib.contextmanager
-def _temporary(folder: int) -> Iterator[tuple[str, int]]:
+def _create_temp_file(folder: int) -> Iterator[tuple[str, int]]:
     name = f".configdb-sync.{secrets.token_hex(8)}.tmp"
     flags = os.O_RDWR | os.O_CREAT | os.O_EXCL | os.O_NOFOLLOW | os.O_CLOEXEC
     descriptor = os.open(name, flags, 0o600, dir_fd=folder)
@@ -188,49 +193,49 @@ def _temporary(folder: int) -> Iterator[tuple[str, int]]:
             os.unlink(name, dir_fd=folder)
 
 
-def _fill(descriptor: int, content: bytes) -> None:
+def _write_all(descriptor: int, content: bytes) -> None:
     rest = memoryview(content)
     while rest:
         rest = rest[os.write(descriptor, rest) :]
 
 
-def _verify(descriptor: int, content: bytes) -> None:
-    found, _ = read_whole(descriptor, len(content))
+def _verify_content(descriptor: int, content: bytes) -> None:
+    found, _ = read_stable_content(descriptor, len(content))
     if found != content:
-        raise NodeFileError("reads back differently from what was written", way_out="check the node's disk")
+        raise NodeFileError("reads back differently from what was written", hint="check the node's disk")
 
 
 def _check_unchanged(folder: int, live: OpenFile) -> None:
     """Raise ``FileChangedError`` unless the name in ``folder`` is still ``live``, state and content."""
     try:
         now = os.stat(live.name, dir_fd=folder, follow_symlinks=False)
-        content, found = read_whole(live.descriptor, live.found.st_size)
+        content, found = read_stable_content(live.descriptor, live.file_stat.st_size)
     except (FileNotFoundError, NodeFileError) as error:
-        raise changed() from error
-    same_file = _state(now) == _state(live.found) == _state(found)
+        raise build_changed_error() from error
+    same_file = _get_stat_signature(now) == _get_stat_signature(live.file_stat) == _get_stat_signature(found)
     if not same_file or hashlib.sha256(content).hexdigest() != live.sha256:
-        raise changed()
+        raise build_changed_error()
 
 
-def _state(found: os.stat_result) -> tuple[int, ...]:
+def _get_stat_signature(found: os.stat_result) -> tuple[int, ...]:
     place = found.st_dev, found.st_ino
     return (*place, found.st_mode, found.st_uid, found.st_gid, found.st_size, found.st_mtime_ns)
 
 
-def _own_like_folder(descriptor: int, folder: int) -> None:
+def _inherit_owner(descriptor: int, folder: int) -> None:
     """Give a new file or folder its folder's owner and group if this process may; otherwise leave it."""
     parent = os.fstat(folder)
     with contextlib.suppress(PermissionError):
         _chown(descriptor, parent.st_uid, parent.st_gid)
 
 
-def _own(descriptor: int, owner: int, group: int) -> None:
+def _set_owner(descriptor: int, owner: int, group: int) -> None:
     try:
         _chown(descriptor, owner, group)
     except PermissionError as error:
         raise NodeFileError(
             f"belongs to {owner}:{group}, which only root can give a file to",
-            way_out="run as root or as its owner",
+            hint="run as root or as its owner",
         ) from error
 
 
@@ -240,24 +245,22 @@ def _chown(descriptor: int, owner: int, group: int) -> None:
         os.fchown(descriptor, owner, group)
 
 
-def _label(descriptor: int, like: int) -> None:
+def _copy_xattrs(descriptor: int, like: int) -> None:
     """Copy extended attributes (SELinux label, access list, users' own) where the file system has them."""
-    wanted, present = _attributes(like), _attributes(descriptor)
+    wanted, present = _read_xattrs(like), _read_xattrs(descriptor)
     for name, value in wanted.items():
         if present.get(name) == value:
             continue
         try:
             os.setxattr(descriptor, name, value)
         except PermissionError as error:
-            raise NodeFileError(
-                f"its attribute {name} can't be kept: {error.strerror}", way_out="run as root"
-            ) from error
-    if _ACL in present and _ACL not in wanted:
+            raise NodeFileError(f"its attribute {name} can't be kept: {error.strerror}", hint="run as root") from error
+    if _ACL_XATTR in present and _ACL_XATTR not in wanted:
         # A folder's default list gave it to the new file; the old one had none.
-        os.removexattr(descriptor, _ACL)
+        os.removexattr(descriptor, _ACL_XATTR)
 
 
-def _attributes(descriptor: int) -> dict[str, bytes]:
+def _read_xattrs(descriptor: int) -> dict[str, bytes]:
     try:
         names = os.listxattr(descriptor)
     except OSError as error:
@@ -266,7 +269,7 @@ def _attributes(descriptor: int) -> dict[str, bytes]:
         raise
     found: dict[str, bytes] = {}
     for name in names:
-        if name in _NOT_COPIED:
+        if name in _CONTENT_BOUND_XATTRS:
             continue
         try:
             found[name] = os.getxattr(descriptor, name)
@@ -277,7 +280,7 @@ def _attributes(descriptor: int) -> dict[str, bytes]:
     return found
 
 
-def _settle(folder: int) -> None:
+def _fsync_directory(folder: int) -> None:
     """Have the disk hold an open folder's names as they are now (R3). Raises OSError if the disk fails."""
     try:
         os.fsync(folder)

@@ -10,13 +10,13 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 
+from configdb_sync.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent, hash_value, is_json_equal
 from configdb_sync.configdb import changes
 from configdb_sync.configdb.model import OVERRIDES
-from configdb_sync.errors import ConflictError, PlanChangedError, ProductError
+from configdb_sync.errors import ConfigDBSyncError, ConflictError, PlanChangedError
 from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.inventory.keys import parse_key
 from configdb_sync.inventory.nodes import Node
-from configdb_sync.jsonvalues import ABSENT, Document, Json, Slot, same, value_digest
 from configdb_sync.overrides import validation
 from configdb_sync.overrides.adoption_plan import BlockPlan, BlockPlanner
 from configdb_sync.overrides.ledger import compute_digest
@@ -63,7 +63,7 @@ class Adoption:
             digest=_digest_adoption(preview, adopted),
         )
         if digest is not None and digest != result.digest:
-            raise PlanChangedError(_CHANGED, way_out=_RETRY_HINT)
+            raise PlanChangedError(_CHANGED, hint=_RETRY_HINT)
         if dry_run or not result.has_changes:
             return result
         return replace(result, rules=self._apply(request, obsolete))
@@ -93,7 +93,7 @@ class Adoption:
             plans[key] = _recall_plan(planner, rule_set.history) or planner.plan()
         return plans
 
-    def _create_rule(self, scope: Scope, source: str, key: KeyPath, value: Slot) -> Rule:
+    def _create_rule(self, scope: Scope, source: str, key: KeyPath, value: JsonOrAbsent) -> Rule:
         manager = self.manager
         rule = Rule(
             scope=scope,
@@ -125,7 +125,7 @@ class Adoption:
         def check(change: Change) -> None:
             # Other tools and other masters do not take our lock.
             if change.revision != rule_set.revision + 1 or _get_adopted(change) != _digest_overrides(adopted):
-                raise PlanChangedError(_CHANGED, way_out=_RETRY_HINT)
+                raise PlanChangedError(_CHANGED, hint=_RETRY_HINT)
             for source in {raw.address.data_source for raw in adopted}:
                 self.manager.check_writable(source)
 
@@ -137,7 +137,9 @@ class Adoption:
     def _remove(self, overrides: Iterable[RawOverride]) -> None:
         storage = self.manager.storage
         for raw in overrides:
-            address = changes.find(storage.client, storage.environment_id, raw.address.levels, raw.address.data_source)
+            address = changes.resolve_address(
+                storage.client, storage.environment_id, raw.address.levels, raw.address.data_source
+            )
             changes.rewrite(storage.client, address, partial(_remove_block, raw), kind=OVERRIDES, reason=_ACTION)
 
     def _apply(self, request: ChangeRequest, obsolete: Sequence[Entry]) -> ChangeResult:
@@ -148,7 +150,7 @@ class Adoption:
             self._check_gone(request.adopted)
             if obsolete:
                 self.legacy_store.delete(lambda entry: entry in obsolete)
-        except ProductError as error:
+        except ConfigDBSyncError as error:
             return replace(result, errors=(error,))
         return result
 
@@ -157,7 +159,7 @@ class Adoption:
             for raw in self.manager.storage.read_raw_overrides(levels):
                 if raw.address in addresses:
                     subject = f"{format_key([raw.address.key])} {raw.address.location}"
-                    raise ConflictError(f"someone else changed {subject} at the same time", way_out=_RETRY_HINT)
+                    raise ConflictError(f"someone else changed {subject} at the same time", hint=_RETRY_HINT)
 
 
 def _recall_plan(planner: BlockPlanner, history: Sequence[Change]) -> BlockPlan | None:
@@ -190,8 +192,10 @@ def _digest_adoption(preview: ChangeResult, adopted: Iterable[RawOverride]) -> s
         [change.data_source, change.key, compute_digest(change.before), compute_digest(change.after), change.node_ids]
         for change in preview.value_changes
     ]
-    return value_digest(sorted(map(repr, [*rules, *effects, *_digest_overrides(adopted).items()])))
+    return hash_value(sorted(map(repr, [*rules, *effects, *_digest_overrides(adopted).items()])))
 
 
 def _remove_block(raw: RawOverride, document: Document) -> dict[str, Json]:
-    return {key: block for key, block in document.items() if key != raw.address.key or not same(block, raw.value)}
+    return {
+        key: block for key, block in document.items() if key != raw.address.key or not is_json_equal(block, raw.value)
+    }

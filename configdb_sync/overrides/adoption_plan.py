@@ -11,10 +11,10 @@ from dataclasses import dataclass, field, replace
 from datetime import datetime
 from functools import cached_property
 
+from configdb_sync.common.jsonvalues import ABSENT, JsonOrAbsent, find_changed_paths, is_json_equal
 from configdb_sync.errors import SettingsError
 from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.inventory.keys import get_value, is_overlapping, is_prefix, iter_leaves
-from configdb_sync.jsonvalues import ABSENT, Slot, find_changed_paths, same
 from configdb_sync.overrides.ledger import compute_digest
 from configdb_sync.overrides.legacy import Entry, Note, StandingOverride
 from configdb_sync.overrides.node_data import NodeData, RawAddress, RawOverride
@@ -26,7 +26,7 @@ from configdb_sync.overrides.rules import ALL_NODES, Rule, Scope, select_rules
 class _NotAdoptableError(SettingsError):
     """The reason why an override stays raw."""
 
-    way_out: str = ""
+    hint: str = ""
 
 
 @dataclass
@@ -62,7 +62,7 @@ class BlockPlanner:
     legacy: Sequence[Entry] = field(repr=False)
     nodes: Sequence[NodeData]
     is_whole_environment: bool
-    create_rule: Callable[[Scope, str, KeyPath, Slot], Rule]
+    create_rule: Callable[[Scope, str, KeyPath, JsonOrAbsent], Rule]
     now: datetime
 
     def plan(self) -> BlockPlan:
@@ -72,7 +72,7 @@ class BlockPlanner:
             try:
                 return self._plan_environment()
             except SettingsError as error:
-                obstacle = error.what
+                obstacle = error.message
         kept = {override.address: obstacle for override in self.overrides if not override.address.levels}
         return self._plan_nodes(BlockPlan(kept=kept, standing_obstacle=obstacle if self._standing else None), [])
 
@@ -119,7 +119,7 @@ class BlockPlanner:
                     self._check_dependencies(data, plan)
                     plan.rules += self._plan_node(data, overrides, shared_rules, other_rules)
                 except SettingsError as error:
-                    plan.kept |= {override.address: error.what for override in overrides}
+                    plan.kept |= {override.address: error.message for override in overrides}
         return plan
 
     def _check_dependencies(self, data: NodeData, plan: BlockPlan) -> None:
@@ -224,17 +224,17 @@ def _find_shared_keys(override: RawOverride, rules: Iterable[Rule]) -> set[KeyPa
 
 def _has_value(data: NodeData, blocks: Blocks, override: RawOverride, key: KeyPath) -> bool:
     block = find_base_block(data, blocks, override.address.data_source)
-    return same(get_value(block, key[1:]), get_value(override.value, key[1:]))
+    return is_json_equal(get_value(block, key[1:]), get_value(override.value, key[1:]))
 
 
 def _is_equivalent(existing: Rule, rule: Rule) -> bool:
     return (
         (existing.id, existing.expires_at) == (rule.id, rule.expires_at)
         and existing.data_source in {None, rule.data_source}
-        and same(existing.target, rule.target)
+        and is_json_equal(existing.target, rule.target)
     )
 
 
-def _stop_at_list(block: Slot, key: KeyPath) -> KeyPath:
+def _stop_at_list(block: JsonOrAbsent, key: KeyPath) -> KeyPath:
     """Shorten a key to the first list on its path, because rules replace lists whole."""
     return next((key[:end] for end in range(1, len(key)) if isinstance(get_value(block, key[1:end]), list)), key)

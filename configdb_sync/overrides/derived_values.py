@@ -9,10 +9,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 from fnmatch import fnmatchcase
 
-from configdb_sync.hiera.arrangement import BASE_SOURCES
+from configdb_sync.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent, is_json_equal
 from configdb_sync.hiera.keys import KeyPath
+from configdb_sync.hiera.layers import BASE_SOURCES
 from configdb_sync.inventory.keys import get_value, iter_leaves
-from configdb_sync.jsonvalues import ABSENT, Document, Json, Slot, same
 from configdb_sync.overrides.ledger import CopiedValue, compute_digest
 from configdb_sync.overrides.node_data import Documents
 
@@ -52,7 +52,9 @@ def is_input_source(source: str) -> bool:
     return source in BASE_SOURCES or source.startswith("override/")
 
 
-def find_copies(source: str, key: KeyPath, value: Slot, before: Document, after: Document) -> Iterator[CopiedValue]:
+def find_copies(
+    source: str, key: KeyPath, value: JsonOrAbsent, before: Document, after: Document
+) -> Iterator[CopiedValue]:
     """Yield the values that a run of the task took from an override.
 
     Args:
@@ -66,19 +68,21 @@ def find_copies(source: str, key: KeyPath, value: Slot, before: Document, after:
             continue
         paths = {path for path, leaf in iter_leaves(block, (name,)) if is_derived and _contains(leaf, value)}
         mirror = (name, *key[1:])
-        if isinstance(get_value(after, mirror[:-1]), Mapping) and same(get_value(after, mirror), value):
+        if isinstance(get_value(after, mirror[:-1]), Mapping) and is_json_equal(get_value(after, mirror), value):
             paths.add(mirror)
         # A scalar input leaves no recognisable copy, as with the log levels that follow from `debug`.
         if is_derived and len(key) == 1 and name in before:
             paths.add((name,))
         for path in paths:
             copy = get_value(after, path)
-            is_new = not same(get_value(before, path), copy) if before else copy is not ABSENT or not is_derived
+            is_new = (
+                not is_json_equal(get_value(before, path), copy) if before else copy is not ABSENT or not is_derived
+            )
             if is_new:
                 yield CopiedValue(path, compute_digest(copy), source, key, compute_digest(value))
 
 
-def _contains(leaf: Json, value: Slot) -> bool:
+def _contains(leaf: Json, value: JsonOrAbsent) -> bool:
     return isinstance(leaf, str) and isinstance(value, str) and len(value) >= _MIN_SUBSTRING and value in leaf
 
 

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 from dataclasses import replace
 
+from configdb_sync.common.jsonvalues import is_json_equal
+from configdb_sync.common.names import format_names, suggest_names
 from configdb_sync.errors import SettingsError
 from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.inventory.keys import is_overlapping
-from configdb_sync.jsonvalues import same
-from configdb_sync.names import did_you_mean, format_names
 from configdb_sync.overrides.rules import Rule, RuleSet, Scope
 from configdb_sync.overrides.validation import Proposal, RuleConflictError
 
@@ -31,14 +31,14 @@ def move_rules(current: RuleSet, old: Scope, new: Scope) -> list[Rule]:
     """
     moved = [replace(rule, scope=new) for rule in current.rules if rule.scope == old]
     if not moved:
-        raise NoSuchRuleError(f"{old} has no rules to move", way_out="see `configdb-sync override list`")
+        raise NoSuchRuleError(f"{old} has no rules to move", hint="see `configdb-sync override list`")
     rules = {rule.id: rule for rule in current.rules if rule.scope != old}
     for rule in moved:
         existing = rules.setdefault(rule.id, rule)
         has_same_terms = (existing.data_source, existing.expires_at) == (rule.data_source, rule.expires_at)
-        if not has_same_terms or not same(existing.target, rule.target):
+        if not has_same_terms or not is_json_equal(existing.target, rule.target):
             raise RuleConflictError(
-                f"{existing} differs from that for {old}", way_out="remove one with `configdb-sync override unset`"
+                f"{existing} differs from that for {old}", hint="remove one with `configdb-sync override unset`"
             )
     return list(rules.values())
 
@@ -49,9 +49,11 @@ def unset_rules(current: RuleSet, scopes: Collection[Scope], keys: Collection[Ke
     for key in keys:
         if key not in existing_keys:
             related = format_names(str(rule) for rule in current.rules if is_overlapping(rule.key, key))
-            hint = f"there is {related}; " if related else did_you_mean(format_key(key), map(format_key, existing_keys))
+            hint = (
+                f"there is {related}; " if related else suggest_names(format_key(key), map(format_key, existing_keys))
+            )
             raise NoSuchRuleError(
                 f"there is no rule on {format_key(key)} for {format_names(map(str, scopes))}",
-                way_out=f"{hint}`configdb-sync override list` shows rules and raw overrides",
+                hint=f"{hint}`configdb-sync override list` shows rules and raw overrides",
             )
     return [rule for rule in current.rules if rule.scope not in scopes or rule.key not in keys]

@@ -16,7 +16,7 @@ def parse_duration(text: str, name: str) -> timedelta:
     """Parse a duration such as ``8h``. Raises ``SettingsError``, which calls the value ``name``."""
     match = _DURATION.fullmatch(text.strip())
     if match is None:
-        raise SettingsError(f"{name} {text!r} is not a duration", way_out="for example: 30m, 8h, 7d or 2w")
+        raise SettingsError(f"{name} {text!r} is not a duration", hint="for example: 30m, 8h, 7d or 2w")
     return timedelta(**{_UNITS[match[2]]: int(match[1])})
 
 
@@ -33,7 +33,7 @@ def parse_expiry(value: str | date) -> datetime:
         return moment.replace(tzinfo=moment.tzinfo or UTC).astimezone(UTC)
     except (ValueError, OverflowError):
         raise SettingsError(
-            f"the expiry {text!r} is not a date or time", way_out="for example: 2027-03-01 or 2027-03-01T18:00+01:00"
+            f"the expiry {text!r} is not a date or time", hint="for example: 2027-03-01 or 2027-03-01T18:00+01:00"
         ) from None
 
 

@@ -11,11 +11,11 @@ from datetime import datetime
 
 from msgspec import UNSET
 
+from configdb_sync.common.jsonvalues import hash_value, is_json_equal
+from configdb_sync.common.masking import Masker
 from configdb_sync.errors import SettingsError
 from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.inventory.keys import parse_key
-from configdb_sync.jsonvalues import same, value_digest
-from configdb_sync.masking import Masker
 from configdb_sync.overrides.file import Entry, Reference, encode_value
 from configdb_sync.overrides.node_data import NodeData
 from configdb_sync.overrides.rules import Rule
@@ -39,11 +39,13 @@ def propose_unchanged(rule: Rule, rules: Sequence[Rule], nodes: Iterable[NodeDat
 
 def assign_variables(rules: Iterable[Rule], masker: Masker) -> dict[Rule, str]:
     """Return the name of an environment variable for each rule whose value contains a secret."""
-    names = {rule: _name_variable(rule) for rule in rules if not same(masker.shown(rule.key, rule.value), rule.value)}
+    names = {
+        rule: _name_variable(rule) for rule in rules if not is_json_equal(masker.mask(rule.key, rule.value), rule.value)
+    }
     counts = Counter(names.values())
     # A serial number could come to stand for another rule's secret in the next export.
     return {
-        rule: name if counts[name] == 1 else f"{name}_{value_digest([str(rule.scope), *rule.key])[-8:].upper()}"
+        rule: name if counts[name] == 1 else f"{name}_{hash_value([str(rule.scope), *rule.key])[-8:].upper()}"
         for rule, name in names.items()
     }
 

@@ -12,10 +12,10 @@ from typing import Annotated, Literal
 import msgspec
 from msgspec import UNSET, Meta
 
+from configdb_sync.common.jsonvalues import Json
 from configdb_sync.configdb import typed
 from configdb_sync.errors import SettingsError
-from configdb_sync.jsonvalues import Json
-from configdb_sync.settings import MAX_ENVIRONMENT_ID
+from configdb_sync.settings.loader import MAX_ENVIRONMENT_ID
 
 _MAX_NAME_LENGTH = 200
 _MAX_ALIASED_VALUES = 100_000
@@ -25,7 +25,7 @@ _MAX_ALIASED_VALUES = 100_000
 class InvalidFileError(SettingsError):
     """The text is not a valid overrides file."""
 
-    way_out: str = "docs/overrides-file.md describes the format"
+    hint: str = "docs/overrides-file.md describes the format"
 
 
 class Reference(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -91,7 +91,7 @@ class OverridesFile:
         if self.content.environment not in {None, environment_id}:
             raise SettingsError(
                 f"the overrides file is for environment {self.content.environment}, not {environment_id}",
-                way_out="omit --env, or change `environment` in the file",
+                hint="omit --env, or change `environment` in the file",
             )
 
 
@@ -102,7 +102,7 @@ def locate_errors(path: Path | None, index: int | None = None) -> Iterator[None]
         yield
     except SettingsError as error:
         prefix = "" if index is None else f"entry {index + 1}: "
-        raise replace(error, what=prefix + error.what, file=str(path) if path else None) from None
+        raise replace(error, message=prefix + error.message, file=str(path) if path else None) from None
 
 
 def parse_file(text: str, path: Path | None = None) -> OverridesFile:
@@ -123,7 +123,7 @@ def parse_file(text: str, path: Path | None = None) -> OverridesFile:
 
 def format_file(content: FileContent) -> str:
     """Return the YAML text that ``parse_file`` reads back."""
-    return typed.text(msgspec.to_builtins(content), "yaml") + "\n"
+    return typed.render(msgspec.to_builtins(content), "yaml") + "\n"
 
 
 def check_name(name: str) -> None:
@@ -131,7 +131,7 @@ def check_name(name: str) -> None:
     if not name.strip() or not name.isprintable() or len(name) > _MAX_NAME_LENGTH:
         raise InvalidFileError(
             f"{name[:_MAX_NAME_LENGTH]!a} is not a valid name for an overrides file",
-            way_out=f"use 1 to {_MAX_NAME_LENGTH} printable characters",
+            hint=f"use 1 to {_MAX_NAME_LENGTH} printable characters",
         )
 
 
@@ -143,7 +143,7 @@ def decode_value(written: Json) -> Json | Reference:
         except msgspec.ValidationError as error:
             raise InvalidFileError(
                 f"the reference is invalid: {error}",
-                way_out="write {env: NAME} or {file: PATH}, or {literal: ...} for an ordinary mapping",
+                hint="write {env: NAME} or {file: PATH}, or {literal: ...} for an ordinary mapping",
             ) from None
     return written["literal"] if _is_escaped(written) else written
 
@@ -192,7 +192,7 @@ def _reject_old_format(document: Mapping[str, Json]) -> None:
     if document.get("version") == 1:
         raise InvalidFileError(
             "the overrides file has the old format, version 1",
-            way_out="turn the overrides that it set into rules with `configdb-sync override adopt`,"
+            hint="turn the overrides that it set into rules with `configdb-sync override adopt`,"
             " then write a new file with `configdb-sync override export`",
         )
 

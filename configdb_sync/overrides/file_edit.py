@@ -6,9 +6,9 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime
 
+from configdb_sync.common.jsonvalues import is_json_equal
+from configdb_sync.common.names import format_names
 from configdb_sync.errors import SettingsError
-from configdb_sync.jsonvalues import same
-from configdb_sync.names import format_names
 from configdb_sync.overrides.rules import Change, Rule, RuleID, RuleSet
 from configdb_sync.overrides.validation import Proposal
 
@@ -63,12 +63,12 @@ class FileEdit:
         conflicts = [
             f"{rule} (set by {describe_manager(rule)})"
             for rule in self.find_taken_over(change)
-            if not same(rule.target, added[rule.id].target) or rule.data_source != added[rule.id].data_source
+            if not is_json_equal(rule.target, added[rule.id].target) or rule.data_source != added[rule.id].data_source
         ]
         if conflicts:
             raise TakeoverError(
                 f"the file has a different value or data source for {format_names(conflicts)}",
-                way_out="--force replaces what was set; add --dry-run to see the difference first",
+                hint="--force replaces what was set; add --dry-run to see the difference first",
             )
 
     def _update_expiry(self, rule: Rule) -> Rule:

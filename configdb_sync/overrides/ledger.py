@@ -9,16 +9,16 @@ from typing import NamedTuple
 
 import msgspec
 
+from configdb_sync.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent, hash_value
 from configdb_sync.hiera.keys import KeyPath
-from configdb_sync.jsonvalues import ABSENT, Document, Json, Slot, value_digest
 
 _FORMAT_VERSION = 1
 _DIGEST_LENGTH = 24
 
 
-def compute_digest(value: Slot) -> str:
+def compute_digest(value: JsonOrAbsent) -> str:
     """Return the digest that a ledger keeps of a value. ``ABSENT`` has the empty digest."""
-    return "" if value is ABSENT else sys.intern(value_digest(value)[:_DIGEST_LENGTH])
+    return "" if value is ABSENT else sys.intern(hash_value(value)[:_DIGEST_LENGTH])
 
 
 class BlockDigest(NamedTuple):

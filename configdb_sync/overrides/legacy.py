@@ -16,19 +16,19 @@ from typing import Annotated, TypeAlias
 import msgspec
 import sqlalchemy as sa
 
-from configdb_sync.configdb import changes, edits
-from configdb_sync.hiera.keys import KeyPath
-from configdb_sync.jsonvalues import (
+from configdb_sync.common.jsonvalues import (
     ABSENT,
     Document,
     Json,
-    Slot,
-    packed,
-    same,
-    unpacked,
-    value_digest,
+    JsonOrAbsent,
+    compress_json,
+    decompress_json,
+    hash_value,
+    is_json_equal,
 )
-from configdb_sync.names import RECORDS, place_of
+from configdb_sync.common.names import RECORDS_DATA_SOURCE, format_level_path
+from configdb_sync.configdb import changes, edits
+from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.overrides.node_data import RawAddress, RawOverride
 from configdb_sync.overrides.storage import OverrideStorage
 from configdb_sync.overrides.warnings import OverrideWarning, WarningKind
@@ -56,14 +56,14 @@ class Note(msgspec.Struct, frozen=True, rename={"level": "place"}):
         """Return whether the note names a key of the block at this address."""
         return (self.data_source, self.level, self.key[0]) == (
             address.data_source,
-            place_of(address.levels),
+            format_level_path(address.levels),
             address.key,
         )
 
     def matches(self, override: RawOverride) -> bool:
         """Return whether a raw override still has the value that the note was made for."""
         value = _look_up(override, self.key) if self.is_about(override.address) else ABSENT
-        return value is not ABSENT and value_digest(value) == self.digest
+        return value is not ABSENT and hash_value(value) == self.digest
 
 
 class StandingOverride(msgspec.Struct, frozen=True, rename={"key": "path"}):
@@ -79,7 +79,7 @@ class StandingOverride(msgspec.Struct, frozen=True, rename={"key": "path"}):
 
     def matches(self, override: RawOverride) -> bool:
         """Return whether a raw override is a copy with this value."""
-        return self.is_about(override.address) and same(_look_up(override, self.key), self.value)
+        return self.is_about(override.address) and is_json_equal(_look_up(override, self.key), self.value)
 
 
 Entry: TypeAlias = Note | StandingOverride
@@ -96,8 +96,8 @@ class LegacyStore:
     def read(self, records: Document | None = None) -> list[Entry]:
         """Return all entries. Passing the environment's ``records`` saves a request."""
         storage = self.storage
-        if records is None and RECORDS in storage.definitions:
-            records = storage.client.values(storage.environment_id, (), storage.definitions[RECORDS])
+        if records is None and RECORDS_DATA_SOURCE in storage.definitions:
+            records = storage.client.get_values(storage.environment_id, (), storage.definitions[RECORDS_DATA_SOURCE])
         documents = (self.database.read(self._read_row), records or {})
         return [entry for document in documents for name in _FIELDS for entry, _ in _parse(document, name)]
 
@@ -122,21 +122,25 @@ class LegacyStore:
 
         def prune_row(connection: sa.Connection) -> None:
             document = prune(self._read_row(connection))
-            statement = OVERRIDE_NOTES.update().values(body=packed(document)) if document else OVERRIDE_NOTES.delete()
+            statement = (
+                OVERRIDE_NOTES.update().values(body=compress_json(document)) if document else OVERRIDE_NOTES.delete()
+            )
             connection.execute(statement.where(self._row_filter))
 
         client = self.storage.client
-        changes.rewrite(client, changes.find(client, self.storage.environment_id, (), RECORDS), prune)
+        changes.rewrite(
+            client, changes.resolve_address(client, self.storage.environment_id, (), RECORDS_DATA_SOURCE), prune
+        )
         self.database.write(prune_row)
 
     @property
     def _row_filter(self) -> sa.ColumnElement[bool]:
         columns = OVERRIDE_NOTES.c
-        return (columns.server == self.storage.client.base) & (columns.environment == self.storage.environment_id)
+        return (columns.server == self.storage.client.base_url) & (columns.environment == self.storage.environment_id)
 
     def _read_row(self, connection: sa.Connection) -> Document:
         body = connection.scalar(sa.select(OVERRIDE_NOTES.c.body).where(self._row_filter))
-        return {} if body is None else unpacked(body)
+        return {} if body is None else decompress_json(body)
 
 
 def _parse(document: Document, name: str) -> Iterator[tuple[Entry, Json]]:
@@ -146,6 +150,6 @@ def _parse(document: Document, name: str) -> Iterator[tuple[Entry, Json]]:
             yield msgspec.convert(item, _FIELDS[name]), item
 
 
-def _look_up(override: RawOverride, key: KeyPath) -> Slot:
+def _look_up(override: RawOverride, key: KeyPath) -> JsonOrAbsent:
     """Return a value of a raw override. Unlike the keys of rules, these keys may contain list indexes."""
-    return edits.get(override.value, key[1:]) if edits.has(override.value, key[1:]) else ABSENT
+    return edits.get(override.value, key[1:]) if edits.has_key(override.value, key[1:]) else ABSENT

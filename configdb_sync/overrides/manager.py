@@ -8,14 +8,14 @@ from dataclasses import dataclass, replace
 from datetime import datetime
 from typing import TypeAlias
 
-from configdb_sync import failpoints
+from configdb_sync.common import failpoints
+from configdb_sync.common.jsonvalues import ABSENT, Document, find_changed_paths, is_json_equal
+from configdb_sync.common.masking import Masker, is_secret_path
 from configdb_sync.configdb.model import OVERRIDES
-from configdb_sync.errors import ConflictError, ProductError
-from configdb_sync.hiera.arrangement import Arrangement
+from configdb_sync.errors import ConfigDBSyncError, ConflictError
+from configdb_sync.hiera.layers import LayerBuilder
 from configdb_sync.inventory.keys import get_value
 from configdb_sync.inventory.nodes import Inventory, Node
-from configdb_sync.jsonvalues import ABSENT, Document, find_changed_paths, same
-from configdb_sync.masking import Masker, is_secret_path
 from configdb_sync.overrides import validation
 from configdb_sync.overrides.ledger import compute_digest
 from configdb_sync.overrides.node_data import NodeData, RawAddress, RawOverride
@@ -64,7 +64,7 @@ class OverrideManager:
 
     Attributes:
         max_history: The number of history entries to keep.
-        check_writable: Raises ``ProductError`` if the given data source must not be written now.
+        check_writable: Raises ``ConfigDBSyncError`` if the given data source must not be written now.
     """
 
     storage: OverrideStorage
@@ -81,7 +81,7 @@ class OverrideManager:
 
     def read_nodes(self, nodes: Iterable[Node], keys: Collection[str] | None = None) -> Iterator[NodeData]:
         """Yield the stored data of nodes, restricted to the top-level ``keys`` if given."""
-        return self.storage.read_nodes(nodes, Arrangement(self.inventory.data_sources), keys)
+        return self.storage.read_nodes(nodes, LayerBuilder(self.inventory.data_sources), keys)
 
     def list_overrides(
         self, nodes: Sequence[Node] | None = None, sources: Collection[str] | None = None
@@ -108,7 +108,7 @@ class OverrideManager:
             rules = [rule for rule in rules if states[rule] or rule.data_source in sources]
             raw = {address: override for address, override in raw.items() if address.data_source in sources}
         return [self._build_status(rule, states[rule], masker) for rule in rules] + [
-            OverrideStatus(override, masker.shown((address.key,), override.value), states[address])
+            OverrideStatus(override, masker.mask((address.key,), override.value), states[address])
             for address, override in raw.items()
         ]
 
@@ -141,12 +141,12 @@ class OverrideManager:
             if dry_run:
                 return result
             if not is_changed or self.storage.write_rules(updated, document, etag):
-                failpoints.here("rules-written")
+                failpoints.hit("rules-written")
                 request.before_render()
                 return replace(result, errors=self._write_nodes(adopted_data, updated, keys))
-        raise ConflictError("others keep changing the override rules; nothing was stored", way_out="try again")
+        raise ConflictError("others keep changing the override rules; nothing was stored", hint="try again")
 
-    def render_nodes(self, nodes: Iterable[Node], keys: Collection[str] | None = None) -> tuple[ProductError, ...]:
+    def render_nodes(self, nodes: Iterable[Node], keys: Collection[str] | None = None) -> tuple[ConfigDBSyncError, ...]:
         """Render the current rules, as needed after values or raw overrides change. Return the failures."""
         return self._write_nodes(self.read_nodes(nodes, keys), self.storage.read_rules(), keys)
 
@@ -172,11 +172,13 @@ class OverrideManager:
         for entry in entries:
             rule = _get_rule(entry)
             if rule.id in rule_ids:
-                raise InvalidRuleError(f"{rule} is given twice", way_out="remove one of them")
+                raise InvalidRuleError(f"{rule} is given twice", hint="remove one of them")
             rule_ids.add(rule.id)
             if isinstance(entry, Proposal):
                 validation.check_reason(rule.reason)
-                if not any(same(rule.target, value) for value in stored[rule.scope, rule.key, rule.data_source]):
+                if not any(
+                    is_json_equal(rule.target, value) for value in stored[rule.scope, rule.key, rule.data_source]
+                ):
                     validation.check_proposal(entry, self.inventory, self.storage.data_sources)
                     pending.add(rule)
         return pending
@@ -264,7 +266,7 @@ class OverrideManager:
             before, after = data.merge(data.rendered), rendering.effective
             for source in {**before, **after}:
                 for key in find_changed_paths(before.get(source, {}), after.get(source, {})):
-                    old, new = (masker.shown(key, get_value(side, (source, *key))) for side in (before, after))
+                    old, new = (masker.mask(key, get_value(side, (source, *key))) for side in (before, after))
                     group = (source, key, compute_digest(old), compute_digest(new))
                     value_change = value_changes.setdefault(group, ValueChange(source, key, old, new, []))
                     value_change.node_ids.append(data.node.id)
@@ -274,7 +276,7 @@ class OverrideManager:
                 warnings[warning].append(data.node.id)
         statuses = tuple(self._build_status(rule, nodes, masker) for rule, nodes in states.items())
         statuses += tuple(
-            OverrideStatus(override, masker.shown((address.key,), override.value), raw_states[address])
+            OverrideStatus(override, masker.mask((address.key,), override.value), raw_states[address])
             for address, override in raw.items()
         )
         permanent = {(rule.scope, rule.key): rule for rule in rule_set.rules if rule.expires_at is None}
@@ -286,7 +288,7 @@ class OverrideManager:
         return ChangeResult(None, statuses, tuple(value_changes.values()), dict(warnings), masker, covered=covered)
 
     def _build_status(self, rule: Rule, nodes: dict[str, NodeState], masker: Masker) -> OverrideStatus:
-        return OverrideStatus(rule, masker.shown(rule.key, rule.target), nodes, rule.is_expired(self.now))
+        return OverrideStatus(rule, masker.mask(rule.key, rule.target), nodes, rule.is_expired(self.now))
 
     def _check_writable(self, rendering: Rendering) -> None:
         for source in filter(rendering.is_changed, rendering.data.values):
@@ -294,9 +296,9 @@ class OverrideManager:
 
     def _write_nodes(
         self, node_data: Iterable[NodeData], rule_set: RuleSet, keys: Collection[str] | None
-    ) -> tuple[ProductError, ...]:
+    ) -> tuple[ConfigDBSyncError, ...]:
         """Render and store the nodes' blocks. Start over if a master that does not share our lock interferes."""
-        conflicts: list[ProductError] = []
+        conflicts: list[ConfigDBSyncError] = []
         try:
             for _ in range(_MAX_ATTEMPTS):
                 conflicts, nodes = [], []
@@ -311,12 +313,12 @@ class OverrideManager:
                             self.storage.check_unchanged(data)
                         self.storage.write_rendering(rendering, rule_set.revision, data.values)
                     except ConflictError as error:
-                        conflicts.append(error.located(node=data.node.id))
+                        conflicts.append(error.with_context(node=data.node.id))
                 latest = self.storage.read_rules()
                 if latest.revision == rule_set.revision and not conflicts:
                     break
                 node_data, rule_set = self.read_nodes(nodes, keys), latest
-        except ProductError as error:
+        except ConfigDBSyncError as error:
             return (*conflicts, error)
         return tuple(conflicts)
 

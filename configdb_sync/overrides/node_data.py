@@ -6,9 +6,9 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import NamedTuple, TypeAlias
 
+from configdb_sync.common.jsonvalues import Document, Json
+from configdb_sync.common.names import LevelPath, format_level_path
 from configdb_sync.inventory.nodes import Node
-from configdb_sync.jsonvalues import Document, Json
-from configdb_sync.names import LevelPath, place_of
 from configdb_sync.overrides.ledger import Ledger
 
 Documents: TypeAlias = Mapping[str, Document]
@@ -28,7 +28,7 @@ class RawAddress(NamedTuple):
     @property
     def location(self) -> str:
         """The document, for messages: ``in astute at /nodes/2/``."""
-        return f"in {self.data_source} at {place_of(self.levels)}"
+        return f"in {self.data_source} at {format_level_path(self.levels)}"
 
 
 @dataclass(frozen=True)

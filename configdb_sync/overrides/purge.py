@@ -10,14 +10,14 @@ from collections.abc import Set as AbstractSet
 from dataclasses import replace
 from datetime import datetime
 
+from configdb_sync.common.names import PURGE_COMMENT, RECORDS_DATA_SOURCE
 from configdb_sync.errors import ConflictError
-from configdb_sync.hiera.arrangement import Arrangement
+from configdb_sync.hiera.layers import LayerBuilder
 from configdb_sync.inventory.storage import load_inventory
-from configdb_sync.names import PURGE_COMMENT, RECORDS
 from configdb_sync.overrides.rendering import find_target_sources
 from configdb_sync.overrides.rules import NO_RULES, Change, DamagedRulesError, Rule, RuleSet
 from configdb_sync.overrides.storage import OverrideStorage
-from configdb_sync.setting_values import DEFAULT_LEVELS
+from configdb_sync.settings.parsers import DEFAULT_LEVELS
 
 _ACTION = "purge"
 
@@ -28,7 +28,7 @@ def purge_rules(storage: OverrideStorage, sources: AbstractSet[str], now: dateti
     Call it before the data sources are deleted: their values determine where a rule applies. Raises ``ConfigDBError``,
     after which it can be repeated.
     """
-    if RECORDS not in storage.definitions:
+    if RECORDS_DATA_SOURCE not in storage.definitions:
         return 0
     document, etag = storage.read_rules_document()
     if not document:
@@ -45,7 +45,7 @@ def purge_rules(storage: OverrideStorage, sources: AbstractSet[str], now: dateti
     # Write even if no rule is affected: older versions of the document may have rules that the history has dropped.
     change = Change(revision=current.revision + 1, action=_ACTION, author="configdb-sync", time=now)
     if not storage.write_rules(remaining.apply(change, len(remaining.history) + 1), document, etag, PURGE_COMMENT):
-        raise ConflictError("the override rules changed during the purge", way_out="try again")
+        raise ConflictError("the override rules changed during the purge", hint="try again")
     return len(current.rules) - len(remaining.rules)
 
 
@@ -73,7 +73,7 @@ def _find_targets(storage: OverrideStorage, rules: set[Rule]) -> dict[Rule, set[
         inventory = load_inventory(
             storage.client, storage.environment_id, levels=DEFAULT_LEVELS, data_sources=(), fqdns={}
         )
-        for data in storage.read_nodes(inventory.nodes, Arrangement(inventory.data_sources)):
+        for data in storage.read_nodes(inventory.nodes, LayerBuilder(inventory.data_sources)):
             for rule in unplaced:
                 if rule.scope.matches(data.node):
                     targets[rule].update(find_target_sources(data, rule))

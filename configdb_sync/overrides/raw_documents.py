@@ -6,6 +6,8 @@ from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 
+from configdb_sync.common.jsonvalues import ABSENT, Json, is_json_equal
+from configdb_sync.common.names import RECORDS_DATA_SOURCE, LevelPath
 from configdb_sync.configdb import changes
 from configdb_sync.configdb.model import (
     OVERRIDES,
@@ -17,10 +19,8 @@ from configdb_sync.configdb.model import (
     StoredEnvironment,
 )
 from configdb_sync.configdb.preview import PreviewClient
-from configdb_sync.errors import ProductError, SettingsError
+from configdb_sync.errors import ConfigDBSyncError, SettingsError
 from configdb_sync.inventory.nodes import Node, UnknownNodeError
-from configdb_sync.jsonvalues import ABSENT, Json, same
-from configdb_sync.names import RECORDS, LevelPath
 from configdb_sync.overrides import validation
 from configdb_sync.overrides.ledger import Ledger, compute_digest
 from configdb_sync.overrides.manager import ChangeRequest, OverrideManager
@@ -68,16 +68,16 @@ class RawDocuments:
 
     @cached_property
     def _environment(self) -> StoredEnvironment:
-        return changes.existing(self.manager.storage.client, self.manager.storage.environment_id)
+        return changes.require_environment(self.manager.storage.client, self.manager.storage.environment_id)
 
     @cached_property
     def _definitions(self) -> dict[str, Definition]:
-        return self.manager.storage.client.definitions(self._environment)
+        return self.manager.storage.client.get_definitions(self._environment)
 
     @property
     def can_list_levels(self) -> bool:
         """Whether the inventory has the levels that no sync wrote to. tuning-box 0.1.0 cannot list them."""
-        return self.manager.storage.client.server() is not ServerKind.LEGACY
+        return self.manager.storage.client.get_capabilities() is not ServerKind.LEGACY
 
     def resolve_levels(self, levels: LevelPath, *, allow_new: bool = False) -> LevelPath:
         """Like ``Inventory.resolve_levels``, but also accept the levels that other tools have created."""
@@ -88,7 +88,7 @@ class RawDocuments:
             node_level = inventory.addresses.node_level
             vacant = {path[-1] for path in inventory.vacant_levels}
             is_complete = len(levels) == len(self._environment.levels)
-            is_foreign = RECORDS not in self._definitions
+            is_foreign = RECORDS_DATA_SOURCE not in self._definitions
             name = dict(levels)[node_level]
             if is_complete and ((node_level, name) in vacant or inventory.addresses.is_node_value(name)):
                 resolved = levels
@@ -101,7 +101,9 @@ class RawDocuments:
 
     def locate(self, levels: LevelPath, data_source: str) -> DocumentAddress:
         """Return a document's address. Raises ``UnknownNameError`` or ``SettingsError``, listing what exists."""
-        return changes.find_in(self.manager.storage.client, self._environment, self._definitions, levels, data_source)
+        return changes.resolve_address_in(
+            self.manager.storage.client, self._environment, self._definitions, levels, data_source
+        )
 
     def find_nodes(self, level_paths: Iterable[LevelPath]) -> list[Node]:
         """Return the nodes at and below these levels."""
@@ -127,7 +129,7 @@ class RawDocuments:
         for edit in edits:
             if edit.kind == OVERRIDES:
                 check_not_records(edit.address.data_source)
-            if edit.address.data_source != RECORDS:
+            if edit.address.data_source != RECORDS_DATA_SOURCE:
                 manager.check_writable(edit.address.data_source)
         result = self._preview(edits, request)
         if dry_run:
@@ -136,7 +138,7 @@ class RawDocuments:
         try:
             for edit in edits:
                 written.append(self._write_document(edit, request.reason))  # noqa: PERF401  # needed after a failure
-        except ProductError:
+        except ConfigDBSyncError:
             if written:
                 self._record(written, build_request(f"{request.action} (incomplete)", request.reason))
             raise
@@ -174,10 +176,13 @@ class RawDocuments:
     def _record(
         self, documents: Iterable[DocumentEdit], request: ChangeRequest, *, dry_run: bool = False
     ) -> ChangeResult:
-        if RECORDS not in self._definitions:
+        if RECORDS_DATA_SOURCE not in self._definitions:
             return ChangeResult(None, (), (), {}, self.manager.masker)
         blocks = [
-            block for document in documents for block in describe_blocks(document) if block.data_source != RECORDS
+            block
+            for document in documents
+            for block in describe_blocks(document)
+            if block.data_source != RECORDS_DATA_SOURCE
         ]
         return self.manager.change(replace(request, blocks=(*request.blocks, *blocks)), dry_run=dry_run)
 
@@ -195,7 +200,9 @@ class RawDocuments:
             if rendered:
                 ledger = ledgers.get(address.levels) or self._read_ledger(address, edit.kind)
                 ledgers[address.levels] = ledger.release(address.data_source, document.after)
-        stored[OVERRIDES] |= {self.locate(levels, RECORDS): ledger.to_document() for levels, ledger in ledgers.items()}
+        stored[OVERRIDES] |= {
+            self.locate(levels, RECORDS_DATA_SOURCE): ledger.to_document() for levels, ledger in ledgers.items()
+        }
         client = PreviewClient(self.manager.storage.client, stored[OVERRIDES], stored[VALUES])
         return documents, replace(self.manager, storage=replace(self.manager.storage, client=client))
 
@@ -257,20 +264,20 @@ def build_request(action: str, reason: str | None) -> ChangeRequest:
 
 def check_not_records(data_source: str | None) -> None:
     """Raise ``SettingsError`` for the data source that holds the rules, the ledgers and the runs' records."""
-    if data_source == RECORDS:
+    if data_source == RECORDS_DATA_SOURCE:
         raise SettingsError(
-            f"{RECORDS} holds the override rules and the runs' records; it is not a data source of the nodes",
-            way_out="`configdb-sync override` changes the rules, and `configdb-sync history list` shows their changes",
+            f"{RECORDS_DATA_SOURCE} holds the override rules and the runs' records; it is not a data source of the nodes",
+            hint="`configdb-sync override` changes the rules, and `configdb-sync history list` shows their changes",
         )
 
 
 def describe_blocks(edit: DocumentEdit) -> list[BlockChange]:
     """Return the history records of the top-level keys that an edit changes."""
-    source, levels = edit.place.data_source, edit.place.levels
+    source, levels = edit.address.data_source, edit.address.levels
     return [
         BlockChange(source, levels, edit.kind, key, compute_digest(before), compute_digest(after))
         for key in edit.before | edit.after
-        if not same(before := edit.before.get(key, ABSENT), after := edit.after.get(key, ABSENT))
+        if not is_json_equal(before := edit.before.get(key, ABSENT), after := edit.after.get(key, ABSENT))
     ]
 
 
@@ -278,10 +285,10 @@ def _apply(edit: RawEdit, document: dict[str, Json]) -> DocumentEdit:
     try:
         return DocumentEdit(edit.address, edit.kind, document, edit.update(document))
     except SettingsError as error:
-        raise changes.located(error, edit.address) from None
+        raise changes.add_location(error, edit.address) from None
 
 
 def _collect_keys(edits: Iterable[RawEdit], documents: Iterable[DocumentEdit]) -> set[str]:
     return {key for edit in edits for key in edit.keys} | {
-        leaf[0] for document in documents for leaf in document.leaves
+        leaf[0] for document in documents for leaf in document.changed_keys
     }

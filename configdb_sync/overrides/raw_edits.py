@@ -11,13 +11,13 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 from itertools import combinations
 
+from configdb_sync.common.jsonvalues import ABSENT, Document, Json, is_json_equal
+from configdb_sync.common.names import LevelPath, format_level_path, format_names
 from configdb_sync.configdb import changes, edits
 from configdb_sync.configdb.model import OVERRIDES, VALUES, DocumentAddress
 from configdb_sync.errors import SettingsError
 from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.inventory.keys import is_overlapping, suggest_keys
-from configdb_sync.jsonvalues import ABSENT, Document, Json, same
-from configdb_sync.names import LevelPath, format_names, place_of
 from configdb_sync.overrides.node_data import NodeData
 from configdb_sync.overrides.raw_documents import RawDocuments, RawEdit, RawResult, build_request, check_not_records
 from configdb_sync.overrides.rendering import find_base_block, get_blocks
@@ -52,12 +52,12 @@ def replace_documents(
     check_not_records(data_source)
     if not isinstance(content, dict):
         raise SettingsError(
-            "a whole data source must be a mapping", way_out="name a key with --key, or use --type json|yaml"
+            "a whole data source must be a mapping", hint="name a key with --key, or use --type json|yaml"
         )
 
     def update(address: DocumentAddress, _: Document) -> dict[str, Json]:
         rendered = documents.read(address, kind)[1] if kind == OVERRIDES else {}
-        return {key: block for key, block in content.items() if not same(block, rendered.get(key, ABSENT))}
+        return {key: block for key, block in content.items() if not is_json_equal(block, rendered.get(key, ABSENT))}
 
     addresses = [documents.locate(levels, data_source) for levels in level_paths]
     raw_edits = [RawEdit(address, kind, partial(update, address), tuple(content)) for address in addresses]
@@ -105,8 +105,8 @@ def set_keys(
             replaced_values = list(_iter_replaced_values(below, source, key))
             if below and not replaced_values and not new_key:
                 raise UnknownKeyError(
-                    f"no node at {place_of(levels)} has the key {format_key(key)} in {source}",
-                    way_out=f"{_suggest(documents, below, key)}--new-key adds it",
+                    f"no node at {format_level_path(levels)} has the key {format_key(key)} in {source}",
+                    hint=f"{_suggest(documents, below, key)}--new-key adds it",
                 )
             values[address][key] = assignment.value if change_type else _fit_type(assignment, replaced_values)
 
@@ -176,27 +176,27 @@ def _find_overridden(
             _remove_override(documents, address, raw, key)
             addresses.append(address)
         except edits.NotOverriddenError as error:
-            errors.append(changes.located(error, address))
+            errors.append(changes.add_location(error, address))
     name, sources = format_key(key), sorted({address.data_source for address in addresses})
     if len(sources) > 1:
-        raise SettingsError(f"{name} is overridden in {' and '.join(sources)}", way_out="name one with --data-source")
+        raise SettingsError(f"{name} is overridden in {' and '.join(sources)}", hint="name one with --data-source")
     if addresses:
         return addresses
-    if any(rendered and edits.has(rendered, key[:1]) for _, rendered in stored.values()):
+    if any(rendered and edits.has_key(rendered, key[:1]) for _, rendered in stored.values()):
         raise edits.NotOverriddenError(
             f"{format_key(key[:1]) or 'the data source'} is overridden by a rule, not by a raw override",
-            way_out="remove the rule with `configdb-sync override unset`",
+            hint="remove the rule with `configdb-sync override unset`",
         )
     if len({address.data_source for address in stored}) == 1:
         raise errors[0]
-    raise edits.NotOverriddenError(f"{name} has no raw override at that level", way_out=edits.ALL_OVERRIDES)
+    raise edits.NotOverriddenError(f"{name} has no raw override at that level", hint=edits.LIST_OVERRIDES_HINT)
 
 
 def _remove_override(documents: RawDocuments, address: DocumentAddress, raw: Document, key: KeyPath) -> dict[str, Json]:
     if key:
-        return edits.free(raw, _read_base(documents, address, key) if key[0] in raw else {}, key)
+        return edits.remove_override(raw, _read_base(documents, address, key) if key[0] in raw else {}, key)
     if not raw:
-        raise edits.NotOverriddenError("nothing is overridden there", way_out=edits.ALL_OVERRIDES)
+        raise edits.NotOverriddenError("nothing is overridden there", hint=edits.LIST_OVERRIDES_HINT)
     return {}
 
 
@@ -204,7 +204,7 @@ def _read_base(documents: RawDocuments, address: DocumentAddress, key: KeyPath) 
     """Return the data that supplies the rest of a nested key's block. It includes nothing that a rule rendered."""
     if len(key) == 1:
         return {}
-    base = changes.beneath(documents.manager.storage.client, address)
+    base = changes.read_without_overrides(documents.manager.storage.client, address)
     if key[0] not in base and address.innermost:
         # A partial mapping must not hide the complete one of another data source.
         for data in documents.manager.read_nodes(documents.find_nodes([address.levels]), key[:1]):
@@ -220,7 +220,7 @@ def _check_distinct(keys: Iterable[KeyPath]) -> None:
     for first, second in combinations(keys, 2):
         if is_overlapping(first, second):
             raise SettingsError(
-                f"{format_key(second)} is given twice, or once within another key", way_out="keep one of them"
+                f"{format_key(second)} is given twice, or once within another key", hint="keep one of them"
             )
 
 
@@ -230,7 +230,7 @@ def _find_values(data: NodeData, key: KeyPath) -> dict[str, Json]:
     layers = (data.values, data.merge(data.rendered))
     for source in (*data.hierarchy, *data.values):
         for layer in layers:
-            if edits.has(layer.get(source, {}), key):
+            if edits.has_key(layer.get(source, {}), key):
                 values.setdefault(source, edits.get(layer[source], key))
     return values
 
@@ -252,13 +252,13 @@ def _choose_source(documents: RawDocuments, node_data: Sequence[NodeData], key: 
     if not node_ids:
         raise UnknownKeyError(
             f"no node of that level has the key {format_key(key)}",
-            way_out=f"{_suggest(documents, node_data, key)}name the data source of a new key with --data-source",
+            hint=f"{_suggest(documents, node_data, key)}name the data source of a new key with --data-source",
         )
     if len(node_ids) > 1:
         listing = "; ".join(f"{source} on {format_names(ids)}" for source, ids in node_ids.items())
         raise SettingsError(
             f"the nodes read {format_key(key)} from different data sources: {listing}",
-            way_out="name one with --data-source",
+            hint="name one with --data-source",
         )
     return next(iter(node_ids))
 
@@ -273,9 +273,9 @@ def _suggest(documents: RawDocuments, node_data: Sequence[NodeData], key: KeyPat
 
 def _fit_type(assignment: Assignment, replaced_values: Sequence[Json]) -> Json:
     value = convert_value(assignment.key, assignment.value, replaced_values, assignment.spelling)
-    if assignment.spelling is None and not same(value, assignment.value):
+    if assignment.spelling is None and not is_json_equal(value, assignment.value):
         raise TypeMismatchError(
             f"the new value of {format_key(assignment.key)} has another type than the one it replaces",
-            way_out="check --type, or use --change-type",
+            hint="check --type, or use --change-type",
         )
     return value

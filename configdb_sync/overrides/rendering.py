@@ -15,11 +15,11 @@ from functools import cached_property
 from itertools import combinations
 from typing import TypeAlias
 
+from configdb_sync.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent, is_json_equal
 from configdb_sync.errors import ConflictError
-from configdb_sync.hiera.arrangement import is_caller_specific
 from configdb_sync.hiera.keys import KeyPath, format_key
+from configdb_sync.hiera.layers import is_caller_specific
 from configdb_sync.inventory.keys import NotAMappingError, get_value, is_prefix, replace_value
-from configdb_sync.jsonvalues import ABSENT, Document, Json, Slot, same
 from configdb_sync.overrides.node_data import Documents, NodeData
 from configdb_sync.overrides.rules import Rule, select_rules
 
@@ -57,7 +57,7 @@ class Rendering:
 
     def is_changed(self, source: str) -> bool:
         """Return whether a data source's rendered blocks differ from the stored ones."""
-        return not same(self.data.rendered.get(source, {}), self.overrides.get(source, {}))
+        return not is_json_equal(self.data.rendered.get(source, {}), self.overrides.get(source, {}))
 
     def update_document(self, source: str, document: Document) -> dict[str, Json]:
         """Return the node's override document with the new blocks instead of the old ones. Raw overrides stay.
@@ -66,10 +66,10 @@ class Rendering:
         """
         old, new = self.data.rendered.get(source, {}), self.overrides.get(source, {})
         for key in {**old, **new}:
-            if not any(same(document.get(key, ABSENT), expected.get(key, ABSENT)) for expected in (old, new)):
+            if not any(is_json_equal(document.get(key, ABSENT), expected.get(key, ABSENT)) for expected in (old, new)):
                 raise ConflictError(
                     f"someone else changed the override of {format_key([key])} at the same time",
-                    way_out="run `configdb-sync sync` again",
+                    hint="run `configdb-sync sync` again",
                 )
         return {key: block for key, block in {**document, **new}.items() if key in new or key not in old}
 
@@ -94,7 +94,7 @@ def render(data: NodeData, rules: Iterable[Rule], now: datetime) -> Rendering:
         blocks, failures = apply_rules(data, key, [rule for rule in block_rules if rule not in suspended])
         blocked |= failures
         for source, block in blocks.items():
-            if not same(block, data.values[source].get(key, ABSENT)):
+            if not is_json_equal(block, data.values[source].get(key, ABSENT)):
                 overrides[source][key] = block
     return Rendering(data, tuple(in_force), dict(overrides), blocked)
 
@@ -146,7 +146,7 @@ def _choose_sources(data: NodeData, blocks: Blocks, rule: Rule) -> list[str]:
     return list(dict.fromkeys([*with_path, *first_matches]))
 
 
-def find_base_block(data: NodeData, blocks: Blocks, source: str) -> Slot:
+def find_base_block(data: NodeData, blocks: Blocks, source: str) -> JsonOrAbsent:
     """Return the block in ``source``, or else the one that a new block there would hide from a first-match lookup."""
     return blocks.get(find_base_source(data, blocks, source), ABSENT)
 
@@ -177,12 +177,12 @@ def find_conflicts(rules: Sequence[Rule]) -> Iterator[tuple[Rule, Rule]]:
             _compute_value([rule for rule in role_rules if rule.scope == scope], second.key)
             for scope in (first.scope, second.scope)
         ]
-        if not same(*values):
+        if not is_json_equal(*values):
             yield first, second
 
 
-def _compute_value(rules: Iterable[Rule], key: KeyPath) -> Slot:
-    document: Slot = {}
+def _compute_value(rules: Iterable[Rule], key: KeyPath) -> JsonOrAbsent:
+    document: JsonOrAbsent = {}
     for rule in rules:
         with suppress(NotAMappingError):
             document = replace_value(document, rule.key, rule.target)
@@ -193,7 +193,7 @@ def _is_rendered(data: NodeData, rule: Rule, key: KeyPath) -> bool:
     value = get_value(rule.target, key[len(rule.key) :])
     blocks = get_blocks(data.values, key[0]) | get_blocks(data.rendered, key[0])
     sources = _choose_sources(data, blocks, rule)
-    return all(same(get_value(blocks.get(source, ABSENT), key[1:]), value) for source in sources)
+    return all(is_json_equal(get_value(blocks.get(source, ABSENT), key[1:]), value) for source in sources)
 
 
 def _group_by_block(rules: Iterable[Rule]) -> dict[str, list[Rule]]:

@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
+from configdb_sync.common.jsonvalues import ABSENT, Json, JsonOrAbsent
+from configdb_sync.common.masking import Masker
+from configdb_sync.common.names import format_level_path, format_names
 from configdb_sync.configdb.model import DocumentVersion
-from configdb_sync.errors import ProductError
+from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.hiera.keys import KeyPath
-from configdb_sync.jsonvalues import ABSENT, Json, Slot
-from configdb_sync.masking import Masker
-from configdb_sync.names import format_names, place_of
 from configdb_sync.overrides.node_data import RawAddress, RawOverride
 from configdb_sync.overrides.rules import Change, Rule
 from configdb_sync.overrides.states import NodeState
@@ -28,7 +28,7 @@ class OverrideStatus:
     """
 
     override: Rule | RawOverride
-    value: Slot
+    value: JsonOrAbsent
     nodes: Mapping[str, NodeState]
     is_expired: bool = False
     last_write: DocumentVersion | None = None
@@ -59,7 +59,7 @@ class OverrideStatus:
         """Return the masked JSON form, which ``cli/outputs.schema.json`` describes under ``override list``."""
         rule = self.override if isinstance(self.override, Rule) else None
         address = self.override.address if isinstance(self.override, RawOverride) else None
-        level = place_of(address.levels) if address else None
+        level = format_level_path(address.levels) if address else None
         groups = self.group_nodes()
         summary = "; ".join(f"{state} ({format_names(node_ids)})" for state, node_ids in groups.items())
         return {
@@ -92,8 +92,8 @@ class ValueChange:
 
     data_source: str
     key: KeyPath
-    before: Slot
-    after: Slot
+    before: JsonOrAbsent
+    after: JsonOrAbsent
     node_ids: list[str]
 
 
@@ -117,7 +117,7 @@ class ChangeResult:
     value_changes: tuple[ValueChange, ...]
     warnings: Mapping[OverrideWarning, list[str]]
     masker: Masker = field(repr=False)
-    errors: tuple[ProductError, ...] = ()
+    errors: tuple[ConfigDBSyncError, ...] = ()
     replaced_damaged: bool = False
     covered: Mapping[Rule, Rule] = field(default_factory=dict)
 
@@ -154,7 +154,7 @@ class ApplyResult(ChangeResult):
         }
 
     def _describe(self, rule: Rule) -> dict[str, Json]:
-        fields = OverrideStatus(rule, self.masker.shown(rule.key, rule.target), {}).to_json()
+        fields = OverrideStatus(rule, self.masker.mask(rule.key, rule.target), {}).to_json()
         names = ("key", "value", "remove", "scope", "data_source", "reason", "expires_at", "manager")
         return {name: fields[name] for name in names}
 

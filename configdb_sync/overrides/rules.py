@@ -10,13 +10,13 @@ from typing import Annotated, Literal, TypeAlias, get_args
 
 import msgspec
 
+from configdb_sync.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent, dumps, hash_value, loads
+from configdb_sync.common.masking import Masker
+from configdb_sync.common.names import LevelPath, format_level_path, natural_sort_key
 from configdb_sync.configdb import typed
 from configdb_sync.errors import ConfigDBError
 from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.inventory.nodes import Node
-from configdb_sync.jsonvalues import ABSENT, Document, Json, Slot, dumps, loads, value_digest
-from configdb_sync.masking import Masker
-from configdb_sync.names import LevelPath, natural_key, place_of
 from configdb_sync.overrides.expiry import format_time
 
 ScopeKind: TypeAlias = Literal["all", "role", "node"]
@@ -30,7 +30,7 @@ _FORMAT_VERSION = 1
 class DamagedRulesError(ConfigDBError):
     """The rules document is unreadable, or it is missing although overrides have been rendered from it."""
 
-    way_out: str = "restore it from a backup, or replace it with `configdb-sync override apply FILE --force`"
+    hint: str = "restore it from a backup, or replace it with `configdb-sync override apply FILE --force`"
 
 
 @dataclass(frozen=True)
@@ -111,12 +111,12 @@ class Rule:
     @cached_property
     def digest(self) -> str:
         """The SHA-256 of the fields that equality compares. Unlike ``==`` on values, it tells 1 from true."""
-        return value_digest(msgspec.to_builtins(self) | {"author": None, "created_at": None})
+        return hash_value(msgspec.to_builtins(self) | {"author": None, "created_at": None})
 
     @cached_property
     def effect_digest(self) -> str:
         """Like ``digest``, but without the reason, which changes nothing on a node."""
-        return value_digest(msgspec.to_builtins(self) | {"author": None, "created_at": None, "reason": None})
+        return hash_value(msgspec.to_builtins(self) | {"author": None, "created_at": None, "reason": None})
 
     @property
     def id(self) -> RuleID:
@@ -124,7 +124,7 @@ class Rule:
         return self.scope, self.key, self.expires_at is not None
 
     @property
-    def target(self) -> Slot:
+    def target(self) -> JsonOrAbsent:
         """The value that the key should have, or ``ABSENT`` if it should not exist."""
         return ABSENT if self.remove else self.value
 
@@ -132,7 +132,7 @@ class Rule:
     def precedence(self) -> tuple[object, ...]:
         """The sort key for applying rules: the last one wins."""
         rank = get_args(ScopeKind).index(self.scope.kind)
-        return rank, len(self.key), self.expires_at is not None, self.key, natural_key(self.scope.name)
+        return rank, len(self.key), self.expires_at is not None, self.key, natural_sort_key(self.scope.name)
 
     @cached_property
     def provenance(self) -> Provenance:
@@ -170,7 +170,7 @@ class BlockChange:
     after: str = field(repr=False)
 
     def __str__(self) -> str:
-        return f"{format_key([self.key])} in the {self.kind} of {self.data_source} at {place_of(self.levels)}"
+        return f"{format_key([self.key])} in the {self.kind} of {self.data_source} at {format_level_path(self.levels)}"
 
     @property
     def id(self) -> tuple[str, LevelPath, str, str]:
@@ -242,7 +242,7 @@ class RuleSet:
     def extend_masker(self, masker: Masker) -> Masker:
         """Return a masker that also hides the values of sensitive rules, and copies of them under other keys."""
         rules = [*self.rules, *(rule for change in self.history for rule in change.removed)]
-        leaves = [leaf for rule in rules if rule.sensitive for _, leaf in typed.leaves(rule.value)]
+        leaves = [leaf for rule in rules if rule.sensitive for _, leaf in typed.iter_leaves(rule.value)]
         return replace(
             masker,
             secret_keys=masker.secret_keys.union(self.sensitive_keys),
@@ -268,8 +268,10 @@ def mask_records(data: Json, masker: Masker) -> Json:
         key = item.get("key")
         is_secret_rule = item.get("sensitive") or (isinstance(key, list) and key and str(key[0]) in secret_blocks)
         return {
-            name: masker.token(child) if name in secret_blocks or (name == "value" and is_secret_rule) else mask(child)
+            name: masker.format_placeholder(child)
+            if name in secret_blocks or (name == "value" and is_secret_rule)
+            else mask(child)
             for name, child in item.items()
         }
 
-    return masker.shown((), mask(data))
+    return masker.mask((), mask(data))

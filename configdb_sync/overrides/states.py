@@ -6,12 +6,12 @@ from dataclasses import dataclass
 from enum import StrEnum
 from functools import reduce
 
-from configdb_sync.hiera.arrangement import is_caller_specific
+from configdb_sync.common.jsonvalues import ABSENT, Json, JsonOrAbsent, find_changed_paths, is_json_equal
+from configdb_sync.common.names import format_level_path
 from configdb_sync.hiera.keys import KeyPath
+from configdb_sync.hiera.layers import is_caller_specific
 from configdb_sync.hiera.lookup import deep_merge
 from configdb_sync.inventory.keys import get_value, is_overlapping, is_prefix
-from configdb_sync.jsonvalues import ABSENT, Json, Slot, find_changed_paths, same
-from configdb_sync.names import place_of
 from configdb_sync.overrides.ledger import KeyDigest, compute_digest
 from configdb_sync.overrides.node_data import Documents, NodeData, RawOverride
 from configdb_sync.overrides.rendering import Blocks, Rendering, apply_rules, get_blocks
@@ -108,8 +108,8 @@ def _check_rule(rendering: Rendering, rule: Rule) -> NodeState | None:
         blocks_without, _ = apply_rules(data, top_key, [other for other in rules if other != rule])
         results = _look_up(data, blocks, rule.key)
         covering = [other for other in later_rules if is_prefix(other.key, rule.key)]
-        is_overruled = covering or not same(results[0], rule.target)
-        if is_overruled and same(results, _look_up(data, blocks_without, rule.key)):
+        is_overruled = covering or not is_json_equal(results[0], rule.target)
+        if is_overruled and is_json_equal(results, _look_up(data, blocks_without, rule.key)):
             winner = (covering or later_rules)[-1]
             return NodeState(State.SHADOWED, str(winner), winner)
     if rule.data_source is None:
@@ -124,7 +124,7 @@ def _check_raw(rendering: Rendering, override: RawOverride) -> NodeState | None:
     data, (source, _, top_key) = rendering.data, override.address
     if override.hidden_by is not None:
         is_node_level = override.hidden_by == data.node.levels
-        return NodeState(State.SHADOWED, OWN_LEVEL if is_node_level else place_of(override.hidden_by))
+        return NodeState(State.SHADOWED, OWN_LEVEL if is_node_level else format_level_path(override.hidden_by))
     blocks = get_blocks(rendering.effective, top_key)
     keys = find_changed_paths(data.values[source].get(top_key, {}), override.value, (top_key,))
     winners = [_find_winning_sources(data, blocks, source, key) for key in keys]
@@ -132,7 +132,7 @@ def _check_raw(rendering: Rendering, override: RawOverride) -> NodeState | None:
     return NodeState(State.SHADOWED, winners[0][0]) if winners and all(map(all, winners)) else None
 
 
-def _look_up(data: NodeData, blocks: Blocks, key: KeyPath) -> list[Slot]:
+def _look_up(data: NodeData, blocks: Blocks, key: KeyPath) -> list[JsonOrAbsent]:
     """Return the results of a first-match lookup and of a deep merge, without interpolation."""
     values = [get_value(blocks[source], key[1:]) for source in data.hierarchy if source in blocks]
     present = [value for value in values if value is not ABSENT]
@@ -148,5 +148,7 @@ def _find_winning_sources(data: NodeData, blocks: Blocks, source: str, key: KeyP
     wanted = values.get(source, ABSENT)
     first_match, merged = _look_up(data, blocks, key)
     rivals = [name for name in data.hierarchy if name in blocks and name != source]
-    differing = (name for name in rivals if name in values and not same(values[name], wanted))
-    return None if same(first_match, wanted) else rivals[0], None if same(merged, wanted) else next(differing, None)
+    differing = (name for name in rivals if name in values and not is_json_equal(values[name], wanted))
+    return None if is_json_equal(first_match, wanted) else rivals[0], None if is_json_equal(merged, wanted) else next(
+        differing, None
+    )

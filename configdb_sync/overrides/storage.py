@@ -14,19 +14,19 @@ from functools import cache, partial
 
 import msgspec
 
-from configdb_sync import failpoints
+from configdb_sync.common import failpoints
+from configdb_sync.common.jsonvalues import Document, ObjectReader, is_json_equal
+from configdb_sync.common.masking import Masker
+from configdb_sync.common.names import HIERARCHY_KEY, RECORDS_DATA_SOURCE, LevelPath, parse_level_path
 from configdb_sync.configdb import changes
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.document_cache import DocumentCache
 from configdb_sync.configdb.model import OVERRIDES, DocumentAddress
 from configdb_sync.errors import ConflictError, NodeError, PreconditionError, SettingsError, UnknownNameError
 from configdb_sync.hiera import hierarchy
-from configdb_sync.hiera.arrangement import Arrangement
+from configdb_sync.hiera.layers import LayerBuilder
 from configdb_sync.inventory.keys import get_value
 from configdb_sync.inventory.nodes import Inventory, Node
-from configdb_sync.jsonvalues import Document, ObjectReader, same
-from configdb_sync.masking import Masker
-from configdb_sync.names import HIERARCHY, RECORDS, LevelPath, levels_of
 from configdb_sync.overrides.ledger import BlockDigest, Ledger, compute_digest
 from configdb_sync.overrides.node_data import NodeData, RawAddress, RawOverride
 from configdb_sync.overrides.rendering import Rendering
@@ -57,17 +57,21 @@ class OverrideStorage:
     @classmethod
     def open(cls, client: ConfigDBClient, environment_id: int) -> OverrideStorage:
         """Look up an environment's data sources. Raises ``UnknownNameError`` if the environment does not exist."""
-        definitions = client.definitions(changes.existing(client, environment_id))
+        definitions = client.get_definitions(changes.require_environment(client, environment_id))
         return cls(client, environment_id, {name: definition.id for name, definition in definitions.items()})
 
     @property
     def data_sources(self) -> list[str]:
         """The names of the data sources that stand for files."""
-        return [name for name in self.definitions if name != RECORDS]
+        return [name for name in self.definitions if name != RECORDS_DATA_SOURCE]
 
     def read_rules(self) -> RuleSet:
         """Return the rules. Raises ``DamagedRulesError`` if the document is unreadable."""
-        return RuleSet.from_document(self.read_rules_document()[0]) if RECORDS in self.definitions else NO_RULES
+        return (
+            RuleSet.from_document(self.read_rules_document()[0])
+            if RECORDS_DATA_SOURCE in self.definitions
+            else NO_RULES
+        )
 
     def extend_masker(self, masker: Masker, level_paths: Iterable[LevelPath]) -> Masker:
         """Return a masker that also hides the values of sensitive rules, for the documents at these levels.
@@ -82,39 +86,43 @@ class OverrideStorage:
 
     def read_rules_document(self) -> tuple[Document, str | None]:
         """Return the rules document and its ETag. Raises ``SettingsError`` if the environment cannot hold one."""
-        if RECORDS not in self.definitions:
+        if RECORDS_DATA_SOURCE not in self.definitions:
             raise SettingsError(
                 f"environment {self.environment_id} cannot hold override rules yet",
-                way_out="run `configdb-sync sync` first; on tuning-box 0.1.0, an environment that another tool"
+                hint="run `configdb-sync sync` first; on tuning-box 0.1.0, an environment that another tool"
                 " created supports only `configdb-sync config override`",
             )
-        return self.client.tagged(self.environment_id, (), self.definitions[RECORDS], OVERRIDES)
+        return self.client.get_with_etag(self.environment_id, (), self.definitions[RECORDS_DATA_SOURCE], OVERRIDES)
 
     def write_rules(self, rule_set: RuleSet, previous: Document, etag: str | None, comment: str | None = None) -> bool:
         """Store the rules unless the document is no longer ``previous``. Return whether they were stored.
 
         Without an ETag the write cannot be conditional, so the document is compared before and read back after it.
         """
-        if etag is None and not same(self.read_rules_document()[0], previous):
+        if etag is None and not is_json_equal(self.read_rules_document()[0], previous):
             return False
         change, document = rule_set.history[-1], rule_set.to_document()
         # Dataclasses do not check their fields, and an unreadable document would stop every sync.
         msgspec.convert(document, RuleSet)
         # After a lost response, the retry fails its condition although the write succeeded. Reading back tells.
         with suppress(PreconditionError):
-            definition = self.definitions[RECORDS]
+            definition = self.definitions[RECORDS_DATA_SOURCE]
             self.client.put_overrides(self.environment_id, (), definition, document, if_match=etag, comment=comment)
         return change in self.read_rules().history
 
     def read_ledger(self, levels: LevelPath) -> Ledger:
         """Return the ledger of the node at ``levels``."""
-        if RECORDS not in self.definitions or not levels:
+        if RECORDS_DATA_SOURCE not in self.definitions or not levels:
             return Ledger()
-        return Ledger.from_document(self.client.overrides(self.environment_id, levels, self.definitions[RECORDS]))
+        return Ledger.from_document(
+            self.client.get_overrides(self.environment_id, levels, self.definitions[RECORDS_DATA_SOURCE])
+        )
 
     def update_ledger(self, levels: LevelPath, update: Callable[[Ledger], Ledger]) -> None:
         """Change a node's ledger. ``update`` is called again if another writer intervenes."""
-        self._rewrite(levels, RECORDS, lambda document: update(Ledger.from_document(document)).to_document())
+        self._rewrite(
+            levels, RECORDS_DATA_SOURCE, lambda document: update(Ledger.from_document(document)).to_document()
+        )
 
     def write_rendering(self, rendering: Rendering, revision: int, sources: Collection[str]) -> bool:
         """Store a node's rendered blocks in the given data sources, and return whether anything was written.
@@ -134,11 +142,11 @@ class OverrideStorage:
         settled = added | {entry for entry in ledger.pending if entry.data_source in sources}
         if added:
             self.update_ledger(levels, lambda old: replace(old, revision=revision, pending=old.pending | added))
-            failpoints.here("render-announced")
+            failpoints.hit("render-announced")
         changed_sources = [source for source in sources if rendering.is_changed(source)]
         for source in changed_sources:
             self._rewrite(levels, source, partial(rendering.update_document, source))
-            failpoints.here("render-written")
+            failpoints.hit("render-written")
 
         def confirm(old: Ledger) -> Ledger:
             # Apply only the difference, and keep what is still stored: another master may have rendered it meanwhile.
@@ -162,11 +170,11 @@ class OverrideStorage:
         }
         if blocks != data.ledger.blocks or self._filter_stored(levels, raw_blocks) != raw_blocks:
             raise ConflictError(
-                "someone else rendered the node's overrides at the same time", way_out="run `configdb-sync sync`"
+                "someone else rendered the node's overrides at the same time", hint="run `configdb-sync sync`"
             )
 
     def read_nodes(
-        self, nodes: Iterable[Node], arrangement: Arrangement, keys: Collection[str] | None = None
+        self, nodes: Iterable[Node], arrangement: LayerBuilder, keys: Collection[str] | None = None
     ) -> Iterator[NodeData]:
         """Yield the stored data of nodes, one at a time, restricted to the top-level ``keys`` if given.
 
@@ -175,20 +183,20 @@ class OverrideStorage:
         documents = DocumentCache(self.client, self.environment_id)
 
         def read_level(levels: LevelPath) -> dict[str, tuple[Document, Document]]:
-            etags = self.client.etags(self.environment_id, levels)
+            etags = self.client.get_etags(self.environment_id, levels)
             return {
                 name: (documents.read(levels, id_, "values", etags), documents.read(levels, id_, "overrides", etags))
                 for name, id_ in self.definitions.items()
-                if name != RECORDS or levels
+                if name != RECORDS_DATA_SOURCE or levels
             }
 
         read_outer_level = cache(read_level)
         for node in nodes:
             stored = read_level(node.levels)
-            records, ledger = stored.pop(RECORDS, ({}, {}))
+            records, ledger = stored.pop(RECORDS_DATA_SOURCE, ({}, {}))
             values = {name: level_values for name, (level_values, _) in stored.items()}
             try:
-                layout = arrangement.arrange(values, hierarchy.from_json(records.get(HIERARCHY)))
+                layout = arrangement.order_sources(values, hierarchy.from_json(records.get(HIERARCHY_KEY)))
             except NodeError:
                 continue
             stack = [*(read_outer_level(node.levels[:depth]) for depth in range(len(node.levels))), stored]
@@ -203,7 +211,7 @@ class OverrideStorage:
     def read_raw_overrides(self, levels: LevelPath) -> list[RawOverride]:
         """Return the raw overrides that are stored at exactly this level."""
         documents = DocumentCache(self.client, self.environment_id)
-        etags = self.client.etags(self.environment_id, levels)
+        etags = self.client.get_etags(self.environment_id, levels)
         blocks = [
             (source, key, block)
             for source in self.data_sources
@@ -216,7 +224,7 @@ class OverrideStorage:
             if not ledger.owns(source, key, block)
         ]
 
-    def _rewrite(self, levels: LevelPath, source: str, update: changes.Make) -> None:
+    def _rewrite(self, levels: LevelPath, source: str, update: changes.Transform) -> None:
         address, reader = self._locate(levels, source), self._readers.setdefault(source, ObjectReader())
         changes.rewrite(self.client, address, update, kind=OVERRIDES, reason=RENDER_COMMENT, parse=reader.loads)
 
@@ -226,7 +234,10 @@ class OverrideStorage:
         # A document belongs to its innermost level.
         by_level = {path[:depth][-1:]: path[:depth] for path in paths for depth in range(len(path) + 1)}
         if self.client.keeps_versions:
-            used = {levels_of(document.place)[-1:] for document in self.client.overrides_of(self.environment_id)}
+            used = {
+                parse_level_path(document.level_path)[-1:]
+                for document in self.client.list_overrides(self.environment_id)
+            }
             by_level = {level: path for level, path in by_level.items() if level in used}
         return [override.address for path in by_level.values() for override in self.read_raw_overrides(path)]
 
@@ -236,7 +247,9 @@ class OverrideStorage:
         for source in {entry.data_source for entry in entries} & self.definitions.keys():
             reader = self._readers.setdefault(source, ObjectReader())
             definition = self.definitions[source]
-            documents[source], _ = self.client.tagged(self.environment_id, levels, definition, OVERRIDES, reader.loads)
+            documents[source], _ = self.client.get_with_etag(
+                self.environment_id, levels, definition, OVERRIDES, reader.loads
+            )
         return {
             entry
             for entry in entries

@@ -7,6 +7,9 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import datetime
 
+from configdb_sync.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent, dumps
+from configdb_sync.common.masking import contains_mask, is_secret_path
+from configdb_sync.common.names import suggest_names
 from configdb_sync.configdb import typed
 from configdb_sync.errors import SettingsError
 from configdb_sync.hiera import path_template
@@ -14,9 +17,6 @@ from configdb_sync.hiera.data_source_config import PLUGIN_ENTRIES_KEY
 from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.inventory.keys import get_value, is_overlapping, is_prefix, suggest_keys
 from configdb_sync.inventory.nodes import Inventory, Node, UnknownNodeError
-from configdb_sync.jsonvalues import ABSENT, Document, Json, Slot, dumps
-from configdb_sync.masking import contains_mask, is_secret_path
-from configdb_sync.names import did_you_mean
 from configdb_sync.overrides.node_data import NodeData
 from configdb_sync.overrides.rendering import apply_rules, find_conflicts, get_blocks
 from configdb_sync.overrides.rules import Rule, select_rules
@@ -55,12 +55,12 @@ class Untyped:
     def parse(self) -> Json:
         """Return the value on its own. Lists, mappings and quoted strings are YAML. Raises ``SettingsError``."""
         if not self.text:
-            raise InvalidRuleError("the value is empty", way_out="write KEY='\"\"' for an empty string")
+            raise InvalidRuleError("the value is empty", hint="write KEY='\"\"' for an empty string")
         if self.text.startswith(_YAML_STARTS):
             try:
                 return typed.load_yaml(self.text)
             except ValueError as error:
-                raise InvalidRuleError(f"the value is invalid: {error}", way_out="quote it if it is a string") from None
+                raise InvalidRuleError(f"the value is invalid: {error}", hint="quote it if it is a string") from None
         return None if self.text == "null" else _parse_scalar(self.text)
 
     @property
@@ -76,7 +76,7 @@ class Secret:
     value: Json = field(repr=False)
 
 
-def unwrap_value(key: KeyPath, given: Secret | Untyped | Slot) -> tuple[Slot, Json]:
+def unwrap_value(key: KeyPath, given: Secret | Untyped | JsonOrAbsent) -> tuple[JsonOrAbsent, Json]:
     """Return a checked value, and its spelling if it was ``Untyped``. Raises ``SettingsError``."""
     value = given.value if isinstance(given, Secret) else given
     spelling = None
@@ -84,7 +84,7 @@ def unwrap_value(key: KeyPath, given: Secret | Untyped | Slot) -> tuple[Slot, Js
         try:
             value, spelling = value.parse(), value.spelling
         except InvalidRuleError as error:
-            raise replace(error, what=f"{format_key(key)}: {error.what}") from None
+            raise replace(error, message=f"{format_key(key)}: {error.message}") from None
     if value is not ABSENT:
         check_value(key, value, sensitive=isinstance(given, Secret))
     return value, spelling
@@ -114,15 +114,15 @@ def check_value(key: KeyPath, value: Json, *, sensitive: bool = False) -> None:
     try:
         typed.check_json(value)
     except ValueError as error:
-        raise InvalidRuleError(f"the value of {name} is invalid: {error}", way_out="use JSON types only") from None
-    typed.check_texts(value)
+        raise InvalidRuleError(f"the value of {name} is invalid: {error}", hint="use JSON types only") from None
+    typed.check_strings(value)
     # The rules document nests values further, and must stay readable.
     if _measure_depth(value) > _MAX_DEPTH:
-        raise InvalidRuleError(f"the value of {name} is nested too deeply", way_out=f"use at most {_MAX_DEPTH} levels")
+        raise InvalidRuleError(f"the value of {name} is nested too deeply", hint=f"use at most {_MAX_DEPTH} levels")
     if contains_mask(dumps(value)):
-        raise InvalidRuleError(f"the value of {name} contains a mask instead of a secret", way_out="give the secret")
+        raise InvalidRuleError(f"the value of {name} contains a mask instead of a secret", hint="give the secret")
     if (sensitive or is_secret_path(key)) and isinstance(value, str) and not value.strip():
-        raise InvalidRuleError(f"the secret value of {name} is empty", way_out="check the file or variable it is from")
+        raise InvalidRuleError(f"the secret value of {name} is empty", hint="check the file or variable it is from")
 
 
 def _measure_depth(value: Json) -> int:
@@ -134,10 +134,10 @@ def _measure_depth(value: Json) -> int:
 def check_reason(reason: object) -> None:
     """Raise ``SettingsError`` for a reason that cannot be stored."""
     if reason is not None and not isinstance(reason, str):
-        raise InvalidRuleError(f"the reason has the type {type(reason).__name__}", way_out="give a string")
-    typed.check_texts(reason)
+        raise InvalidRuleError(f"the reason has the type {type(reason).__name__}", hint="give a string")
+    typed.check_strings(reason)
     if len(reason or "") > _MAX_REASON_LENGTH:
-        raise InvalidRuleError("the reason is too long", way_out=f"use at most {_MAX_REASON_LENGTH} characters")
+        raise InvalidRuleError("the reason is too long", hint=f"use at most {_MAX_REASON_LENGTH} characters")
 
 
 def check_proposal(proposal: Proposal, inventory: Inventory, data_sources: Collection[str]) -> None:
@@ -145,21 +145,21 @@ def check_proposal(proposal: Proposal, inventory: Inventory, data_sources: Colle
     rule = proposal.rule
     name = format_key(rule.key)
     if rule.remove and len(rule.key) == 1:
-        raise InvalidRuleError(f"ConfigDB cannot remove the top-level key {name}", way_out="set it to null instead")
+        raise InvalidRuleError(f"ConfigDB cannot remove the top-level key {name}", hint="set it to null instead")
     level_facts = [fact for _, template in inventory.addresses.levels for fact in path_template.parse(template).facts]
     if rule.key[0] in {*_IDENTITY_FACTS, *level_facts} or is_overlapping(rule.key, PLUGIN_ENTRIES_KEY):
-        raise InvalidRuleError(f"{name} identifies the node and cannot be overridden", way_out="change it in Fuel")
+        raise InvalidRuleError(f"{name} identifies the node and cannot be overridden", hint="change it in Fuel")
     if rule.data_source is not None and rule.data_source not in data_sources:
         raise InvalidRuleError(
             f"there is no data source {rule.data_source!r}",
-            way_out=f"{did_you_mean(rule.data_source, data_sources)}available: {', '.join(sorted(data_sources))}",
+            hint=f"{suggest_names(rule.data_source, data_sources)}available: {', '.join(sorted(data_sources))}",
         )
     if rule.scope.kind != "all" and not proposal.new_node:
         find = inventory.find_by_role if rule.scope.kind == "role" else inventory.resolve
         try:
             find(rule.scope.name)
         except UnknownNodeError as error:
-            raise replace(error, way_out=f"{error.way_out}; use --new-node if it will be added later") from None
+            raise replace(error, hint=f"{error.hint}; use --new-node if it will be added later") from None
 
 
 def find_parents(rule: Rule, rules: Iterable[Rule]) -> list[Rule]:
@@ -192,12 +192,12 @@ def fit_to_nodes(
     if failures and all(failures):
         raise InvalidRuleError(
             f"{name} cannot be overridden because of {failures[0]}",
-            way_out="check the key with `configdb-sync lookup`; a list can only be replaced whole",
+            hint="check the key with `configdb-sync lookup`; a list can only be replaced whole",
         )
     if nodes and not replaced_values and not proposal.new_key:
         suggestions = " or ".join(suggest_keys(samples, rule.key))
         hint = f"did you mean {suggestions}? " if suggestions else ""
-        raise UnknownKeyError(f"the key {name} does not exist for {rule.scope}", way_out=f"{hint}--new-key adds it")
+        raise UnknownKeyError(f"the key {name} does not exist for {rule.scope}", hint=f"{hint}--new-key adds it")
     if proposal.change_type:
         return rule
     return replace(rule, value=convert_value(rule.key, rule.value, replaced_values, proposal.spelling))
@@ -239,7 +239,7 @@ def convert_value(key: KeyPath, value: Json, replaced_values: Sequence[Json], sp
     expected = " or ".join(sorted(types))
     raise TypeMismatchError(
         f"{format_key(key)} is a {expected}, but the new value is a {_TYPE_NAMES[type(value)]}",
-        way_out=f"give a {expected}, or use --change-type",
+        hint=f"give a {expected}, or use --change-type",
     )
 
 
@@ -275,5 +275,5 @@ def check_conflicts(rules: Sequence[Rule], added: Collection[Rule], nodes: Itera
                 if first in added or second in added:
                     raise RuleConflictError(
                         f"{first} conflicts with {second} on node {node.id}",
-                        way_out="give both roles the same value, or first set the key for the nodes that have both",
+                        hint="give both roles the same value, or first set the key for the nodes that have both",
                     )

@@ -7,11 +7,11 @@ from dataclasses import dataclass
 from datetime import datetime
 from enum import StrEnum
 
-from configdb_sync.hiera.arrangement import BASE_SOURCES
+from configdb_sync.common.jsonvalues import ABSENT, Document, Json, find_changed_paths, is_json_equal
+from configdb_sync.common.names import LevelPath
 from configdb_sync.hiera.keys import KeyPath, format_key
+from configdb_sync.hiera.layers import BASE_SOURCES
 from configdb_sync.inventory.keys import get_value
-from configdb_sync.jsonvalues import ABSENT, Document, Json, find_changed_paths, same
-from configdb_sync.names import LevelPath
 from configdb_sync.overrides.derived_values import DERIVED_KEYS, GLOBALS, find_stale_copies, is_input_source
 from configdb_sync.overrides.expiry import format_time
 from configdb_sync.overrides.ledger import CopiedValue, HeldBackValue, compute_digest
@@ -88,8 +88,8 @@ def check_expiry(
         for source, document in files.items():
             value = get_value(document, rule.key)
             # Deeper rules may have changed parts of a mapping.
-            is_from_rule = isinstance(rule.value, dict) or same(value, rule.target)
-            if is_from_rule and not same(value, get_value(rendering.effective, (source, *rule.key))):
+            is_from_rule = isinstance(rule.value, dict) or is_json_equal(value, rule.target)
+            if is_from_rule and not is_json_equal(value, get_value(rendering.effective, (source, *rule.key))):
                 message = f"{rule} expired at {format_time(rule.expires_at or now)}"
                 yield OverrideWarning(WarningKind.EXPIRED, rule.key, message, rule.scope, rule.data_source)
                 break
@@ -105,7 +105,9 @@ def check_globals_inputs(
     inputs = {copy.input_key[0]: (f"{copy.key[0]} in {GLOBALS}",) for copy in sorted(copies)} | dict(DERIVED_KEYS)
     sources = list(filter(is_input_source, {**before, **after}))
     for key, derived_keys in inputs.items():
-        changed = {name for name in sources if not same(get_value(before, (name, key)), get_value(after, (name, key)))}
+        changed = {
+            name for name in sources if not is_json_equal(get_value(before, (name, key)), get_value(after, (name, key)))
+        }
         if changed:
             message = f"Fuel's globals task must run: it computes {', '.join(derived_keys)} from {key}"
             if changed.isdisjoint(BASE_SOURCES):
@@ -144,9 +146,9 @@ def find_held_back(data: NodeData, override: RawOverride, previous_values: Docum
         and entry.digest == compute_digest(get_value(override.value, entry.key[1:]))
     }
     for key in find_changed_paths(previous_values.get(top_key, ABSENT), values.get(top_key, ABSENT), (top_key,)):
-        if same(get_value(override.value, key[1:]), get_value(previous_values, key)):
+        if is_json_equal(get_value(override.value, key[1:]), get_value(previous_values, key)):
             keys.add(key)
     for key in keys:
         held_value = get_value(override.value, key[1:])
-        if not same(held_value, get_value(values, key)):
+        if not is_json_equal(held_value, get_value(values, key)):
             yield HeldBackValue(source, key, compute_digest(held_value))

@@ -17,26 +17,26 @@ from typing import Any
 
 import yaml
 
-from configdb_sync import setting_values
 from configdb_sync.errors import SettingsError
 from configdb_sync.http.urls import get_host
 from configdb_sync.keystone.clouds import get_master_defaults
-from configdb_sync.setting_values import checked, flag, given, is_empty, text
-from configdb_sync.settings import Settings, SettingsLayer
+from configdb_sync.settings import parsers
+from configdb_sync.settings.loader import Settings, SettingsLayer
+from configdb_sync.settings.parsers import is_empty, parse_bool, parse_optional_setting, parse_setting, parse_string
 
-NAME = "configdb-sync"
+PLUGIN_NAME = "configdb-sync"
 """The plugin's name, and so the key of its settings."""
 
 # A safe one, of libyaml where it is there.
-_LOADER: Any = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
-_WANTED = (NAME, "master_ip", "plugins")
+_YAML_LOADER: Any = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
+_ENVIRONMENT_KEYS = (PLUGIN_NAME, "master_ip", "plugins")
 
 
 @dataclass(frozen=True)
-class Section:
+class PluginSection:
     """The plugin's attributes at ``place``: by name, a password among them; its metadata; the master's address."""
 
-    place: str
+    origin: str
     attributes: Mapping[str, Any] = field(repr=False)
     metadata: Mapping[str, Any] = field(repr=False)
     master_ip: str | None = None
@@ -48,7 +48,7 @@ class Master:
 
     root: Path = Path("/")
 
-    def environment_file(self, env: int) -> Path | None:
+    def find_environment_file(self, env: int) -> Path | None:
         """Return the file with an environment's settings, None if the master has none.
 
         Fuel 10 and later have ``cluster.yaml`` in one of two places, 9 has ``astute.yaml``.
@@ -60,28 +60,30 @@ class Master:
         )
         return next((self.root / place for place in places if (self.root / place).is_file()), None)
 
-    def environment(self, env: int) -> tuple[Section | None, str | None]:
+    def read_environment(self, env: int) -> tuple[PluginSection | None, str | None]:
         """Return the plugin's settings in an environment, None unless it is enabled there, and the master's address.
 
         Raises ``SettingsError`` if the file can't be read.
         """
-        path = self.environment_file(env)
+        path = self.find_environment_file(env)
         if path is None:
             return None, None
-        found = _read(path, _WANTED)
-        address = given(str(path), found, "master_ip", text)
-        section = _part(path, found, NAME)
+        found = _read_yaml_keys(path, _ENVIRONMENT_KEYS)
+        address = parse_optional_setting(str(path), found, "master_ip", parse_string)
+        section = _get_mapping(path, found, PLUGIN_NAME)
         if not _is_enabled(path, found):
             return None, address
-        return Section(f"{path} ({NAME})", section, _part(path, section, "metadata"), address), address
+        return PluginSection(
+            f"{path} ({PLUGIN_NAME})", section, _get_mapping(path, section, "metadata"), address
+        ), address
 
     def list_node_ids(self, env: int) -> frozenset[str] | None:
         """Return the IDs of an environment's nodes as of its latest deployment, or None if they are not on file.
 
         Raises ``SettingsError`` if the environment's file can't be read.
         """
-        path = self.environment_file(env)
-        if path is None or "nodes" not in (data := _read(path, ("nodes",))):
+        path = self.find_environment_file(env)
+        if path is None or "nodes" not in (data := _read_yaml_keys(path, ("nodes",))):
             return None
         # A node has one row for each of its roles.
         return frozenset(str(row["uid"]) for row in _get_rows(path, data, "nodes") if "uid" in row)
@@ -92,27 +94,27 @@ class Master:
         path = self.root / "etc/fuel/astute.yaml"
         # Other machines do not have this file, and only root may read it.
         with suppress(SettingsError):
-            config = _read(path, ("ADMIN_NETWORK", "HOSTNAME", "DNS_DOMAIN"))
-            if address := _part(path, config, "ADMIN_NETWORK").get("ipaddress"):
+            config = _read_yaml_keys(path, ("ADMIN_NETWORK", "HOSTNAME", "DNS_DOMAIN"))
+            if address := _get_mapping(path, config, "ADMIN_NETWORK").get("ipaddress"):
                 hostname = config.get("HOSTNAME", "")
                 hosts += [address, hostname, f"{hostname}.{config.get('DNS_DOMAIN')}", "localhost", "127.0.0.1", "::1"]
         return frozenset(str(host).lower() for host in hosts if host)
 
-    def plugin_folder(self, package: Path) -> Path | None:
+    def find_plugin_directory(self, package: Path) -> Path | None:
         """Return the folder of the installed plugin: ``package``'s (this product) own, else the newest."""
         plugins = self.root / "var/www/nailgun/plugins"
         if package.parent.parent == plugins:
             return package.parent
-        return max(plugins.glob(f"{NAME}-*"), key=_version, default=None)
+        return max(plugins.glob(f"{PLUGIN_NAME}-*"), key=_parse_version, default=None)
 
-    def defaults(self, folder: Path) -> Section:
+    def read_defaults(self, folder: Path) -> PluginSection:
         """Return the defaults in a plugin folder's ``environment_config.yaml``. Raises ``SettingsError``."""
         path = folder / "environment_config.yaml"
-        attributes = _part(path, _read(path, ("attributes",)), "attributes")
+        attributes = _get_mapping(path, _read_yaml_keys(path, ("attributes",)), "attributes")
         if not attributes:
-            raise SettingsError(f"{path} has no attributes", way_out="install the plugin again")
-        values = {name: _part(path, attributes, name).get("value") for name in attributes if name != "metadata"}
-        return Section(str(path), values, _part(path, attributes, "metadata"))
+            raise SettingsError(f"{path} has no attributes", hint="install the plugin again")
+        values = {name: _get_mapping(path, attributes, name).get("value") for name in attributes if name != "metadata"}
+        return PluginSection(str(path), values, _get_mapping(path, attributes, "metadata"))
 
 
 def _is_enabled(path: Path, data: Mapping[str, Any]) -> bool:
@@ -121,48 +123,51 @@ def _is_enabled(path: Path, data: Mapping[str, Any]) -> bool:
     Nailgun lists the enabled plugins in ``plugins``. It lets ``environment_config.yaml`` overwrite
     ``metadata.enabled``, so that flag counts only in hand-edited data without the list.
     """
-    if data.get(NAME) is None:
+    if data.get(PLUGIN_NAME) is None:
         return False
     if "plugins" in data:
-        return any(plugin.get("name") == NAME for plugin in _get_rows(path, data, "plugins"))
-    return given(str(path), _part(path, data[NAME], "metadata"), "enabled", flag) is not False
+        return any(plugin.get("name") == PLUGIN_NAME for plugin in _get_rows(path, data, "plugins"))
+    return (
+        parse_optional_setting(str(path), _get_mapping(path, data[PLUGIN_NAME], "metadata"), "enabled", parse_bool)
+        is not False
+    )
 
 
 def _get_rows(path: Path, data: Mapping[str, Any], key: str) -> list[Mapping[str, Any]]:
     rows = data[key]
     if not isinstance(rows, list) or not all(isinstance(row, dict) for row in rows):
-        raise SettingsError(f"{path}: {key} is not a list of mappings", way_out="deploy again: Fuel writes it")
+        raise SettingsError(f"{path}: {key} is not a list of mappings", hint="deploy again: Fuel writes it")
     return rows
 
 
-def _read(path: Path, wanted: tuple[str, ...]) -> Mapping[str, Any]:
+def _read_yaml_keys(path: Path, wanted: tuple[str, ...]) -> Mapping[str, Any]:
     """Return the wanted top-level keys of a YAML file, those that it has."""
     try:
         content = path.read_text(encoding="utf-8")
     except (OSError, UnicodeDecodeError) as error:
-        raise SettingsError(f"{path} can't be read: {type(error).__name__}", way_out="run as root") from None
+        raise SettingsError(f"{path} can't be read: {type(error).__name__}", hint="run as root") from None
     try:
         # The file tells of every node, and only a few lines of it are wanted.
-        return _mapping(yaml.load("".join(_blocks(content, wanted)), Loader=_LOADER))  # noqa: S506
+        return _ensure_mapping(yaml.load("".join(_extract_blocks(content, wanted)), Loader=_YAML_LOADER))  # noqa: S506
     except (yaml.YAMLError, ValueError):
         pass
     try:
-        return _mapping(yaml.load(content, Loader=_LOADER))  # noqa: S506
+        return _ensure_mapping(yaml.load(content, Loader=_YAML_LOADER))  # noqa: S506
     except (yaml.YAMLError, ValueError) as error:
         mark = getattr(error, "problem_mark", None)
         where = f" at line {mark.line + 1}" if mark else ""
-        raise SettingsError(f"{path} is not YAML{where}", way_out="deploy again: Fuel writes it") from None
+        raise SettingsError(f"{path} is not YAML{where}", hint="deploy again: Fuel writes it") from None
 
 
-def _part(path: Path, whole: Mapping[str, Any], name: str) -> Mapping[str, Any]:
+def _get_mapping(path: Path, whole: Mapping[str, Any], name: str) -> Mapping[str, Any]:
     """Return the mapping under a name, an empty one if there is none."""
     found = whole.get(name)
     if found is not None and not isinstance(found, dict):
-        raise SettingsError(f"{path}: {name} is no mapping", way_out="write `name: value` lines below it")
+        raise SettingsError(f"{path}: {name} is no mapping", hint="write `name: value` lines below it")
     return found or {}
 
 
-def _blocks(text: str, wanted: tuple[str, ...]) -> list[str]:
+def _extract_blocks(text: str, wanted: tuple[str, ...]) -> list[str]:
     return [
         found[0]
         for name in wanted
@@ -172,16 +177,21 @@ def _blocks(text: str, wanted: tuple[str, ...]) -> list[str]:
     ]
 
 
-def _mapping(value: Any) -> Mapping[str, Any]:
+def _ensure_mapping(value: Any) -> Mapping[str, Any]:
     return value if isinstance(value, dict) else {}
 
 
-def _version(folder: Path) -> list[int]:
+def _parse_version(folder: Path) -> list[int]:
     return [int(number) for number in re.findall(r"\d+", folder.name)]
 
 
-_POLICY = {"stop_deploying": "deploying", "stop_ready": "ready", "stop_configdb": "configdb", "stop_post": "post"}
-_LOGIN = {
+_FAILURE_POLICY_ATTRIBUTES = {
+    "stop_deploying": "deploying",
+    "stop_ready": "ready",
+    "stop_configdb": "configdb",
+    "stop_post": "post",
+}
+_LOGIN_VARIABLES = {
     "auth_url": "OS_AUTH_URL",
     "username": "OS_USERNAME",
     "password": "OS_PASSWORD",
@@ -192,94 +202,102 @@ _LOGIN = {
 }
 
 
-def layer(place: str, attributes: Mapping[str, Any], metadata: Mapping[str, Any], master_ip: Any) -> SettingsLayer:
+def build_layer(
+    origin: str, attributes: Mapping[str, Any], metadata: Mapping[str, Any], master_ip: Any
+) -> SettingsLayer:
     """Return the attributes as a layer of settings. Empty attributes are left to the next layer.
 
     ``place``: its name in errors and origins. ``master_ip``: where Keystone and Nailgun are, unless an attribute says.
     Raises ``SettingsError`` that names the place and the field. The settings' own rules are checked when the layers are
     read.
     """
-    read = partial(given, place)
-    verify_tls = read(attributes, "verify_tls", setting_values.flag)
+    read = partial(parse_optional_setting, origin)
+    verify_tls = read(attributes, "verify_tls", parsers.parse_bool)
     fields: dict[str, Any] = {
-        "configdb": _configdb(place, attributes),
-        "configdb_ca": read(attributes, "ca_file", setting_values.text),
-        "failure_policy": _policy(place, attributes),
+        "configdb": _parse_configdb(origin, attributes),
+        "configdb_ca": read(attributes, "ca_file", parsers.parse_string),
+        "failure_policy": _parse_failure_policy(origin, attributes),
         # What these may hold is the settings' own rule, under the same names.
         **{name: attributes.get(name) for name in ("tenant", "parallel", "unsafe_share", "page_url")},
-        "data_sources": _listed(place, metadata, "data_sources", setting_values.names),
-        "writable": _listed(place, metadata, "writable", setting_values.places),
+        "data_sources": _parse_metadata_list(origin, metadata, "data_sources", parsers.parse_name_list),
+        "writable": _parse_metadata_list(origin, metadata, "writable", parsers.parse_writable_paths),
     }
     login = {
-        variable: read(attributes, name, setting_values.login(variable[3:].lower()))
-        for name, variable in _LOGIN.items()
+        variable: read(attributes, name, parsers.get_login_parser(variable[3:].lower()))
+        for name, variable in _LOGIN_VARIABLES.items()
     }
-    login["OS_INTERFACE"] = read(metadata, "interface", setting_values.text)
+    login["OS_INTERFACE"] = read(metadata, "interface", parsers.parse_string)
     if verify_tls is False:
         fields["configdb_insecure"] = True
         login["OS_INSECURE"] = "true"
-    ports = {name: read(metadata, f"{name}_port", setting_values.whole(1, 65535)) for name in ("nailgun", "keystone")}
+    ports = {
+        name: read(metadata, f"{name}_port", parsers.create_int_parser(1, 65535)) for name in ("nailgun", "keystone")
+    }
     if master_ip is not None:
-        host = checked(place, "master_ip", master_ip, setting_values.host)
+        host = parse_setting(origin, "master_ip", master_ip, parsers.parse_host)
         fields["nailgun"] = f"https://{host}:{ports['nailgun'] or 8443}"
         login["OS_AUTH_URL"] = login["OS_AUTH_URL"] or f"http://{host}:{ports['keystone'] or 5000}"
     return SettingsLayer(
-        place,
+        origin,
         {name: value for name, value in fields.items() if not is_empty(value)},
         {name: value for name, value in login.items() if value is not None},
     )
 
 
-def _configdb(place: str, attributes: Mapping[str, Any]) -> str | None:
-    chosen = given(place, attributes, "configdb", setting_values.text)
+def _parse_configdb(place: str, attributes: Mapping[str, Any]) -> str | None:
+    chosen = parse_optional_setting(place, attributes, "configdb", parsers.parse_string)
     if chosen != "url":
         return chosen
-    url = given(place, attributes, "configdb_url", setting_values.address)
+    url = parse_optional_setting(place, attributes, "configdb_url", parsers.parse_url)
     if url is None:
-        raise SettingsError(f"{place}: ConfigDB is said to be at an address, and there is none", way_out="give one")
+        raise SettingsError(f"{place}: ConfigDB is said to be at an address, and there is none", hint="give one")
     return url
 
 
-def _policy(place: str, attributes: Mapping[str, Any]) -> tuple[str, ...] | None:
-    if _POLICY.keys().isdisjoint(attributes):
+def _parse_failure_policy(place: str, attributes: Mapping[str, Any]) -> tuple[str, ...] | None:
+    if _FAILURE_POLICY_ATTRIBUTES.keys().isdisjoint(attributes):
         return None
-    chosen = [name for field, name in _POLICY.items() if given(place, attributes, field, setting_values.flag)]
+    chosen = [
+        name
+        for field, name in _FAILURE_POLICY_ATTRIBUTES.items()
+        if parse_optional_setting(place, attributes, field, parsers.parse_bool)
+    ]
     return tuple(chosen) or ("none",)
 
 
-def _listed(
+def _parse_metadata_list(
     place: str, metadata: Mapping[str, Any], name: str, reader: Callable[[Any], tuple[str, ...]]
 ) -> tuple[str, ...]:
     value = metadata.get(name)
     if value is None or value == []:
         return ()
     if not isinstance(value, list):
-        raise SettingsError(f"{place}: metadata.{name} is no list", way_out=f"write `{name}: [..., ...]`")
-    return checked(place, f"metadata.{name}", value, reader)
+        raise SettingsError(f"{place}: metadata.{name} is no list", hint=f"write `{name}: [..., ...]`")
+    return parse_setting(place, f"metadata.{name}", value, reader)
 
 
-AskNailgun = Callable[[Sequence[SettingsLayer]], "Section | None"]
+NailgunSectionFetcher = Callable[[Sequence[SettingsLayer]], "PluginSection | None"]
 """Asks Nailgun for the plugin's settings, with the layers known so far; None if it can't tell."""
 
 
-def plugin_layers(
-    master: Master, package: Path, env: int, *, staged: bool, ask_nailgun: AskNailgun | None = None
+def load_plugin_layers(
+    master: Master, package: Path, env: int, *, staged: bool, fetch_from_nailgun: NailgunSectionFetcher | None = None
 ) -> tuple[SettingsLayer, ...]:
     """Return the plugin's settings for an environment, the most important first; none where it isn't enabled.
 
     In a deployment (``staged``) the environment's file comes first: the deployment uses it. Otherwise Nailgun's newer
     settings come first, if Nailgun can be asked. The plugin's own defaults come last. Raises ``SettingsError``.
     """
-    section, address = master.environment(env)
+    section, address = master.read_environment(env)
     if section is None and not staged:
         return ()
-    own = [] if section is None else [_layer(section, address)]
-    folder = master.plugin_folder(package)
-    defaults = [] if folder is None else [_layer(master.defaults(folder), address)]
+    own = [] if section is None else [_build_section_layer(section, address)]
+    folder = master.find_plugin_directory(package)
+    defaults = [] if folder is None else [_build_section_layer(master.read_defaults(folder), address)]
     asked = []
-    if ask_nailgun is not None and not (staged and own):
-        found = ask_nailgun([*own, *defaults])
-        asked = [] if found is None else [_layer(found, address)]
+    if fetch_from_nailgun is not None and not (staged and own):
+        found = fetch_from_nailgun([*own, *defaults])
+        asked = [] if found is None else [_build_section_layer(found, address)]
     return (*own, *asked, *defaults) if staged else (*asked, *own, *defaults)
 
 
@@ -293,17 +311,17 @@ def add_master_defaults(settings: Settings, master: Master, environ: Mapping[str
     return dataclasses.replace(settings, login={**settings.login, **defaults}, login_origins=origins)
 
 
-def without_login(settings: Settings, layers: Sequence[SettingsLayer]) -> Settings:
+def drop_nailgun_without_login(settings: Settings, layers: Sequence[SettingsLayer]) -> Settings:
     """Return the settings without Nailgun if only the plugin names it, and there is no user to log in as.
 
     Nailgun on a master always wants a login, and an embedded ConfigDB needs none.
     """
-    named = settings.origins.get("nailgun") in {each.place for each in layers}
-    if not named or settings.names_user:
+    named = settings.origins.get("nailgun") in {each.origin for each in layers}
+    if not named or settings.has_credentials:
         return settings
     origins = {**settings.origins, "nailgun": "not used: no user to log in as"}
     return dataclasses.replace(settings, nailgun=None, origins=origins)
 
 
-def _layer(section: Section, address: str | None) -> SettingsLayer:
-    return layer(section.place, section.attributes, section.metadata, section.master_ip or address)
+def _build_section_layer(section: PluginSection, address: str | None) -> SettingsLayer:
+    return build_layer(section.origin, section.attributes, section.metadata, section.master_ip or address)

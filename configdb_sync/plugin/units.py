@@ -13,10 +13,10 @@ from enum import StrEnum
 from pathlib import Path
 from typing import Any
 
-from configdb_sync.errors import ProductError, SettingsError
-from configdb_sync.settings import SERVICES
+from configdb_sync.errors import ConfigDBSyncError, SettingsError
+from configdb_sync.settings.loader import SERVICES
 
-WRITABLE = {
+WRITABLE_DIRECTORIES = {
     "configdb": frozenset({Path("/var/lib/configdb-sync")}),
     "tenants": frozenset({Path("/var/lib/configdb-sync"), Path("/var/log/configdb-sync")}),
     "watch": frozenset({Path("/var/lib/configdb-sync")}),
@@ -29,12 +29,12 @@ TIMERS = {"watch": "configdb-sync-watch.timer"}
 """What starts a unit that does not run all the time: it is what is switched on in the unit's place."""
 
 
-def drop_in(service: str, written: Iterable[Path]) -> str | None:
+def render_service_drop_in(service: str, written: Iterable[Path]) -> str | None:
     """Return the drop-in that lets a unit's service write into these folders, None if it may already.
 
     Raises ``ValueError`` for a path that no unit file can hold.
     """
-    allowed = WRITABLE[service]
+    allowed = WRITABLE_DIRECTORIES[service]
     more = sorted({str(path) for path in written if not any(path.is_relative_to(one) for one in allowed)})
     if not more:
         return None
@@ -44,7 +44,7 @@ def drop_in(service: str, written: Iterable[Path]) -> str | None:
     return f"# Written by `configdb-sync services apply`.\n[Service]\nReadWritePaths={paths}\n"
 
 
-def timer_drop_in(seconds: float) -> str:
+def render_timer_drop_in(seconds: float) -> str:
     """Return the drop-in that sets the time between the end of one round and the next."""
     # An empty line takes all times back, in every release.
     return (
@@ -53,7 +53,7 @@ def timer_drop_in(seconds: float) -> str:
     )
 
 
-def fingerprint(key: bytes, told: Mapping[str, Any], contents: Mapping[str, bytes]) -> str:
+def compute_fingerprint(key: bytes, told: Mapping[str, Any], contents: Mapping[str, bytes]) -> str:
     """Return a text that changes with the settings that a service is started with and with the files that they name.
 
     ``key``: of the state folder, since a password can be guessed from a bare digest.
@@ -78,7 +78,7 @@ class UnitState:
 
 
 @dataclass(frozen=True)
-class UnitGoal:
+class DesiredUnitState:
     """What the settings say of a service."""
 
     enabled: bool
@@ -99,7 +99,7 @@ class UnitStep(StrEnum):
     RESET = "reset-failed"
 
 
-def steps(found: UnitState, wanted: UnitGoal) -> tuple[UnitStep, ...]:
+def plan_steps(found: UnitState, wanted: DesiredUnitState) -> tuple[UnitStep, ...]:
     """Return the steps to the wanted state, none if the unit is in it. A unit that runs as it should is left alone."""
     done: list[UnitStep] = []
     if found.drop_in != wanted.drop_in:
@@ -118,12 +118,12 @@ def steps(found: UnitState, wanted: UnitGoal) -> tuple[UnitStep, ...]:
     return tuple(done)
 
 
-_SECONDS = 330
+_SYSTEMCTL_TIMEOUT_SECONDS = 330
 """Longer than the units' own ``TimeoutStartSec``."""
-DROP_IN = "configdb-sync.conf"
+DROP_IN_NAME = "configdb-sync.conf"
 
 
-class ServiceError(ProductError):
+class ServiceError(ConfigDBSyncError):
     """systemd didn't carry out a command."""
 
 
@@ -132,40 +132,40 @@ class Systemd:
     """systemd below ``root``, its units' changes in ``folder`` there."""
 
     root: Path = Path("/")
-    folder: str = "etc/systemd/system"
+    unit_directory: str = "etc/systemd/system"
 
-    def check(self) -> None:
+    def check_running(self) -> None:
         """Raise ``SettingsError`` on a machine that systemd doesn't run."""
         if shutil.which("systemctl") is None or not (self.root / "run/systemd/system").is_dir():
             raise SettingsError(
                 "systemd doesn't run this machine",
-                way_out="start `configdb-sync configdb serve` and `configdb-sync tenants serve` in another way",
+                hint="start `configdb-sync configdb serve` and `configdb-sync tenants serve` in another way",
             )
 
-    def enabled(self, unit: str) -> bool:
+    def is_enabled(self, unit: str) -> bool:
         """Tell whether a unit starts with the machine."""
-        return self._call("is-enabled", "--quiet", unit).returncode == 0
+        return self._call_systemctl("is-enabled", "--quiet", unit).returncode == 0
 
-    def state(self, unit: str) -> str:
+    def get_active_state(self, unit: str) -> str:
         """Return systemd's word for it: ``active``, ``inactive``, ``failed``, ``activating``, ..."""
-        return self._shown("ActiveState", unit)
+        return self._get_property("ActiveState", unit)
 
-    def installed(self, unit: str) -> bool:
+    def is_installed(self, unit: str) -> bool:
         """Tell whether systemd knows the unit."""
-        return self._shown("LoadState", unit) == "loaded"
+        return self._get_property("LoadState", unit) == "loaded"
 
-    def drop_in(self, unit: str) -> str | None:
+    def read_drop_in(self, unit: str) -> str | None:
         """Return the unit's drop-in of this product, None if there is none."""
         try:
-            return self._path(unit).read_text(encoding="utf-8")
+            return self._get_drop_in_path(unit).read_text(encoding="utf-8")
         except FileNotFoundError:
             return None
         except (OSError, UnicodeDecodeError) as error:
-            raise ServiceError(f"{self._path(unit)} can't be read: {type(error).__name__}") from None
+            raise ServiceError(f"{self._get_drop_in_path(unit)} can't be read: {type(error).__name__}") from None
 
-    def lay(self, unit: str, text: str | None) -> None:
+    def write_drop_in(self, unit: str, text: str | None) -> None:
         """Write a unit's drop-in, or remove it for None, and have systemd read it. Raises ``ServiceError``."""
-        path = self._path(unit)
+        path = self._get_drop_in_path(unit)
         try:
             if text is None:
                 path.unlink(missing_ok=True)
@@ -174,33 +174,33 @@ class Systemd:
                 path.write_text(text, encoding="utf-8")
                 path.chmod(0o644)
         except OSError as error:
-            raise ServiceError(f"{path} can't be written: {error.strerror}", way_out="run as root") from None
-        self.do("daemon-reload")
+            raise ServiceError(f"{path} can't be written: {error.strerror}", hint="run as root") from None
+        self.run("daemon-reload")
 
-    def do(self, verb: str, *unit: str) -> None:
+    def run(self, verb: str, *unit: str) -> None:
         """Run ``systemctl VERB [UNIT]``. Raises ``ServiceError`` that says how to find the reason."""
-        done = self._call(verb, *unit)
+        done = self._call_systemctl(verb, *unit)
         if done.returncode:
             said = (done.stderr.strip().splitlines() or ["no reason was given"])[0]
             raise ServiceError(
                 f"systemctl {' '.join([verb, *unit])}: {said}",
-                way_out=f"journalctl -u {unit[0]} -n 20 tells why" if unit else "run as root",
+                hint=f"journalctl -u {unit[0]} -n 20 tells why" if unit else "run as root",
             )
 
-    def _shown(self, name: str, unit: str) -> str:
-        return self._call("show", f"--property={name}", unit).stdout.strip().removeprefix(f"{name}=")
+    def _get_property(self, name: str, unit: str) -> str:
+        return self._call_systemctl("show", f"--property={name}", unit).stdout.strip().removeprefix(f"{name}=")
 
-    def _path(self, unit: str) -> Path:
-        return self.root / self.folder / f"{unit}.d" / DROP_IN
+    def _get_drop_in_path(self, unit: str) -> Path:
+        return self.root / self.unit_directory / f"{unit}.d" / DROP_IN_NAME
 
-    def _call(self, *words: str) -> subprocess.CompletedProcess[str]:
+    def _call_systemctl(self, *words: str) -> subprocess.CompletedProcess[str]:
         try:
             return subprocess.run(  # noqa: S603  # fixed words, and the names of our own units
                 ["systemctl", *words],  # noqa: S607  # where it lies differs
                 capture_output=True,
                 text=True,
                 check=False,
-                timeout=_SECONDS,
+                timeout=_SYSTEMCTL_TIMEOUT_SECONDS,
                 stdin=subprocess.DEVNULL,
             )
         except (OSError, subprocess.TimeoutExpired) as error:

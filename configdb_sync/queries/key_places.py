@@ -6,12 +6,12 @@ from collections.abc import Iterable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 
+from configdb_sync.common.jsonvalues import ABSENT, EMPTY_DIGEST, Json, JsonOrAbsent, dumps_canonical
+from configdb_sync.common.names import LevelPath
 from configdb_sync.configdb import edits
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.model import OVERRIDES, VALUES, Definition
 from configdb_sync.hiera.keys import KeyPath
-from configdb_sync.jsonvalues import ABSENT, EMPTY_DIGEST, Json, Slot, canonical
-from configdb_sync.names import LevelPath
 
 KINDS = (VALUES, OVERRIDES)
 
@@ -38,10 +38,10 @@ def find_places(
 ) -> Iterator[PlacedKey]:
     """Yield where a key is, of these data sources and levels. Raises ``ConfigDBError``."""
     wanted = list(definitions)
-    found: dict[tuple[int, str], Slot] = {}
+    found: dict[tuple[int, str], JsonOrAbsent] = {}
 
     def read(levels: LevelPath) -> list[PlacedKey]:
-        etags = client.etags(environment, levels)
+        etags = client.get_etags(environment, levels)
         here = []
         for definition in wanted:
             for kind in kinds:
@@ -52,8 +52,8 @@ def find_places(
                 # Many nodes have the same document: it is fetched once.
                 value = ABSENT if digest is None else found.get((definition.id, digest), ABSENT)
                 if digest is None or (definition.id, digest) not in found:
-                    document, _ = client.tagged(environment, levels, definition.id, kind)
-                    value = edits.get(document, path) if edits.has(document, path) else ABSENT
+                    document, _ = client.get_with_etag(environment, levels, definition.id, kind)
+                    value = edits.get(document, path) if edits.has_key(document, path) else ABSENT
                     if digest is not None:
                         found[definition.id, digest] = value
                 if value is not ABSENT:
@@ -70,6 +70,6 @@ def alike(places: Iterable[PlacedKey]) -> list[list[PlacedKey]]:
     groups: dict[tuple[str, int, str, str], list[PlacedKey]] = {}
     for one in places:
         level = one.levels[-1][0] if one.levels else ""
-        group = (one.data_source, len(one.levels), level, one.kind + canonical(one.value))
+        group = (one.data_source, len(one.levels), level, one.kind + dumps_canonical(one.value))
         groups.setdefault(group, []).append(one)
     return [groups[key] for key in sorted(groups, key=lambda key: (key[0], key[1], groups[key][0].kind == OVERRIDES))]

@@ -6,20 +6,20 @@ from collections.abc import Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from itertools import islice
 
+from configdb_sync.common.names import HIERARCHY_KEY, RECORDS_DATA_SOURCE, LevelPath
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.document_cache import DocumentCache
 from configdb_sync.configdb.model import StoredEnvironment
 from configdb_sync.errors import NodeError
-from configdb_sync.hiera.arrangement import Arrangement, NodeSettings
 from configdb_sync.hiera.hierarchy import from_json
-from configdb_sync.names import HIERARCHY, RECORDS, LevelPath
+from configdb_sync.hiera.layers import LayerBuilder, NodeSettings
 
 
-def read_settings(
+def read_node_settings(
     client: ConfigDBClient,
     environment: StoredEnvironment,
     nodes: Mapping[str, LevelPath],
-    arrangement: Arrangement,
+    arrangement: LayerBuilder,
     *,
     parallel: int = 4,
 ) -> Iterator[tuple[str, NodeSettings | NodeError]]:
@@ -27,20 +27,20 @@ def read_settings(
 
     No more than a few nodes are held at a time. Raises ``ConfigDBError``.
     """
-    definitions = client.definitions(environment)
-    records = definitions.get(RECORDS) if arrangement.hierarchy is None else None
-    definitions = {name: one for name, one in definitions.items() if name != RECORDS}
+    definitions = client.get_definitions(environment)
+    records = definitions.get(RECORDS_DATA_SOURCE) if arrangement.hierarchy is None else None
+    definitions = {name: one for name, one in definitions.items() if name != RECORDS_DATA_SOURCE}
 
     cache = DocumentCache(client, environment.id)
 
     def read(node: str) -> NodeSettings | NodeError:
-        etags = client.etags(environment.id, nodes[node])
+        etags = client.get_etags(environment.id, nodes[node])
         documents = {
             name: cache.read(nodes[node], source.id, "effective", etags) for name, source in definitions.items()
         }
         kept = {} if records is None else cache.read(nodes[node], records.id, "values", etags)
         try:
-            return arrangement.settings(node, nodes[node], documents, from_json(kept.get(HIERARCHY)))
+            return arrangement.build(node, nodes[node], documents, from_json(kept.get(HIERARCHY_KEY)))
         except NodeError as error:
             return error
 

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
+from configdb_sync.common.jsonvalues import Document, Json
 from configdb_sync.errors import SettingsError
-from configdb_sync.jsonvalues import Document, Json
 from configdb_sync.queries.comparison import Difference
-from configdb_sync.queries.search import Hit
+from configdb_sync.queries.search import KeyMatch
 
 
 class MissingKeyError(SettingsError):
@@ -33,7 +33,7 @@ class LookupResult:
     error: MissingKeyError | None = None
 
     @property
-    def found(self) -> bool:
+    def exists(self) -> bool:
         """Whether the key exists."""
         return self.error is None
 
@@ -49,7 +49,7 @@ class LookupResult:
 class SearchResult:
     """The matching keys, with secrets masked. ``notes`` name the nodes that had to be skipped."""
 
-    hits: tuple[Hit, ...]
+    matches: tuple[KeyMatch, ...]
     notes: tuple[str, ...] = ()
 
 

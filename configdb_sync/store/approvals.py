@@ -16,13 +16,13 @@ from dataclasses import astuple, dataclass
 import sqlalchemy as sa
 from sqlalchemy import Connection
 
-from configdb_sync.clock import Clock
+from configdb_sync.common.clock import Clock
+from configdb_sync.common.jsonvalues import combine_digests
 from configdb_sync.errors import UnsafeError
-from configdb_sync.jsonvalues import combine_digests
 from configdb_sync.store.database import Database
 from configdb_sync.store.schema import WITHHELD
 
-LASTS_RUNS = 50
+APPROVAL_LIFETIME_RUNS = 50
 
 
 @dataclass(frozen=True)
@@ -32,35 +32,35 @@ class UnsafeChange:
     node: str
     data_source: str
     path: str
-    lost: tuple[str, ...]
-    of: int
+    removed_keys: tuple[str, ...]
+    total_keys: int
     before: str
     after: str
 
     @property
     def reason(self) -> str:
         """Why it was withheld, in words."""
-        return f"would remove {len(self.lost)} of {self.of} keys"
+        return f"would remove {len(self.removed_keys)} of {self.total_keys} keys"
 
 
-def unsafe_digest(unsafe: Iterable[UnsafeChange]) -> str:
+def hash_unsafe_changes(changes: Iterable[UnsafeChange]) -> str:
     """Return the digest (12 hex digits) that names exactly these changes, whatever their order."""
     whole = combine_digests(
         (
             f"{change.node}\n{change.data_source}",
             hashlib.sha256(f"{change.path}\n{change.before}\n{change.after}".encode()).hexdigest(),
         )
-        for change in unsafe
+        for change in changes
     )
     return whole[:12]
 
 
-def encode(changes: Iterable[UnsafeChange]) -> bytes:
+def encode_changes(changes: Iterable[UnsafeChange]) -> bytes:
     """Return changes as bytes; ``decode`` gives them back."""
     return zlib.compress(json.dumps([astuple(change) for change in changes], separators=(",", ":")).encode("ascii"))
 
 
-def decode(body: bytes) -> tuple[UnsafeChange, ...]:
+def decode_changes(body: bytes) -> tuple[UnsafeChange, ...]:
     """Return the changes that ``encode`` made the bytes of."""
     rows = json.loads(zlib.decompress(body))
     return tuple(
@@ -80,13 +80,13 @@ class Approvals:
         """Remember what a run withheld that has ended now, and forget what is too old to be approved."""
         now = self._clock.now().timestamp()
         here = sa.or_(WITHHELD.c.environment == environment, WITHHELD.c.environment.is_(None))
-        digest = unsafe_digest(changes) if changes else None
-        if digest is None and not self._any(here):
+        digest = hash_unsafe_changes(changes) if changes else None
+        if digest is None and not self._has_rows(here):
             return
 
         def work(connection: Connection) -> None:
             connection.execute(sa.update(WITHHELD).where(here).values(runs=WITHHELD.c.runs + 1))
-            connection.execute(sa.delete(WITHHELD).where(here, WITHHELD.c.runs >= LASTS_RUNS))
+            connection.execute(sa.delete(WITHHELD).where(here, WITHHELD.c.runs >= APPROVAL_LIFETIME_RUNS))
             if digest is not None:
                 again = sa.and_(
                     WITHHELD.c.digest == digest, sa.or_(WITHHELD.c.approved.is_(None), WITHHELD.c.spent.is_not(None))
@@ -94,11 +94,11 @@ class Approvals:
                 connection.execute(sa.delete(WITHHELD).where(again))
                 if not connection.execute(sa.select(WITHHELD.c.digest).where(WITHHELD.c.digest == digest)).first():
                     row = {"digest": digest, "environment": environment, "run": run, "noted": now, "runs": 0}
-                    connection.execute(sa.insert(WITHHELD).values(**row, changes=encode(changes)))
+                    connection.execute(sa.insert(WITHHELD).values(**row, changes=encode_changes(changes)))
 
         self._database.write(work)
 
-    def _any(self, where: sa.ColumnElement[bool]) -> bool:
+    def _has_rows(self, where: sa.ColumnElement[bool]) -> bool:
         """Tell whether there is a row; most runs find none, and write nothing."""
         query = sa.select(WITHHELD.c.digest).where(where).limit(1)
         return self._database.read(lambda connection: connection.execute(query).first()) is not None
@@ -110,7 +110,7 @@ class Approvals:
         """
         if len(digest) != 12 or not set(digest) <= set("0123456789abcdef"):
             raise UnsafeError(
-                f"{digest[:40]!r} is no digest of unsafe changes", way_out="give the 12 digits that the run printed"
+                f"{digest[:40]!r} is no digest of unsafe changes", hint="give the 12 digits that the run printed"
             )
         now = self._clock.now().timestamp()
         approved = {"author": author, "approved": now, "noted": now, "spent": None, "runs": 0}
@@ -123,39 +123,39 @@ class Approvals:
             return connection.execute(sa.select(WITHHELD.c.changes).where(here)).scalar()
 
         changes = self._database.write(work)
-        return None if changes is None else len(decode(changes))
+        return None if changes is None else len(decode_changes(changes))
 
-    def open(self, environment: int) -> tuple[frozenset[UnsafeChange], frozenset[str]]:
+    def list_approved(self, environment: int) -> tuple[frozenset[UnsafeChange], frozenset[str]]:
         """Return the changes that are approved now, and the approved digests whose changes aren't known yet."""
         approved = WITHHELD.c.approved.is_not(None)
         here = sa.or_(WITHHELD.c.environment == environment, WITHHELD.c.environment.is_(None))
         query = sa.select(WITHHELD.c.digest, WITHHELD.c.changes).where(approved, here, WITHHELD.c.spent.is_(None))
         rows = self._database.read(lambda connection: connection.execute(query).all())
-        known = frozenset(change for row in rows if row.changes is not None for change in decode(row.changes))
+        known = frozenset(change for row in rows if row.changes is not None for change in decode_changes(row.changes))
         return known, frozenset(row.digest for row in rows if row.changes is None)
 
-    def found(self, environment: int, changes: Sequence[UnsafeChange]) -> None:
+    def attach_changes(self, environment: int, changes: Sequence[UnsafeChange]) -> None:
         """Take note that an approved digest turned out to stand for these changes."""
-        where = WITHHELD.c.digest == unsafe_digest(changes)
-        values = {"environment": environment, "changes": encode(changes)}
+        where = WITHHELD.c.digest == hash_unsafe_changes(changes)
+        values = {"environment": environment, "changes": encode_changes(changes)}
         self._database.write(lambda connection: connection.execute(sa.update(WITHHELD).where(where).values(values)))
 
-    def spend(self, environment: int, run: str, carried_out: frozenset[tuple[str, str]]) -> None:
+    def consume(self, environment: int, run: str, applied: frozenset[tuple[str, str]]) -> None:
         """Take back what let changes of these (node, data source) through; an approval with none left is spent."""
         here = sa.and_(
             WITHHELD.c.environment == environment, WITHHELD.c.approved.is_not(None), WITHHELD.c.spent.is_(None)
         )
         query = sa.select(WITHHELD.c.digest, WITHHELD.c.changes).where(here)
 
-        if not carried_out or not self._any(here):
+        if not applied or not self._has_rows(here):
             return
 
         def work(connection: Connection) -> None:
             for row in connection.execute(query).all():
-                before = decode(row.changes)
-                left = [change for change in before if (change.node, change.data_source) not in carried_out]
+                before = decode_changes(row.changes)
+                left = [change for change in before if (change.node, change.data_source) not in applied]
                 if len(left) < len(before):
-                    values = {"changes": encode(left), "spent": None if left else run}
+                    values = {"changes": encode_changes(left), "spent": None if left else run}
                     connection.execute(sa.update(WITHHELD).where(WITHHELD.c.digest == row.digest).values(values))
 
         self._database.write(work)

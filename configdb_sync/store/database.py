@@ -24,19 +24,26 @@ from sqlalchemy.exc import DBAPIError, IntegrityError
 from sqlalchemy.exc import TimeoutError as PoolTimeoutError
 from sqlalchemy.sql.compiler import SQLCompiler
 
-from configdb_sync.clock import Clock, SystemClock, new_call_id
+from configdb_sync.common.clock import Clock, SystemClock, generate_request_id
 from configdb_sync.errors import StateError
-from configdb_sync.store.encryption import REFUSED, Sealed, SealedText, Sealing
-from configdb_sync.store.engine import Outage, away, engine_of, key_file_of, parsed, several
+from configdb_sync.store.encryption import TRIGGER_MESSAGE, ColumnCipher, EncryptedBytes, EncryptedText
+from configdb_sync.store.engine import (
+    OutageTracker,
+    create_engine,
+    has_multiple_hosts,
+    is_connection_error,
+    parse_database_url,
+    split_key_file,
+)
 from configdb_sync.store.keyring import Keyring
 
 Result = TypeVar("Result")
 Rows = list[tuple[Any, ...]]
 
-_TRIES = 8
-_PATIENCE = 20.0
-_FORGET_EVERY = 1000
-_MEETINGS = frozenset({"40001", "40P01"})  # PostgreSQL: serialization failure, deadlock
+_MAX_ATTEMPTS = 8
+_OUTAGE_TIMEOUT_SECONDS = 20.0
+_PRUNE_INTERVAL_WRITES = 1000
+_CONFLICT_SQLSTATES = frozenset({"40001", "40P01"})  # PostgreSQL: serialization failure, deadlock
 
 COMMITS = sa.Table(
     "configdb_sync_commits",
@@ -46,19 +53,19 @@ COMMITS = sa.Table(
     sa.Column("time", sa.DateTime(timezone=True), nullable=False, server_default=sa.func.now(), index=True),
 )
 """The writes of a day: in every database on PostgreSQL, beside its other tables."""
-_SIGN = sa.insert(COMMITS).values(token=sa.bindparam("token"), attempt=sa.bindparam("attempt"))
+_INSERT_TOKEN = sa.insert(COMMITS).values(token=sa.bindparam("token"), attempt=sa.bindparam("attempt"))
 
 Locks = tuple[sa.Select[Any], Mapping[str, Any]]
 """A statement, made once, that takes PostgreSQL's advisory locks, and its parameters."""
 
 
 @functools.cache
-def _signing(locks: sa.Select[Any] | None) -> sa.Executable:
+def _build_token_statement(locks: sa.Select[Any] | None) -> sa.Executable:
     """Return the statement that stores a write's token and takes its locks: a round trip is a tenth of a PUT."""
-    return _SIGN if locks is None else locks.add_cte(_SIGN.cte("signed"))
+    return _INSERT_TOKEN if locks is None else locks.add_cte(_INSERT_TOKEN.cte("signed"))
 
 
-def insert_of(dialect: str) -> Callable[[sa.Table], Any]:
+def get_dialect_insert(dialect: str) -> Callable[[sa.Table], Any]:
     """Return a dialect's INSERT, which knows ``on_conflict_do_nothing``."""
     # Each dialect takes long to load, and a process needs one.
     if dialect == "postgresql":
@@ -75,7 +82,7 @@ class OutcomeUnknownError(Exception):
 
 
 @dataclass
-class _SignedWrite(Generic[Result]):
+class _TrackedWrite(Generic[Result]):
     """A write that stores a token in the same transaction. If its connection is lost at COMMIT, the token shows whether
     the write was committed (R2).
 
@@ -88,15 +95,15 @@ class _SignedWrite(Generic[Result]):
     token: str
     locks: Locks | None
     results: list[Result] = field(default_factory=list)
-    unknown: bool = False
+    outcome_unknown: bool = False
 
     def attempt(self, connection: Connection) -> None:
         """Do the work in a transaction that is open."""
         locks, values = self.locks or (None, {})
-        connection.execute(_signing(locks), {**values, "token": self.token, "attempt": len(self.results)})
+        connection.execute(_build_token_statement(locks), {**values, "token": self.token, "attempt": len(self.results)})
         self.results.append(self.work(connection))
 
-    def stored(self, connection: Connection) -> bool:
+    def is_committed(self, connection: Connection) -> bool:
         """Tell whether an attempt was committed; its result is then the last one."""
         query = sa.select(COMMITS.c.attempt).where(COMMITS.c.token == self.token)
         found = connection.execute(query).scalar()
@@ -116,38 +123,42 @@ class Database:
     ``settle`` asks the database anew whether they are.
     """
 
-    signed = False
-    settle: Callable[[], None] | None = None
+    track_commits = False
+    refresh_encryption: Callable[[], None] | None = None
 
     def __init__(
         self,
         url: str,
         *,
-        what: str,
+        description: str,
         connections: int = 8,
-        patience: float = _PATIENCE,
+        outage_timeout: float = _OUTAGE_TIMEOUT_SECONDS,
         clock: Clock | None = None,
     ) -> None:
         """Raise ``StateError`` for a URL that isn't SQLite's or PostgreSQL's, or an unusable file.
 
         Raises ``SettingsError`` for a key file that can't be used.
         """
-        self.what = what
-        self.url, key_file = key_file_of(parsed(url, what))
-        self.sealing = Sealing(what, None if key_file is None else Keyring(key_file))
-        self.unavailable: Callable[[], Exception] = self._unusable
+        self.description = description
+        self.url, key_file = split_key_file(parse_database_url(url, description))
+        self.cipher = ColumnCipher(description, None if key_file is None else Keyring(key_file))
+        self.error_factory: Callable[[], Exception] = self._build_unavailable_error
         self.dialect = self.url.get_backend_name()
-        self.postgresql = self.dialect == "postgresql"
-        self._engine = engine_of(self.url, what, connections)
-        self.sealing.of(self._engine.dialect)
-        self._outage = Outage(clock or SystemClock(), patience, expected=several(self.url))
-        self._written = itertools.count(1)
+        self.is_postgresql = self.dialect == "postgresql"
+        self._engine = create_engine(self.url, description, connections)
+        self.cipher.attach(self._engine.dialect)
+        self._outage = OutageTracker(
+            clock or SystemClock(), outage_timeout, wait_at_startup=has_multiple_hosts(self.url)
+        )
+        self._write_counter = itertools.count(1)
         self._cursors: deque[Any] = deque()
         self._driver_error: type[Exception] = self._engine.dialect.loaded_dbapi.Error
-        self._reader = self._snapshot = self._engine
-        if self.postgresql:
-            self._reader = self._engine.execution_options(isolation_level="AUTOCOMMIT")
-            self._snapshot = self._engine.execution_options(isolation_level="REPEATABLE READ", postgresql_readonly=True)
+        self._read_engine = self._snapshot_engine = self._engine
+        if self.is_postgresql:
+            self._read_engine = self._engine.execution_options(isolation_level="AUTOCOMMIT")
+            self._snapshot_engine = self._engine.execution_options(
+                isolation_level="REPEATABLE READ", postgresql_readonly=True
+            )
         _DATABASES.add(self)
 
     def close(self) -> None:
@@ -159,28 +170,28 @@ class Database:
 
     def insert(self, table: sa.Table) -> Any:
         """Return the dialect's INSERT, which knows ``on_conflict_do_nothing``."""
-        return insert_of(self.dialect)(table)
+        return get_dialect_insert(self.dialect)(table)
 
     def read(self, work: Callable[[Connection], Result], *, snapshot: bool = False) -> Result:
         """Return what ``work`` reads; with ``snapshot`` all its statements see the same state.
 
         Raises what ``unavailable`` gives if the database can't be asked.
         """
-        reader = self._snapshot if snapshot else self._reader
+        reader = self._snapshot_engine if snapshot else self._read_engine
 
         def once() -> Result:
             with reader.connect() as connection:
-                if snapshot and not self.postgresql:
+                if snapshot and not self.is_postgresql:
                     connection.exec_driver_sql("BEGIN")
                 result = work(connection)
                 # At a ROLLBACK psycopg drops its prepared statements, and PostgreSQL plans each of them anew.
                 connection.commit()
                 return result
 
-        return self._tried(once, meeting=False)
+        return self._run_with_retries(once, retry_on_conflict=False)
 
     def write(
-        self, work: Callable[[Connection], Result], *, meeting: bool = False, locks: Locks | None = None
+        self, work: Callable[[Connection], Result], *, retry_on_conflict: bool = False, locks: Locks | None = None
     ) -> Result:
         """Return what ``work`` does in one transaction; it may be run again from the start.
 
@@ -189,25 +200,27 @@ class Database:
         it wasn't, or this can't be known. ``locks`` are taken first; SQLite, with one writer at a time, needs none.
         ``work`` must not catch a statement's error: PostgreSQL would roll back at COMMIT, and report no error.
         """
-        if self.signed:
-            return self._write_signed(_SignedWrite(work, new_call_id(), locks), meeting=meeting)
-        assert locks is None or not self.postgresql  # once it is opened, its writes are signed
+        if self.track_commits:
+            return self._write_tracked(
+                _TrackedWrite(work, generate_request_id(), locks), retry_on_conflict=retry_on_conflict
+            )
+        assert locks is None or not self.is_postgresql  # once it is opened, its writes are signed
 
         def once() -> Result:
             try:
                 with self.transaction() as connection:
                     return work(connection)
             except OutcomeUnknownError as error:
-                raise self.unavailable() from error.__cause__
+                raise self.error_factory() from error.__cause__
 
-        return self._tried(once, meeting=meeting)
+        return self._run_with_retries(once, retry_on_conflict=retry_on_conflict)
 
-    def _write_signed(self, write: _SignedWrite[Result], *, meeting: bool) -> Result:
+    def _write_tracked(self, write: _TrackedWrite[Result], *, retry_on_conflict: bool) -> Result:
         def stored() -> bool:
-            if not write.unknown:
+            if not write.outcome_unknown:
                 return False
-            with self.reading() as connection:
-                return write.stored(connection)
+            with self.connect() as connection:
+                return write.is_committed(connection)
 
         def once() -> Result:
             if not stored():
@@ -215,7 +228,7 @@ class Database:
                     with self.transaction() as connection:
                         write.attempt(connection)
                 except OutcomeUnknownError:
-                    write.unknown = True
+                    write.outcome_unknown = True
                     raise
                 except IntegrityError:
                     # The first attempt's server may have been at work until now.
@@ -223,8 +236,8 @@ class Database:
                         raise
             return write.results[-1]
 
-        result = self._tried(once, meeting=meeting)
-        if not next(self._written) % _FORGET_EVERY:
+        result = self._run_with_retries(once, retry_on_conflict=retry_on_conflict)
+        if not next(self._write_counter) % _PRUNE_INTERVAL_WRITES:
             # What fails here is done after the next thousand writes.
             passing = (DBAPIError, OutcomeUnknownError, PoolTimeoutError)
             with contextlib.suppress(*passing), self.transaction() as connection:
@@ -236,20 +249,20 @@ class Database:
         """A writing transaction as a context, never repeated. Raises ``OutcomeUnknownError`` if its end isn't known."""
         with self._engine.connect() as connection:
             transaction = connection.begin()
-            if not self.postgresql:
+            if not self.is_postgresql:
                 connection.exec_driver_sql("BEGIN IMMEDIATE")
             yield connection
             try:
                 transaction.commit()
             except DBAPIError as error:
-                if self.postgresql and away(error):
+                if self.is_postgresql and is_connection_error(error):
                     raise OutcomeUnknownError from error
                 raise
 
     @contextlib.contextmanager
-    def reading(self) -> Iterator[Connection]:
+    def connect(self) -> Iterator[Connection]:
         """A connection to read by, each statement for itself, never repeated."""
-        with self._reader.connect() as connection:
+        with self._read_engine.connect() as connection:
             yield connection
 
     def compiled(self, statement: sa.Select[Any]) -> SQLCompiler:
@@ -279,48 +292,48 @@ class Database:
         lent = self._engine.raw_connection()
         driver: Any = lent.driver_connection
         lent.detach()
-        if self.postgresql:
+        if self.is_postgresql:
             driver.autocommit = True  # BEGIN and ROLLBACK take as long as the query
         return driver.cursor()
 
-    def patiently(self, once: Callable[[], Result]) -> Result:
+    def retry_during_outage(self, operation: Callable[[], Result]) -> Result:
         """Return what ``once`` returns, tried again while PostgreSQL is away for now. Its errors come through."""
         for tried in itertools.count():
             try:
-                result = once()
+                result = operation()
             except OutcomeUnknownError:
                 if not self._outage.wait(tried):
                     raise
             except DBAPIError as error:
-                if not (self.postgresql and away(error) and self._outage.wait(tried)):
+                if not (self.is_postgresql and is_connection_error(error) and self._outage.wait(tried)):
                     raise
             else:
-                self._outage.over()
+                self._outage.reset()
                 return result
         raise AssertionError  # the loop has no end
 
-    def _tried(self, once: Callable[[], Result], *, meeting: bool) -> Result:
-        for left in range(_TRIES - 1, -1, -1):
+    def _run_with_retries(self, operation: Callable[[], Result], *, retry_on_conflict: bool) -> Result:
+        for left in range(_MAX_ATTEMPTS - 1, -1, -1):
             try:
-                return self.patiently(once)
+                return self.retry_during_outage(operation)
             except IntegrityError as error:
-                if left and self.settle is not None and REFUSED in str(error.orig):
-                    self.settle()
-                elif not meeting or not left:
+                if left and self.refresh_encryption is not None and TRIGGER_MESSAGE in str(error.orig):
+                    self.refresh_encryption()
+                elif not retry_on_conflict or not left:
                     raise
             except OutcomeUnknownError as error:
-                raise self.unavailable() from error.__cause__
+                raise self.error_factory() from error.__cause__
             except DBAPIError as error:
-                if getattr(error.orig, "sqlstate", None) not in _MEETINGS or not left:
-                    raise self.unavailable() from error
+                if getattr(error.orig, "sqlstate", None) not in _CONFLICT_SQLSTATES or not left:
+                    raise self.error_factory() from error
             except PoolTimeoutError as error:
-                raise self.unavailable() from error
+                raise self.error_factory() from error
         raise AssertionError  # the last try either returned or raised
 
-    def _unusable(self) -> StateError:
+    def _build_unavailable_error(self) -> StateError:
         # The driver's own text may hold the database's address and parameters.
         where = self.url.render_as_string(hide_password=True)
-        return StateError(f"{self.what} {where} can't be used now", way_out="is it there, and not full or locked?")
+        return StateError(f"{self.description} {where} can't be used now", hint="is it there, and not full or locked?")
 
 
 _DATABASES: weakref.WeakSet[Database] = weakref.WeakSet()
@@ -361,7 +374,7 @@ class Lookup:
 
     def __post_init__(self) -> None:
         # The driver returns encrypted values as they are stored.
-        assert not any(isinstance(one.type, (Sealed, SealedText)) for one in self.statement.selected_columns)
+        assert not any(isinstance(one.type, (EncryptedBytes, EncryptedText)) for one in self.statement.selected_columns)
 
     def rows(self, database: Database, **values: Any) -> Rows:
         """Return all rows; ``values`` are the statement's parameters. Raises as ``Database.read``."""

@@ -17,146 +17,154 @@ from sqlalchemy import Connection, Dialect
 from sqlalchemy.sql import operators
 from sqlalchemy.types import TypeDecorator
 
-from configdb_sync.store.keyring import ID_DIGITS, MAGIC, Key, Keyring, is_sealed, missing, sealed_with
+from configdb_sync.store.keyring import (
+    KEY_ID_DIGITS,
+    MAGIC,
+    EncryptionKey,
+    Keyring,
+    build_missing_key_error,
+    get_key_id,
+    is_encrypted,
+)
 
-REFUSED = "configdb-sync: this database says otherwise of what is encrypted"
+TRIGGER_MESSAGE = "configdb-sync: this database says otherwise of what is encrypted"
 """The message of the triggers."""
 
-_TEXT = "sealed:"
-_ATTRIBUTE = "configdb_sync_sealing"
+_TEXT_PREFIX = "sealed:"
+_CIPHER_ATTRIBUTE = "configdb_sync_sealing"
 
 
-class Sealing:
+class ColumnCipher:
     """How one database's sealed columns are read and written. ``on``: what is written is sealed.
 
     ``what`` names the database in errors.
     """
 
-    def __init__(self, what: str, keyring: Keyring | None = None) -> None:
-        self.what = what
+    def __init__(self, description: str, keyring: Keyring | None = None) -> None:
+        self.description = description
         self.keyring = keyring
-        self.on = False
+        self.enabled = False
 
-    def of(self, dialect: Dialect) -> None:
+    def attach(self, dialect: Dialect) -> None:
         """Belong to an engine, by its dialect."""
-        vars(dialect)[_ATTRIBUTE] = self
+        vars(dialect)[_CIPHER_ATTRIBUTE] = self
 
-    def seal(self, content: bytes) -> bytes:
+    def encrypt(self, content: bytes) -> bytes:
         """Return a content as it is to be stored."""
-        if not self.on:
+        if not self.enabled:
             return content
         assert self.keyring is not None
-        return self.keyring.seal(content)
+        return self.keyring.encrypt(content)
 
-    def open(self, stored: bytes) -> bytes:
+    def decrypt(self, stored: bytes) -> bytes:
         """Return a content. Raises ``EncryptionKeyError``."""
-        if not is_sealed(stored):
+        if not is_encrypted(stored):
             return stored
         if self.keyring is None:
-            raise missing(self.what, sealed_with(stored), None)
-        return self.keyring.open(stored, self.what)
+            raise build_missing_key_error(self.description, get_key_id(stored), None)
+        return self.keyring.decrypt(stored, self.description)
 
-    def address(self, plain: str) -> str:
+    def derive_address(self, plain: str) -> str:
         """Return the address under which a content is to be stored: where contents are sealed, an HMAC of the sha256
         of its text. An address that is an HMAC already stays."""
-        if not self.on or is_keyed(plain):
+        if not self.enabled or is_keyed(plain):
             return plain
         assert self.keyring is not None
-        return self.keyring.address(plain)
+        return self.keyring.derive_address(plain)
 
 
-_NONE = Sealing("a database")
+_NO_ENCRYPTION = ColumnCipher("a database")
 
 
-def sealing_of(dialect: Dialect) -> Sealing:
+def get_cipher(dialect: Dialect) -> ColumnCipher:
     """Return how an engine's sealed columns are read and written."""
-    found: Sealing = vars(dialect).get(_ATTRIBUTE, _NONE)
+    found: ColumnCipher = vars(dialect).get(_CIPHER_ATTRIBUTE, _NO_ENCRYPTION)
     return found
 
 
-_KEYED = "k"
+_KEYED_PREFIX = "k"
 
 
 def is_keyed(address: str) -> bool:
     """Tell whether an address was made with a key."""
-    return address.startswith(_KEYED)
+    return address.startswith(_KEYED_PREFIX)
 
 
-_COMPARED = {operator.eq, operator.ne, operator.lt, operator.le, operator.gt, operator.ge, operators.in_op}
+_COMPARISON_OPERATORS = {operator.eq, operator.ne, operator.lt, operator.le, operator.gt, operator.ge, operators.in_op}
 
 
-class _Uncompared(TypeDecorator.Comparator[Any]):
+class _RejectingComparator(TypeDecorator.Comparator[Any]):
     """The same content is sealed differently each time."""
 
     def operate(self, op: Any, *other: Any, **kwargs: Any) -> Any:
-        if op in _COMPARED:
+        if op in _COMPARISON_OPERATORS:
             raise TypeError("a sealed column can't be compared in SQL")
         return super().operate(op, *other, **kwargs)
 
 
-class Sealed(TypeDecorator[bytes]):
+class EncryptedBytes(TypeDecorator[bytes]):
     """Bytes that are sealed where the database says so."""
 
     impl = sa.LargeBinary
     cache_ok = True
-    comparator_factory = _Uncompared
+    comparator_factory = _RejectingComparator
 
     def process_bind_param(self, value: bytes | None, dialect: Dialect) -> bytes | None:
         """Seal a value."""
-        return None if value is None else sealing_of(dialect).seal(value)
+        return None if value is None else get_cipher(dialect).encrypt(value)
 
     def process_result_value(self, value: Any | None, dialect: Dialect) -> bytes | None:
         """Open a stored value."""
-        return None if value is None else sealing_of(dialect).open(value)
+        return None if value is None else get_cipher(dialect).decrypt(value)
 
 
-class SealedText(TypeDecorator[str]):
+class EncryptedText(TypeDecorator[str]):
     """An ASCII text, a digest, that is sealed where the database says so."""
 
     impl = sa.Text
     cache_ok = True
-    comparator_factory = _Uncompared
+    comparator_factory = _RejectingComparator
 
     def process_bind_param(self, value: str | None, dialect: Dialect) -> str | None:
         """Seal a text."""
-        sealing = sealing_of(dialect)
-        if value is None or not sealing.on:
+        sealing = get_cipher(dialect)
+        if value is None or not sealing.enabled:
             return value
-        return _TEXT + sealing.seal(value.encode("ascii"))[len(MAGIC) :].hex()
+        return _TEXT_PREFIX + sealing.encrypt(value.encode("ascii"))[len(MAGIC) :].hex()
 
     def process_result_value(self, value: Any | None, dialect: Dialect) -> str | None:
         """Open a stored text."""
-        if value is None or not value.startswith(_TEXT):
+        if value is None or not value.startswith(_TEXT_PREFIX):
             return value
-        return sealing_of(dialect).open(MAGIC + bytes.fromhex(value[len(_TEXT) :])).decode("ascii")
+        return get_cipher(dialect).decrypt(MAGIC + bytes.fromhex(value[len(_TEXT_PREFIX) :])).decode("ascii")
 
 
-def prefix_of(column: sa.ColumnElement[Any], key: Key | None) -> str | bytes:
+def get_ciphertext_prefix(column: sa.ColumnElement[Any], key: EncryptionKey | None) -> str | bytes:
     """Return what a column's sealed values begin with: those of a key, or all."""
-    if isinstance(column.type, SealedText):
-        return _TEXT + (key.id if key else "")
+    if isinstance(column.type, EncryptedText):
+        return _TEXT_PREFIX + (key.id if key else "")
     return key.prefix if key else MAGIC
 
 
-def key_id_of(start: str | bytes) -> str | None:
+def parse_key_id(start: str | bytes) -> str | None:
     """Return the id of the key that the beginning of a stored value names, None for a plain one."""
     if isinstance(start, str):
-        return start[len(_TEXT) :] if start.startswith(_TEXT) else None
-    return bytes(start)[len(MAGIC) :].hex() if is_sealed(bytes(start)) else None
+        return start[len(_TEXT_PREFIX) :] if start.startswith(_TEXT_PREFIX) else None
+    return bytes(start)[len(MAGIC) :].hex() if is_encrypted(bytes(start)) else None
 
 
 @dataclass(frozen=True)
-class SealedTable:
+class EncryptedTable:
     """A table with sealed columns.
 
     ``readdress``: where rows are found by an address (the whole key), it has references follow to a new one.
     """
 
     table: sa.Table
-    readdress: Callable[[Connection, str, str], None] | None = None
+    update_references: Callable[[Connection, str, str], None] | None = None
 
     @property
-    def key(self) -> tuple[str, ...]:
+    def primary_key(self) -> tuple[str, ...]:
         """The columns of its primary key."""
         return tuple(column.name for column in self.table.primary_key)
 
@@ -166,110 +174,116 @@ class SealedTable:
         return self.table.name
 
     @property
-    def sealed(self) -> Sequence[sa.ColumnElement[Any]]:
+    def encrypted_columns(self) -> Sequence[sa.ColumnElement[Any]]:
         """Its sealed columns."""
-        return [column for column in self.table.c if isinstance(column.type, (Sealed, SealedText))]
+        return [column for column in self.table.c if isinstance(column.type, (EncryptedBytes, EncryptedText))]
 
-    def addressed(self, *, keyed: bool) -> Sequence[sa.ColumnElement[bool]]:
+    def build_address_filters(self, *, keyed: bool) -> Sequence[sa.ColumnElement[bool]]:
         """Return the condition for rows whose address is (not) made with a key; none for a table without addresses."""
-        if self.readdress is None:
+        if self.update_references is None:
             return []
-        start = sa.func.substr(self.table.c[self.key[0]], 1, 1)
-        return [start == _KEYED if keyed else start != _KEYED]
+        start = sa.func.substr(self.table.c[self.primary_key[0]], 1, 1)
+        return [start == _KEYED_PREFIX if keyed else start != _KEYED_PREFIX]
 
 
-def start_of(column: sa.ColumnElement[Any]) -> sa.ColumnElement[Any]:
+def select_prefix(column: sa.ColumnElement[Any]) -> sa.ColumnElement[Any]:
     """Return the expression for the beginning of a stored value, up to the key's id."""
-    plain = sa.Text() if isinstance(column.type, SealedText) else sa.LargeBinary()
-    length = len(_TEXT) + ID_DIGITS if isinstance(column.type, SealedText) else len(MAGIC) + ID_DIGITS // 2
+    plain = sa.Text() if isinstance(column.type, EncryptedText) else sa.LargeBinary()
+    length = (
+        len(_TEXT_PREFIX) + KEY_ID_DIGITS if isinstance(column.type, EncryptedText) else len(MAGIC) + KEY_ID_DIGITS // 2
+    )
     return sa.type_coerce(sa.func.substr(sa.type_coerce(column, plain), 1, length), plain)
 
 
-MARKERS = sa.Table(
+ENCRYPTION_STATES = sa.Table(
     "configdb_sync_keys",
     sa.MetaData(),
     sa.Column("tables", sa.String(64), primary_key=True),
     sa.Column("sealed", sa.Boolean, nullable=False),
-    sa.Column("key", sa.String(ID_DIGITS), nullable=False),
+    sa.Column("key", sa.String(KEY_ID_DIGITS), nullable=False),
 )
 """For each set of tables (``TableSet.table``): whether what is written is sealed, and the key."""
 
 
 @dataclass(frozen=True)
-class Marker:
+class EncryptionState:
     """A row of ``MARKERS``."""
 
-    sealed: bool
-    key: str
+    encrypted: bool
+    key_id: str
 
 
-def marker_of(connection: Connection, tables: str) -> Marker | None:
+def read_encryption_state(connection: Connection, tables: str) -> EncryptionState | None:
     """Return the marker of a set of tables, None if nothing in them was ever sealed."""
-    if not sa.inspect(connection).has_table(MARKERS.name):
+    if not sa.inspect(connection).has_table(ENCRYPTION_STATES.name):
         return None
-    row = connection.execute(sa.select(MARKERS).where(MARKERS.c.tables == tables)).first()
-    return None if row is None else Marker(row.sealed, row.key)
+    row = connection.execute(sa.select(ENCRYPTION_STATES).where(ENCRYPTION_STATES.c.tables == tables)).first()
+    return None if row is None else EncryptionState(row.sealed, row.key)
 
 
-def mark(connection: Connection, tables: str, marker: Marker, sealed: Sequence[SealedTable]) -> None:
+def write_encryption_state(
+    connection: Connection, tables: str, marker: EncryptionState, encrypted_tables: Sequence[EncryptedTable]
+) -> None:
     """Set the marker of a set of tables, and make the triggers that have all writers obey it."""
-    MARKERS.create(connection, checkfirst=True)
-    connection.execute(sa.delete(MARKERS).where(MARKERS.c.tables == tables))
-    row = {"tables": tables, "sealed": marker.sealed, "key": marker.key}
-    connection.execute(sa.insert(MARKERS), row)
-    for one in sealed:
-        guard(connection, one, sealed=marker.sealed)
+    ENCRYPTION_STATES.create(connection, checkfirst=True)
+    connection.execute(sa.delete(ENCRYPTION_STATES).where(ENCRYPTION_STATES.c.tables == tables))
+    row = {"tables": tables, "sealed": marker.encrypted, "key": marker.key_id}
+    connection.execute(sa.insert(ENCRYPTION_STATES), row)
+    for one in encrypted_tables:
+        create_triggers(connection, one, encrypted=marker.encrypted)
 
 
-def guard(connection: Connection, table: SealedTable, *, sealed: bool) -> None:
+def create_triggers(connection: Connection, table: EncryptedTable, *, encrypted: bool) -> None:
     """Make the triggers that refuse contents that aren't sealed, or are. Updates of other columns pass."""
     postgresql = connection.dialect.name == "postgresql"
     if postgresql:
         connection.exec_driver_sql(
             "CREATE OR REPLACE FUNCTION configdb_sync_refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN"
-            f" RAISE EXCEPTION '{REFUSED}' USING ERRCODE = 'check_violation'; END $$"
+            f" RAISE EXCEPTION '{TRIGGER_MESSAGE}' USING ERRCODE = 'check_violation'; END $$"
         )
     conditions = [
-        (column.name, event, f"substr(NEW.{column.name}, 1, {len(prefix)}) {'<>' if sealed else '='} {literal}")
-        for column in table.sealed
-        for prefix in [prefix_of(column, None)]
-        for literal in [_literal(prefix, postgresql=postgresql)]
+        (column.name, event, f"substr(NEW.{column.name}, 1, {len(prefix)}) {'<>' if encrypted else '='} {literal}")
+        for column in table.encrypted_columns
+        for prefix in [get_ciphertext_prefix(column, None)]
+        for literal in [_format_sql_literal(prefix, postgresql=postgresql)]
         for event in ("INSERT", f"UPDATE OF {column.name}")
     ]
-    if table.readdress is not None and sealed:
-        conditions.append((table.key[0], "INSERT", f"substr(NEW.{table.key[0]}, 1, 1) <> '{_KEYED}'"))
+    if table.update_references is not None and encrypted:
+        conditions.append(
+            (table.primary_key[0], "INSERT", f"substr(NEW.{table.primary_key[0]}, 1, 1) <> '{_KEYED_PREFIX}'")
+        )
     for column_name, event, when in conditions:
         name = f"sealed_{table.name}_{column_name}_{event[:6].lower()}"
-        action = f"BEGIN SELECT RAISE(ABORT, '{REFUSED}'); END"
+        action = f"BEGIN SELECT RAISE(ABORT, '{TRIGGER_MESSAGE}'); END"
         if postgresql:
             action = "EXECUTE FUNCTION configdb_sync_refuse()"
-        _drop(connection, table, name)
+        _drop_trigger(connection, table, name)
         connection.exec_driver_sql(
             f"CREATE TRIGGER {name} BEFORE {event} ON {table.name} FOR EACH ROW WHEN ({when}) {action}"
         )
-    if table.readdress is not None and not sealed:
+    if table.update_references is not None and not encrypted:
         # A content that is used again while everything is decrypted still has its keyed address.
-        _drop(connection, table, f"sealed_{table.name}_{table.key[0]}_insert")
+        _drop_trigger(connection, table, f"sealed_{table.name}_{table.primary_key[0]}_insert")
 
 
-def _drop(connection: Connection, table: SealedTable, trigger: str) -> None:
+def _drop_trigger(connection: Connection, table: EncryptedTable, trigger: str) -> None:
     where = f" ON {table.name}" if connection.dialect.name == "postgresql" else ""
     connection.exec_driver_sql(f"DROP TRIGGER IF EXISTS {trigger}{where}")
 
 
-def _literal(prefix: str | bytes, *, postgresql: bool) -> str:
+def _format_sql_literal(prefix: str | bytes, *, postgresql: bool) -> str:
     if isinstance(prefix, str):
         return f"'{prefix}'"
     return f"'\\x{prefix.hex()}'::bytea" if postgresql else f"X'{prefix.hex()}'"
 
 
-def settle(sealing: Sealing, marker: Marker | None) -> None:
+def configure_cipher(sealing: ColumnCipher, marker: EncryptionState | None) -> None:
     """Have contents written as a marker says. Raises ``EncryptionKeyError`` if the key for it isn't there."""
-    if marker is None or not marker.sealed:
-        sealing.on = False
+    if marker is None or not marker.encrypted:
+        sealing.enabled = False
         return
     if sealing.keyring is None:
-        raise missing(sealing.what, marker.key, None)
-    if sealing.keyring.key(marker.key) is None:
-        raise missing(sealing.what, marker.key, sealing.keyring.path)
-    sealing.on = True
+        raise build_missing_key_error(sealing.description, marker.key_id, None)
+    if sealing.keyring.find_key(marker.key_id) is None:
+        raise build_missing_key_error(sealing.description, marker.key_id, sealing.keyring.path)
+    sealing.enabled = True

@@ -19,16 +19,16 @@ import sqlalchemy
 from sqlalchemy import Engine, ExceptionContext, event
 from sqlalchemy.exc import ArgumentError, DBAPIError, NoSuchModuleError, OperationalError
 
-from configdb_sync.clock import Clock
-from configdb_sync.closed_files import new_closed
+from configdb_sync.common.clock import Clock
+from configdb_sync.common.private_files import create_private_file
 from configdb_sync.errors import StateError
 
-_SERVERS = re.compile(r"(?P<head>[^/?#]+://(?:[^/?#]*@)?)(?P<servers>[^/?#@]*,[^/?#@]*)(?P<rest>.*)", re.DOTALL)
-_KEYS = "key_file"
+_MULTI_HOST_URL = re.compile(r"(?P<head>[^/?#]+://(?:[^/?#]*@)?)(?P<servers>[^/?#@]*,[^/?#@]*)(?P<rest>.*)", re.DOTALL)
+_KEY_FILE_PARAMETER = "key_file"
 _BUSY_SECONDS = 30
-_TRIES = 8
+_MAX_WAL_ATTEMPTS = 8
 
-_CONNECTION = {
+_LIBPQ_DEFAULTS = {
     "connect_timeout": "5",
     "keepalives_idle": "10",
     "keepalives_interval": "5",
@@ -37,7 +37,7 @@ _CONNECTION = {
 }
 """libpq's parameters: without them a client waits for hours for a server that lost its power."""
 
-_SESSION = """
+_SESSION_SETUP_SQL = """
 SET idle_in_transaction_session_timeout = '60s';
 SET lock_timeout = '30s';
 SET tcp_keepalives_idle = 10;
@@ -46,15 +46,15 @@ SET tcp_keepalives_count = 3
 """
 """What each session asks of the server: a client that lost its power mustn't hold locks for hours."""
 
-_AWAY = frozenset({"57P01", "57P02", "57P03", "25006", "53300"})
+_UNAVAILABLE_SQLSTATES = frozenset({"57P01", "57P02", "57P03", "25006", "53300"})
 """PostgreSQL: shut down, crashed, starting, a standby, no connection left."""
 
-_FIRST_PAUSE, _LONGEST_PAUSE = 0.05, 1.0
+_INITIAL_PAUSE_SECONDS, _MAX_PAUSE_SECONDS = 0.05, 1.0
 
 
-def parsed(text: str, what: str) -> sqlalchemy.URL:
+def parse_database_url(text: str, description: str) -> sqlalchemy.URL:
     """Return the URL of ``what``. Raises ``StateError``, which doesn't show the text: it may hold a password."""
-    servers = _SERVERS.fullmatch(text)
+    servers = _MULTI_HOST_URL.fullmatch(text)
     try:
         url = sqlalchemy.make_url(text if servers is None else servers["head"] + servers["rest"])
         backend = url.get_backend_name()
@@ -66,13 +66,13 @@ def parsed(text: str, what: str) -> sqlalchemy.URL:
             return url
     except (ArgumentError, NoSuchModuleError, ValueError):
         raise StateError(
-            f"the URL of {what} can't be read",
-            way_out="sqlite:////path/file or postgresql://host/name",
+            f"the URL of {description} can't be read",
+            hint="sqlite:////path/file or postgresql://host/name",
         ) from None
     if backend != "sqlite":
-        raise StateError(f"{what} can't be kept in {backend}", way_out="use sqlite:// or postgresql://")
+        raise StateError(f"{description} can't be kept in {backend}", hint="use sqlite:// or postgresql://")
     if not url.database or url.database == ":memory:" or url.database.startswith("file:"):
-        raise StateError(f"{what} can't be kept in memory", way_out="name a file: sqlite:////path/file")
+        raise StateError(f"{description} can't be kept in memory", hint="name a file: sqlite:////path/file")
     return url
 
 
@@ -80,45 +80,45 @@ def with_key_file(text: str, path: Path | None) -> str:
     """Return a database's URL that also names the file of its encryption keys (U30)."""
     if path is None:
         return text
-    return f"{text}{'&' if '?' in text else '?'}{_KEYS}={quote(str(path.absolute()), safe='/')}"
+    return f"{text}{'&' if '?' in text else '?'}{_KEY_FILE_PARAMETER}={quote(str(path.absolute()), safe='/')}"
 
 
-def key_file_of(url: sqlalchemy.URL) -> tuple[sqlalchemy.URL, Path | None]:
+def split_key_file(url: sqlalchemy.URL) -> tuple[sqlalchemy.URL, Path | None]:
     """Return a URL without the key file that it names, and the file."""
-    named = url.query.get(_KEYS)
+    named = url.query.get(_KEY_FILE_PARAMETER)
     if named is None:
         return url, None
-    return url.difference_update_query([_KEYS]), Path(named if isinstance(named, str) else named[-1])
+    return url.difference_update_query([_KEY_FILE_PARAMETER]), Path(named if isinstance(named, str) else named[-1])
 
 
-def servers_of(url: sqlalchemy.URL) -> str:
+def format_hosts(url: sqlalchemy.URL) -> str:
     """Return the server that a URL names, or all of them as libpq takes them."""
     named = url.query.get("host", url.host or "")
     return named if isinstance(named, str) else ",".join(named)
 
 
-def several(url: sqlalchemy.URL) -> bool:
+def has_multiple_hosts(url: sqlalchemy.URL) -> bool:
     """Tell whether a URL names several servers."""
-    return "," in servers_of(url)
+    return "," in format_hosts(url)
 
 
-def connection_parameters(url: sqlalchemy.URL) -> dict[str, Any]:
+def build_connect_args(url: sqlalchemy.URL) -> dict[str, Any]:
     """Return libpq's parameters, except those that the URL sets itself. Of several servers only the primary is used:
     the others refuse every change."""
-    wanted = {**_CONNECTION, "target_session_attrs": "read-write"} if several(url) else _CONNECTION
+    wanted = {**_LIBPQ_DEFAULTS, "target_session_attrs": "read-write"} if has_multiple_hosts(url) else _LIBPQ_DEFAULTS
     return {name: value for name, value in wanted.items() if name not in url.query}
 
 
-def engine_of(url: sqlalchemy.URL, what: str, connections: int) -> Engine:
+def create_engine(url: sqlalchemy.URL, description: str, connections: int) -> Engine:
     """Return the engine of ``what``, with so many connections, twice as many at peaks.
 
     Raises ``StateError`` if the driver is missing, or SQLite's file can't be made.
     """
     postgresql = url.get_backend_name() == "postgresql"
     if postgresql:
-        arguments, pool = connection_parameters(url), {"pool_timeout": 30}
+        arguments, pool = build_connect_args(url), {"pool_timeout": 30}
     else:
-        _create_closed(Path(url.database or ""), what)
+        _create_sqlite_file(Path(url.database or ""), description)
         arguments = {"timeout": _BUSY_SECONDS, "check_same_thread": False}
         pool = {"pool_timeout": 60, "pool_use_lifo": True}
     try:
@@ -133,24 +133,24 @@ def engine_of(url: sqlalchemy.URL, what: str, connections: int) -> Engine:
     except ModuleNotFoundError as error:
         raise StateError(
             f"the database driver {error.name} isn't installed",
-            way_out="pip install 'configdb-sync[postgresql]'",
+            hint="pip install 'configdb-sync[postgresql]'",
         ) from None
     if postgresql:
         event.listen(engine, "connect", _set_up_postgresql)
-        event.listen(engine, "handle_error", _leave_standby)
+        event.listen(engine, "handle_error", _discard_standby_connection)
     else:
         event.listen(engine, "connect", _set_up_sqlite)
     return engine
 
 
-def _create_closed(path: Path, what: str) -> None:
+def _create_sqlite_file(path: Path, description: str) -> None:
     # It holds passwords; SQLite would create it under the umask, and its side files take its mode.
     try:
-        with contextlib.suppress(FileExistsError), new_closed(path):
+        with contextlib.suppress(FileExistsError), create_private_file(path):
             pass
     except OSError as error:
         raise StateError(
-            f"{what} {path} can't be used: {error.strerror}", way_out="name a file in a folder that is there"
+            f"{description} {path} can't be used: {error.strerror}", hint="name a file in a folder that is there"
         ) from None
 
 
@@ -164,14 +164,14 @@ def _set_up_sqlite(connection: Any, _record: object) -> None:
     cursor.close()
 
 
-def use_wal(execute: Callable[[str], object]) -> None:
+def enable_wal(execute: Callable[[str], object]) -> None:
     """Switch an SQLite database to WAL, where readers don't wait for a writer; ``execute`` runs a statement outside of
     a transaction. Raises its ``OperationalError`` if the database stays locked.
 
     SQLite refuses the switch at once while anyone reads or writes, such as a backup, whatever the timeout is. Only a
     transaction that begins waits for the others to end.
     """
-    for left in range(_TRIES - 1, -1, -1):
+    for left in range(_MAX_WAL_ATTEMPTS - 1, -1, -1):
         try:
             execute("PRAGMA journal_mode=WAL")
         except (sqlite3.OperationalError, OperationalError):
@@ -185,25 +185,25 @@ def use_wal(execute: Callable[[str], object]) -> None:
 
 def _set_up_postgresql(connection: Any, _record: object) -> None:
     connection.autocommit = True
-    connection.execute(_SESSION)
+    connection.execute(_SESSION_SETUP_SQL)
     connection.autocommit = False
 
 
-def _leave_standby(context: ExceptionContext) -> None:
+def _discard_standby_connection(context: ExceptionContext) -> None:
     # A connection that leads to a standby works as long as nothing is changed: it must not go back into the pool.
     if getattr(context.original_exception, "sqlstate", None) == "25006":
         context.is_disconnect = True
 
 
-def away(error: DBAPIError) -> bool:
+def is_connection_error(error: DBAPIError) -> bool:
     """Tell whether PostgreSQL's error says that the server, or the way to it, is away for now."""
     state: str | None = getattr(error.orig, "sqlstate", None)
     if error.connection_invalidated or (state is None and isinstance(error, OperationalError)):
         return True
-    return state is not None and (state in _AWAY or state.startswith("08"))
+    return state is not None and (state in _UNAVAILABLE_SQLSTATES or state.startswith("08"))
 
 
-class Outage:
+class OutageTracker:
     """Whether to wait for a database that is away: restarted, or its standby is just being promoted. Thread-safe.
 
     All wait at most ``patience`` seconds from when the first of them found it away. Once that time is over, each asks
@@ -211,29 +211,29 @@ class Outage:
     for a database that has never answered; otherwise its address is more likely wrong.
     """
 
-    def __init__(self, clock: Clock, patience: float, *, expected: bool) -> None:
+    def __init__(self, clock: Clock, timeout: float, *, wait_at_startup: bool) -> None:
         self._clock = clock
-        self._patience = patience
-        self._known = expected
-        self._since: float | None = None
-        self._spent = False
+        self._timeout = timeout
+        self._should_wait = wait_at_startup
+        self._started_at: float | None = None
+        self._timed_out = False
         self._lock = threading.Lock()
 
-    def over(self) -> None:
+    def reset(self) -> None:
         """Take note that the database answered."""
-        if self._since is not None or not self._known:
+        if self._started_at is not None or not self._should_wait:
             with self._lock:
-                self._since, self._spent, self._known = None, False, True
+                self._started_at, self._timed_out, self._should_wait = None, False, True
 
-    def wait(self, tried: int) -> bool:
+    def wait(self, attempt: int) -> bool:
         """Wait a little longer at each try, counted from 0; return False once the patience is over."""
-        pause = min(_LONGEST_PAUSE, _FIRST_PAUSE * 2.0**tried)
+        pause = min(_MAX_PAUSE_SECONDS, _INITIAL_PAUSE_SECONDS * 2.0**attempt)
         with self._lock:
             now = self._clock.monotonic()
-            if self._since is None:
-                self._since = now
-            self._spent = self._spent or not self._known or now + pause > self._since + self._patience
-            if self._spent:
+            if self._started_at is None:
+                self._started_at = now
+            self._timed_out = self._timed_out or not self._should_wait or now + pause > self._started_at + self._timeout
+            if self._timed_out:
                 return False
         self._clock.sleep(pause)
         return True

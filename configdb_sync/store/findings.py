@@ -15,16 +15,16 @@ from typing import Any
 import sqlalchemy as sa
 from sqlalchemy import Connection
 
-from configdb_sync.clock import Clock
-from configdb_sync.jsonvalues import canonical, packed, unpacked
-from configdb_sync.names import natural_key
+from configdb_sync.common.clock import Clock
+from configdb_sync.common.jsonvalues import compress_json, decompress_json, dumps_canonical
+from configdb_sync.common.names import natural_sort_key
 from configdb_sync.store.database import Database
 from configdb_sync.store.schema import FINDING_CHANGES, FINDINGS, WATCH_ROUNDS
 
 SKIPPED = "SKIPPED"
 """The outcome of a round that left the environment alone, since a run was at work; else an exit code's name."""
-_KEPT = timedelta(days=30)
-_AT_ONCE = 500
+_RETENTION = timedelta(days=30)
+_BATCH_SIZE = 500
 
 
 class FindingKind(StrEnum):
@@ -34,21 +34,21 @@ class FindingKind(StrEnum):
     WITHHELD = "withheld"
     NODE_FAILED = "node-failed"
     NODE_WITHOUT_RUN = "node-without-run"
-    OVERRIDE_ENDED = "override-ended"
+    OVERRIDE_EXPIRED = "override-ended"
     OVERRIDE_WITHOUT_EFFECT = "override-without-effect"
     VALUE_HELD_BACK = "value-held-back"
     GLOBALS_STALE = "globals-stale"
     RUN_FAILED = "run-failed"
     RUN_MISSING = "run-missing"
-    CONFIGDB_AWAY = "configdb-away"
-    NODES_AWAY = "nodes-away"
+    CONFIGDB_UNAVAILABLE = "configdb-away"
+    NODES_UNAVAILABLE = "nodes-away"
     NOT_WATCHED = "not-watched"
 
 
-SETTLED_BY_RUNS = frozenset(
+RESOLVED_BY_RUNS = frozenset(
     {
         *(FindingKind.DRIFT, FindingKind.WITHHELD, FindingKind.NODE_FAILED, FindingKind.NODE_WITHOUT_RUN),
-        *(FindingKind.OVERRIDE_ENDED, FindingKind.RUN_FAILED, FindingKind.RUN_MISSING),
+        *(FindingKind.OVERRIDE_EXPIRED, FindingKind.RUN_FAILED, FindingKind.RUN_MISSING),
     }
 )
 """What a run settles of the nodes that are in step after it; what is about the whole, if all are."""
@@ -73,21 +73,21 @@ class Finding:
     changes: tuple[str, ...] = field(default=(), compare=False, repr=False)
 
     @property
-    def identity(self) -> str:
+    def id(self) -> str:
         """The same for the same finding at any time."""
         place = [self.environment, self.kind.value, self.node, self.data_source, self.level, self.key]
-        return hashlib.sha256(canonical(place).encode("ascii")).hexdigest()[:32]
+        return hashlib.sha256(dumps_canonical(place).encode("ascii")).hexdigest()[:32]
 
 
 @dataclass(frozen=True)
-class KeptFinding:
+class StoredFinding:
     """A finding with its history. ``settled``: when it no longer was so, None while it is so. ``notification``: the
     unread notification in the Fuel UI that tells of it."""
 
     finding: Finding
     first_seen: datetime
     last_seen: datetime
-    settled: datetime | None = None
+    resolved_at: datetime | None = None
     notification: int | None = None
 
 
@@ -111,16 +111,16 @@ class WatchRound:
 
 
 @dataclass(frozen=True)
-class Findings:
+class FindingStore:
     """The findings in the product's own database. Raises ``StateError`` if it can't be used."""
 
     database: Database
     clock: Clock
 
-    def keep(self, environment: int, found: Iterable[Finding], settles: Callable[[Finding], bool]) -> None:
+    def save(self, environment: int, findings: Iterable[Finding], should_resolve: Callable[[Finding], bool]) -> None:
         """Note what a round found. Of what it no longer found, that is settled of which ``settles`` says so."""
         now = self.clock.now().timestamp()
-        wanted = {one.identity: one for one in found}
+        wanted = {one.id: one for one in findings}
 
         def work(connection: Connection) -> None:
             here = FINDINGS.c.environment == environment
@@ -138,44 +138,48 @@ class Findings:
             gone = [
                 identity
                 for identity, row in rows.items()
-                if identity not in wanted and row.settled is None and settles(_finding(row))
+                if identity not in wanted and row.settled is None and should_resolve(_row_to_finding(row))
             ]
-            _settle(connection, gone, now)
-            old = sa.and_(FINDINGS.c.settled < now - _KEPT.total_seconds(), FINDINGS.c.notification.is_(None))
+            _mark_resolved(connection, gone, now)
+            old = sa.and_(FINDINGS.c.settled < now - _RETENTION.total_seconds(), FINDINGS.c.notification.is_(None))
             connection.execute(sa.delete(FINDINGS).where(here, old))
-            _keep_changes(connection, wanted)
+            _save_changes(connection, wanted)
 
         self.database.write(work)
 
-    def settle(self, environment: int, kinds: Collection[FindingKind], nodes: Collection[str] | None = None) -> None:
+    def resolve(self, environment: int, kinds: Collection[FindingKind], nodes: Collection[str] | None = None) -> None:
         """Settle the open findings of these kinds, and with ``nodes`` only what is about these; ``""`` is the whole."""
         now = self.clock.now().timestamp()
         there = [
-            one.finding.identity
-            for one in self.open(environment)
+            one.finding.id
+            for one in self.list_open(environment)
             if one.finding.kind in kinds and (nodes is None or one.finding.node in nodes)
         ]
         if there:
-            self.database.write(lambda connection: _settle(connection, there, now))
+            self.database.write(lambda connection: _mark_resolved(connection, there, now))
 
-    def open(self, environment: int | None = None) -> list[KeptFinding]:
+    def list_open(self, environment: int | None = None) -> list[StoredFinding]:
         """Return what is so now, of one environment or all, by environment, node and kind."""
         query = sa.select(FINDINGS).where(FINDINGS.c.settled.is_(None))
-        return self._kept(query if environment is None else query.where(FINDINGS.c.environment == environment))
+        return self._fetch_findings(
+            query if environment is None else query.where(FINDINGS.c.environment == environment)
+        )
 
-    def changes(self, environment: int) -> dict[str, tuple[str, ...]]:
+    def read_changes(self, environment: int) -> dict[str, tuple[str, ...]]:
         """Return how files differ, by the identity of the finding about it."""
         joined = FINDING_CHANGES.join(FINDINGS, FINDINGS.c.identity == FINDING_CHANGES.c.finding)
         query = sa.select(FINDING_CHANGES).select_from(joined).where(FINDINGS.c.environment == environment)
         rows = self.database.read(lambda connection: connection.execute(query).all())
-        return {row.finding: tuple(map(str, unpacked(row.body)["changes"])) for row in rows}
+        return {row.finding: tuple(map(str, decompress_json(row.body)["changes"])) for row in rows}
 
-    def settled_since(self, moment: datetime, environment: int | None = None) -> list[KeptFinding]:
+    def list_resolved_since(self, moment: datetime, environment: int | None = None) -> list[StoredFinding]:
         """Return what was settled since then; it is kept for 30 days."""
         query = sa.select(FINDINGS).where(FINDINGS.c.settled >= moment.timestamp())
-        return self._kept(query if environment is None else query.where(FINDINGS.c.environment == environment))
+        return self._fetch_findings(
+            query if environment is None else query.where(FINDINGS.c.environment == environment)
+        )
 
-    def counts(self) -> dict[int, dict[FindingKind, tuple[int, int]]]:
+    def count_open(self) -> dict[int, dict[FindingKind, tuple[int, int]]]:
         """Return by environment and kind how many findings are open, and the sum of what they count."""
         query = (
             sa.select(FINDINGS.c.environment, FINDINGS.c.kind, sa.func.count(), sa.func.sum(FINDINGS.c.count))
@@ -187,12 +191,12 @@ class Findings:
             found.setdefault(environment, {})[FindingKind(kind)] = number, int(whole)
         return found
 
-    def notified(self, found: Iterable[Finding], notification: int) -> None:
+    def set_notification(self, findings: Iterable[Finding], notification: int) -> None:
         """Note that a notification tells of these findings."""
-        there = [one.identity for one in found]
-        self.database.write(lambda connection: _update(connection, there, notification=notification))
+        there = [one.id for one in findings]
+        self.database.write(lambda connection: _update_findings(connection, there, notification=notification))
 
-    def notified_and_settled(self, environment: int) -> list[int]:
+    def list_resolved_notifications(self, environment: int) -> list[int]:
         """Return the notifications of which nothing is open any more."""
         still = FINDINGS.alias("still")
         open_too = sa.exists().where(still.c.notification == FINDINGS.c.notification, still.c.settled.is_(None))
@@ -203,40 +207,45 @@ class Findings:
         )
         return sorted(self.database.read(lambda connection: connection.execute(query).scalars().all()))
 
-    def was_read(self, notification: int) -> None:
+    def clear_notification(self, notification: int) -> None:
         """Forget a notification: it was marked as read."""
         there = FINDINGS.c.notification == notification
         self.database.write(lambda one: one.execute(sa.update(FINDINGS).where(there).values(notification=None)))
 
-    def keep_round(self, done: WatchRound) -> None:
+    def save_round(self, watch_round: WatchRound) -> None:
         """Note an environment's last round; without counts those of the last complete one stay."""
-        row = {name: value.timestamp() if isinstance(value, datetime) else value for name, value in vars(done).items()}
-        here = WATCH_ROUNDS.c.environment == done.environment
-        told = row if done.complete is not None else {name: row[name] for name in _TOLD}
+        row = {
+            name: value.timestamp() if isinstance(value, datetime) else value
+            for name, value in vars(watch_round).items()
+        }
+        here = WATCH_ROUNDS.c.environment == watch_round.environment
+        told = row if watch_round.complete is not None else {name: row[name] for name in _ROUND_STATUS_COLUMNS}
 
         def work(connection: Connection) -> None:
             if not connection.execute(sa.update(WATCH_ROUNDS).where(here).values(**told)).rowcount:
                 connection.execute(sa.insert(WATCH_ROUNDS).values(**row))
 
-        self.database.write(work, meeting=True)
+        self.database.write(work, retry_on_conflict=True)
 
-    def rounds(self) -> dict[int, WatchRound]:
+    def read_rounds(self) -> dict[int, WatchRound]:
         """Return each environment's last round."""
         rows = self.database.read(lambda connection: connection.execute(sa.select(WATCH_ROUNDS)).mappings().all())
-        found = [WatchRound(**{name: _value(name, value) for name, value in row.items()}) for row in rows]
+        found = [
+            WatchRound(**{name: _convert_round_column(name, value) for name, value in row.items()}) for row in rows
+        ]
         return {one.environment: one for one in sorted(found, key=lambda one: one.environment)}
 
-    def forget(self, environment: int) -> None:
+    def forget_environment(self, environment: int) -> None:
         """Settle all of an environment that is no more, and drop its round."""
-        self.settle(environment, tuple(FindingKind))
+        self.resolve(environment, tuple(FindingKind))
         here = WATCH_ROUNDS.c.environment == environment
         self.database.write(lambda connection: connection.execute(sa.delete(WATCH_ROUNDS).where(here)))
 
-    def _kept(self, query: sa.Select[Any]) -> list[KeptFinding]:
+    def _fetch_findings(self, query: sa.Select[Any]) -> list[StoredFinding]:
         rows = self.database.read(lambda connection: connection.execute(query).all())
         found = [
-            KeptFinding(
-                _finding(row),
+            StoredFinding(
+                _row_to_finding(row),
                 datetime.fromtimestamp(row.first_seen, UTC),
                 datetime.fromtimestamp(row.last_seen, UTC),
                 None if row.settled is None else datetime.fromtimestamp(row.settled, UTC),
@@ -244,35 +253,35 @@ class Findings:
             )
             for row in rows
         ]
-        return sorted(found, key=_order)
+        return sorted(found, key=_sort_key)
 
 
-_TOLD = ("started", "finished", "outcome", "text")
-_TIMES = frozenset({"started", "finished", "complete"})
+_ROUND_STATUS_COLUMNS = ("started", "finished", "outcome", "text")
+_ROUND_TIME_COLUMNS = frozenset({"started", "finished", "complete"})
 
 
-def _order(one: KeptFinding) -> tuple[Any, ...]:
+def _sort_key(one: StoredFinding) -> tuple[Any, ...]:
     found = one.finding
-    return found.environment, natural_key(found.node), found.kind.value, found.data_source, found.level, found.key
+    return found.environment, natural_sort_key(found.node), found.kind.value, found.data_source, found.level, found.key
 
 
-def _value(name: str, value: Any) -> Any:
-    return datetime.fromtimestamp(value, UTC) if name in _TIMES and value is not None else value
+def _convert_round_column(name: str, value: Any) -> Any:
+    return datetime.fromtimestamp(value, UTC) if name in _ROUND_TIME_COLUMNS and value is not None else value
 
 
-def _finding(row: Any) -> Finding:
+def _row_to_finding(row: Any) -> Finding:
     of: Mapping[str, Any] = row._mapping  # noqa: SLF001 SQLAlchemy's own name for it
     names = ("environment", "text", "node", "data_source", "level", "key", "count")
     return Finding(kind=FindingKind(of["kind"]), **{name: of[name] for name in names})
 
 
-def _keep_changes(connection: Connection, wanted: Mapping[str, Finding]) -> None:
+def _save_changes(connection: Connection, wanted: Mapping[str, Finding]) -> None:
     identities = list(wanted)
-    for start in range(0, len(identities), _AT_ONCE):
-        some = FINDING_CHANGES.c.finding.in_(identities[start : start + _AT_ONCE])
+    for start in range(0, len(identities), _BATCH_SIZE):
+        some = FINDING_CHANGES.c.finding.in_(identities[start : start + _BATCH_SIZE])
         connection.execute(sa.delete(FINDING_CHANGES).where(some))
     rows = [
-        {"finding": identity, "body": packed({"changes": list(one.changes)})}
+        {"finding": identity, "body": compress_json({"changes": list(one.changes)})}
         for identity, one in wanted.items()
         if one.changes
     ]
@@ -282,11 +291,11 @@ def _keep_changes(connection: Connection, wanted: Mapping[str, Finding]) -> None
     connection.execute(sa.delete(FINDING_CHANGES).where(FINDING_CHANGES.c.finding.not_in(there)))
 
 
-def _settle(connection: Connection, identities: list[str], now: float) -> None:
-    _update(connection, identities, settled=now)
+def _mark_resolved(connection: Connection, identities: list[str], now: float) -> None:
+    _update_findings(connection, identities, settled=now)
 
 
-def _update(connection: Connection, identities: list[str], **values: Any) -> None:
-    for start in range(0, len(identities), _AT_ONCE):
-        some = FINDINGS.c.identity.in_(identities[start : start + _AT_ONCE])
+def _update_findings(connection: Connection, identities: list[str], **values: Any) -> None:
+    for start in range(0, len(identities), _BATCH_SIZE):
+        some = FINDINGS.c.identity.in_(identities[start : start + _BATCH_SIZE])
         connection.execute(sa.update(FINDINGS).where(some).values(**values))

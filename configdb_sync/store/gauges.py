@@ -11,11 +11,11 @@ from typing import TYPE_CHECKING
 
 import sqlalchemy as sa
 
-from configdb_sync.clock import Clock
-from configdb_sync.exits import Exit
+from configdb_sync.common.clock import Clock
+from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.store.database import Database
-from configdb_sync.store.findings import SKIPPED, FindingKind, Findings, WatchRound
-from configdb_sync.store.runs import AT_WORK, PastRuns
+from configdb_sync.store.findings import SKIPPED, FindingKind, FindingStore, WatchRound
+from configdb_sync.store.runs import RUNNING, RunStore
 from configdb_sync.store.tenant_schema import HOLDINGS, TENANTS
 
 if TYPE_CHECKING:
@@ -40,7 +40,7 @@ GAUGES = {
 """Every gauge, without the prefix ``configdb_sync_``, and what it says. ``findings`` has the label ``kind`` too."""
 
 
-def gauges_text(database: Database, clock: Clock) -> bytes:
+def render_gauges(database: Database, clock: Clock) -> bytes:
     """Return all gauges as text. Raises ``StateError`` if the database can't be used."""
     # Late: the library looks at the environment when it is loaded, and few commands need it.
     from prometheus_client import CollectorRegistry, generate_latest
@@ -50,7 +50,7 @@ def gauges_text(database: Database, clock: Clock) -> bytes:
     for name, text in GAUGES.items():
         labels = ["environment", "tenant", *(["kind"] if name == "findings" else [])]
         families[name] = GaugeMetricFamily(f"configdb_sync_{name}", text, labels=labels)
-    for name, labels, value in _values(database, clock):
+    for name, labels, value in _iter_samples(database, clock):
         families[name].add_metric(labels, value)
 
     class Collected:
@@ -62,25 +62,25 @@ def gauges_text(database: Database, clock: Clock) -> bytes:
     return generate_latest(registry)
 
 
-def _values(database: Database, clock: Clock) -> Iterator[tuple[str, list[str], float]]:
-    findings, runs, homes = Findings(database, clock), PastRuns(database, clock), _homes(database)
-    rounds, counts = findings.rounds(), findings.counts()
-    for environment in sorted({*runs.environments(), *rounds}):
+def _iter_samples(database: Database, clock: Clock) -> Iterator[tuple[str, list[str], float]]:
+    findings, runs, homes = FindingStore(database, clock), RunStore(database, clock), _read_home_tenants(database)
+    rounds, counts = findings.read_rounds(), findings.count_open()
+    for environment in sorted({*runs.list_environments(), *rounds}):
         labels = [str(environment), homes.get(environment, "")]
-        last = next((run for run in runs.newest(environment, 2) if run.outcome != AT_WORK), None)
+        last = next((run for run in runs.list_recent(environment, 2) if run.outcome != RUNNING), None)
         if last is not None:
             yield "last_run_timestamp_seconds", labels, last.started.timestamp()
-            yield "last_run_success", labels, float(last.outcome == Exit.OK.name)
-            yield "last_run_nodes_failed", labels, runs.failed_nodes([last.identity]).get(last.identity, 0)
+            yield "last_run_success", labels, float(last.outcome == ExitCode.OK.name)
+            yield "last_run_nodes_failed", labels, runs.count_failed_nodes([last.identity]).get(last.identity, 0)
         if environment in rounds:
             found = counts.get(environment, {})
-            for name, value in _of_round(rounds[environment], found):
+            for name, value in _iter_round_samples(rounds[environment], found):
                 yield name, labels, value
             for kind in FindingKind:
                 yield "findings", [*labels, kind.value], found.get(kind, (0, 0))[0]
 
 
-def _of_round(done: WatchRound, found: dict[FindingKind, tuple[int, int]]) -> Iterator[tuple[str, float]]:
+def _iter_round_samples(done: WatchRound, found: dict[FindingKind, tuple[int, int]]) -> Iterator[tuple[str, float]]:
     yield "watch_timestamp_seconds", done.finished.timestamp()
     yield "watch_success", float(done.outcome == SKIPPED or done.complete == done.finished)
     if done.complete is None:
@@ -92,10 +92,10 @@ def _of_round(done: WatchRound, found: dict[FindingKind, tuple[int, int]]) -> It
     yield "keys_drifted", found.get(FindingKind.DRIFT, (0, 0))[1]
     yield "nodes_failed", found.get(FindingKind.NODE_FAILED, (0, 0))[0]
     yield "overrides_without_effect", found.get(FindingKind.OVERRIDE_WITHOUT_EFFECT, (0, 0))[0]
-    yield "overrides_ended", found.get(FindingKind.OVERRIDE_ENDED, (0, 0))[0]
+    yield "overrides_ended", found.get(FindingKind.OVERRIDE_EXPIRED, (0, 0))[0]
 
 
-def _homes(database: Database) -> dict[int, str]:
+def _read_home_tenants(database: Database) -> dict[int, str]:
     query = (
         sa.select(HOLDINGS.c.environment, TENANTS.c.id)
         .join(TENANTS, TENANTS.c.number == HOLDINGS.c.tenant)

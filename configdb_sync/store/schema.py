@@ -10,10 +10,10 @@ from __future__ import annotations
 import sqlalchemy as sa
 from sqlalchemy import Connection
 
-from configdb_sync.clock import Clock
-from configdb_sync.store.encryption import Sealed, SealedTable, SealedText
+from configdb_sync.common.clock import Clock
+from configdb_sync.store.encryption import EncryptedBytes, EncryptedTable, EncryptedText
 
-NAMING = {
+NAMING_CONVENTION = {
     "pk": "pk_%(table_name)s",
     "uq": "uq_%(table_name)s_%(column_0_N_name)s",
     "fk": "fk_%(table_name)s_%(column_0_N_name)s",
@@ -22,7 +22,7 @@ NAMING = {
 }
 """How constraints and indexes without a name of their own are called, in tables and in migrations."""
 
-metadata = sa.MetaData(naming_convention=NAMING)
+metadata = sa.MetaData(naming_convention=NAMING_CONVENTION)
 
 RUNS = sa.Table(
     "runs",
@@ -62,7 +62,10 @@ RUN_NODES = sa.Table(
 )
 
 RUN_REPORTS = sa.Table(
-    "run_reports", metadata, sa.Column("run", sa.Text, primary_key=True), sa.Column("body", Sealed, nullable=False)
+    "run_reports",
+    metadata,
+    sa.Column("run", sa.Text, primary_key=True),
+    sa.Column("body", EncryptedBytes, nullable=False),
 )
 
 OPEN_PROBLEMS = sa.Table(
@@ -93,7 +96,7 @@ WITHHELD = sa.Table(
     sa.Column("environment", sa.Integer),
     sa.Column("run", sa.Text),
     sa.Column("noted", sa.Double, nullable=False),
-    sa.Column("changes", Sealed),
+    sa.Column("changes", EncryptedBytes),
     sa.Column("author", sa.Text),
     sa.Column("approved", sa.Double),
     sa.Column("spent", sa.Text),
@@ -104,7 +107,7 @@ BLOBS = sa.Table(
     "document_blobs",
     metadata,
     sa.Column("address", sa.Text, primary_key=True),
-    sa.Column("body", Sealed, nullable=False),
+    sa.Column("body", EncryptedBytes, nullable=False),
 )
 
 VERSIONS = sa.Table(
@@ -120,7 +123,7 @@ VERSIONS = sa.Table(
     sa.Column("author", sa.Text),
     sa.Column("run", sa.Text),
     sa.Column("comment", sa.Text),
-    sa.Column("digest", SealedText, nullable=False),
+    sa.Column("digest", EncryptedText, nullable=False),
     sa.Column("content", sa.Text, sa.ForeignKey("document_blobs.address"), nullable=False),
     sa.Index("document_versions_by_content", "content"),
 )
@@ -132,7 +135,7 @@ RECORDS = sa.Table(
     sa.Column("environment", sa.Integer, primary_key=True),
     sa.Column("node", sa.Text, primary_key=True),
     sa.Column("data_source", sa.Text, primary_key=True),
-    sa.Column("body", Sealed, nullable=False),
+    sa.Column("body", EncryptedBytes, nullable=False),
     sa.Column("run", sa.Text, nullable=False),
     sa.Column("number", sa.BigInteger, nullable=False, server_default="0"),
     sa.Index("records_by_number", "number"),
@@ -145,7 +148,7 @@ OVERRIDE_NOTES = sa.Table(
     metadata,
     sa.Column("server", sa.Text, primary_key=True),
     sa.Column("environment", sa.BigInteger, primary_key=True),
-    sa.Column("body", Sealed, nullable=False),
+    sa.Column("body", EncryptedBytes, nullable=False),
 )
 
 NODES = sa.Table(
@@ -183,7 +186,7 @@ FINDING_CHANGES = sa.Table(
     "finding_changes",
     metadata,
     sa.Column("finding", sa.String(32), primary_key=True),
-    sa.Column("body", Sealed, nullable=False),
+    sa.Column("body", EncryptedBytes, nullable=False),
 )
 """How a file differs, a line for each key, of the finding of that identity."""
 
@@ -208,34 +211,34 @@ FINGERPRINTS = sa.Table(
     sa.Column("place", sa.Text, primary_key=True),
     sa.Column("environment", sa.Integer, primary_key=True),
     sa.Column("node", sa.Text, primary_key=True),
-    sa.Column("body", Sealed, nullable=False),
+    sa.Column("body", EncryptedBytes, nullable=False),
 )
 
 
-def _readdress(connection: Connection, old: str, new: str) -> None:
+def _update_blob_references(connection: Connection, old: str, new: str) -> None:
     connection.execute(sa.update(VERSIONS).where(VERSIONS.c.content == old).values(content=new))
 
 
-SEALED = (
-    SealedTable(RECORDS),
-    SealedTable(FINGERPRINTS),
-    SealedTable(OVERRIDE_NOTES),
-    SealedTable(RUN_REPORTS),
-    SealedTable(WITHHELD),
-    SealedTable(FINDING_CHANGES),
-    SealedTable(BLOBS, _readdress),
-    SealedTable(VERSIONS),
+ENCRYPTED_TABLES = (
+    EncryptedTable(RECORDS),
+    EncryptedTable(FINGERPRINTS),
+    EncryptedTable(OVERRIDE_NOTES),
+    EncryptedTable(RUN_REPORTS),
+    EncryptedTable(WITHHELD),
+    EncryptedTable(FINDING_CHANGES),
+    EncryptedTable(BLOBS, _update_blob_references),
+    EncryptedTable(VERSIONS),
 )
 """Those whose contents can be sealed (U30)."""
 
 
-def next_number(connection: Connection, column: sa.Column[int]) -> int:
+def get_next_number(connection: Connection, column: sa.Column[int]) -> int:
     """Return a number above all that a table has: an order of rows that no clock can turn around."""
     last = connection.execute(sa.select(sa.func.max(column))).scalar()
     return 1 if last is None else last + 1
 
 
-def now_of(connection: Connection, clock: Clock) -> float:
+def read_shared_time(connection: Connection, clock: Clock) -> float:
     """Return seconds since the epoch by the clock that all masters share: the database server's where there is one."""
     if connection.dialect.name == "sqlite":
         return clock.now().timestamp()

@@ -14,23 +14,23 @@ from sqlalchemy.types import TypeEngine
 from configdb_sync.store.schema import metadata
 
 
-def _number() -> TypeEngine[int]:
+def _build_id_type() -> TypeEngine[int]:
     return sa.BigInteger().with_variant(sa.Integer, "sqlite")
 
 
-def by_code_point() -> TypeEngine[str]:
+def build_code_point_text_type() -> TypeEngine[str]:
     """Text that is compared and sorted by code point in either database (T1)."""
     return sa.Text().with_variant(sa.Text(collation="C"), "postgresql")
 
 
-def resource_status() -> TypeEngine[str]:
+def build_status_type() -> TypeEngine[str]:
     """The nullable enum of S5."""
     return sa.Enum("active", "build", "error", name="resource_status", native_enum=True)
 
 
-def _state() -> list[sa.Column[object]]:
+def _build_state_columns() -> list[sa.Column[object]]:
     return [
-        sa.Column("status", resource_status(), nullable=True),
+        sa.Column("status", build_status_type(), nullable=True),
         sa.Column("status_details", sa.String(4096), nullable=True),
         sa.Column("version", sa.BigInteger, nullable=False, server_default="1"),
         sa.Column("tag", sa.BigInteger, nullable=False, server_default="1"),
@@ -39,25 +39,25 @@ def _state() -> list[sa.Column[object]]:
     ]
 
 
-def _counts() -> list[sa.Column[int]]:
+def _build_count_columns() -> list[sa.Column[int]]:
     return [
         sa.Column(name, sa.Integer, nullable=False, server_default="0") for name in ("size", "active", "build", "error")
     ]
 
 
-def _to(target: str) -> sa.ForeignKey:
+def _build_foreign_key(target: str) -> sa.ForeignKey:
     return sa.ForeignKey(target, ondelete="CASCADE")
 
 
 TENANTS = sa.Table(
     "tenants",
     metadata,
-    sa.Column("number", _number(), primary_key=True),
-    sa.Column("id", by_code_point(), nullable=False, unique=True),
+    sa.Column("number", _build_id_type(), primary_key=True),
+    sa.Column("id", build_code_point_text_type(), nullable=False, unique=True),
     sa.Column("metadata", sa.Text, nullable=False, server_default="{}"),
     sa.Column("updatable", sa.Boolean, nullable=False, server_default=sa.true()),
-    *_counts(),
-    *_state(),
+    *_build_count_columns(),
+    *_build_state_columns(),
     sa.Column("deleted", sa.BigInteger, nullable=True),
     sa.Column("purge_after", sa.BigInteger, nullable=True),
     sa.CheckConstraint("length(id) BETWEEN 1 AND 255", name="id_length"),
@@ -68,12 +68,12 @@ TENANTS = sa.Table(
 HOLDINGS = sa.Table(
     "tenant_holdings",
     metadata,
-    sa.Column("number", _number(), primary_key=True),
-    sa.Column("tenant", _number(), _to("tenants.number"), nullable=False),
+    sa.Column("number", _build_id_type(), primary_key=True),
+    sa.Column("tenant", _build_id_type(), _build_foreign_key("tenants.number"), nullable=False),
     sa.Column("environment", sa.BigInteger, nullable=False),
     sa.Column("home", sa.Boolean, nullable=False, server_default=sa.false()),
-    *_counts(),
-    *_state(),
+    *_build_count_columns(),
+    *_build_state_columns(),
     sa.UniqueConstraint("tenant", "environment"),
     sa.Index("ix_tenant_holdings_environment", "environment"),
     # Of homes alone, as the migration says: a dialect's option here would load that dialect into every run.
@@ -84,14 +84,14 @@ HOLDINGS = sa.Table(
 RESOURCES = sa.Table(
     "tenant_resources",
     metadata,
-    sa.Column("number", _number(), primary_key=True),
-    sa.Column("holding", _number(), _to("tenant_holdings.number"), nullable=False),
+    sa.Column("number", _build_id_type(), primary_key=True),
+    sa.Column("holding", _build_id_type(), _build_foreign_key("tenant_holdings.number"), nullable=False),
     sa.Column("environment", sa.BigInteger, nullable=False),
-    sa.Column("name", by_code_point(), nullable=False),
+    sa.Column("name", build_code_point_text_type(), nullable=False),
     sa.Column("definition", sa.BigInteger, nullable=True),
     sa.Column("entered", sa.BigInteger, nullable=False),
     sa.Column("run", sa.Text, nullable=True),
-    *_state(),
+    *_build_state_columns(),
     sa.UniqueConstraint("environment", "name"),
     sa.Index("ix_tenant_resources_holding_name", "holding", "name"),
     sqlite_autoincrement=True,
@@ -102,15 +102,15 @@ FORMER_HOMES = sa.Table(
     metadata,
     # No foreign keys: PostgreSQL looks each row's up by itself, which was half of a large move. Numbers are never
     # given twice, and a purge takes the rows away.
-    sa.Column("tenant", _number(), primary_key=True),
-    sa.Column("resource", _number(), primary_key=True, index=True),
+    sa.Column("tenant", _build_id_type(), primary_key=True),
+    sa.Column("resource", _build_id_type(), primary_key=True, index=True),
 )
 
 FORMER_HOLDERS = sa.Table(
     "tenant_former_holders",
     metadata,
-    sa.Column("tenant", _number(), _to("tenants.number"), primary_key=True),
-    sa.Column("holding", _number(), _to("tenant_holdings.number"), primary_key=True, index=True),
+    sa.Column("tenant", _build_id_type(), _build_foreign_key("tenants.number"), primary_key=True),
+    sa.Column("holding", _build_id_type(), _build_foreign_key("tenant_holdings.number"), primary_key=True, index=True),
     sa.Column("cut", sa.BigInteger, nullable=False),
     sa.Column("moved", sa.BigInteger, nullable=False),
 )
@@ -118,7 +118,7 @@ FORMER_HOLDERS = sa.Table(
 OUTBOX = sa.Table(
     "tenant_outbox",
     metadata,
-    sa.Column("number", _number(), primary_key=True),
+    sa.Column("number", _build_id_type(), primary_key=True),
     sa.Column("kind", sa.String(16), nullable=False),
     sa.Column("environment", sa.BigInteger, nullable=False),
     sa.Column("body", sa.Text, nullable=False),
@@ -128,7 +128,7 @@ OUTBOX = sa.Table(
     sqlite_autoincrement=True,
 )
 
-ENDED_SESSIONS = sa.Table(
+REVOKED_SESSIONS = sa.Table(
     "tenant_ended_sessions",
     metadata,
     sa.Column("digest", sa.String(64), primary_key=True),
@@ -136,7 +136,7 @@ ENDED_SESSIONS = sa.Table(
 )
 """Cookies that were signed out with (their SHA-256), kept for as long as they would have held (seconds since 1970)."""
 
-STATUS_TURNS = sa.Table(
+STATUS_POLLS = sa.Table(
     "tenant_status_turns",
     metadata,
     sa.Column("place", sa.String(64), primary_key=True),
@@ -147,9 +147,9 @@ STATUS_TURNS = sa.Table(
 AUDIT = sa.Table(
     "tenant_audit",
     metadata,
-    sa.Column("number", _number(), primary_key=True),
+    sa.Column("number", _build_id_type(), primary_key=True),
     sa.Column("time", sa.BigInteger, nullable=False),
-    sa.Column("tenant", by_code_point(), nullable=False),
+    sa.Column("tenant", build_code_point_text_type(), nullable=False),
     sa.Column("path", sa.Text, nullable=False),
     sa.Column("action", sa.String(32), nullable=False),
     sa.Column("actor", sa.Text, nullable=False),

@@ -10,11 +10,11 @@ from dataclasses import dataclass
 from enum import Enum
 from typing import Protocol
 
-from configdb_sync.errors import AccessError, ConfigDBError, ProductError, UnavailableError
-from configdb_sync.exits import Exit
+from configdb_sync.common.exit_codes import ExitCode
+from configdb_sync.common.names import format_names, sanitize_line
+from configdb_sync.errors import AccessError, ConfigDBError, ConfigDBSyncError, UnavailableError
 from configdb_sync.nailgun.roster import DEPLOYING, READY
-from configdb_sync.names import format_names, one_line
-from configdb_sync.sync.render.wording import count, format_warnings, shared_notes
+from configdb_sync.sync.render.wording import find_shared_notes, format_count, format_warnings
 from configdb_sync.sync.report import Report
 from configdb_sync.sync.run_options import Stage
 
@@ -28,8 +28,8 @@ class FailureKind(Enum):
     POST = "post"
 
 
-Policy = frozenset[FailureKind]
-DEFAULT_POLICY: Policy = frozenset({FailureKind.DEPLOYING, FailureKind.CONFIGDB})
+FailurePolicy = frozenset[FailureKind]
+DEFAULT_POLICY: FailurePolicy = frozenset({FailureKind.DEPLOYING, FailureKind.CONFIGDB})
 
 
 class NodeStatuses(Protocol):
@@ -51,110 +51,112 @@ class WithoutNailgun:
 class DeploymentResult:
     """What a run says to the deployment: the exit code, and whether failures are left that don't count."""
 
-    exit: Exit
-    warning: bool = False
+    exit: ExitCode
+    has_warning: bool = False
 
 
-def deployment_result(
-    report: Report, stage: Stage, policy: Policy, statuses: Mapping[str, str] | None
+def evaluate_report(
+    report: Report, stage: Stage, policy: FailurePolicy, statuses: Mapping[str, str] | None
 ) -> DeploymentResult:
     """Return what a run says to the deployment."""
-    if report.exit is Exit.OK:
-        return DeploymentResult(Exit.OK)
-    failed = {node.plan.node for node in report.nodes if not all(map(_is_away, node.problems))}
-    if report.stopped is not None and not _is_away(report.stopped):
+    if report.exit is ExitCode.OK:
+        return DeploymentResult(ExitCode.OK)
+    failed = {node.plan.node for node in report.nodes if not all(map(_is_outage, node.problems))}
+    if report.stopped is not None and not _is_outage(report.stopped):
         # Out of time, the lock lost, the plan no longer true: it failed for the nodes that it kept from their turn.
         failed.update(report.not_attempted)
         if not failed and not report.nodes:
-            return _verdict(report.exit, stage, policy, counts=bool(policy))
-    counts = FailureKind.CONFIGDB in policy and any(map(_is_away, report.problems))
-    counts = counts or _nodes_count(failed, policy, statuses)
-    return _verdict(report.exit, stage, policy, counts=counts)
+            return _build_result(report.exit, stage, policy, is_fatal=bool(policy))
+    counts = FailureKind.CONFIGDB in policy and any(map(_is_outage, report.problems))
+    counts = counts or _has_fatal_node(failed, policy, statuses)
+    return _build_result(report.exit, stage, policy, is_fatal=counts)
 
 
-def deployment_result_of_error(error: ProductError, code: Exit, stage: Stage, policy: Policy) -> DeploymentResult:
+def evaluate_error(error: ConfigDBSyncError, code: ExitCode, stage: Stage, policy: FailurePolicy) -> DeploymentResult:
     """Return what a run says that an error ended before any node was worked on."""
     counts = FailureKind.CONFIGDB in policy if isinstance(error, ConfigDBError) else bool(policy)
-    return _verdict(code, stage, policy, counts=counts)
+    return _build_result(code, stage, policy, is_fatal=counts)
 
 
-def _verdict(code: Exit, stage: Stage, policy: Policy, *, counts: bool) -> DeploymentResult:
-    if counts and (stage is not Stage.POST or FailureKind.POST in policy):
+def _build_result(code: ExitCode, stage: Stage, policy: FailurePolicy, *, is_fatal: bool) -> DeploymentResult:
+    if is_fatal and (stage is not Stage.POST or FailureKind.POST in policy):
         return DeploymentResult(code)
-    return DeploymentResult(Exit.OK, warning=True)
+    return DeploymentResult(ExitCode.OK, has_warning=True)
 
 
-def _is_away(problem: ProductError) -> bool:
+def _is_outage(problem: ConfigDBSyncError) -> bool:
     return isinstance(problem, (AccessError, UnavailableError))
 
 
-def _nodes_count(failed: Collection[str], policy: Policy, statuses: Mapping[str, str] | None) -> bool:
+def _has_fatal_node(failed: Collection[str], policy: FailurePolicy, statuses: Mapping[str, str] | None) -> bool:
     # Any other status (provisioned, stopped, error) is that of a node which this deployment does not include (F6).
     kinds = {DEPLOYING: FailureKind.DEPLOYING, READY: FailureKind.READY}
     return any(kinds.get((statuses or {}).get(node, DEPLOYING)) in policy for node in failed)
 
 
-SHOWN_PROBLEMS = 10
-LONGEST = 300
+MAX_LOGGED_PROBLEMS = 10
+MAX_LINE_CHARS = 300
 
 
-def stage_lines(report: Report, result: DeploymentResult) -> Iterator[str]:
+def format_stage_log(report: Report, result: DeploymentResult) -> Iterator[str]:
     """Yield the lines about a run."""
     skipped = [node.plan for node in report.nodes if node.plan.skipped]
     yield (
         f"configdb-sync {report.stage}: environment {report.environment}, run {report.run}:"
-        f" {count(len(report.nodes) - len(skipped), 'node')}, {count(report.uploads, 'document')} uploaded,"
-        f" {count(report.writes, 'file')} written in {report.seconds:.0f} s"
+        f" {format_count(len(report.nodes) - len(skipped), 'node')}, {format_count(report.uploads, 'document')} uploaded,"
+        f" {format_count(report.writes, 'file')} written in {report.seconds:.0f} s"
     )
-    for note, node_ids in shared_notes(skipped, 1).items():
+    for note, node_ids in find_shared_notes(skipped, 1).items():
         yield format_note(node_ids, note)
     warnings = format_warnings((node.plan for node in report.nodes), report.warnings)
-    for warning in warnings[:SHOWN_PROBLEMS]:
-        yield one_line(f"note: {warning}", LONGEST)
-    if len(warnings) > SHOWN_PROBLEMS:
-        yield f"note: ... and {len(warnings) - SHOWN_PROBLEMS} more: configdb-sync history show {report.run}"
-    for problem in report.problems[:SHOWN_PROBLEMS]:
-        yield one_line(str(problem), LONGEST)
-    if len(report.problems) > SHOWN_PROBLEMS:
-        yield f"... and {len(report.problems) - SHOWN_PROBLEMS} more: configdb-sync history show {report.run}"
+    for warning in warnings[:MAX_LOGGED_PROBLEMS]:
+        yield sanitize_line(f"note: {warning}", MAX_LINE_CHARS)
+    if len(warnings) > MAX_LOGGED_PROBLEMS:
+        yield f"note: ... and {len(warnings) - MAX_LOGGED_PROBLEMS} more: configdb-sync history show {report.run}"
+    for problem in report.problems[:MAX_LOGGED_PROBLEMS]:
+        yield sanitize_line(str(problem), MAX_LINE_CHARS)
+    if len(report.problems) > MAX_LOGGED_PROBLEMS:
+        yield f"... and {len(report.problems) - MAX_LOGGED_PROBLEMS} more: configdb-sync history show {report.run}"
     if report.not_attempted:
-        yield f"not worked on: {one_line(format_names(report.not_attempted), LONGEST)}"
-    if report.exit is Exit.OK and len(skipped) == len(report.nodes):
+        yield f"not worked on: {sanitize_line(format_names(report.not_attempted), MAX_LINE_CHARS)}"
+    if report.exit is ExitCode.OK and len(skipped) == len(report.nodes):
         yield f"warning: no node was synced: check the nodes with `configdb-sync doctor --env {report.environment}`"
     else:
-        yield f"{_word(result)}: {_what_to_do(report)}"
+        yield f"{_format_status(result)}: {_suggest_next_step(report)}"
 
 
 def format_note(node_ids: Collection[str], note: str) -> str:
     """Return the log line for a note that applies to each of the given nodes."""
-    return one_line(f"note: {'node' if len(node_ids) == 1 else 'nodes'} {format_names(node_ids)}: {note}", LONGEST)
+    return sanitize_line(
+        f"note: {'node' if len(node_ids) == 1 else 'nodes'} {format_names(node_ids)}: {note}", MAX_LINE_CHARS
+    )
 
 
-def error_lines(error: ProductError, result: DeploymentResult) -> Iterator[str]:
+def format_stage_error(error: ConfigDBSyncError, result: DeploymentResult) -> Iterator[str]:
     """Yield the lines about an error that ended a run before any node was worked on."""
-    yield f"{_word(result)}: {one_line(str(error), LONGEST)}"
+    yield f"{_format_status(result)}: {sanitize_line(str(error), MAX_LINE_CHARS)}"
 
 
-def _word(result: DeploymentResult) -> str:
-    if result.warning:
+def _format_status(result: DeploymentResult) -> str:
+    if result.has_warning:
         return "warning"
-    return "ok" if result.exit is Exit.OK else "failed"
+    return "ok" if result.exit is ExitCode.OK else "failed"
 
 
-def _what_to_do(report: Report) -> str:
-    if report.exit is Exit.OK:
+def _suggest_next_step(report: Report) -> str:
+    if report.exit is ExitCode.OK:
         return "all in step, nothing to do"
     if report.unsafe_digest:
         return (
             f"changes were withheld as unsafe: look at `configdb-sync plan --env {report.environment}`, allow exactly"
             f" these with `configdb-sync approve {report.unsafe_digest}`, and deploy again"
         )
-    failed = one_line(format_names(node.plan.node for node in report.nodes if node.problems), LONGEST)
+    failed = sanitize_line(format_names(node.plan.node for node in report.nodes if node.problems), MAX_LINE_CHARS)
     way = {
-        Exit.ACCESS: "ConfigDB refused the credentials: correct them in the plugin's settings, and deploy again",
-        Exit.CONFIGDB: "ConfigDB can't be reached or answers incorrectly: check that it runs, and deploy again",
-        Exit.BUSY: "another run is active: wait until it ends, and deploy again",
-        Exit.OUT_OF_TIME: "the time limit was reached: the next attempt continues with the remaining nodes",
-        Exit.CHANGED: "something changed after the plan was made: look at `configdb-sync plan` again",
+        ExitCode.ACCESS: "ConfigDB refused the credentials: correct them in the plugin's settings, and deploy again",
+        ExitCode.CONFIGDB: "ConfigDB can't be reached or answers incorrectly: check that it runs, and deploy again",
+        ExitCode.BUSY: "another run is active: wait until it ends, and deploy again",
+        ExitCode.OUT_OF_TIME: "the time limit was reached: the next attempt continues with the remaining nodes",
+        ExitCode.CHANGED: "something changed after the plan was made: look at `configdb-sync plan` again",
     }.get(report.exit, f"nodes {failed} have problems: fix what the lines above name, and deploy again")
     return f"{way} (full report: configdb-sync history show {report.run})"

@@ -9,14 +9,14 @@ from dataclasses import dataclass, replace
 
 import msgspec
 
+from configdb_sync.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent
+from configdb_sync.common.masking import Masker, Path
 from configdb_sync.inventory.keys import is_prefix
-from configdb_sync.jsonvalues import ABSENT, Document, Json, Slot
-from configdb_sync.masking import Masker, Path
 from configdb_sync.overrides.rendering import Rendering
 from configdb_sync.overrides.rules import Provenance
-from configdb_sync.sync.three_way_merge import equal
+from configdb_sync.sync.three_way_merge import is_same_slot
 
-LONGEST_SHOWN = 100
+MAX_VALUE_LENGTH = 100
 
 
 @dataclass(frozen=True)
@@ -48,12 +48,12 @@ def change_json(change: LeafChange) -> dict[str, Json]:
     return found
 
 
-def changes(before: Document, after: Document, masker: Masker) -> tuple[LeafChange, ...]:
+def diff_documents(before: Document, after: Document, masker: Masker) -> tuple[LeafChange, ...]:
     """Return what differs, in the order of ``after``, then what is gone.
 
     A mapping that comes or goes is shown by its leaves; lists are leaves.
     """
-    return tuple(_changes((), dict(before), dict(after), masker))
+    return tuple(_diff_values((), dict(before), dict(after), masker))
 
 
 def add_provenance(file_changes: Iterable[LeafChange], source: str, rendering: Rendering) -> tuple[LeafChange, ...]:
@@ -72,59 +72,59 @@ def _annotate(change: LeafChange, provenance: Provenance | None) -> LeafChange:
     return replace(change, provenance=provenance)
 
 
-def new_keys(document: Document, masker: Masker) -> tuple[LeafChange, ...]:
+def diff_new_document(document: Document, masker: Masker) -> tuple[LeafChange, ...]:
     """Return the keys of a document that is new as a whole, each top-level block as one change."""
-    return tuple(_new_key(key, shown_value((key,), value, masker)) for key, value in document.items())
+    return tuple(_build_addition(key, format_masked_value((key,), value, masker)) for key, value in document.items())
 
 
 @functools.lru_cache(maxsize=4096)
-def _new_key(key: str, shown: str | None) -> LeafChange:
+def _build_addition(key: str, shown: str | None) -> LeafChange:
     # A run's report keeps the changes of all nodes, and most blocks are the same on each.
     return LeafChange((key,), None, shown)
 
 
-def _changes(path: Path, before: Slot, after: Slot, masker: Masker) -> Iterator[LeafChange]:
-    if equal(before, after):
+def _diff_values(path: Path, before: JsonOrAbsent, after: JsonOrAbsent, masker: Masker) -> Iterator[LeafChange]:
+    if is_same_slot(before, after):
         return
-    old, new = _block(before), _block(after)
+    old, new = _as_mapping(before), _as_mapping(after)
     if not old and not new:
-        yield LeafChange(path, shown_value(path, before, masker), shown_value(path, after, masker))
+        yield LeafChange(path, format_masked_value(path, before, masker), format_masked_value(path, after, masker))
         return
     if before is not ABSENT and not isinstance(before, dict):
-        yield LeafChange(path, shown_value(path, before, masker), None)
+        yield LeafChange(path, format_masked_value(path, before, masker), None)
     for key in dict.fromkeys([*new, *old]):
-        yield from _changes((*path, key), old.get(key, ABSENT), new.get(key, ABSENT), masker)
+        yield from _diff_values((*path, key), old.get(key, ABSENT), new.get(key, ABSENT), masker)
     if after is not ABSENT and not isinstance(after, dict):
-        yield LeafChange(path, None, shown_value(path, after, masker))
+        yield LeafChange(path, None, format_masked_value(path, after, masker))
 
 
-def _block(slot: Slot) -> dict[str, Json]:
+def _as_mapping(slot: JsonOrAbsent) -> dict[str, Json]:
     return slot if isinstance(slot, dict) else {}
 
 
-def shown_value(path: Path, value: Slot, masker: Masker) -> str | None:
+def format_masked_value(path: Path, value: JsonOrAbsent, masker: Masker) -> str | None:
     """Return how one side of a change shows, None for ``ABSENT``."""
     if value is ABSENT:
         return None
     if isinstance(value, dict) and value:
         return f"{{{len(value)} {'key' if len(value) == 1 else 'keys'}}}"
     if masker.is_secret(path) and isinstance(value, list) and value:
-        return masker.token(value)
-    text = _list_start(path, value, masker) if isinstance(value, list) else _masked_json(path, value, masker)
-    if len(text) > LONGEST_SHOWN:
-        text = f"{text[: LONGEST_SHOWN - 1]}…"
+        return masker.format_placeholder(value)
+    text = _dump_list_start(path, value, masker) if isinstance(value, list) else _dump_masked(path, value, masker)
+    if len(text) > MAX_VALUE_LENGTH:
+        text = f"{text[: MAX_VALUE_LENGTH - 1]}…"
     return "".join(character if character.isprintable() else f"\\u{ord(character):04x}" for character in text)
 
 
-def _masked_json(path: Path, value: Json, masker: Masker) -> str:
-    return json.dumps(masker.shown(path, value), ensure_ascii=False)
+def _dump_masked(path: Path, value: Json, masker: Masker) -> str:
+    return json.dumps(masker.mask(path, value), ensure_ascii=False)
 
 
-def _list_start(path: Path, items: list[Json], masker: Masker) -> str:
+def _dump_list_start(path: Path, items: list[Json], masker: Masker) -> str:
     """Return a list's text without the items that would be cut off: each node has lists of all nodes."""
     text = ""
     for item in items:
-        text += (", " if text else "") + _masked_json(path, item, masker)
-        if len(text) > LONGEST_SHOWN:
+        text += (", " if text else "") + _dump_masked(path, item, masker)
+        if len(text) > MAX_VALUE_LENGTH:
             break
     return f"[{text}]"

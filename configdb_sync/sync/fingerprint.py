@@ -15,15 +15,15 @@ from typing import Any
 import msgspec
 
 from configdb_sync import __version__
+from configdb_sync.common.jsonvalues import EMPTY_DIGEST, compress_json, decompress_json, dumps_canonical
 from configdb_sync.configdb.model import Etags
 from configdb_sync.inventory.nodes import Node
-from configdb_sync.jsonvalues import EMPTY_DIGEST, canonical, packed, unpacked
-from configdb_sync.nodes.node_files import NodeRead
+from configdb_sync.nodes.node_files import NodeSnapshot
 from configdb_sync.overrides.warnings import OverrideWarning
 
 
 @dataclass(frozen=True)
-class UnchangedNode:
+class NodeFingerprint:
     """A node with nothing to do: its state, and what a plan shows of it without examining it again."""
 
     state: str
@@ -36,24 +36,24 @@ class UnchangedNode:
     warnings: tuple[OverrideWarning, ...]
 
 
-def encode(quiet: UnchangedNode) -> bytes:
+def encode_fingerprint(quiet: NodeFingerprint) -> bytes:
     """Return it as bytes; ``decode`` gives it back."""
-    return packed(asdict(quiet))
+    return compress_json(asdict(quiet))
 
 
-def decode(body: bytes) -> UnchangedNode | None:
+def decode_fingerprint(body: bytes) -> NodeFingerprint | None:
     """Return the fingerprint that ``encode`` stored, or None if it has another version's format."""
     try:
-        return msgspec.convert(unpacked(body), UnchangedNode)
+        return msgspec.convert(decompress_json(body), NodeFingerprint)
     except msgspec.ValidationError:
         return None
 
 
-def files_digest(
-    read: NodeRead, levels: Sequence[tuple[str, str]], data_sources: Sequence[str | Mapping[str, Any]]
+def compute_files_digest(
+    read: NodeSnapshot, levels: Sequence[tuple[str, str]], data_sources: Sequence[str | Mapping[str, Any]]
 ) -> str | None:
     """Return the part of the state that the node and the settings give; None for a node with unreadable files."""
-    if read.faults:
+    if read.errors:
         return None
     settings = [
         __version__,
@@ -64,10 +64,10 @@ def files_digest(
     whole: list[Any] = [settings, files]
     if read.hiera_yaml is not None:
         whole.append(hashlib.sha256(read.hiera_yaml).hexdigest())
-    return hashlib.sha256(canonical(whole).encode("ascii")).hexdigest()
+    return hashlib.sha256(dumps_canonical(whole).encode("ascii")).hexdigest()
 
 
-def state_of(files: str, etags: Sequence[Mapping[int, Etags]]) -> str:
+def compute_state_digest(files: str, etags: Sequence[Mapping[int, Etags]]) -> str:
     """Return a node's state; ``etags`` are those of each level over the node's and of its own, root first."""
     shown = [
         {
@@ -77,4 +77,4 @@ def state_of(files: str, etags: Sequence[Mapping[int, Etags]]) -> str:
         }
         for level in etags
     ]
-    return hashlib.sha256(canonical([files, shown]).encode("ascii")).hexdigest()
+    return hashlib.sha256(dumps_canonical([files, shown]).encode("ascii")).hexdigest()

@@ -11,21 +11,28 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 
+from configdb_sync.common.jsonvalues import Document, Json, hash_document
+from configdb_sync.common.names import (
+    HIERARCHY_KEY,
+    RECORDS_DATA_SOURCE,
+    LevelPath,
+    format_level_path,
+    format_names,
+    natural_sort_key,
+)
 from configdb_sync.configdb import changes
 from configdb_sync.configdb.document_cache import DocumentCache
-from configdb_sync.configdb.model import OVERRIDES, VALUES, DocumentAddress, OverrideNote, ServerKind
-from configdb_sync.errors import ConflictError, ProductError, SettingsError
+from configdb_sync.configdb.model import OVERRIDES, VALUES, DocumentAddress, OverrideSummary, ServerKind
+from configdb_sync.errors import ConfigDBSyncError, ConflictError, SettingsError
 from configdb_sync.inventory.nodes import Node
 from configdb_sync.inventory.storage import remove_from_index
-from configdb_sync.jsonvalues import Document, Json, document_digest
-from configdb_sync.names import HIERARCHY, RECORDS, LevelPath, format_names, natural_key, place_of
-from configdb_sync.nodes.node_files import NAILGUN_PLACE
+from configdb_sync.nodes.node_files import NAILGUN_LOCATION
 from configdb_sync.overrides.ledger import Ledger
 from configdb_sync.overrides.manager import ChangeRequest, OverrideManager
 from configdb_sync.overrides.rules import Rule, Scope
 from configdb_sync.store.database import Database
-from configdb_sync.store.records import Record, forget_documents, names_seen, remembered
-from configdb_sync.sync.node_records import DigestRecord, from_json
+from configdb_sync.store.records import Record, delete_node_records, load_environment_records, load_fqdns
+from configdb_sync.sync.digest_records import DigestRecord, parse_digest_record
 
 _REASON = "the node is gone"
 
@@ -60,14 +67,14 @@ class StaleDocument:
     data_source: str
     value_count: int
     raw_keys: tuple[str, ...]
-    last_change: OverrideNote | None
+    last_change: OverrideSummary | None
     retained_keys: tuple[str, ...]
     has_record: bool
     digests: Mapping[str, str] = field(repr=False)
 
 
 @dataclass(frozen=True)
-class GoneNode:
+class RemovedNode:
     """A node that is gone. It has no ``node.levels`` if none of ConfigDB's documents are its own.
 
     ``sources`` are those whose records are removed with it. ``other_sources`` were not asked, and keep theirs.
@@ -89,14 +96,14 @@ class GoneNode:
 class ForgetResult:
     """The nodes that are gone. ``forgotten`` has the IDs of those that were removed, and is None for a preview."""
 
-    nodes: tuple[GoneNode, ...]
+    nodes: tuple[RemovedNode, ...]
     is_environment_gone: bool
     notes: tuple[str, ...]
     forgotten: tuple[str, ...] | None = None
-    errors: tuple[ProductError, ...] = ()
+    errors: tuple[ConfigDBSyncError, ...] = ()
 
 
-class Collector:
+class NodeCollector:
     """Forgets the nodes that a census lacks. Take the census, and remove, while holding the environment's lock."""
 
     def __init__(self, manager: OverrideManager, database: Database, census: Census) -> None:
@@ -106,8 +113,8 @@ class Collector:
         self._storage = manager.storage
         self._client = manager.storage.client
         self._environment_id = manager.storage.environment_id
-        self._records = remembered(database, self._environment_id)
-        self._fqdns = names_seen(database, self._environment_id)
+        self._records = load_environment_records(database, self._environment_id)
+        self._fqdns = load_fqdns(database, self._environment_id)
 
     def find(self, names: Sequence[str] = ()) -> ForgetResult:
         """Return the named nodes, or all that are gone. Raises ``SettingsError`` for a node that may still exist."""
@@ -121,23 +128,23 @@ class Collector:
             has_name_only = any(not self._records[candidate.id][source] for source in gone.sources)
             if not (has_data or has_name_only or gone.rules or candidate.id in indexed_ids):
                 continue
-            if self._census.is_partial and (not gone.sources or set(gone.other_sources) - {NAILGUN_PLACE}):
+            if self._census.is_partial and (not gone.sources or set(gone.other_sources) - {NAILGUN_LOCATION}):
                 unproven_ids.append(candidate.id)
             else:
                 nodes.append(gone)
         notes = []
         if unproven_ids:
             message = f"the last sync's directory cannot show that these nodes are gone: {format_names(unproven_ids)}"
-            error = SettingsError(message, way_out="give --from DIR or --nailgun URL")
+            error = SettingsError(message, hint="give --from DIR or --nailgun URL")
             if names:
                 raise error
             notes.append(str(error))
         if names and (unknown_ids := {node.id for node in candidates} - {gone.node.id for gone in nodes}):
             raise SettingsError(
                 f"there is nothing to forget about node {format_names(sorted(unknown_ids))}",
-                way_out="see `configdb-sync node list`",
+                hint="see `configdb-sync node list`",
             )
-        if self._client.server() is ServerKind.LEGACY:
+        if self._client.get_capabilities() is ServerKind.LEGACY:
             notes.append("this server can't list nodes: only nodes in this product's own records are checked")
         return ForgetResult(tuple(nodes), self._census.is_environment_gone, tuple(notes))
 
@@ -148,7 +155,7 @@ class Collector:
         if names and kept_ids:
             raise SettingsError(
                 f"node {format_names(kept_ids)} still has overrides",
-                way_out="move them with `configdb-sync node replace`, or add --remove-overrides",
+                hint="move them with `configdb-sync node replace`, or add --remove-overrides",
             )
         nodes = [gone for gone in result.nodes if gone.node.id not in kept_ids]
         # Rules go first: without the node's data they would look like rules for a node that is yet to come.
@@ -167,7 +174,7 @@ class Collector:
         selected = []
         for node_id in dict.fromkeys(map(inventory.resolve_id, names)):
             if any(node.id == node_id for node in self._census.nodes):
-                raise SettingsError(f"node {node_id} still exists", way_out="remove it from the environment first")
+                raise SettingsError(f"node {node_id} still exists", hint="remove it from the environment first")
             selected += [node for node in candidates if node.id == node_id] or [Node(node_id)]
         return selected
 
@@ -179,15 +186,15 @@ class Collector:
         nodes = {node.id: node for node in inventory.nodes if node.id not in present_ids}
         for node_id in sorted(self._records.keys() - present_ids - nodes.keys()):
             fqdn = next(reversed(self._fqdns.get(node_id, ())), None)
-            nodes[node_id] = Node(node_id, vacant.pop(addresses.value_of(node_id, fqdn) or "", ()), fqdn)
+            nodes[node_id] = Node(node_id, vacant.pop(addresses.get_level_value(node_id, fqdn) or "", ()), fqdn)
         candidates = [replace(node, levels=()) if self._is_occupied(node.levels) else node for node in nodes.values()]
         # After a change of the level templates, an old level may be named like a node that exists.
         candidates += [
-            Node(place_of(path) if value in present_ids else value, path)
+            Node(format_level_path(path) if value in present_ids else value, path)
             for value, path in vacant.items()
             if not self._is_occupied(path)
         ]
-        return sorted(candidates, key=lambda node: natural_key(node.id))
+        return sorted(candidates, key=lambda node: natural_sort_key(node.id))
 
     def _is_occupied(self, levels: LevelPath) -> bool:
         return bool(levels) and levels[-1][1] in self._occupied_values
@@ -200,27 +207,28 @@ class Collector:
         occupied = set()
         for node in self._census.nodes:
             derived = [
-                inventory.addresses.value_of(node.id, fqdn) for fqdn in (node.fqdn, *self._fqdns.get(node.id, ()))
+                inventory.addresses.get_level_value(node.id, fqdn)
+                for fqdn in (node.fqdn, *self._fqdns.get(node.id, ()))
             ]
             values = {value for value in (stored.get(node.id), *derived) if value}
             if not values:
                 raise SettingsError(
                     f"node {node.id} exists but has not been synced, so any stored data may belong to it",
-                    way_out="run `configdb-sync sync` first",
+                    hint="run `configdb-sync sync` first",
                 )
             occupied |= values
         return occupied
 
     @cached_property
-    def _last_changes(self) -> dict[tuple[str, str], OverrideNote]:
-        if self._client.server() is not ServerKind.EMBEDDED:
+    def _last_changes(self) -> dict[tuple[str, str], OverrideSummary]:
+        if self._client.get_capabilities() is not ServerKind.EMBEDDED:
             return {}
-        return {(note.data_source, note.place): note for note in self._client.overrides_of(self._environment_id)}
+        return {(note.data_source, note.level_path): note for note in self._client.list_overrides(self._environment_id)}
 
-    def _inspect(self, node: Node, rules: Collection[Rule]) -> GoneNode:
+    def _inspect(self, node: Node, rules: Collection[Rule]) -> RemovedNode:
         all_sources = sorted(self._records.get(node.id, ()))
         sources = tuple(source for source in all_sources if self._census.source in {None, source})
-        return GoneNode(
+        return RemovedNode(
             node,
             tuple(self._inspect_documents(node, sources)),
             tuple(rule for rule in rules if rule.scope == Scope("node", node.id)),
@@ -230,7 +238,7 @@ class Collector:
 
     def _inspect_documents(self, node: Node, sources: Collection[str]) -> Iterator[StaleDocument]:
         cache = DocumentCache(self._client, self._environment_id)
-        etags = self._client.etags(self._environment_id, node.levels) if node.levels else None
+        etags = self._client.get_etags(self._environment_id, node.levels) if node.levels else None
 
         def read(name: str) -> tuple[Document, Document]:
             definition = self._storage.definitions.get(name)
@@ -241,19 +249,21 @@ class Collector:
             )
 
         local_records = self._records.get(node.id, {})
-        stored_records, ledger_document = read(RECORDS)
+        stored_records, ledger_document = read(RECORDS_DATA_SOURCE)
         ledger = Ledger.from_document(ledger_document)
-        for name in sorted({*self._storage.data_sources, *stored_records}.union(*local_records.values()) - {HIERARCHY}):
+        for name in sorted(
+            {*self._storage.data_sources, *stored_records}.union(*local_records.values()) - {HIERARCHY_KEY}
+        ):
             values, overrides = read(name)
             records: list[Record | DigestRecord | None] = [by_name.get(name) for by_name in local_records.values()]
-            records.append(from_json(stored_records.get(name)))
-            retained = {key for record in records if record for key in (*record.hidden, *record.unsettled)}
+            records.append(parse_digest_record(stored_records.get(name)))
+            retained = {key for record in records if record for key in (*record.overridden, *record.ambiguous_keys)}
             # Without its ID, the rest of a base document no longer counts as a node.
             retained.discard("uid")
             removable = values.keys() - retained
-            digests = {OVERRIDES: document_digest(overrides)} if overrides else {}
+            digests = {OVERRIDES: hash_document(overrides)} if overrides else {}
             if removable:
-                digests[VALUES] = document_digest(values)
+                digests[VALUES] = hash_document(values)
             is_recorded = name in stored_records or any(name in local_records[source] for source in sources)
             if digests or is_recorded:
                 raw_keys = tuple(key for key, block in overrides.items() if not ledger.owns(name, key, block))
@@ -261,47 +271,49 @@ class Collector:
                     data_source=name,
                     value_count=len(removable),
                     raw_keys=raw_keys,
-                    last_change=self._last_changes.get((name, place_of(node.levels[-1:]))) if raw_keys else None,
+                    last_change=self._last_changes.get((name, format_level_path(node.levels[-1:])))
+                    if raw_keys
+                    else None,
                     retained_keys=tuple(sorted(retained)),
                     has_record=is_recorded and not retained,
                     digests=digests,
                 )
 
-    def _remove_node(self, gone: GoneNode) -> list[ProductError]:
+    def _remove_node(self, gone: RemovedNode) -> list[ConfigDBSyncError]:
         """Remove a node's documents and, if none of them fails, its records. Return the failures."""
         errors = []
         for document in gone.documents:
             try:
                 for kind in document.digests:
                     self._clear_document(gone.node.levels, document, kind)
-            except ProductError as error:
-                errors.append(error.located(node=gone.node.id, data_source=document.data_source))
+            except ConfigDBSyncError as error:
+                errors.append(error.with_context(node=gone.node.id, data_source=document.data_source))
         if not errors:
             self._remove_records(gone)
         return errors
 
     def _clear_document(self, levels: LevelPath, document: StaleDocument, kind: str) -> None:
         def clear(stored: Document) -> dict[str, Json]:
-            if document_digest(stored) != document.digests[kind]:
-                raise ConflictError(f"someone changed its {kind} meanwhile; they were kept", way_out="run again")
+            if hash_document(stored) != document.digests[kind]:
+                raise ConflictError(f"someone changed its {kind} meanwhile; they were kept", hint="run again")
             return _keep_keys(stored, document.retained_keys if kind == VALUES else ())
 
         self._manager.check_writable(document.data_source)
         changes.rewrite(self._client, self._locate(levels, document.data_source), clear, kind=kind, reason=_REASON)
 
-    def _remove_records(self, gone: GoneNode) -> None:
+    def _remove_records(self, gone: RemovedNode) -> None:
         # The ledger outlives the blocks, which would otherwise turn into raw overrides. The index and the local
         # records go last, because they lead the next attempt to the node if this one is interrupted.
         node = gone.node
-        if RECORDS in self._storage.definitions:
+        if RECORDS_DATA_SOURCE in self._storage.definitions:
             if node.levels:
                 self._storage.update_ledger(node.levels, lambda ledger: Ledger(copied=ledger.copied))
                 retained = [document.data_source for document in gone.documents if document.retained_keys]
-                address = self._locate(node.levels, RECORDS)
+                address = self._locate(node.levels, RECORDS_DATA_SOURCE)
                 changes.rewrite(self._client, address, lambda records: _keep_keys(records, retained))
-            remove_from_index(self._client, self._locate((), RECORDS), [node.id])
+            remove_from_index(self._client, self._locate((), RECORDS_DATA_SOURCE), [node.id])
         names = [document.data_source for document in gone.documents if document.has_record]
-        forget_documents(self._database, self._environment_id, node.id, gone.sources, names)
+        delete_node_records(self._database, self._environment_id, node.id, gone.sources, names)
 
     def _locate(self, levels: LevelPath, data_source: str) -> DocumentAddress:
         definition = self._storage.definitions[data_source]

@@ -7,12 +7,12 @@ from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
 from datetime import datetime
 
+from configdb_sync.common.jsonvalues import find_changed_paths, hash_value
+from configdb_sync.common.masking import Masker
+from configdb_sync.common.names import format_level_path, format_names
 from configdb_sync.hiera.keys import format_key
 from configdb_sync.inventory.keys import get_value
 from configdb_sync.inventory.nodes import Inventory, Node
-from configdb_sync.jsonvalues import find_changed_paths, value_digest
-from configdb_sync.masking import Masker
-from configdb_sync.names import format_names, place_of
 from configdb_sync.overrides.derived_values import GLOBALS, find_copies, is_input_source, is_present
 from configdb_sync.overrides.ledger import HeldBackValue, Ledger
 from configdb_sync.overrides.node_data import Documents, NodeData
@@ -69,7 +69,7 @@ class RunRules:
     def compute_digest(self, node: Node, rule_set: RuleSet | None = None) -> str:
         """Return a digest of the rules in force on a node, for its fingerprint."""
         rules = select_rules((rule_set or self.rule_set).rules, node, self.now)
-        return value_digest([rule.effect_digest for rule in rules])
+        return hash_value([rule.effect_digest for rule in rules])
 
 
 def track_stale_values(data: NodeData, previous: Documents, records: Mapping[str, Record]) -> Ledger:
@@ -86,9 +86,9 @@ def track_stale_values(data: NodeData, previous: Documents, records: Mapping[str
             held_back.update(find_held_back(data, override, previous.get(source, data.values[source])))
     copied = {copy for copy in data.ledger.copied if is_present(copy, data.values)}
     for source in filter(is_input_source, records) if GLOBALS in previous else ():
-        for top_key, hidden in records[source].hidden.items():
-            for block in hidden.ours:
-                for key in find_changed_paths(hidden.values, block, (top_key,)):
+        for top_key, hidden in records[source].overridden.items():
+            for block in hidden.written_values:
+                for key in find_changed_paths(hidden.node_value, block, (top_key,)):
                     value = get_value(block, key[1:])
                     copied.update(find_copies(source, key, value, previous[GLOBALS], data.values[GLOBALS]))
     return replace(data.ledger, held_back=frozenset(held_back), copied=frozenset(copied))
@@ -111,7 +111,7 @@ def find_orphans(
             yield OverrideWarning(WarningKind.ORPHANED, rule.key, message, rule.scope, rule.data_source)
     addresses = inventory.addresses
     values = {node.id: node.levels[-1][1] for node in (*inventory.nodes, *present)}
-    occupied = {values.get(node_id) or addresses.value_of(node_id, None) for node_id in node_ids}
+    occupied = {values.get(node_id) or addresses.get_level_value(node_id, None) for node_id in node_ids}
     if None in occupied:
         return  # Any raw override might belong to the node whose level is unknown.
     for levels in (*(node.levels for node in inventory.nodes), *inventory.vacant_levels):
@@ -119,5 +119,5 @@ def find_orphans(
         if name == addresses.node_level and value not in occupied:
             keys = sorted({(override.address.key,) for override in storage.read_raw_overrides(levels)})
             if keys:
-                subject = f"the raw overrides of {format_names(map(format_key, keys))} at {place_of(levels)}"
+                subject = f"the raw overrides of {format_names(map(format_key, keys))} at {format_level_path(levels)}"
                 yield OverrideWarning(WarningKind.ORPHANED, keys[0], f"{subject} reach no node; {_ORPHAN_HINT}", levels)

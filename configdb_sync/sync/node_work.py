@@ -7,18 +7,18 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Protocol
 
+from configdb_sync.common.jsonvalues import EMPTY_DIGEST, Json, dumps
 from configdb_sync.configdb.client import ConfigDBClient
-from configdb_sync.hiera.documents import HieraDocument, created
-from configdb_sync.hiera.rewriting import Rewrite, either
-from configdb_sync.jsonvalues import EMPTY_DIGEST, Json, dumps
+from configdb_sync.hiera.documents import HieraDocument, render_new_file
+from configdb_sync.hiera.writer import Rewrite, merge_original_texts
 from configdb_sync.nailgun.roster import Roster
-from configdb_sync.nodes.node_files import NodeFile, NodeRead, Nodes
+from configdb_sync.nodes.node_files import NodeFile, Nodes, NodeSnapshot
 from configdb_sync.overrides.rendering import Rendering
 from configdb_sync.overrides.rules import NO_RULES, RuleSet
 from configdb_sync.store.approvals import UnsafeChange
-from configdb_sync.store.records import Record, Records
-from configdb_sync.sync.decide import Accept, Decision, Meant, Write, hidden_after_write
-from configdb_sync.sync.folder_documents import OverrideMove
+from configdb_sync.store.records import Record, RecordStore
+from configdb_sync.sync.decision import Accept, Decision, FileAction, NodeValues, confirm_hidden_keys
+from configdb_sync.sync.directory_documents import OverrideMove
 from configdb_sync.sync.limits import CircuitBreaker, Deadline
 from configdb_sync.sync.node_overrides import RunRules
 from configdb_sync.sync.plan import DocumentChange, NodePlan
@@ -28,7 +28,7 @@ from configdb_sync.sync.run_options import RunOptions
 
 
 @dataclass(frozen=True)
-class ExaminedDocument:
+class SourceDocument:
     """What is known of one document before ConfigDB is asked.
 
     ``unrecorded``: values of this node were uploaded, and no record of it is left anywhere.
@@ -39,7 +39,7 @@ class ExaminedDocument:
     file: NodeFile | None
     document: HieraDocument | None = field(repr=False)
     record: Record | None = field(repr=False)
-    unrecorded: bool
+    has_lost_record: bool
 
 
 @dataclass(frozen=True)
@@ -57,7 +57,7 @@ class DocumentWork:
     decision: Decision = field(repr=False)
     record: Record | None = field(repr=False)
     change: DocumentChange | None
-    aside: frozenset[str] = frozenset()
+    directory_keys: frozenset[str] = frozenset()
     inherited_marks: Mapping[str, Json] = field(default_factory=dict, repr=False)
 
 
@@ -72,13 +72,13 @@ class NodeWork:
     """
 
     plan: NodePlan
-    stored: RemoteNode | None = None
+    remote: RemoteNode | None = None
     documents: tuple[DocumentWork, ...] = ()
     data_sources: tuple[str, ...] = ()
     records: Mapping[str, Record] = field(default_factory=dict, repr=False)
     outdated: frozenset[str] = frozenset()
-    fresh: bool = False
-    files: str | None = None
+    is_new: bool = False
+    files_digest: str | None = None
     moves: tuple[OverrideMove, ...] = ()
     hierarchy: Json = None
     rule_set: RuleSet = NO_RULES
@@ -88,13 +88,13 @@ class NodeWork:
 class UploadSource(Protocol):
     """A source of documents other than the nodes' own files: what it gives is uploaded, and no file is written."""
 
-    def files(self, read: NodeRead, run: RunContext) -> NodeRead:
+    def files(self, read: NodeSnapshot, run: RunContext) -> NodeSnapshot:
         """Return what was read of a node with one file for each document."""
 
     def parse(self, file: NodeFile) -> HieraDocument:
         """Return a file's document. Raises ``DocumentError``."""
 
-    def meant(self, examined: ExaminedDocument, remote: RemoteNode, accept: Accept) -> tuple[Meant, tuple[str, ...]]:
+    def meant(self, examined: SourceDocument, remote: RemoteNode, accept: Accept) -> tuple[NodeValues, tuple[str, ...]]:
         """Return what is to be uploaded of a document, and notes for the plan."""
 
     def begin_records(self, work: NodeWork) -> None:
@@ -112,74 +112,76 @@ class RunContext:
     client: ConfigDBClient
     nodes: Nodes
     remote: RemoteEnvironment
-    records: Records
+    records: RecordStore
     options: RunOptions
     deadline: Deadline
     rules: RunRules
     breaker: CircuitBreaker = field(default_factory=CircuitBreaker)
-    allowed: frozenset[UnsafeChange] = frozenset()
+    approved: frozenset[UnsafeChange] = frozenset()
     roster: Roster | None = None
     source: UploadSource | None = None
 
 
 @dataclass(frozen=True)
-class Prepared:
+class PreparedWrite:
     """One document made ready: the record while its write is unconfirmed, the one after it, and the new content."""
 
-    pending: Record
-    done: Record
+    pending_record: Record
+    confirmed_record: Record
     content: bytes | None = field(repr=False)
 
 
-BLANK = Record(values=EMPTY_DIGEST, files=(None,))
+EMPTY_RECORD = Record(values_digest=EMPTY_DIGEST, file_digests=(None,))
 """The record of a document that isn't there: not worth a row."""
 
 
-def prepare(document: DocumentWork) -> Prepared:
+def prepare_write(document: DocumentWork) -> PreparedWrite:
     """Return a document made ready to be written. Raises ``DocumentError`` if Ruby could not read what is meant."""
     decision, before = document.decision, document.record
-    rewrite = _rewritten(document)
+    rewrite = _render_file(document)
     now = None if document.file is None else document.file.sha256
     then = now
-    if decision.write is not Write.NONE:
+    if decision.write is not FileAction.NONE:
         then = None if rewrite is None else hashlib.sha256(rewrite.raw).hexdigest()
-    old = {} if before is None or document.file is None else dict(before.kept)
-    kept = old if decision.write is Write.NONE else {} if rewrite is None else dict(rewrite.kept)
-    hidden = hidden_after_write(decision)
+    old = {} if before is None or document.file is None else dict(before.original_texts)
+    kept = old if decision.write is FileAction.NONE else {} if rewrite is None else dict(rewrite.original_texts)
+    hidden = confirm_hidden_keys(decision)
     done = Record(
-        values=decision.meant.digest,
-        files=(then,),
-        hidden=hidden,
-        kept=kept,
-        marks=_marks(document, hidden),
-        created=not decision.meant.values
-        and (decision.write is Write.CREATE or (decision.write is not Write.REMOVE and _was_created(document))),
-        unsettled=decision.meant.ambiguous,
+        values_digest=decision.node_values.digest,
+        file_digests=(then,),
+        overridden=hidden,
+        original_texts=kept,
+        marks=_collect_type_marks(document, hidden),
+        created=not decision.node_values.values
+        and (
+            decision.write is FileAction.CREATE or (decision.write is not FileAction.REMOVE and _was_created(document))
+        ),
+        ambiguous_keys=decision.node_values.ambiguous_keys,
     )
-    if not done.hidden:
-        done = replace(done, kept={})
+    if not done.overridden:
+        done = replace(done, original_texts={})
     pending = done
-    if decision.write is not Write.NONE:
+    if decision.write is not FileAction.NONE:
         # Killed before the file is written, the old text is still what brings the node's own back.
         pending = replace(
             done,
-            files=(now, then),
-            hidden=decision.hidden,
-            kept=either(old, kept),
-            marks=_marks(document, decision.hidden),
+            file_digests=(now, then),
+            overridden=decision.hidden,
+            original_texts=merge_original_texts(old, kept),
+            marks=_collect_type_marks(document, decision.hidden),
             created=done.created or _was_created(document),
         )
-    return Prepared(pending, done, None if rewrite is None else rewrite.raw)
+    return PreparedWrite(pending, done, None if rewrite is None else rewrite.raw)
 
 
-def _rewritten(document: DocumentWork) -> Rewrite | None:
+def _render_file(document: DocumentWork) -> Rewrite | None:
     decision = document.decision
-    if decision.write is Write.CREATE:
-        return Rewrite(created(decision.target, document.inherited_marks), {})
-    if decision.write is Write.REPLACE and document.document is not None:
-        kept = {} if document.record is None else document.record.kept
+    if decision.write is FileAction.CREATE:
+        return Rewrite(render_new_file(decision.target, document.inherited_marks), {})
+    if decision.write is FileAction.REPLACE and document.document is not None:
+        kept = {} if document.record is None else document.record.original_texts
         marks = {} if document.record is None else document.record.marks
-        return document.document.rewritten(decision.target, kept, {**marks, **document.inherited_marks})
+        return document.document.rewrite(decision.target, kept, {**marks, **document.inherited_marks})
     return None
 
 
@@ -187,17 +189,17 @@ def _was_created(document: DocumentWork) -> bool:
     return document.file is not None and document.record is not None and document.record.created
 
 
-def _marks(document: DocumentWork, hidden: Collection[str]) -> Mapping[str, Json]:
+def _collect_type_marks(document: DocumentWork, hidden: Collection[str]) -> Mapping[str, Json]:
     """The types of the node's own values under hidden keys: as remembered, else as they are before they are hidden."""
     remembered = {} if document.record is None else document.record.marks
-    found = {} if document.document is None else document.document.type_marks()
+    found = {} if document.document is None else document.document.get_type_marks()
     return {key: mark for key, mark in {**found, **remembered}.items() if key in hidden}
 
 
-def body(document: DocumentWork) -> bytes:
+def encode_upload(document: DocumentWork) -> bytes:
     """Return the JSON text of the values to be sent."""
-    values, file = document.decision.meant.values, document.document
+    values, file = document.decision.node_values.values, document.document
     unchanged = file is not None and list(values) == list(file.values)
     if file is not None and unchanged and all(value is file.values[key] for key, value in values.items()):
-        return file.json_bytes()
+        return file.to_json_bytes()
     return dumps(dict(values)).encode("ascii")

@@ -10,15 +10,15 @@ import hashlib
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 
-from configdb_sync.errors import PlanChangedError, ProductError, UnsafeError
+from configdb_sync.common.jsonvalues import dumps_canonical
+from configdb_sync.common.names import natural_sort_key
+from configdb_sync.errors import ConfigDBSyncError, PlanChangedError, UnsafeError
 from configdb_sync.inventory.nodes import Node
-from configdb_sync.jsonvalues import canonical
-from configdb_sync.names import natural_key
 from configdb_sync.overrides.warnings import OverrideWarning
-from configdb_sync.store.approvals import UnsafeChange, unsafe_digest
-from configdb_sync.sync.decide import Write
+from configdb_sync.store.approvals import UnsafeChange, hash_unsafe_changes
+from configdb_sync.sync.decision import FileAction
 from configdb_sync.sync.diff import LeafChange
-from configdb_sync.sync.folder_documents import HeldOverride, OverrideMove
+from configdb_sync.sync.directory_documents import OverrideMove, StrandedOverride
 
 
 @dataclass(frozen=True)
@@ -43,9 +43,9 @@ class DocumentChange:
 
     data_source: str
     path: str
-    first: bool
+    is_first_upload: bool
     upload: tuple[LeafChange, ...]
-    write: Write
+    write: FileAction
     written: tuple[LeafChange, ...]
     digests: Digests
     renders: bool = False
@@ -75,11 +75,11 @@ class NodePlan:
     unchanged: tuple[str, ...] = ()
     undeclared: tuple[str, ...] = ()
     notes: tuple[str, ...] = ()
-    problems: tuple[ProductError, ...] = ()
+    problems: tuple[ConfigDBSyncError, ...] = ()
     unsafe: tuple[UnsafeChange, ...] = ()
     warnings: tuple[OverrideWarning, ...] = ()
     moves: tuple[OverrideMove, ...] = ()
-    held: tuple[HeldOverride, ...] = ()
+    stranded: tuple[StrandedOverride, ...] = ()
     skipped: bool = False
     details: Node | None = None
 
@@ -108,7 +108,7 @@ class Plan:
     nodes: tuple[NodePlan, ...]
     warnings: tuple[OverrideWarning, ...] = ()
 
-    def documents(self) -> Iterator[tuple[NodePlan, DocumentChange]]:
+    def iter_changes(self) -> Iterator[tuple[NodePlan, DocumentChange]]:
         """Yield every document that changes, with its node."""
         for node in self.nodes:
             for change in node.changes:
@@ -117,20 +117,20 @@ class Plan:
     @property
     def uploads(self) -> int:
         """How many documents are to be sent."""
-        return sum(change.uploads for _, change in self.documents())
+        return sum(change.uploads for _, change in self.iter_changes())
 
     @property
     def writes(self) -> int:
         """How many files are to be written, created or removed."""
-        return sum(change.write is not Write.NONE for _, change in self.documents())
+        return sum(change.write is not FileAction.NONE for _, change in self.iter_changes())
 
     @property
-    def drifts(self) -> bool:
+    def has_changes(self) -> bool:
         """Whether there is anything to do at all."""
         return bool(self.change) or any(node.changes or node.moves for node in self.nodes)
 
     @property
-    def problems(self) -> tuple[ProductError, ...]:
+    def problems(self) -> tuple[ConfigDBSyncError, ...]:
         """All that stands in the way of some node or document."""
         return tuple(problem for node in self.nodes for problem in node.problems)
 
@@ -142,27 +142,27 @@ class Plan:
     @property
     def unsafe_digest(self) -> str | None:
         """The digest that lets exactly the withheld changes through; None if none is withheld."""
-        return unsafe_digest(self.unsafe) if self.unsafe else None
+        return hash_unsafe_changes(self.unsafe) if self.unsafe else None
 
     @property
     def digest(self) -> str:
         """The plan's digest (16 hex digits)."""
-        rows: list[list[str | None]] = [[node.node, *change.intent] for node, change in self.documents()]
+        rows: list[list[str | None]] = [[node.node, *change.intent] for node, change in self.iter_changes()]
         rows += [[node.node, *move.intent] for node in self.nodes for move in node.moves]
         held = sorted([change.node, change.data_source, change.before, change.after] for change in self.unsafe)
         whole = [
             self.environment,
             self.change.creates_environment,
             sorted(self.change.data_sources),
-            sorted(rows, key=canonical),
+            sorted(rows, key=dumps_canonical),
             held,
         ]
-        return hashlib.sha256(canonical(whole).encode("ascii")).hexdigest()[:16]
+        return hashlib.sha256(dumps_canonical(whole).encode("ascii")).hexdigest()[:16]
 
 
-def in_order(nodes: Iterable[NodePlan]) -> tuple[NodePlan, ...]:
+def sort_node_plans(nodes: Iterable[NodePlan]) -> tuple[NodePlan, ...]:
     """Return node plans by identity, numbers as numbers."""
-    return tuple(sorted(nodes, key=lambda node: natural_key(node.node)))
+    return tuple(sorted(nodes, key=lambda node: natural_sort_key(node.node)))
 
 
 Intent = tuple[str | None, ...]
@@ -174,30 +174,30 @@ class ExpectedPlan:
     were allowed since."""
 
     intents: Mapping[str, frozenset[Intent]]
-    let_through: frozenset[tuple[str, str]]
+    approved_documents: frozenset[tuple[str, str]]
 
     def check(self, plan: NodePlan) -> None:
         """Raise ``PlanChangedError`` if not exactly what was planned would happen with the node now."""
-        if _intents(plan, self.let_through) != self.intents.get(plan.node, frozenset()):
+        if _collect_intents(plan, self.approved_documents) != self.intents.get(plan.node, frozenset()):
             raise PlanChangedError(
                 f"node {plan.node}: its files or ConfigDB's documents changed after the plan was made;"
                 " it was left alone, and no further node was begun",
-                way_out="look at `configdb-sync plan` again",
+                hint="look at `configdb-sync plan` again",
             )
 
 
-def expected_plan(plan: Plan, digest: str, allowed: Collection[UnsafeChange]) -> ExpectedPlan:
+def pin_plan(plan: Plan, digest: str, allowed: Collection[UnsafeChange]) -> ExpectedPlan:
     """Return what is to happen by the plan. Raises ``PlanChangedError`` if its digest is another."""
     if plan.digest != digest:
         raise PlanChangedError(
             f"the run would now do something else than the plan with digest {digest[:40]}; nothing was done",
-            way_out=f"look at `configdb-sync plan` again; its digest is {plan.digest}",
+            hint=f"look at `configdb-sync plan` again; its digest is {plan.digest}",
         )
     let_through = frozenset((change.node, change.data_source) for change in allowed)
-    return ExpectedPlan({node.node: _intents(node, let_through) for node in plan.nodes}, let_through)
+    return ExpectedPlan({node.node: _collect_intents(node, let_through) for node in plan.nodes}, let_through)
 
 
-def _intents(plan: NodePlan, let_through: Collection[tuple[str, str]]) -> frozenset[Intent]:
+def _collect_intents(plan: NodePlan, let_through: Collection[tuple[str, str]]) -> frozenset[Intent]:
     changes = {change.intent for change in plan.changes if (plan.node, change.data_source) not in let_through}
     return frozenset(changes | {move.intent for move in plan.moves})
 
@@ -209,7 +209,7 @@ def let_through(plan: Plan, digest: str) -> frozenset[UnsafeChange]:
             f"the unsafe changes are not those of digest {digest[:40]}; nothing was done"
             if plan.unsafe
             else f"nothing is withheld now, so digest {digest[:40]} allows nothing",
-            way_out=f"look at `configdb-sync plan`; its digest is {plan.unsafe_digest}"
+            hint=f"look at `configdb-sync plan`; its digest is {plan.unsafe_digest}"
             if plan.unsafe
             else "run without --force",
         )

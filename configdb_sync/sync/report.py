@@ -11,25 +11,25 @@ from dataclasses import dataclass, replace
 from datetime import datetime
 from typing import Protocol
 
-from configdb_sync.clock import Clock
+from configdb_sync.common.clock import Clock
+from configdb_sync.common.exit_codes import ExitCode, get_exit_code
+from configdb_sync.common.names import natural_sort_key
 from configdb_sync.errors import (
     AccessError,
     BusyError,
     ConfigDBError,
+    ConfigDBSyncError,
     EnvironmentMismatchError,
     OutOfTimeError,
     PlanChangedError,
-    ProductError,
     UnsafeError,
 )
-from configdb_sync.exits import Exit, exit_of
-from configdb_sync.names import natural_key
 from configdb_sync.overrides.warnings import OverrideWarning
-from configdb_sync.store.approvals import UnsafeChange, unsafe_digest
+from configdb_sync.store.approvals import UnsafeChange, hash_unsafe_changes
 from configdb_sync.store.runs import DONE, FAILED, RunNode
-from configdb_sync.sync.decide import Write
-from configdb_sync.sync.fingerprint import UnchangedNode
-from configdb_sync.sync.folder_documents import OverrideMove
+from configdb_sync.sync.decision import FileAction
+from configdb_sync.sync.directory_documents import OverrideMove
+from configdb_sync.sync.fingerprint import NodeFingerprint
 from configdb_sync.sync.plan import DocumentChange, EnvironmentChange, NodePlan, Plan
 
 
@@ -45,19 +45,19 @@ class NodeReport:
     plan: NodePlan
     uploaded: tuple[str, ...] = ()
     written: tuple[str, ...] = ()
-    problems: tuple[ProductError, ...] = ()
-    unchanged: UnchangedNode | None = None
+    problems: tuple[ConfigDBSyncError, ...] = ()
+    fingerprint: NodeFingerprint | None = None
     bytes: int = 0
     moved: tuple[OverrideMove, ...] = ()
 
     @property
-    def done(self) -> RunNode:
+    def journal_entry(self) -> RunNode:
         """What the journal keeps of it."""
         outcome = FAILED if self.problems else DONE
         return RunNode(self.plan.node, outcome, len(self.uploaded), len(self.written), len(self.problems))
 
     @property
-    def done_changes(self) -> tuple[DocumentChange, ...]:
+    def applied_changes(self) -> tuple[DocumentChange, ...]:
         """The plan's changes without what wasn't done of them."""
         failed = {problem.data_source for problem in self.problems}
         found = []
@@ -67,7 +67,7 @@ class NodeReport:
                 replace(
                     change,
                     digests=change.digests if sent else replace(change.digests, values=change.digests.stored),
-                    write=change.write if written else Write.NONE,
+                    write=change.write if written else FileAction.NONE,
                     renders=change.renders and failed.isdisjoint({None, change.data_source}),
                 )
             )
@@ -88,10 +88,10 @@ class Report:
     seconds: float
     change: EnvironmentChange
     nodes: tuple[NodeReport, ...]
-    stopped: ProductError | None = None
+    stopped: ConfigDBSyncError | None = None
     not_attempted: tuple[str, ...] = ()
     stage: str | None = None
-    lacked: EnvironmentChange | None = None
+    planned_change: EnvironmentChange | None = None
     warnings: tuple[OverrideWarning, ...] = ()
 
     @property
@@ -110,7 +110,7 @@ class Report:
         return sum(node.bytes for node in self.nodes)
 
     @property
-    def problems(self) -> tuple[ProductError, ...]:
+    def problems(self) -> tuple[ConfigDBSyncError, ...]:
         """Everything that went wrong, what stopped the run first."""
         stopped = () if self.stopped is None else (self.stopped,)
         return (*stopped, *(problem for node in self.nodes for problem in node.problems))
@@ -135,53 +135,53 @@ class Report:
     @property
     def unsafe_digest(self) -> str | None:
         """The digest that lets exactly the withheld changes through; None if none is withheld."""
-        return unsafe_digest(self.unsafe) if self.unsafe else None
+        return hash_unsafe_changes(self.unsafe) if self.unsafe else None
 
     @property
     def plan_digest(self) -> str:
         """The digest that a plan of the same nodes, made just before, would have had."""
-        lacked = self.change if self.lacked is None else self.lacked
+        lacked = self.change if self.planned_change is None else self.planned_change
         nodes = tuple(node.plan for node in self.nodes)
         return Plan(self.environment, lacked, nodes).digest
 
     @property
-    def exit(self) -> Exit:
+    def exit(self) -> ExitCode:
         """The exit code of the run."""
         if self.stopped is not None and not self.nodes:
-            return exit_of(self.stopped)
-        return exit_of_run(self.problems, nodes_done=sum(not node.problems for node in self.nodes))
+            return get_exit_code(self.stopped)
+        return get_run_exit_code(self.problems, successful_nodes=sum(not node.problems for node in self.nodes))
 
 
-_FIRST: tuple[tuple[type[ProductError], Exit], ...] = (
-    (AccessError, Exit.ACCESS),
-    (ConfigDBError, Exit.CONFIGDB),
-    (BusyError, Exit.BUSY),
-    (PlanChangedError, Exit.CHANGED),
-    (OutOfTimeError, Exit.OUT_OF_TIME),
+_EXIT_PRIORITY: tuple[tuple[type[ConfigDBSyncError], ExitCode], ...] = (
+    (AccessError, ExitCode.ACCESS),
+    (ConfigDBError, ExitCode.CONFIGDB),
+    (BusyError, ExitCode.BUSY),
+    (PlanChangedError, ExitCode.CHANGED),
+    (OutOfTimeError, ExitCode.OUT_OF_TIME),
 )
 """What the operator must act on first, whatever else went wrong."""
 
 
-def exit_of_run(problems: Sequence[ProductError], *, nodes_done: int) -> Exit:
+def get_run_exit_code(problems: Sequence[ConfigDBSyncError], *, successful_nodes: int) -> ExitCode:
     """Return the exit code for all that went wrong in a run: the class that the operator must act on first."""
     if not problems:
-        return Exit.OK
-    for kind, code in _FIRST:
+        return ExitCode.OK
+    for kind, code in _EXIT_PRIORITY:
         if any(isinstance(problem, kind) for problem in problems):
             return code
     mismatched = [problem for problem in problems if isinstance(problem, EnvironmentMismatchError)]
-    if mismatched and len(mismatched) == len(problems) and not nodes_done:
-        return Exit.ENVIRONMENT
+    if mismatched and len(mismatched) == len(problems) and not successful_nodes:
+        return ExitCode.ENVIRONMENT
     if all(isinstance(problem, UnsafeError) for problem in problems):
-        return Exit.UNSAFE
-    return Exit.PARTIAL
+        return ExitCode.UNSAFE
+    return ExitCode.PARTIAL
 
 
-def exit_of_plan(plan: Plan, *, tell_drift: bool = False) -> Exit:
+def get_plan_exit_code(plan: Plan, *, report_drift: bool = False) -> ExitCode:
     """Return the exit code of a plan that was shown; DRIFT if it has something to do and ``tell_drift``."""
     done = sum(not node.problems for node in plan.nodes)
-    found = exit_of_run(plan.problems, nodes_done=done)
-    return Exit.DRIFT if found is Exit.OK and tell_drift and plan.drifts else found
+    found = get_run_exit_code(plan.problems, successful_nodes=done)
+    return ExitCode.DRIFT if found is ExitCode.OK and report_drift and plan.has_changes else found
 
 
 class RunProgress:
@@ -192,35 +192,35 @@ class RunProgress:
         self._environment = environment
         self._stage = stage
         self._clock = clock
-        self._started, self._began = clock.now(), clock.monotonic()
-        self._identities: tuple[str, ...] = ()
-        self._made: Callable[[], EnvironmentChange] = lambda: EnvironmentChange(False, "", ())
-        self._lacked = self._made
+        self._started, self._start_monotonic = clock.now(), clock.monotonic()
+        self._node_ids: tuple[str, ...] = ()
+        self._get_applied_change: Callable[[], EnvironmentChange] = lambda: EnvironmentChange(False, "", ())
+        self._get_planned_change = self._get_applied_change
         self._attempted: set[str] = set()
         self._reports: list[NodeReport] = []
-        self._stopped: ProductError | None = None
+        self._stopped: ConfigDBSyncError | None = None
         self._lock = threading.Lock()
         self.warnings: tuple[OverrideWarning, ...] = ()
 
-    def begins(
+    def start(
         self, identities: Sequence[str], made: Callable[[], EnvironmentChange], lacked: Callable[[], EnvironmentChange]
     ) -> None:
         """Take note of the nodes to work on; ``made``, ``lacked``: what of the environment was created, was missing."""
-        self._identities, self._made, self._lacked = tuple(identities), made, lacked
+        self._node_ids, self._get_applied_change, self._get_planned_change = tuple(identities), made, lacked
 
-    def done(self, identity: str, report: NodeReport) -> None:
+    def add_node(self, identity: str, report: NodeReport) -> None:
         """Take note of a node that was worked on."""
         with self._lock:
             self._attempted.add(identity)
             self._reports.append(report)
 
-    def stop(self, error: ProductError) -> None:
+    def stop(self, error: ConfigDBSyncError) -> None:
         """Take note of what ends the run before its end; the first such error counts."""
         with self._lock:
             self._stopped = self._stopped or error
 
     @property
-    def stopped(self) -> ProductError | None:
+    def stopped(self) -> ConfigDBSyncError | None:
         """What ended the run before its end."""
         return self._stopped
 
@@ -230,21 +230,21 @@ class RunProgress:
         with self._lock:
             return tuple(self._reports)
 
-    def report(self) -> Report:
+    def build_report(self) -> Report:
         """Return the report of what was done so far."""
-        reports = sorted(self.reports, key=lambda report: natural_key(report.plan.node))
-        left = sorted((name for name in self._identities if name not in self._attempted), key=natural_key)
+        reports = sorted(self.reports, key=lambda report: natural_sort_key(report.plan.node))
+        left = sorted((name for name in self._node_ids if name not in self._attempted), key=natural_sort_key)
         return Report(
             run=self._run,
             environment=self._environment,
             started=self._started,
-            seconds=self._clock.monotonic() - self._began,
-            change=self._made(),
+            seconds=self._clock.monotonic() - self._start_monotonic,
+            change=self._get_applied_change(),
             nodes=tuple(reports),
             stopped=self._stopped,
             not_attempted=tuple(left) if self._stopped else (),
             stage=self._stage,
-            lacked=self._lacked(),
+            planned_change=self._get_planned_change(),
             warnings=self.warnings,
         )
 
@@ -252,8 +252,8 @@ class RunProgress:
 class ProgressListener(Protocol):
     """Shows the progress of a run."""
 
-    def begins(self, nodes: int) -> None:
+    def on_start(self, nodes: int) -> None:
         """Begin to show the progress of a run over so many nodes."""
 
-    def node_done(self, node: str, problems: int) -> None:
+    def on_node_done(self, node: str, problems: int) -> None:
         """Show that a node is done, with so many problems."""

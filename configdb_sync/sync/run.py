@@ -12,34 +12,34 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import TypeVar
 
-from configdb_sync import failpoints
-from configdb_sync.clock import Clock
+from configdb_sync.common import failpoints
+from configdb_sync.common.clock import Clock
+from configdb_sync.common.exit_codes import ExitCode, get_exit_code
+from configdb_sync.common.masking import Masker
 from configdb_sync.configdb.client import ConfigDBClient
-from configdb_sync.errors import BusyError, ConfigDBError, NodeError, OutOfTimeError, ProductError
-from configdb_sync.exits import Exit, exit_of
+from configdb_sync.errors import BusyError, ConfigDBError, ConfigDBSyncError, NodeError, OutOfTimeError
 from configdb_sync.inventory.nodes import Node, select_nodes
 from configdb_sync.inventory.storage import load_inventory
-from configdb_sync.masking import Masker
 from configdb_sync.nailgun.roster import Roster
-from configdb_sync.nodes.node_files import NodeRead, Nodes
+from configdb_sync.nodes.node_files import Nodes, NodeSnapshot
 from configdb_sync.overrides.legacy import LegacyStore
 from configdb_sync.overrides.warnings import OverrideWarning
-from configdb_sync.store.approvals import Approvals, UnsafeChange, unsafe_digest
+from configdb_sync.store.approvals import Approvals, UnsafeChange, hash_unsafe_changes
 from configdb_sync.store.database import Database
-from configdb_sync.store.findings import SETTLED_BY_RUNS, FindingKind, Findings
+from configdb_sync.store.findings import RESOLVED_BY_RUNS, FindingKind, FindingStore
 from configdb_sync.store.lease import lock_environment
-from configdb_sync.store.records import Records, names_seen
-from configdb_sync.store.runs import INTERRUPTED, About, Journal, Problem
+from configdb_sync.store.records import RecordStore, load_fqdns
+from configdb_sync.store.runs import INTERRUPTED, Problem, RunInfo, RunJournal
 from configdb_sync.sync.apply import apply_node
-from configdb_sync.sync.fingerprint import encode
+from configdb_sync.sync.fingerprint import encode_fingerprint
 from configdb_sync.sync.limits import Deadline
-from configdb_sync.sync.node import Examiner
 from configdb_sync.sync.node_overrides import RunRules, find_orphans
 from configdb_sync.sync.node_work import RunContext, UploadSource
 from configdb_sync.sync.owners import NoOwners, Owners
-from configdb_sync.sync.plan import ExpectedPlan, NodePlan, Plan, expected_plan, in_order, let_through
+from configdb_sync.sync.plan import ExpectedPlan, NodePlan, Plan, let_through, pin_plan, sort_node_plans
+from configdb_sync.sync.planner import NodePlanner
 from configdb_sync.sync.remote_environment import RemoteEnvironment
-from configdb_sync.sync.render.forms import stored_forms
+from configdb_sync.sync.render.formats import render_for_storage
 from configdb_sync.sync.report import NodeReport, ProgressListener, Report, RunProgress
 from configdb_sync.sync.run_options import RunOptions, Stage
 
@@ -53,7 +53,7 @@ class Run:
     the nodes' own files.
     """
 
-    identity: str
+    run_id: str
     client: ConfigDBClient
     nodes: Nodes
     database: Database
@@ -61,7 +61,7 @@ class Run:
     options: RunOptions
     listener: ProgressListener
     clock: Clock
-    log: Journal | None = None
+    journal: RunJournal | None = None
     deadline: Deadline | None = None
     owners: Owners = field(default_factory=NoOwners)
     roster: Roster | None = None
@@ -78,21 +78,21 @@ class Run:
         Raises ``SettingsError`` if the nodes can't be listed, ``EnvironmentMismatchError`` if the environment has other
         levels than the settings, ``ConfigDBError`` if ConfigDB is away or refuses, ``OutOfTimeError``.
         """
-        node_ids = list(self.nodes.identities())
-        run, identities = self._begin(node_ids)
-        examiner = Examiner(run)
+        node_ids = list(self.nodes.list_ids())
+        run, identities = self._prepare(node_ids)
+        examiner = NodePlanner(run)
         plans: list[NodePlan] = []
 
-        def planned(read: NodeRead | NodeError) -> NodePlan:
-            return examiner.examine(read).plan
+        def planned(read: NodeSnapshot | NodeError) -> NodePlan:
+            return examiner.plan_node(read).plan
 
-        for identity, outcome in each(self.nodes, identities, planned, run.deadline, self.options.parallel):
-            if isinstance(outcome, ProductError):
+        for identity, outcome in process_nodes(self.nodes, identities, planned, run.deadline, self.options.parallel):
+            if isinstance(outcome, ConfigDBSyncError):
                 raise outcome
-            self.listener.node_done(identity, len(outcome.problems))
+            self.listener.on_node_done(identity, len(outcome.problems))
             plans.append(outcome)
         warnings = self._find_orphans(run, plans, node_ids) + self._check_legacy(run)
-        return Plan(self.options.environment, run.remote.change, in_order(plans), warnings)
+        return Plan(self.options.environment, run.remote.planned_change, sort_node_plans(plans), warnings)
 
     def sync(self, progress: RunProgress | None = None, approved: frozenset[UnsafeChange] = frozenset()) -> Report:
         """Carry the run out and return what was done; ``progress`` collects the same meanwhile.
@@ -102,38 +102,46 @@ class Run:
         later failures are in the report.
         """
         stage = None if self.options.stage is None else self.options.stage.value
-        progress = progress or RunProgress(self.identity, self.options.environment, self.clock, stage)
+        progress = progress or RunProgress(self.run_id, self.options.environment, self.clock, stage)
         allowed, expected = self._agreed(approved)
-        identities = list(self.nodes.identities())
-        run, identities = self._begin(identities if self.log is None else self.log.order(identities), allowed)
-        examiner = Examiner(run)
-        progress.begins(identities, lambda: run.remote.made, lambda: run.remote.change)
+        identities = list(self.nodes.list_ids())
+        run, identities = self._prepare(
+            identities if self.journal is None else self.journal.order_nodes(identities), allowed
+        )
+        examiner = NodePlanner(run)
+        progress.start(identities, lambda: run.remote.applied_change, lambda: run.remote.planned_change)
         progress.warnings = self._check_legacy(run)
         run.remote.register()
-        self.owners.begins(self.options.environment, self.identity)
-        failpoints.here("run-begun")
+        self.owners.mark_run_started(self.options.environment, self.run_id)
+        failpoints.hit("run-begun")
 
-        def synced(read: NodeRead | NodeError) -> NodeReport:
-            work = examiner.examine(read)
+        def synced(read: NodeSnapshot | NodeError) -> NodeReport:
+            work = examiner.plan_node(read)
             if expected is not None:
                 expected.check(work.plan)
             return apply_node(run, work)
 
-        for identity, outcome in each(self.nodes, identities, synced, run.deadline, self.options.parallel):
-            if isinstance(outcome, ProductError):
+        for identity, outcome in process_nodes(self.nodes, identities, synced, run.deadline, self.options.parallel):
+            if isinstance(outcome, ConfigDBSyncError):
                 progress.stop(outcome)
                 continue
-            self.listener.node_done(identity, len(outcome.problems))
-            progress.done(identity, outcome)
-            if not outcome.plan.skipped and self.log is not None:
-                self.log.node_done(outcome.done, [Problem(one.data_source, one.what) for one in outcome.problems])
+            self.listener.on_node_done(identity, len(outcome.problems))
+            progress.add_node(identity, outcome)
+            if not outcome.plan.skipped and self.journal is not None:
+                self.journal.record_node(
+                    outcome.journal_entry, [Problem(one.data_source, one.message) for one in outcome.problems]
+                )
         plans = [report.plan for report in progress.reports]
         self._update_inventory(run, plans, progress)
-        fingerprints = {one.plan.node: encode(one.unchanged) for one in progress.reports if one.unchanged is not None}
-        run.records.keep_fingerprints(fingerprints)
-        run.records.saw({plan.node: plan.fqdn for plan in plans if plan.fqdn})
-        failpoints.here("run-done")
-        return progress.report()
+        fingerprints = {
+            one.plan.node: encode_fingerprint(one.fingerprint)
+            for one in progress.reports
+            if one.fingerprint is not None
+        }
+        run.records.save_fingerprints(fingerprints)
+        run.records.save_fqdns({plan.node: plan.fqdn for plan in plans if plan.fqdn})
+        failpoints.hit("run-done")
+        return progress.build_report()
 
     def _update_inventory(self, run: RunContext, plans: list[NodePlan], progress: RunProgress) -> None:
         if isinstance(progress.stopped, ConfigDBError | BusyError):
@@ -154,9 +162,9 @@ class Run:
             allowed |= let_through(plan, options.allowed_unsafe)
         if options.plan_digest is None:
             return allowed, None
-        return allowed, expected_plan(plan, options.plan_digest, allowed)
+        return allowed, pin_plan(plan, options.plan_digest, allowed)
 
-    def _begin(
+    def _prepare(
         self, identities: list[str], allowed: frozenset[UnsafeChange] = frozenset()
     ) -> tuple[RunContext, list[str]]:
         options = self.options
@@ -164,9 +172,9 @@ class Run:
         identities = [identity for identity in identities if identity in selected]
         remote = RemoteEnvironment(self.client, options, self.owners)
         remote.load()
-        records = Records(self.database, self.nodes.place, options.environment, self.identity)
+        records = RecordStore(self.database, self.nodes.location, options.environment, self.run_id)
         deadline = Deadline(self.clock) if self.deadline is None else self.deadline
-        self.listener.begins(len(identities))
+        self.listener.on_start(len(identities))
         run = RunContext(
             self.client,
             self.nodes,
@@ -175,7 +183,7 @@ class Run:
             options,
             deadline,
             RunRules(remote.overrides, self.masker, self.clock.now()),
-            allowed=allowed,
+            approved=allowed,
             roster=self.roster,
             source=self.source,
         )
@@ -188,7 +196,7 @@ class Run:
         if not run.remote.exists:
             return ()
         options = self.options
-        fqdns = names_seen(self.database, options.environment)
+        fqdns = load_fqdns(self.database, options.environment)
         inventory = load_inventory(
             self.client, options.environment, levels=options.levels, data_sources=options.data_sources, fqdns=fqdns
         )
@@ -205,38 +213,40 @@ class RunSession:
     """
 
     run: Run
-    about: About
-    folder: Path
+    about: RunInfo
+    state_directory: Path
     deadline: Deadline
     progress: RunProgress
-    wait: float = 240.0
-    keep: int = 50
+    wait_seconds: float = 240.0
+    keep_runs: int = 50
 
     def sync(self) -> Report:
         """Carry the run out and remember it. Raises ``BusyError`` if another one is at work, and as ``Run.sync``."""
         with self._lock_environment() as deadline:
-            journal = self._journal()
+            journal = self._open_journal()
             journal.begin()
             try:
-                report = replace(self.run, log=journal, deadline=deadline).sync(self.progress, self._approved(deadline))
-            except ProductError as error:
+                report = replace(self.run, journal=journal, deadline=deadline).sync(
+                    self.progress, self._load_approved_changes(deadline)
+                )
+            except ConfigDBSyncError as error:
                 self.progress.stop(error)
-                code = exit_of(error)
-                journal.stopped(code.name, code, stored_forms(self.progress.report()))
-                self._ended()
+                code = get_exit_code(error)
+                journal.abort(code.name, code, render_for_storage(self.progress.build_report()))
+                self._notify_owners()
                 raise
             except BaseException:
-                self.progress.stop(ProductError("it was interrupted"))
-                journal.stopped(INTERRUPTED, Exit.INTERNAL, stored_forms(self.progress.report()))
-                self._ended()
+                self.progress.stop(ConfigDBSyncError("it was interrupted"))
+                journal.abort(INTERRUPTED, ExitCode.INTERNAL, render_for_storage(self.progress.build_report()))
+                self._notify_owners()
                 raise
-            self._settle(report)
+            self._record_outcome(report)
             self._finish(journal, report)
             return report
 
-    def remember(self, report: Report) -> None:
+    def save_partial_report(self, report: Report) -> None:
         """Remember a run that hadn't ended when its time was up; the process ends now."""
-        self._finish(self._journal(), report)
+        self._finish(self._open_journal(), report)
 
     @contextmanager
     def _lock_environment(self) -> Iterator[Deadline]:
@@ -244,91 +254,93 @@ class RunSession:
         run = self.run
         with lock_environment(
             run.database,
-            self.folder,
+            self.state_directory,
             run.options.environment,
-            holder=run.identity,
+            holder=run.run_id,
             host=self.about.host,
-            wait=self.deadline.wait(self.wait),
+            wait=self.deadline.clamp_wait(self.wait_seconds),
             clock=run.clock,
         ) as lease:
-            yield self.deadline.guarded(lease.check)
+            yield self.deadline.with_guard(lease.check)
 
-    def _journal(self) -> Journal:
-        return Journal(self.run.database, self.about, self.run.clock, whole=not self.run.options.nodes)
+    def _open_journal(self) -> RunJournal:
+        return RunJournal(self.run.database, self.about, self.run.clock, all_nodes=not self.run.options.nodes)
 
-    def _approved(self, deadline: Deadline) -> frozenset[UnsafeChange]:
+    def _load_approved_changes(self, deadline: Deadline) -> frozenset[UnsafeChange]:
         """Return the changes that someone approved; a digest that no run has shown yet is looked for in a plan."""
         approvals, environment = Approvals(self.run.database, self.run.clock), self.run.options.environment
-        changes, digests = approvals.open(environment)
+        changes, digests = approvals.list_approved(environment)
         if digests:
             unsafe = replace(self.run, deadline=deadline).plan().unsafe
-            if unsafe and unsafe_digest(unsafe) in digests:
-                approvals.found(environment, unsafe)
+            if unsafe and hash_unsafe_changes(unsafe) in digests:
+                approvals.attach_changes(environment, unsafe)
                 changes |= frozenset(unsafe)
         return changes
 
-    def _settle(self, report: Report) -> None:
+    def _record_outcome(self, report: Report) -> None:
         approvals, environment = Approvals(self.run.database, self.run.clock), self.run.options.environment
         changed = {(node.plan.node, name) for node in report.nodes for name in (*node.uploaded, *node.written)}
         failed = {(node.plan.node, problem.data_source) for node in report.nodes for problem in node.problems}
-        approvals.spend(environment, report.run, frozenset(changed - failed))
+        approvals.consume(environment, report.run, frozenset(changed - failed))
         approvals.withhold(environment, report.run, report.unsafe)
-        whole = {""} if report.exit is Exit.OK else set()
+        whole = {""} if report.exit is ExitCode.OK else set()
         in_sync = {node.plan.node for node in report.nodes if not node.problems and not node.plan.skipped}
         # The value of an expired rule stays in every file that this run left out.
-        is_complete = self.run.options.stage is not Stage.PRE and in_sync.issuperset(self.run.nodes.identities())
-        kinds = SETTLED_BY_RUNS if is_complete else SETTLED_BY_RUNS - {FindingKind.OVERRIDE_ENDED}
-        Findings(self.run.database, self.run.clock).settle(environment, kinds, whole | in_sync)
+        is_complete = self.run.options.stage is not Stage.PRE and in_sync.issuperset(self.run.nodes.list_ids())
+        kinds = RESOLVED_BY_RUNS if is_complete else RESOLVED_BY_RUNS - {FindingKind.OVERRIDE_EXPIRED}
+        FindingStore(self.run.database, self.run.clock).resolve(environment, kinds, whole | in_sync)
 
-    def _finish(self, journal: Journal, report: Report) -> None:
-        journal.finish(report.exit, report.totals, stored_forms(report), self.run.nodes.identities(), self.keep)
-        self._ended()
+    def _finish(self, journal: RunJournal, report: Report) -> None:
+        journal.finish(
+            report.exit, report.totals, render_for_storage(report), self.run.nodes.list_ids(), self.keep_runs
+        )
+        self._notify_owners()
 
-    def _ended(self) -> None:
-        self.run.owners.ended(self.run.options.environment)
+    def _notify_owners(self) -> None:
+        self.run.owners.mark_run_finished(self.run.options.environment)
 
 
 T = TypeVar("T")
 
 
-def each(
+def process_nodes(
     nodes: Nodes,
     identities: Sequence[str],
-    work: Callable[[NodeRead | NodeError], T],
+    work: Callable[[NodeSnapshot | NodeError], T],
     deadline: Deadline,
     parallel: int,
-) -> Iterator[tuple[str, T | ProductError]]:
+) -> Iterator[tuple[str, T | ConfigDBSyncError]]:
     """Do ``work`` on every node, ``parallel`` of them at once; yield each outcome as it comes.
 
     An error that ``work`` raises is yielded, and no further node is begun; so is the end of the time.
     """
     running: dict[Future[T], str] = {}
 
-    def paced(read: NodeRead | NodeError) -> T:
-        with deadline.step("node"):
+    def paced(read: NodeSnapshot | NodeError) -> T:
+        with deadline.time_step("node"):
             return work(read)
 
     with ThreadPoolExecutor(parallel, thread_name_prefix="node") as pool:
-        for read in _in_time(nodes, identities, deadline):
+        for read in _read_until_deadline(nodes, identities, deadline):
             if isinstance(read, (OutOfTimeError, BusyError)):
                 yield "", read
                 break
-            identity = (read.node or "") if isinstance(read, NodeError) else read.identity
+            identity = (read.node or "") if isinstance(read, NodeError) else read.node_id
             running[pool.submit(paced, read)] = identity
             stop = False
             if len(running) > parallel:
-                for name, outcome in _finished(running):
-                    stop = stop or isinstance(outcome, ProductError)
+                for name, outcome in _collect_finished(running):
+                    stop = stop or isinstance(outcome, ConfigDBSyncError)
                     yield name, outcome
             if stop:
                 break
         while running:
-            yield from _finished(running)
+            yield from _collect_finished(running)
 
 
-def _in_time(
+def _read_until_deadline(
     nodes: Nodes, identities: Sequence[str], deadline: Deadline
-) -> Iterator[NodeRead | NodeError | OutOfTimeError | BusyError]:
+) -> Iterator[NodeSnapshot | NodeError | OutOfTimeError | BusyError]:
     """Yield what is read of each node, or at last why no further one is."""
     reads = iter(nodes.read(identities))
     for _ in identities:
@@ -343,12 +355,12 @@ def _in_time(
         yield found
 
 
-def _finished(running: dict[Future[T], str]) -> Iterator[tuple[str, T | ProductError]]:
+def _collect_finished(running: dict[Future[T], str]) -> Iterator[tuple[str, T | ConfigDBSyncError]]:
     done, _ = wait(running, return_when=FIRST_COMPLETED)
     for future in done:
         identity = running.pop(future)
         error = future.exception()
-        if isinstance(error, ProductError):
+        if isinstance(error, ConfigDBSyncError):
             yield identity, error
         else:
             yield identity, future.result()

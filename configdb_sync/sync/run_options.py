@@ -8,10 +8,10 @@ from enum import Enum
 from functools import cached_property
 from typing import Any
 
-from configdb_sync.addresses import Addresses
+from configdb_sync.configdb.addresses import Addresses
 from configdb_sync.hiera.data_source_config import check_entries
-from configdb_sync.setting_values import DEFAULT_LEVELS, Levels
-from configdb_sync.sync.decide import Accept
+from configdb_sync.settings.parsers import DEFAULT_LEVELS, Levels
+from configdb_sync.sync.decision import Accept
 
 
 class Stage(Enum):
@@ -49,7 +49,7 @@ class RunOptions:
     def check(self) -> None:
         """Raise ``SettingsError`` for what is wrong whatever the nodes are: each of them would say so else."""
         check_entries(self.data_sources)
-        self.addresses.check()
+        self.addresses.validate()
 
     @cached_property
     def addresses(self) -> Addresses:

@@ -13,10 +13,10 @@ import sqlalchemy as sa
 from sqlalchemy import Connection
 
 from configdb_sync.store import tenant_schema
-from configdb_sync.tenants.representations import TenantBody
-from configdb_sync.tenants.rows import PURGE, Tenant, Work, require_tenant, tenant_of
-from configdb_sync.tenants.status import word_of
-from configdb_sync.web.refusals import refuse, shown
+from configdb_sync.tenant_service.representations import TenantUpdate
+from configdb_sync.tenants.rows import PURGE, RegistryTransaction, Tenant, parse_tenant, require_tenant
+from configdb_sync.tenants.status import format_status
+from configdb_sync.web.errors import http_error, quote_value
 from configdb_sync.web.requests import Preconditions
 
 TENANTS, RESOURCES = tenant_schema.TENANTS, tenant_schema.RESOURCES
@@ -25,10 +25,10 @@ TENANTS, RESOURCES = tenant_schema.TENANTS, tenant_schema.RESOURCES
 NO_CONDITIONS = Preconditions()
 
 
-def put(
-    work: Work,
+def put_tenant(
+    work: RegistryTransaction,
     tenant: str,
-    body: TenantBody | None,
+    body: TenantUpdate | None,
     conditions: Preconditions = NO_CONDITIONS,
     *,
     updatable: bool = True,
@@ -38,20 +38,22 @@ def put(
     ``body`` None: the request had none. Raises ``RefusalError``: 400 for a status other than the stored one, 409 for
     what can't be changed, 412.
     """
-    made = _insert(work, tenant, body, conditions, updatable=updatable)
+    made = _insert_tenant(work, tenant, body, conditions, updatable=updatable)
     if made is not None:
         return made, True
     found = work.lock([tenant]).get(tenant)
     if found is None:
-        raise refuse(409, f"tenant {shown(tenant)} was purged this moment; try again", ("Retry-After", "1"))
+        raise http_error(409, f"tenant {quote_value(tenant)} was purged this moment; try again", ("Retry-After", "1"))
     if found.deleted is not None:
-        raise refuse(409, f"tenant {shown(tenant)} is marked for deletion; recover it, or wait until it is purged")
+        raise http_error(
+            409, f"tenant {quote_value(tenant)} is marked for deletion; recover it, or wait until it is purged"
+        )
     conditions.check(found.etag)
     if body is None:
-        raise refuse(409, f"there is a tenant {shown(tenant)} already; a body would modify it")
+        raise http_error(409, f"there is a tenant {quote_value(tenant)} already; a body would modify it")
     if not found.updatable:
-        raise refuse(409, f"tenant {shown(tenant)} can't be modified")
-    _refuse_status(body.status, word_of(found.status), found.details)
+        raise http_error(409, f"tenant {quote_value(tenant)} can't be modified")
+    _check_status_unchanged(body.status, format_status(found.status), found.details)
     if body.metadata == found.metadata:
         return found, False
     work.connection.execute(
@@ -65,15 +67,15 @@ def put(
     return work.lock([tenant])[tenant], False
 
 
-def _insert(
-    work: Work, tenant: str, body: TenantBody | None, conditions: Preconditions, *, updatable: bool
+def _insert_tenant(
+    work: RegistryTransaction, tenant: str, body: TenantUpdate | None, conditions: Preconditions, *, updatable: bool
 ) -> Tenant | None:
     """Create the tenant and return it; None if it exists."""
     if work.connection.execute(sa.select(TENANTS.c.number).where(TENANTS.c.id == tenant)).first() is not None:
         return None
     conditions.check()
     if body is not None:
-        _refuse_status(body.status, None, None)
+        _check_status_unchanged(body.status, None, None)
     metadata = {} if body is None else body.metadata
     values = {"id": tenant, "metadata": json.dumps(metadata), "updatable": updatable}
     values |= {"created": work.time, "updated": work.time}
@@ -82,17 +84,19 @@ def _insert(
     if row is None:
         return None
     work.audit(tenant, "", "create", metadata=metadata)
-    return tenant_of(row)
+    return parse_tenant(row)
 
 
-def _refuse_status(given: dict[str, Any], status: str | None, details: str | None) -> None:
+def _check_status_unchanged(given: dict[str, Any], status: str | None, details: str | None) -> None:
     stored = {"status": status, "status_details": details}
     for name, value in given.items():
         if value != stored[name]:
-            raise refuse(400, f"{name} is read-only; leave it out, or give it as it is")
+            raise http_error(400, f"{name} is read-only; leave it out, or give it as it is")
 
 
-def mark(work: Work, tenant: str, retention: int, conditions: Preconditions = NO_CONDITIONS) -> None:
+def mark_deleted(
+    work: RegistryTransaction, tenant: str, retention: int, conditions: Preconditions = NO_CONDITIONS
+) -> None:
     """Mark a tenant for deletion; it can be recovered for ``retention`` microseconds (T5).
 
     Raises ``RefusalError`` 404, 410, 412.
@@ -108,27 +112,27 @@ def mark(work: Work, tenant: str, retention: int, conditions: Preconditions = NO
     work.audit(tenant, "", "delete", data_sources=found.counts.size)
 
 
-def recover(work: Work, tenant: str) -> None:
+def recover_tenant(work: RegistryTransaction, tenant: str) -> None:
     """Remove the mark; everything is as before (T6). Raises ``RefusalError`` 404, 409."""
     found = work.lock([tenant]).get(tenant)
     if found is None:
-        raise refuse(404, f"there is no tenant {shown(tenant)}")
+        raise http_error(404, f"there is no tenant {quote_value(tenant)}")
     if found.deleted is None:
-        raise refuse(409, f"tenant {shown(tenant)} isn't marked for deletion: there is nothing to recover")
+        raise http_error(409, f"tenant {quote_value(tenant)} isn't marked for deletion: there is nothing to recover")
     work.connection.execute(
         sa.update(TENANTS).where(TENANTS.c.number == found.number).values(deleted=None, purge_after=None)
     )
     work.audit(tenant, "", "recover")
 
 
-def due(connection: Connection, time: int) -> dict[str, int]:
+def find_expired(connection: Connection, time: int) -> dict[str, int]:
     """Return tenants that can't be recovered any more, with how long they could (microseconds)."""
     query = sa.select(TENANTS.c.id, TENANTS.c.purge_after - TENANTS.c.deleted).where(TENANTS.c.purge_after <= time)
     rows = connection.execute(query.order_by(TENANTS.c.purge_after).limit(100))
     return {row[0]: row[1] for row in rows}
 
 
-def purge(work: Work, tenant: str) -> bool:
+def purge_tenant(work: RegistryTransaction, tenant: str) -> bool:
     """Delete a marked tenant whose time is over, with all it owns; ConfigDB follows by definition IDs (T5).
 
     Returns whether there was such a tenant: it may have been recovered since.

@@ -17,113 +17,119 @@ from sqlalchemy import Connection
 from configdb_sync.store import tenant_schema
 from configdb_sync.tenants import queries
 from configdb_sync.tenants.paths import ResourcePath
-from configdb_sync.tenants.queries import Located
+from configdb_sync.tenants.queries import ResourceLocation
 from configdb_sync.tenants.rows import (
     Holding,
+    RegistryTransaction,
     Resource,
     Tenant,
-    Work,
     find_holding,
+    find_live_holdings,
     find_tenant,
-    holdings_of,
     require_tenant,
 )
-from configdb_sync.tenants.status import Status, StatusCounts, counted, word_of
-from configdb_sync.web.refusals import refuse, shown
-from configdb_sync.web.requests import Preconditions, encoded, tag_of_body
+from configdb_sync.tenants.status import Status, StatusCounts, count_status, format_status
+from configdb_sync.web.errors import http_error, quote_value
+from configdb_sync.web.requests import Preconditions, compute_body_etag, percent_encode
 
 RESOURCES, HOLDINGS = tenant_schema.RESOURCES, tenant_schema.HOLDINGS
 
 
-def move(work: Work, place: ResourcePath, destination: str, conditions: Preconditions, listed: int) -> None:
+def move(
+    work: RegistryTransaction, place: ResourcePath, destination: str, conditions: Preconditions, listed: int
+) -> None:
     """Move what a path names to another tenant.
 
     Raises ``RefusalError``: 301 if it was already moved, 400, 404, 409 for BUILD, 410, 412.
     """
-    _refuse_same(place, destination)
+    _check_different_tenants(place, destination)
     found = work.lock([place.tenant, destination])
     tenant = require_tenant(found.get(place.tenant), place.tenant)
-    holding, resource = _subject(work.connection, tenant, place, destination)
+    holding, resource = _locate_source(work.connection, tenant, place, destination)
     target = require_tenant(found.get(destination), destination)
     if conditions.match is not None or conditions.none_match is not None:
-        items = _items(work.connection, tenant, holding, resource, listed)
-        conditions.check(*MoveAction(place, destination, (tenant, target), items).etags)
+        items = _list_affected(work.connection, tenant, holding, resource, listed)
+        conditions.check(*MovePreview(place, destination, (tenant, target), items).etags)
     if resource is not None:
-        counts = counted(resource.status)
+        counts = count_status(resource.status)
     else:
         counts = tenant.counts if holding is None else holding.counts
     if counts.build:
-        what = shown(place.path) if place.path else f"tenant {shown(place.tenant)}"
-        raise refuse(409, f"a run is at work on {what} (status BUILD): it can't be moved until that is over")
+        what = quote_value(place.relative) if place.relative else f"tenant {quote_value(place.tenant)}"
+        raise http_error(409, f"a run is at work on {what} (status BUILD): it can't be moved until that is over")
     if holding is not None and resource is not None:
         _move_resource(work, tenant, holding, resource, target)
     else:
-        held = holdings_of(work.connection, tenant.number) if holding is None else [holding]
+        held = find_live_holdings(work.connection, tenant.number) if holding is None else [holding]
         _move_holdings(work, tenant, held, target)
     details = {"from": tenant.id, "to": target.id, "data_sources": counts.size}
-    work.audit(tenant.id, place.path, "move", **details)
-    work.audit(target.id, replace(place, tenant=target.id).path, "arrive", **details)
+    work.audit(tenant.id, place.relative, "move", **details)
+    work.audit(target.id, replace(place, tenant=target.id).relative, "arrive", **details)
 
 
-def _refuse_same(place: ResourcePath, destination: str) -> None:
+def _check_different_tenants(place: ResourcePath, destination: str) -> None:
     if place.tenant == destination:
-        raise refuse(400, "dest is the tenant that has it")
+        raise http_error(400, "dest is the tenant that has it")
 
 
-def _subject(
+def _locate_source(
     connection: Connection, tenant: Tenant, place: ResourcePath, destination: str
 ) -> tuple[Holding | None, Resource | None]:
     """Return what is to be moved; both None for all of a tenant. Raises ``RefusalError`` 301, 404, 410."""
     if place.environment is None:
         return None, None
     found = queries.locate(connection, tenant, place)
-    if isinstance(found, Located):
+    if isinstance(found, ResourceLocation):
         return found.holding, found.resource
     owner = require_tenant(found.owner, found.owner.id)
-    raise refuse(301, "it has been moved already", ("Location", place.under(owner.id).move_url(destination)))
+    raise http_error(
+        301, "it has been moved already", ("Location", place.with_tenant(owner.id).build_move_url(destination))
+    )
 
 
-def _move_resource(work: Work, tenant: Tenant, holding: Holding, resource: Resource, destination: Tenant) -> None:
-    counts = counted(resource.status)
-    target = work.holding(destination, resource.environment)
+def _move_resource(
+    work: RegistryTransaction, tenant: Tenant, holding: Holding, resource: Resource, destination: Tenant
+) -> None:
+    counts = count_status(resource.status)
+    target = work.ensure_holding(destination, resource.environment)
     chosen = RESOURCES.c.number == resource.number
-    _remember(work, holding, target, chosen)
-    _enter(work, chosen, target)
-    work.count(holding, -counts)
-    work.count(target, counts)
-    work.count(tenant, -counts)
-    work.count(destination, counts)
+    _record_former_owners(work, holding, target, chosen)
+    _assign_resources(work, chosen, target)
+    work.add_counts(holding, -counts)
+    work.add_counts(target, counts)
+    work.add_counts(tenant, -counts)
+    work.add_counts(destination, counts)
     work.enqueue(resource.environment)
 
 
-def _enter(work: Work, chosen: sa.ColumnElement[bool], target: Holding) -> None:
+def _assign_resources(work: RegistryTransaction, chosen: sa.ColumnElement[bool], target: Holding) -> None:
     values = {"holding": target.number, "entered": target.version + 1, "version": RESOURCES.c.version + 1}
     work.connection.execute(sa.update(RESOURCES).where(chosen).values(**values, updated=work.time))
 
 
-def _move_holdings(work: Work, tenant: Tenant, holdings: list[Holding], destination: Tenant) -> None:
+def _move_holdings(work: RegistryTransaction, tenant: Tenant, holdings: list[Holding], destination: Tenant) -> None:
     total = StatusCounts()
     for holding in holdings:
         total += holding.counts
         target = find_holding(work.connection, destination.number, holding.environment)
         if target is None:
-            _give(work, tenant, holding, destination)
+            _transfer_holding(work, tenant, holding, destination)
         else:
-            _merge(work, tenant, holding, target)
+            _merge_holding(work, tenant, holding, target)
         work.enqueue(holding.environment)
     if holdings:
-        work.count(tenant, -total)
-        work.count(destination, total)
+        work.add_counts(tenant, -total)
+        work.add_counts(destination, total)
 
 
-def _give(work: Work, tenant: Tenant, holding: Holding, destination: Tenant) -> None:
+def _transfer_holding(work: RegistryTransaction, tenant: Tenant, holding: Holding, destination: Tenant) -> None:
     """Hand over a holding as it is: the destination has none in the environment."""
     version = holding.version + 1
-    _forget_pointers(work, holding.environment, tenant.number, destination.number)
+    _clear_redirects(work, holding.environment, tenant.number, destination.number)
     holders = tenant_schema.FORMER_HOLDERS
     back = sa.and_(holders.c.tenant == destination.number, holders.c.holding == holding.number)
     work.connection.execute(sa.delete(holders).where(back))
-    _hold(work, tenant.number, holding.number, cut=version, moved=work.time)
+    _record_former_holder(work, tenant.number, holding.number, cut=version, moved=work.time)
     work.connection.execute(
         sa.update(HOLDINGS)
         .where(HOLDINGS.c.number == holding.number)
@@ -131,12 +137,12 @@ def _give(work: Work, tenant: Tenant, holding: Holding, destination: Tenant) -> 
     )
 
 
-def _merge(work: Work, tenant: Tenant, holding: Holding, target: Holding) -> None:
+def _merge_holding(work: RegistryTransaction, tenant: Tenant, holding: Holding, target: Holding) -> None:
     """Move the data sources of a holding into the destination's holding of the same environment."""
     holders = tenant_schema.FORMER_HOLDERS
-    _forget_pointers(work, holding.environment, tenant.number, target.tenant)
-    _remember(work, holding, target, sa.true())
-    _enter(work, RESOURCES.c.holding == holding.number, target)
+    _clear_redirects(work, holding.environment, tenant.number, target.tenant)
+    _record_former_owners(work, holding, target, sa.true())
+    _assign_resources(work, RESOURCES.c.holding == holding.number, target)
     earlier = work.connection.execute(
         sa.select(holders.c.tenant, holders.c.moved).where(holders.c.holding == holding.number)
     ).all()
@@ -144,12 +150,14 @@ def _merge(work: Work, tenant: Tenant, holding: Holding, target: Holding) -> Non
     for former, moved in [*earlier, (tenant.number, work.time)]:
         if former != target.tenant and moved:
             # Cut 0: only the environment's path redirects; its data sources have their own entries.
-            _hold(work, former, target.number, cut=0, moved=moved)
-    work.count(holding, -holding.counts, home=False)
-    work.count(target, holding.counts, home=target.home or holding.home)
+            _record_former_holder(work, former, target.number, cut=0, moved=moved)
+    work.add_counts(holding, -holding.counts, home=False)
+    work.add_counts(target, holding.counts, home=target.home or holding.home)
 
 
-def _remember(work: Work, holding: Holding, target: Holding, which: sa.ColumnElement[bool]) -> None:
+def _record_former_owners(
+    work: RegistryTransaction, holding: Holding, target: Holding, which: sa.ColumnElement[bool]
+) -> None:
     """Record that data sources which leave a holding were its tenant's, and its earlier owners'.
 
     The tenant that gets them back needs no record until it gives them away again.
@@ -167,14 +175,14 @@ def _remember(work: Work, holding: Holding, target: Holding, which: sa.ColumnEle
         work.connection.execute(statement.on_conflict_do_nothing())
 
 
-def _forget_pointers(work: Work, environment: int, *tenants: int) -> None:
+def _clear_redirects(work: RegistryTransaction, environment: int, *tenants: int) -> None:
     """End redirects from these tenants' paths of an environment: they have it again, or move it again."""
     holders = tenant_schema.FORMER_HOLDERS
     here = holders.c.holding.in_(sa.select(HOLDINGS.c.number).where(HOLDINGS.c.environment == environment))
     work.connection.execute(sa.update(holders).where(holders.c.tenant.in_(tenants), here).values(moved=0))
 
 
-def _hold(work: Work, tenant: int, holding: int, *, cut: int, moved: int) -> None:
+def _record_former_holder(work: RegistryTransaction, tenant: int, holding: int, *, cut: int, moved: int) -> None:
     holders = tenant_schema.FORMER_HOLDERS
     statement = work.database.insert(holders).values(tenant=tenant, holding=holding, cut=cut, moved=moved)
     work.connection.execute(
@@ -192,14 +200,14 @@ NAMESPACE = "http://service.openstack.com/actions"
 _NOT_XML = re.compile("[\x00-\x08\x0b\x0c\x0e-\x1f\ufffe\uffff]")
 
 
-def move_action(connection: Connection, place: ResourcePath, destination: str, listed: int) -> MoveAction:
+def preview_move(connection: Connection, place: ResourcePath, destination: str, listed: int) -> MovePreview:
     """Return what a move would affect. Raises ``RefusalError`` 301 (already moved), 400, 404, 410."""
-    _refuse_same(place, destination)
+    _check_different_tenants(place, destination)
     found, target = find_tenant(connection, place.tenant), find_tenant(connection, destination)
     tenant = require_tenant(found, place.tenant)
-    holding, resource = _subject(connection, tenant, place, destination)
+    holding, resource = _locate_source(connection, tenant, place, destination)
     tenants = (tenant, require_tenant(target, destination))
-    return MoveAction(place, destination, tenants, _items(connection, tenant, holding, resource, listed))
+    return MovePreview(place, destination, tenants, _list_affected(connection, tenant, holding, resource, listed))
 
 
 @dataclass(frozen=True)
@@ -220,10 +228,10 @@ class MoveSummary:
 
 
 @dataclass(frozen=True)
-class MoveAction:
+class MovePreview:
     """What a move from one tenant to another would affect."""
 
-    place: ResourcePath
+    path: ResourcePath
     destination: str
     tenants: tuple[Tenant, Tenant]
     resources: Sequence[MoveItem] | MoveSummary
@@ -235,7 +243,7 @@ class MoveAction:
         else:
             resources = [_item(item) for item in self.resources]
         tenants = [
-            {"id": one.id, "status": word_of(one.status), "size": one.counts.size, "metadata": one.metadata}
+            {"id": one.id, "status": format_status(one.status), "size": one.counts.size, "metadata": one.metadata}
             for one in self.tenants
         ]
         move = {"dest": self.destination, "tenants": tenants, "resources": resources}
@@ -277,11 +285,11 @@ class MoveAction:
     @property
     def etags(self) -> tuple[str, str]:
         """The entity tags of both forms."""
-        return tag_of_body(self.json()), tag_of_body(self.xml())
+        return compute_body_etag(self.json()), compute_body_etag(self.xml())
 
 
 def _item(item: MoveItem) -> dict[str, object]:
-    found: dict[str, object] = {"id": item.path, "status": word_of(item.status)}
+    found: dict[str, object] = {"id": item.path, "status": format_status(item.status)}
     return found if item.home is None else {**found, "home": item.home}
 
 
@@ -292,17 +300,17 @@ def _status(element: ET.Element, status: Status | None) -> None:
 
 def _set(element: ET.Element, name: str, text: str) -> None:
     if _NOT_XML.search(text):
-        element.set(name, encoded(text))
+        element.set(name, percent_encode(text))
         element.set(f"{name}-encoding", "percent")
     else:
         element.set(name, text)
 
 
-def _items(
+def _list_affected(
     connection: Connection, tenant: Tenant, holding: Holding | None, resource: Resource | None, listed: int
 ) -> list[MoveItem] | MoveSummary:
     def item(source: Resource) -> MoveItem:
-        return MoveItem(ResourcePath(tenant.id, source.environment, source.name).path, source.status)
+        return MoveItem(ResourcePath(tenant.id, source.environment, source.name).relative, source.status)
 
     if resource is not None:
         return [item(resource)]
@@ -310,11 +318,11 @@ def _items(
     summary = MoveSummary(f"{whole.number}.{whole.created}.{whole.tag}", whole.counts)
     if whole.counts.size > listed:
         return summary
-    held = [holding] if holding else queries.environments(connection, tenant.number, None, listed).items
+    held = [holding] if holding else queries.list_holdings(connection, tenant.number, None, listed).items
     found: list[MoveItem] = []
     for one in held:
-        found.append(MoveItem(ResourcePath(tenant.id, one.environment).path, one.status, one.home))
-        found += [item(source) for source in queries.resources(connection, one.number, None, listed + 1).items]
+        found.append(MoveItem(ResourcePath(tenant.id, one.environment).relative, one.status, one.home))
+        found += [item(source) for source in queries.list_resources(connection, one.number, None, listed + 1).items]
         if len(found) > listed:
             return summary
     return found

@@ -17,30 +17,30 @@ from typing import Any
 
 import sqlalchemy as sa
 
-from configdb_sync import failpoints
-from configdb_sync.clock import Clock, new_request_id
+from configdb_sync.common import failpoints
+from configdb_sync.common.clock import Clock, generate_message_id
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.model import ServerKind
-from configdb_sync.errors import BusyError, ProductError, UnsupportedError
+from configdb_sync.errors import BusyError, ConfigDBSyncError, UnsupportedError
 from configdb_sync.store import tenant_schema
 from configdb_sync.store.lease import Lease, process_exists
-from configdb_sync.tenants.reconcile import align, desired_owners, purge
+from configdb_sync.tenants.reconcile import purge_definitions, read_desired_owners, reconcile_owners
 from configdb_sync.tenants.registry import Registry
-from configdb_sync.tenants.rows import PURGE, change_now
-from configdb_sync.web.refusals import refuse
+from configdb_sync.tenants.rows import PURGE, build_change_info
+from configdb_sync.web.errors import http_error
 
 log = logging.getLogger(__name__)
 
 OUTBOX = tenant_schema.OUTBOX
-EVERY, LONGEST = 5.0, 60.0
+POLL_SECONDS, MAX_BACKOFF_SECONDS = 5.0, 60.0
 """Seconds between two looks at the outbox; after failures they grow to the second number."""
-LATE_FOR = 900.0
+PURGE_DELAY_SECONDS = 900.0
 """Seconds, by the monotonic clock, for which a tenant must be seen as overdue before it is purged."""
-LOOKS = 3
+MIN_PURGE_CHECKS = 3
 
 
 @dataclass(frozen=True)
-class Done:
+class OutboxResult:
     """The result of one entry: what was done, or why the entry stays."""
 
     environment: int
@@ -53,32 +53,32 @@ class Outbox:
     """Handles the entries of the outbox. Used by one thread at a time; others may have their own."""
 
     registry: Registry
-    client: Callable[[], ConfigDBClient]
+    get_client: Callable[[], ConfigDBClient]
     clock: Clock
 
-    def waiting(self) -> int:
+    def count_pending(self) -> int:
         """Return the number of entries."""
         statement = sa.select(sa.func.count()).select_from(OUTBOX)
         return self.registry.read(lambda connection: int(connection.execute(statement).scalar_one()))
 
-    def work_off(self) -> list[Done]:
+    def process(self) -> list[OutboxResult]:
         """Handle all entries; one that fails stays, with its environment's later ones.
 
         Raises ``BusyError`` if another process handles them.
         """
-        if not self.waiting():
+        if not self.count_pending():
             return []
         host = socket.gethostname()
-        holder = f"{host}/{os.getpid()}/{new_request_id()}"
-        lease = Lease(self.registry.database, "outbox", holder, host, self.clock, _has_ended, by_clock=True)
-        other = lease.try_take()
+        holder = f"{host}/{os.getpid()}/{generate_message_id()}"
+        lease = Lease(self.registry.database, "outbox", holder, host, self.clock, _has_exited, trust_expiry=True)
+        other = lease.try_acquire()
         if other is not None:
-            raise BusyError(f"{other.holder} is bringing ConfigDB in step", way_out="it will be done by that one")
-        with lease.kept():
-            return self._all(lease)
+            raise BusyError(f"{other.holder} is bringing ConfigDB in step", hint="it will be done by that one")
+        with lease.keep_alive():
+            return self._process_entries(lease)
 
-    def _all(self, lease: Lease) -> list[Done]:
-        done: list[Done] = []
+    def _process_entries(self, lease: Lease) -> list[OutboxResult]:
+        done: list[OutboxResult] = []
         last, stuck = 0, set[int]()
         while True:
             following = sa.select(OUTBOX).where(OUTBOX.c.number > last, OUTBOX.c.environment.not_in(stuck))
@@ -88,41 +88,41 @@ class Outbox:
                 return done
             last = row.number
             lease.check()
-            found = self._one(row)
+            found = self._process_entry(row)
             done.append(found)
             if found.failure is not None:
                 stuck.add(row.environment)
 
-    def _one(self, row: Any) -> Done:
+    def _process_entry(self, row: Any) -> OutboxResult:
         actions: list[str] = []
         failure = None
         try:
             if row.kind == PURGE:
-                actions = purge(self.client(), row.environment, json.loads(row.body), self.clock.now())
+                actions = purge_definitions(self.get_client(), row.environment, json.loads(row.body), self.clock.now())
             else:
-                actions = self.aligned(row.environment)
+                actions = self.reconcile(row.environment)
         except UnsupportedError as error:
             # This server never will: the definitions stay usable where they are.
             actions = [f"left as it is: {error}"]
-        except ProductError as error:
+        except ConfigDBSyncError as error:
             failure = str(error)
         this = OUTBOX.c.number == row.number
         change = sa.update(OUTBOX).where(this).values(tries=OUTBOX.c.tries + 1, failure=failure)
         statement = sa.delete(OUTBOX).where(this) if failure is None else change
         self.registry.database.write(lambda connection: connection.execute(statement))
-        failpoints.here("outbox-done")
-        return Done(row.environment, tuple(actions), failure)
+        failpoints.hit("outbox-done")
+        return OutboxResult(row.environment, tuple(actions), failure)
 
-    def aligned(self, environment: int) -> list[str]:
+    def reconcile(self, environment: int) -> list[str]:
         """Bring one environment in step and return what was done; repeat while the registry changes."""
         done: list[str] = []
         while True:
-            desired = self.registry.read(lambda connection: desired_owners(connection, environment))
-            done += align(self.client(), desired)
-            if self.registry.read(lambda connection: desired_owners(connection, environment)) == desired:
+            desired = self.registry.read(lambda connection: read_desired_owners(connection, environment))
+            done += reconcile_owners(self.get_client(), desired)
+            if self.registry.read(lambda connection: read_desired_owners(connection, environment)) == desired:
                 return done
 
-    def environments(self) -> list[int]:
+    def list_environments(self) -> list[int]:
         """Return all environments that the registry knows."""
         statement = (
             sa.select(tenant_schema.HOLDINGS.c.environment).distinct().order_by(tenant_schema.HOLDINGS.c.environment)
@@ -130,15 +130,15 @@ class Outbox:
         return self.registry.read(lambda connection: list(connection.scalars(statement)))
 
 
-def _has_ended(holder: str) -> bool:
+def _has_exited(holder: str) -> bool:
     return not process_exists(int(holder.rsplit("/", 2)[1]))
 
 
-class Connected:
+class LazyClient:
     """A client that is created when first needed. Thread-safe."""
 
     def __init__(self, make: Callable[[], AbstractContextManager[ConfigDBClient]]) -> None:
-        self._make = make
+        self._connect = make
         self._stack = ExitStack()
         self._lock = threading.Lock()
         self._client: ConfigDBClient | None = None
@@ -147,7 +147,7 @@ class Connected:
         """Return the client. Raises what creating it raises."""
         with self._lock:
             if self._client is None:
-                self._client = self._stack.enter_context(self._make())
+                self._client = self._stack.enter_context(self._connect())
             return self._client
 
     def close(self) -> None:
@@ -157,7 +157,7 @@ class Connected:
             self._stack.close()
 
 
-class Lateness:
+class PurgeDelay:
     """Delays a purge, which is irrevocable, until the tenant was overdue for a while: a clock may be wrong at first.
 
     Used by one thread.
@@ -165,33 +165,36 @@ class Lateness:
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
-        self._seen: dict[str, tuple[float, int]] = {}
+        self._observations: dict[str, tuple[float, int]] = {}
 
-    def lasting(self, late: Mapping[str, int]) -> list[str]:
+    def confirm(self, late: Mapping[str, int]) -> list[str]:
         """Return the names that were late at each of the last looks, including this one, for long enough.
 
         ``late``: for how long each could be recovered (microseconds); one that never could is returned at once.
         """
         now = self._clock.monotonic()
-        seen = {name: self._seen.get(name, (now, 0)) for name in late}
-        self._seen = {name: (first, looks + 1) for name, (first, looks) in seen.items()}
+        seen = {name: self._observations.get(name, (now, 0)) for name in late}
+        self._observations = {name: (first, looks + 1) for name, (first, looks) in seen.items()}
         return [
             name
-            for name, (first, looks) in self._seen.items()
-            if not late[name] or (looks >= LOOKS and now - first >= min(LATE_FOR, late[name] / 1_000_000))
+            for name, (first, looks) in self._observations.items()
+            if not late[name]
+            or (looks >= MIN_PURGE_CHECKS and now - first >= min(PURGE_DELAY_SECONDS, late[name] / 1_000_000))
         ]
 
 
-def purge_due(registry: Registry, clock: Clock, actor: str, origin: str, lateness: Lateness | None = None) -> list[str]:
+def purge_expired(
+    registry: Registry, clock: Clock, actor: str, origin: str, delay: PurgeDelay | None = None
+) -> list[str]:
     """Purge all tenants that can't be recovered any more; return them.
 
     ``lateness`` says which are certainly overdue; without it the clock decides.
     """
     purged: list[str] = []
     while True:
-        change = change_now(clock, actor, origin)
-        late = registry.due(change.time)
-        due = late if lateness is None else lateness.lasting(late)
+        change = build_change_info(clock, actor, origin)
+        late = registry.find_expired(change.time)
+        due = late if delay is None else delay.confirm(late)
         gone = [tenant for tenant in due if registry.purge(change, tenant)]
         if not gone:
             return purged
@@ -201,18 +204,18 @@ def purge_due(registry: Registry, clock: Clock, actor: str, origin: str, latenes
 class OutboxWorker:
     """A thread of the service. ``wake`` makes it look at once; it also looks periodically."""
 
-    def __init__(self, registry: Registry, client: Connected, clock: Clock) -> None:
+    def __init__(self, registry: Registry, client: LazyClient, clock: Clock) -> None:
         self._registry = registry
         self._client = client
         self._clock = clock
-        self._lateness = Lateness(clock)
+        self._purge_delay = PurgeDelay(clock)
         self._outbox = Outbox(registry, client, clock)
-        self._woken = threading.Event()
+        self._wake_event = threading.Event()
         threading.Thread(target=self._run, name="following", daemon=True).start()
 
     def wake(self) -> None:
         """Look at once: there is something to do."""
-        self._woken.set()
+        self._wake_event.set()
 
     def check_movable(self) -> None:
         """Raise ``RefusalError``: 501 if this ConfigDB can't move definitions, 503 if that is unknown."""
@@ -221,18 +224,18 @@ class OutboxWorker:
     def _run(self) -> None:
         pause = 0.0
         while True:
-            self._woken.wait(pause)
-            self._woken.clear()
-            pause = EVERY if self._once() else min(max(pause, EVERY) * 2, LONGEST)
+            self._wake_event.wait(pause)
+            self._wake_event.clear()
+            pause = POLL_SECONDS if self._poll() else min(max(pause, POLL_SECONDS) * 2, MAX_BACKOFF_SECONDS)
 
-    def _once(self) -> bool:
+    def _poll(self) -> bool:
         """Handle what is due; return whether all of it succeeded."""
         try:
-            purge_due(self._registry, self._clock, "service", "service", self._lateness)
-            done = self._outbox.work_off()
+            purge_expired(self._registry, self._clock, "service", "service", self._purge_delay)
+            done = self._outbox.process()
         except BusyError:
             return True
-        except ProductError as error:
+        except ConfigDBSyncError as error:
             log.warning("changes for ConfigDB wait: %s", error)
             return False
         except Exception:
@@ -248,11 +251,11 @@ def check_movable(client: Callable[[], ConfigDBClient]) -> None:
     """Raise ``RefusalError`` 501, 503 unless ConfigDB says now that it can move definitions."""
     try:
         # Asked each time: an earlier answer may be outdated.
-        kind = client().server_now()
-    except ProductError as error:
-        raise refuse(503, "ConfigDB can't be asked now whether it can move", ("Retry-After", "5")) from error
+        kind = client().probe_capabilities()
+    except ConfigDBSyncError as error:
+        raise http_error(503, "ConfigDB can't be asked now whether it can move", ("Retry-After", "5")) from error
     if kind is ServerKind.LEGACY:
-        raise refuse(
+        raise http_error(
             501,
             "this ConfigDB (tuning-box 0.1.0) can't move resource definitions; nothing was moved:"
             " use the embedded server or a newer tuning-box",

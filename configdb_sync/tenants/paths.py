@@ -10,11 +10,11 @@ from dataclasses import dataclass
 from enum import Enum
 from functools import lru_cache
 
-from configdb_sync.names import NAME_LIMIT
-from configdb_sync.web.refusals import refuse, shown
-from configdb_sync.web.requests import encoded
+from configdb_sync.common.names import MAX_NAME_LENGTH
+from configdb_sync.web.errors import http_error, quote_value
+from configdb_sync.web.requests import percent_encode
 
-LONGEST_ID = 255
+MAX_TENANT_ID_LENGTH = 255
 """Characters (code points) of a tenant ID."""
 
 ENVIRONMENT_LIMIT = 2**63
@@ -31,29 +31,29 @@ ID_RULES = (
 """The rules as the API's documents state them (T13)."""
 
 
-def tenant_id(text: str) -> str:
+def validate_tenant_id(text: str) -> str:
     """Return the text if it can be a tenant ID. Raises ``RefusalError`` 400."""
-    fault = _fault(text, LONGEST_ID)
+    fault = _fault(text, MAX_TENANT_ID_LENGTH)
     if fault is None and "/" in text:
         fault = "holds a slash"
     if fault is not None:
-        raise refuse(400, f"the tenant ID {shown(text)} {fault}")
+        raise http_error(400, f"the tenant ID {quote_value(text)} {fault}")
     return text
 
 
-def data_source(text: str) -> str:
+def validate_data_source(text: str) -> str:
     """Return the text if it can be a data source's name under a tenant. Raises ``RefusalError`` 400.
 
     Refused are names that would mean a move action in a path, or that a path can't contain.
     """
-    fault = _fault(text, NAME_LIMIT)
+    fault = _fault(text, MAX_NAME_LENGTH)
     segments = tuple(text.split("/"))
     if fault is None and "" in segments:
         fault = "holds an empty part"
     if fault is None and segments[-2:] == MOVE:
         fault = "ends in action/move, which stands for moving it"
     if fault is not None:
-        raise refuse(400, f"the data source name {shown(text)} {fault}")
+        raise http_error(400, f"the data source name {quote_value(text)} {fault}")
     return text
 
 
@@ -110,7 +110,7 @@ class ResourcePath:
     data_source: str | None = None
 
     @property
-    def path(self) -> str:
+    def relative(self) -> str:
         """The path below the tenant, decoded: ``environments/16/resources/astute``; empty for the tenant itself."""
         if self.environment is None:
             return ""
@@ -120,19 +120,19 @@ class ResourcePath:
     @property
     def url(self) -> str:
         """The absolute path, percent-encoded."""
-        url = f"/{VERSION}/{encoded(self.tenant)}"
+        url = f"/{VERSION}/{percent_encode(self.tenant)}"
         if self.environment is None:
             return url
         url += f"/environments/{self.environment}"
         if self.data_source is None:
             return url
-        return f"{url}/resources/{'/'.join(encoded(part) for part in self.data_source.split('/'))}"
+        return f"{url}/resources/{'/'.join(percent_encode(part) for part in self.data_source.split('/'))}"
 
-    def move_url(self, destination: str) -> str:
+    def build_move_url(self, destination: str) -> str:
         """Return the URL of the action that moves it to another tenant."""
-        return f"{self.url}/action/move?dest={encoded(destination)}"
+        return f"{self.url}/action/move?dest={percent_encode(destination)}"
 
-    def under(self, tenant: str) -> ResourcePath:
+    def with_tenant(self, tenant: str) -> ResourcePath:
         """Return the same path of another tenant."""
         return ResourcePath(tenant, self.environment, self.data_source)
 
@@ -171,7 +171,7 @@ def route(segments: tuple[str, ...]) -> Route:
         case ("v1.0",):
             return Route(RouteKind.TENANTS)
         case ("v1.0", tenant, *rest):
-            return _below(tenant_id(tenant), rest)
+            return _below(validate_tenant_id(tenant), rest)
         case (name,) if name in DOCUMENTS:
             return Route(RouteKind.DOCUMENT, document=name)
         case ("environments", *rest):
@@ -211,7 +211,7 @@ def _environment(tenant: str, number: int, rest: list[str]) -> Route:
             return Route(RouteKind.RUN, ResourcePath(tenant, number), run=run)
         case ["resources", *name] if "" not in name:
             move = tuple(name[-2:]) == MOVE
-            source = data_source("/".join(name[:-2] if move else name))
+            source = validate_data_source("/".join(name[:-2] if move else name))
             return Route(RouteKind.MOVE if move else RouteKind.PLACE, ResourcePath(tenant, number, source))
     raise _nothing()
 
@@ -230,4 +230,4 @@ def _of_all(rest: list[str]) -> Route:
 
 
 def _nothing() -> Exception:
-    return refuse(404, "there is nothing at this URL")
+    return http_error(404, "there is nothing at this URL")

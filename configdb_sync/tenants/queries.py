@@ -17,17 +17,17 @@ from configdb_sync.store import tenant_schema
 from configdb_sync.store.database import Database, Lookup
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.rows import (
-    LIVE,
+    IS_LIVE,
     Holding,
     Resource,
     Tenant,
     find_holding,
     find_resource,
-    holding_of,
-    resource_of,
-    tenant_of,
+    parse_holding,
+    parse_resource,
+    parse_tenant,
 )
-from configdb_sync.web.refusals import refuse, shown
+from configdb_sync.web.errors import http_error, quote_value
 
 T = TypeVar("T")
 TENANTS, HOLDINGS, RESOURCES, AUDIT = (
@@ -63,22 +63,22 @@ class AuditEntry:
     details: dict[str, Any]
 
 
-def page_of(found: Sequence[T], limit: int, marker: Callable[[T], str]) -> Page[T]:
+def build_page(found: Sequence[T], limit: int, marker: Callable[[T], str]) -> Page[T]:
     """Return the page of at most ``limit`` items; ``found`` has one more if others follow it."""
     return Page(found[:limit], marker(found[limit - 1]) if len(found) > limit else None)
 
 
-def _page(
+def _fetch_page(
     connection: Connection,
     statement: Select[Any],
     limit: int,
     make: Callable[[Row[Any]], T],
     marker: Callable[[T], str],
 ) -> Page[T]:
-    return page_of([make(row) for row in connection.execute(statement.limit(limit + 1))], limit, marker)
+    return build_page([make(row) for row in connection.execute(statement.limit(limit + 1))], limit, marker)
 
 
-def tenants(connection: Connection, marker: str | None, limit: int, *, recoverable: bool = False) -> Page[Tenant]:
+def list_tenants(connection: Connection, marker: str | None, limit: int, *, recoverable: bool = False) -> Page[Tenant]:
     """Return tenants by ID (code points): those that exist, or those marked for deletion."""
     marked = TENANTS.c.deleted.is_not(None) if recoverable else TENANTS.c.deleted.is_(None)
     statement = sa.select(TENANTS).where(marked).order_by(TENANTS.c.id)
@@ -87,14 +87,14 @@ def tenants(connection: Connection, marker: str | None, limit: int, *, recoverab
         statement = statement.where(TENANTS.c.purge_after.is_not(None))
     if marker is not None:
         statement = statement.where(TENANTS.c.id > marker)
-    return _page(connection, statement, limit, tenant_of, lambda tenant: tenant.id)
+    return _fetch_page(connection, statement, limit, parse_tenant, lambda tenant: tenant.id)
 
 
-def environments(connection: Connection, tenant: int, marker: int | None, limit: int) -> Page[Holding]:
+def list_holdings(connection: Connection, tenant: int, marker: int | None, limit: int) -> Page[Holding]:
     """Return what a tenant has, by environment."""
     after = HOLDINGS.c.environment > (-1 if marker is None else marker)
-    statement = sa.select(HOLDINGS).where(HOLDINGS.c.tenant == tenant, after, LIVE).order_by(HOLDINGS.c.environment)
-    return _page(connection, statement, limit, holding_of, _environment_marker)
+    statement = sa.select(HOLDINGS).where(HOLDINGS.c.tenant == tenant, after, IS_LIVE).order_by(HOLDINGS.c.environment)
+    return _fetch_page(connection, statement, limit, parse_holding, _environment_marker)
 
 
 Values = tuple[tuple[Any, ...], ...]
@@ -109,8 +109,8 @@ def tenant_rows(database: Database, tenant: str, limit: int) -> Values:
 def tenant_and_environments(rows: Values, limit: int) -> tuple[Tenant, Page[Holding]]:
     """Return the tenant of these rows and the first page of its environments."""
     first = rows[0]
-    held = [] if first[_WIDTH] is None else [holding_of(row[_WIDTH:]) for row in rows]
-    return tenant_of(first[:_WIDTH]), page_of(held, limit, _environment_marker)
+    held = [] if first[_WIDTH] is None else [parse_holding(row[_WIDTH:]) for row in rows]
+    return parse_tenant(first[:_WIDTH]), build_page(held, limit, _environment_marker)
 
 
 def metadata_of(rows: Values) -> str:
@@ -125,22 +125,24 @@ def _environment_marker(holding: Holding) -> str:
 
 _WITH_ENVIRONMENTS = Lookup(
     sa.select(TENANTS, HOLDINGS)
-    .join(HOLDINGS, sa.and_(HOLDINGS.c.tenant == TENANTS.c.number, LIVE), isouter=True)
+    .join(HOLDINGS, sa.and_(HOLDINGS.c.tenant == TENANTS.c.number, IS_LIVE), isouter=True)
     .where(TENANTS.c.id == sa.bindparam("tenant"))
     .order_by(HOLDINGS.c.environment)
     .limit(sa.bindparam("limit", type_=sa.Integer))
 )
 
 
-def resources(connection: Connection, holding: int, marker: str | None, limit: int) -> Page[Resource]:
+def list_resources(connection: Connection, holding: int, marker: str | None, limit: int) -> Page[Resource]:
     """Return the data sources of a holding, by name."""
     statement = sa.select(RESOURCES).where(RESOURCES.c.holding == holding).order_by(RESOURCES.c.name)
     if marker is not None:
         statement = statement.where(RESOURCES.c.name > marker)
-    return _page(connection, statement, limit, resource_of, lambda resource: resource.name)
+    return _fetch_page(connection, statement, limit, parse_resource, lambda resource: resource.name)
 
 
-def all_resources(connection: Connection, tenant: int, marker: tuple[int, str] | None, limit: int) -> Page[Resource]:
+def list_tenant_resources(
+    connection: Connection, tenant: int, marker: tuple[int, str] | None, limit: int
+) -> Page[Resource]:
     """Return all data sources of a tenant, by environment and name; the marker is ``<environment>/<name>``."""
     statement = (
         sa.select(RESOURCES)
@@ -152,26 +154,26 @@ def all_resources(connection: Connection, tenant: int, marker: tuple[int, str] |
         number, name = marker
         same = sa.and_(HOLDINGS.c.environment == number, RESOURCES.c.name > name)
         statement = statement.where(sa.or_(HOLDINGS.c.environment > number, same))
-    return _page(connection, statement, limit, resource_of, lambda one: f"{one.environment}/{one.name}")
+    return _fetch_page(connection, statement, limit, parse_resource, lambda one: f"{one.environment}/{one.name}")
 
 
-def audit(connection: Connection, tenant: str | None, marker: int | None, limit: int) -> Page[AuditEntry]:
+def list_audit_entries(connection: Connection, tenant: str | None, marker: int | None, limit: int) -> Page[AuditEntry]:
     """Return entries of the audit trail, newest first: all, or those of a tenant ID."""
     statement = sa.select(AUDIT).order_by(AUDIT.c.number.desc())
     if tenant is not None:
         statement = statement.where(AUDIT.c.tenant == tenant)
     if marker is not None:
         statement = statement.where(AUDIT.c.number < marker)
-    return _page(connection, statement, limit, _entry, lambda entry: str(entry.number))
+    return _fetch_page(connection, statement, limit, _parse_audit_entry, lambda entry: str(entry.number))
 
 
-def _entry(row: Row[Any]) -> AuditEntry:
+def _parse_audit_entry(row: Row[Any]) -> AuditEntry:
     fields = {name: value for name, value in row._mapping.items() if name != "details"}  # noqa: SLF001  # public in SQLAlchemy
     return AuditEntry(**fields, details=json.loads(row.details))
 
 
 @dataclass(frozen=True)
-class Located:
+class ResourceLocation:
     """An environment or a data source at its path; ``resource`` is None for an environment."""
 
     holding: Holding
@@ -185,23 +187,23 @@ class Moved:
     owner: Tenant
 
 
-def locate(connection: Connection, tenant: Tenant, place: ResourcePath) -> Located | Moved:
+def locate(connection: Connection, tenant: Tenant, place: ResourcePath) -> ResourceLocation | Moved:
     """Return what a path below a tenant names. Raises ``RefusalError`` 404 for nothing."""
     assert place.environment is not None
     found = (
-        _environment(connection, tenant, place.environment)
+        _locate_environment(connection, tenant, place.environment)
         if place.data_source is None
-        else _data_source(connection, tenant, place.environment, place.data_source)
+        else _locate_data_source(connection, tenant, place.environment, place.data_source)
     )
     if found is None:
-        raise refuse(404, f"tenant {shown(tenant.id)} has no {shown(place.path)}")
+        raise http_error(404, f"tenant {quote_value(tenant.id)} has no {quote_value(place.relative)}")
     return found
 
 
-def _environment(connection: Connection, tenant: Tenant, environment: int) -> Located | Moved | None:
+def _locate_environment(connection: Connection, tenant: Tenant, environment: int) -> ResourceLocation | Moved | None:
     holding = find_holding(connection, tenant.number, environment)
-    if holding is not None and holding.live:
-        return Located(holding)
+    if holding is not None and holding.is_live:
+        return ResourceLocation(holding)
     former = tenant_schema.FORMER_HOLDERS
     row = connection.execute(
         sa.select(HOLDINGS)
@@ -213,30 +215,32 @@ def _environment(connection: Connection, tenant: Tenant, environment: int) -> Lo
             HOLDINGS.c.tenant != tenant.number,
         )
     ).first()
-    if row is None or not (found := holding_of(row)).live:
+    if row is None or not (found := parse_holding(row)).is_live:
         return None
     return _moved(connection, found)
 
 
-def _data_source(connection: Connection, tenant: Tenant, environment: int, name: str) -> Located | Moved | None:
+def _locate_data_source(
+    connection: Connection, tenant: Tenant, environment: int, name: str
+) -> ResourceLocation | Moved | None:
     resource = find_resource(connection, environment, name)
     if resource is None:
         return None
     row = connection.execute(sa.select(HOLDINGS).where(HOLDINGS.c.number == resource.holding)).one()
-    holding = holding_of(row)
+    holding = parse_holding(row)
     if holding.tenant == tenant.number:
-        return Located(holding, resource)
-    if not was_at(connection, tenant.number, resource):
+        return ResourceLocation(holding, resource)
+    if not is_former_owner(connection, tenant.number, resource):
         return None
     return _moved(connection, holding)
 
 
 def _moved(connection: Connection, holding: Holding) -> Moved:
     owner = sa.select(TENANTS).where(TENANTS.c.number == holding.tenant)
-    return Moved(tenant_of(connection.execute(owner).one()))
+    return Moved(parse_tenant(connection.execute(owner).one()))
 
 
-def was_at(connection: Connection, tenant: int, resource: Resource) -> bool:
+def is_former_owner(connection: Connection, tenant: int, resource: Resource) -> bool:
     """Tell whether a tenant owned a data source that it doesn't own now.
 
     It owned it by itself, or as part of an environment that was moved after the data source entered it (``cut``).

@@ -15,13 +15,13 @@ from typing import Any
 import sqlalchemy as sa
 from sqlalchemy import Connection
 
-from configdb_sync import failpoints
+from configdb_sync.common import failpoints
+from configdb_sync.common.names import RECORDS_DATA_SOURCE, format_component_name, format_records_component_name
 from configdb_sync.configdb import changes
-from configdb_sync.configdb.changes import existing
+from configdb_sync.configdb.changes import require_environment
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.model import Component, DocumentAddress
 from configdb_sync.errors import SettingsError, UnsupportedError
-from configdb_sync.names import RECORDS, component_name, records_component
 from configdb_sync.overrides.purge import purge_rules
 from configdb_sync.overrides.storage import OverrideStorage
 from configdb_sync.store import tenant_schema
@@ -39,7 +39,7 @@ class DesiredOwners:
     definitions: Mapping[str, Mapping[int, str]]
 
 
-def desired_owners(connection: Connection, environment: int) -> DesiredOwners:
+def read_desired_owners(connection: Connection, environment: int) -> DesiredOwners:
     """Return the state of an environment in the registry."""
     rows = connection.execute(
         sa.select(TENANTS.c.id, RESOURCES.c.definition, RESOURCES.c.name)
@@ -51,23 +51,23 @@ def desired_owners(connection: Connection, environment: int) -> DesiredOwners:
     found: dict[str, dict[int, str]] = {}
     for tenant, definition, name in rows:
         found.setdefault(tenant, {})[definition] = name
-    home = ownership.home_of(connection, environment)
+    home = ownership.find_home(connection, environment)
     return DesiredOwners(environment, None if home is None else home.id, found)
 
 
-def align(client: ConfigDBClient, desired: DesiredOwners) -> list[str]:
+def reconcile_owners(client: ConfigDBClient, desired: DesiredOwners) -> list[str]:
     """Move each definition into its owner's component, and record the home; return what was done.
 
     Raises ``ConfigDBError`` as the client; what was done until then stays and is correct.
     """
-    environment = client.environment(desired.environment)
+    environment = client.get_environment(desired.environment)
     if environment is None:
         return []
-    components = client.components()
+    components = client.list_components()
     place = {definition.id: one for one in components for definition in one.definitions}
     done: list[str] = []
     for tenant, definitions in desired.definitions.items():
-        name = component_name(tenant, desired.environment)
+        name = format_component_name(tenant, desired.environment)
         astray = [number for number in definitions if number in place and place[number].name != name]
         if not astray:
             continue
@@ -75,63 +75,65 @@ def align(client: ConfigDBClient, desired: DesiredOwners) -> list[str]:
         if component is None:
             component = client.create_component(name, [])
             done.append(f"made component {name!r}")
-        failpoints.here("component-made")
+        failpoints.hit("component-made")
         if component.id not in environment.components:
             environment = client.attach_component(environment, component.id)
             done.append(f"attached component {name!r} to environment {desired.environment}")
-        failpoints.here("component-attached")
+        failpoints.hit("component-attached")
         for number in astray:
             client.move_definition(number, component.id)
             done.append(f"moved definition {number} ({definitions[number]}) to component {name!r}")
-            failpoints.here("definition-moved")
+            failpoints.hit("definition-moved")
     return done + _record_home(client, desired, components)
 
 
 def _record_home(client: ConfigDBClient, desired: DesiredOwners, components: list[Component]) -> list[str]:
     """Record the home tenant in ConfigDB, too, so that a new master knows it."""
-    ours = next((one for one in components if one.name == records_component(desired.environment)), None)
-    records = next((one for one in ours.definitions if one.name == RECORDS), None) if ours is not None else None
+    ours = next((one for one in components if one.name == format_records_component_name(desired.environment)), None)
+    records = (
+        next((one for one in ours.definitions if one.name == RECORDS_DATA_SOURCE), None) if ours is not None else None
+    )
     if records is None or desired.home is None:
         return []
     home = desired.home
-    spot = DocumentAddress(desired.environment, (), RECORDS, records.id, innermost=False)
+    spot = DocumentAddress(desired.environment, (), RECORDS_DATA_SOURCE, records.id, innermost=False)
     change = changes.rewrite(client, spot, lambda document: {**document, "tenant": home})
-    return [f"noted home tenant {home!r} of environment {desired.environment}"] if change.leaves else []
+    return [f"noted home tenant {home!r} of environment {desired.environment}"] if change.changed_keys else []
 
 
-def purge(client: ConfigDBClient, environment: int, body: Mapping[str, Any], now: datetime) -> list[str]:
+def purge_definitions(client: ConfigDBClient, environment: int, body: Mapping[str, Any], now: datetime) -> list[str]:
     """Delete a purged tenant's rules and definitions, and its component if that is then empty; return what was done.
 
     A definition is deleted only if its ID has the name that the registry stored and it is in a component like ours:
     servers may reuse an ID.
     """
-    name = component_name(body["tenant"], environment)
-    place = {definition.id: (one, definition) for one in client.components() for definition in one.definitions}
+    name = format_component_name(body["tenant"], environment)
+    place = {definition.id: (one, definition) for one in client.list_components() for definition in one.definitions}
     done, purged = [], {}
     for number, source in body["definitions"]:
         component, definition = place.get(number, (None, None))
         if component is None or definition is None:
             continue
-        if definition.name != source or not _ours(component.name, name, environment):
+        if definition.name != source or not _is_tenant_component(component.name, name, environment):
             done.append(
                 f"left definition {number} alone: it is {definition.name!r} in component {component.name!r} now"
             )
             continue
         purged[number] = source
-    if purged and client.environment(environment) is not None:
+    if purged and client.get_environment(environment) is not None:
         count = purge_rules(OverrideStorage.open(client, environment), set(purged.values()), now)
         if count:
             done.append(f"deleted override rules: {count}")
     for number, source in purged.items():
         client.delete_definition(number)
         done.append(f"deleted definition {number} ({source})")
-        failpoints.here("definition-deleted")
-    return done + _delete_emptied(client, name)
+        failpoints.hit("definition-deleted")
+    return done + _delete_empty_component(client, name)
 
 
-def _delete_emptied(client: ConfigDBClient, name: str) -> list[str]:
+def _delete_empty_component(client: ConfigDBClient, name: str) -> list[str]:
     """Delete the component that the purge emptied, unless something was put into it meanwhile."""
-    found = next((one for one in client.components() if one.name == name and not one.definitions), None)
+    found = next((one for one in client.list_components() if one.name == name and not one.definitions), None)
     if found is None:
         return []
     try:
@@ -140,7 +142,7 @@ def _delete_emptied(client: ConfigDBClient, name: str) -> list[str]:
         return [f"left component {name!r}, empty: {error}"]
 
 
-def _ours(component: str, name: str, environment: int) -> bool:
+def _is_tenant_component(component: str, name: str, environment: int) -> bool:
     # ConfigDB may not have followed a recent move yet: then it is in the former owner's component.
     return component == name or component.endswith(f"/{environment}") or "~" in component
 
@@ -154,30 +156,30 @@ class AdoptableDefinition:
     component: str
 
 
-def adoptable(client: ConfigDBClient, environment: int, owned: Collection[str]) -> list[AdoptableDefinition]:
+def find_adoptable(client: ConfigDBClient, environment: int, owned: Collection[str]) -> list[AdoptableDefinition]:
     """Return the environment's definitions that nobody owns, such as an older plugin's, without our own records.
 
     Raises ``MissingError`` if ConfigDB doesn't have the environment, ``SettingsError`` for a definition that other
     environments share: in a component of one tenant and environment the others would lose it.
     """
-    found = existing(client, environment)
+    found = require_environment(client, environment)
     users: dict[int, list[int]] = {}
-    for other in client.environments():
+    for other in client.list_environments():
         for number in other.components:
             users.setdefault(number, []).append(other.id)
     free: list[AdoptableDefinition] = []
-    for component in client.components():
+    for component in client.list_components():
         if component.id not in found.components:
             continue
         named = [one for one in component.definitions if one.name not in owned]
-        if component.name == records_component(environment):
-            named = [one for one in named if one.name != RECORDS]
+        if component.name == format_records_component_name(environment):
+            named = [one for one in named if one.name != RECORDS_DATA_SOURCE]
         others = [number for number in users[component.id] if number != environment]
         if named and others:
             raise SettingsError(
                 f"component {component.name!r} is shared by the environments {[environment, *others]}: its data"
                 " sources can't become one tenant's",
-                way_out="give each environment a component of its own first",
+                hint="give each environment a component of its own first",
             )
         free += [AdoptableDefinition(one.id, one.name, component.name) for one in named]
     return free

@@ -11,15 +11,15 @@ from typing import Concatenate, ParamSpec, TypeVar
 
 from sqlalchemy import Connection
 
-from configdb_sync import failpoints
+from configdb_sync.common import failpoints
+from configdb_sync.store.bootstrap import open_store
 from configdb_sync.store.database import Database
-from configdb_sync.store.opening import open_store
 from configdb_sync.tenants import lifecycle, moves, ownership, queries
-from configdb_sync.tenants.moves import MoveAction
+from configdb_sync.tenants.moves import MovePreview
 from configdb_sync.tenants.paths import ResourcePath
-from configdb_sync.tenants.queries import Located, Moved
-from configdb_sync.tenants.rows import ChangeInfo, Tenant, Work, find_tenant, require_tenant
-from configdb_sync.web.refusals import RefusalError, refuse
+from configdb_sync.tenants.queries import Moved, ResourceLocation
+from configdb_sync.tenants.rows import ChangeInfo, RegistryTransaction, Tenant, find_tenant, require_tenant
+from configdb_sync.web.errors import HTTPError, http_error
 from configdb_sync.web.requests import Preconditions
 
 T = TypeVar("T")
@@ -27,7 +27,7 @@ P = ParamSpec("P")
 
 
 def _transaction(
-    function: Callable[Concatenate[Work, P], T], after: Callable[[], None] = lambda: None
+    function: Callable[Concatenate[RegistryTransaction, P], T], after: Callable[[], None] = lambda: None
 ) -> Callable[Concatenate[Registry, ChangeInfo, P], T]:
     """Return a method that runs a function in one transaction; ``after`` is called when it has ended."""
 
@@ -64,11 +64,13 @@ class Registry:
         """Return what ``work`` reads, without a transaction around its statements."""
         return self.database.read(work)
 
-    def write(self, change: ChangeInfo, work: Callable[[Work], T]) -> T:
+    def write(self, change: ChangeInfo, work: Callable[[RegistryTransaction], T]) -> T:
         """Return the result of ``work``, done in one transaction; it may be run more than once."""
-        return self.database.write(lambda connection: work(Work(self.database, connection, change)), meeting=True)
+        return self.database.write(
+            lambda connection: work(RegistryTransaction(self.database, connection, change)), retry_on_conflict=True
+        )
 
-    def tenant(self, tenant: str) -> Tenant:
+    def get_tenant(self, tenant: str) -> Tenant:
         """Return a tenant. Raises ``RefusalError`` 404, 410."""
         return require_tenant(self.read(lambda connection: find_tenant(connection, tenant)), tenant)
 
@@ -76,18 +78,18 @@ class Registry:
         """See ``queries.tenant_rows``."""
         return queries.tenant_rows(self.database, tenant, limit)
 
-    def locate(self, place: ResourcePath) -> tuple[Tenant, Located | Moved]:
+    def locate(self, place: ResourcePath) -> tuple[Tenant, ResourceLocation | Moved]:
         """Return what an environment's or data source's path names. Raises ``RefusalError`` 404, 410."""
 
-        def work(connection: Connection) -> tuple[Tenant, Located | Moved]:
+        def work(connection: Connection) -> tuple[Tenant, ResourceLocation | Moved]:
             tenant = require_tenant(find_tenant(connection, place.tenant), place.tenant)
             return tenant, queries.locate(connection, tenant, place)
 
         return self.read(work)
 
-    def move_action(self, place: ResourcePath, destination: str) -> MoveAction:
+    def preview_move(self, place: ResourcePath, destination: str) -> MovePreview:
         """Return what a move would affect. Raises ``RefusalError`` 301 (already moved), 400, 404, 410."""
-        return self.read(lambda connection: moves.move_action(connection, place, destination, self._listed))
+        return self.read(lambda connection: moves.preview_move(connection, place, destination, self._listed))
 
     def move(
         self,
@@ -101,27 +103,27 @@ class Registry:
         Raises ``RefusalError``: 301 if it was already moved, 400, 404, 409, 410, 412; nothing is moved then.
         """
         self.write(change, lambda work: moves.move(work, place, destination, conditions, self._listed))
-        failpoints.here("tenant-moved")
-        return place.under(destination)
+        failpoints.hit("tenant-moved")
+        return place.with_tenant(destination)
 
-    put = _transaction(lifecycle.put)
-    mark = _transaction(lifecycle.mark, lambda: failpoints.here("tenant-marked"))
-    recover = _transaction(lifecycle.recover)
-    purge = _transaction(lifecycle.purge, lambda: failpoints.here("tenant-purged"))
-    due = _query(lifecycle.due)
+    put = _transaction(lifecycle.put_tenant)
+    mark_deleted = _transaction(lifecycle.mark_deleted, lambda: failpoints.hit("tenant-marked"))
+    recover = _transaction(lifecycle.recover_tenant)
+    purge = _transaction(lifecycle.purge_tenant, lambda: failpoints.hit("tenant-purged"))
+    find_expired = _query(lifecycle.find_expired)
 
-    home = _query(ownership.home_of)
-    settle_home = _transaction(ownership.settle_home)
-    own = _transaction(ownership.register)
+    find_home = _query(ownership.find_home)
+    ensure_home = _transaction(ownership.ensure_home)
+    register = _transaction(ownership.register)
     adopt = _transaction(ownership.adopt)
-    tell = _transaction(ownership.set_status)
+    set_status = _transaction(ownership.set_status)
 
 
 def open_registry(url: str, *, connections: int = 8) -> Database:
     """Return the database at a URL, the registry's tables up to date; ``StateError`` if it can't be used."""
-    return open_store(url, connections=connections, unavailable=_unavailable)
+    return open_store(url, connections=connections, error_factory=_unavailable)
 
 
-def _unavailable() -> RefusalError:
+def _unavailable() -> HTTPError:
     # The driver's own text may hold the database's address and parameters: not for a client.
-    return refuse(503, "the registry's database can't be used now", ("Retry-After", "5"))
+    return http_error(503, "the registry's database can't be used now", ("Retry-After", "5"))

@@ -13,15 +13,15 @@ from typing import Any
 import sqlalchemy as sa
 from sqlalchemy import Connection
 
-from configdb_sync.clock import Clock, new_run_id
+from configdb_sync.common.clock import Clock, generate_run_id
 from configdb_sync.store import tenant_schema
 from configdb_sync.store.database import Database
 from configdb_sync.tenants.status import Status, StatusCounts
-from configdb_sync.web.refusals import refuse, shown
-from configdb_sync.web.requests import tag_of_parts
+from configdb_sync.web.errors import http_error, quote_value
+from configdb_sync.web.requests import compute_etag
 
 TENANTS, HOLDINGS, RESOURCES = tenant_schema.TENANTS, tenant_schema.HOLDINGS, tenant_schema.RESOURCES
-LIVE = sa.or_(HOLDINGS.c.home, HOLDINGS.c.size > 0)
+IS_LIVE = sa.or_(HOLDINGS.c.home, HOLDINGS.c.size > 0)
 """The condition for holdings whose path names anything."""
 
 
@@ -35,15 +35,15 @@ class ChangeInfo:
     time: int
 
 
-def microseconds(clock: Clock) -> int:
+def read_microseconds(clock: Clock) -> int:
     """Return the time of a clock in microseconds since 1970, UTC."""
     now = clock.now()
     return int(now.timestamp()) * 1_000_000 + now.microsecond
 
 
-def change_now(clock: Clock, actor: str, origin: str) -> ChangeInfo:
+def build_change_info(clock: Clock, actor: str, origin: str) -> ChangeInfo:
     """Return the information on a change that is made now."""
-    return ChangeInfo(actor, origin, new_run_id(), microseconds(clock))
+    return ChangeInfo(actor, origin, generate_run_id(), read_microseconds(clock))
 
 
 @dataclass(frozen=True)
@@ -73,7 +73,7 @@ class Tenant(StatusRow):
     @property
     def etag(self) -> str:
         """The entity tag of its representation."""
-        return tag_of_parts("tenant", self.id, self.created, self.version)
+        return compute_etag("tenant", self.id, self.created, self.version)
 
     @property
     def project(self) -> str:
@@ -91,13 +91,13 @@ class Holding(StatusRow):
     counts: StatusCounts
 
     @property
-    def live(self) -> bool:
+    def is_live(self) -> bool:
         """Whether its path names anything."""
         return self.home or self.counts.size > 0
 
     def etag(self, tenant: str) -> str:
         """Return the entity tag of its representation."""
-        return tag_of_parts("environment", tenant, self.number, self.created, self.version)
+        return compute_etag("environment", tenant, self.number, self.created, self.version)
 
 
 @dataclass(frozen=True)
@@ -113,10 +113,10 @@ class Resource(StatusRow):
 
     def etag(self, tenant: str) -> str:
         """Return the entity tag of its representation."""
-        return tag_of_parts("data source", tenant, self.number, self.created, self.version)
+        return compute_etag("data source", tenant, self.number, self.created, self.version)
 
 
-def _status(stored: str | None) -> Status | None:
+def _parse_status(stored: str | None) -> Status | None:
     return None if stored is None else Status(stored)
 
 
@@ -124,13 +124,13 @@ def _status(stored: str | None) -> Status | None:
 # several times as much.
 
 
-def tenant_of(row: Sequence[Any]) -> Tenant:
+def parse_tenant(row: Sequence[Any]) -> Tenant:
     """Return a row of ``tenants`` as a value."""
     number, id_, metadata, updatable, size, active, build, error, status, details, *times, deleted, purge_after = row
     version, tag, created, updated = times
     return Tenant(
         number,
-        _status(status),
+        _parse_status(status),
         details,
         version,
         tag,
@@ -145,64 +145,64 @@ def tenant_of(row: Sequence[Any]) -> Tenant:
     )
 
 
-def holding_of(row: Sequence[Any]) -> Holding:
+def parse_holding(row: Sequence[Any]) -> Holding:
     """Return a row of ``tenant_holdings`` as a value."""
     number, tenant, environment, home, size, active, build, error, status, details, *times = row
     version, tag, created, updated = times
-    state = (number, _status(status), details, version, tag, created, updated)
+    state = (number, _parse_status(status), details, version, tag, created, updated)
     return Holding(*state, tenant, environment, bool(home), StatusCounts(size, active, build, error))
 
 
-def resource_of(row: Sequence[Any]) -> Resource:
+def parse_resource(row: Sequence[Any]) -> Resource:
     """Return a row of ``tenant_resources`` as a value."""
     number, holding, environment, name, definition, entered, run, status, details, *times = row
     version, tag, created, updated = times
-    state = (number, _status(status), details, version, tag, created, updated)
+    state = (number, _parse_status(status), details, version, tag, created, updated)
     return Resource(*state, holding, environment, name, definition, entered, run)
 
 
 def find_tenant(connection: Connection, tenant: str) -> Tenant | None:
     """Return a tenant, marked for deletion or not; None if there is none."""
-    row = connection.execute(_TENANT, {"tenant": tenant}).first()
-    return None if row is None else tenant_of(row)
+    row = connection.execute(_SELECT_TENANT, {"tenant": tenant}).first()
+    return None if row is None else parse_tenant(row)
 
 
-_TENANT = sa.select(TENANTS).where(TENANTS.c.id == sa.bindparam("tenant"))
+_SELECT_TENANT = sa.select(TENANTS).where(TENANTS.c.id == sa.bindparam("tenant"))
 
 
 def require_tenant(found: Tenant | None, tenant: str) -> Tenant:
     """Return a tenant that exists and isn't marked for deletion. Raises ``RefusalError`` 404, 410."""
     if found is None:
-        raise refuse(404, f"there is no tenant {shown(tenant)}")
+        raise http_error(404, f"there is no tenant {quote_value(tenant)}")
     if found.deleted is not None:
-        raise refuse(410, f"tenant {shown(tenant)} is marked for deletion; it can be recovered for some time")
+        raise http_error(410, f"tenant {quote_value(tenant)} is marked for deletion; it can be recovered for some time")
     return found
 
 
 def find_holding(connection: Connection, tenant: int, environment: int) -> Holding | None:
     """Return what a tenant has in an environment, live or not."""
-    row = connection.execute(_HOLDING, {"tenant": tenant, "environment": environment}).first()
-    return None if row is None else holding_of(row)
+    row = connection.execute(_SELECT_HOLDING, {"tenant": tenant, "environment": environment}).first()
+    return None if row is None else parse_holding(row)
 
 
-_HOLDING = sa.select(HOLDINGS).where(
+_SELECT_HOLDING = sa.select(HOLDINGS).where(
     HOLDINGS.c.tenant == sa.bindparam("tenant"), HOLDINGS.c.environment == sa.bindparam("environment")
 )
 
 
-def holdings_of(connection: Connection, tenant: int) -> list[Holding]:
+def find_live_holdings(connection: Connection, tenant: int) -> list[Holding]:
     """Return what a tenant has, by environment, without empty holdings."""
-    statement = sa.select(HOLDINGS).where(HOLDINGS.c.tenant == tenant, LIVE).order_by(HOLDINGS.c.environment)
-    return [holding_of(row) for row in connection.execute(statement)]
+    statement = sa.select(HOLDINGS).where(HOLDINGS.c.tenant == tenant, IS_LIVE).order_by(HOLDINGS.c.environment)
+    return [parse_holding(row) for row in connection.execute(statement)]
 
 
 def find_resource(connection: Connection, environment: int, name: str) -> Resource | None:
     """Return a data source by its name, which is unique in an environment, whoever owns it."""
-    row = connection.execute(_RESOURCE, {"environment": environment, "name": name}).first()
-    return None if row is None else resource_of(row)
+    row = connection.execute(_SELECT_RESOURCE, {"environment": environment, "name": name}).first()
+    return None if row is None else parse_resource(row)
 
 
-_RESOURCE = sa.select(RESOURCES).where(
+_SELECT_RESOURCE = sa.select(RESOURCES).where(
     RESOURCES.c.environment == sa.bindparam("environment"), RESOURCES.c.name == sa.bindparam("name")
 )
 
@@ -212,7 +212,7 @@ ALIGN, PURGE = "align", "purge"
 
 
 @dataclass(frozen=True)
-class Work:
+class RegistryTransaction:
     """A transaction of the registry: its connection, and the change that it makes."""
 
     database: Database
@@ -226,17 +226,17 @@ class Work:
 
     def lock(self, tenants: Iterable[str]) -> dict[str, Tenant]:
         """Return tenants by ID, locked until the transaction ends; what they own changes only under this lock."""
-        return {row.id: row for row in self._locked(TENANTS.c.id.in_(list(tenants)))}
+        return {row.id: row for row in self._lock_where(TENANTS.c.id.in_(list(tenants)))}
 
-    def lock_numbers(self, numbers: Iterable[int]) -> dict[int, Tenant]:
+    def lock_by_number(self, numbers: Iterable[int]) -> dict[int, Tenant]:
         """Return tenants by number, locked."""
-        return {row.number: row for row in self._locked(TENANTS.c.number.in_(list(numbers)))}
+        return {row.number: row for row in self._lock_where(TENANTS.c.number.in_(list(numbers)))}
 
-    def _locked(self, chosen: sa.ColumnElement[bool]) -> list[Tenant]:
+    def _lock_where(self, chosen: sa.ColumnElement[bool]) -> list[Tenant]:
         statement = sa.select(TENANTS).where(chosen).order_by(TENANTS.c.number).with_for_update()
-        return [tenant_of(row) for row in self.connection.execute(statement)]
+        return [parse_tenant(row) for row in self.connection.execute(statement)]
 
-    def holding(self, tenant: Tenant, environment: int) -> Holding:
+    def ensure_holding(self, tenant: Tenant, environment: int) -> Holding:
         """Return what a tenant has in an environment; an empty holding is made if there is none."""
         found = find_holding(self.connection, tenant.number, environment)
         if found is None:
@@ -246,7 +246,7 @@ class Work:
             assert found is not None
         return found
 
-    def count(self, whole: Tenant | Holding, change: StatusCounts, **more: object) -> None:
+    def add_counts(self, whole: Tenant | Holding, change: StatusCounts, **more: object) -> None:
         """Add to the counters of a locked tenant or one of its holdings; ``whole`` must be as stored.
 
         ``more``: other columns to set.

@@ -5,8 +5,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 from enum import StrEnum
 
-LONGEST_DETAILS = 4096
-_CUT = " ... (cut)"
+MAX_DETAILS_LENGTH = 4096
+_TRUNCATION_MARK = " ... (cut)"
 
 
 class Status(StrEnum):
@@ -17,17 +17,21 @@ class Status(StrEnum):
     ERROR = "error"
 
 
-def word_of(status: Status | None) -> str | None:
+def format_status(status: Status | None) -> str | None:
     """Return the API's word for a status."""
     return None if status is None else status.name
 
 
-def cut(details: str | None) -> str | None:
+def truncate_details(details: str | None) -> str | None:
     """Return details of at most 4096 characters; a cut text ends with a note (S3). NUL becomes U+FFFD."""
     if not details:
         return None
     details = details.replace("\0", "\ufffd").encode("utf-8", "replace").decode("utf-8")
-    return details if len(details) <= LONGEST_DETAILS else details[: LONGEST_DETAILS - len(_CUT)] + _CUT
+    return (
+        details
+        if len(details) <= MAX_DETAILS_LENGTH
+        else details[: MAX_DETAILS_LENGTH - len(_TRUNCATION_MARK)] + _TRUNCATION_MARK
+    )
 
 
 @dataclass(frozen=True)
@@ -64,7 +68,7 @@ class StatusCounts:
         return StatusCounts(-self.size, -self.active, -self.build, -self.error)
 
 
-def counted(status: Status | None) -> StatusCounts:
+def count_status(status: Status | None) -> StatusCounts:
     """Return the counts of one data source."""
     return StatusCounts(
         1, active=int(status is Status.ACTIVE), build=int(status is Status.BUILD), error=int(status is Status.ERROR)

@@ -12,29 +12,29 @@ from dataclasses import dataclass, field
 import sqlalchemy as sa
 from sqlalchemy import Connection
 
-from configdb_sync.clock import Clock
+from configdb_sync.common.clock import Clock
 from configdb_sync.store import tenant_schema
 from configdb_sync.store.database import Database
 from configdb_sync.tenants import queries
-from configdb_sync.tenants.ownership import Report
+from configdb_sync.tenants.ownership import StatusUpdate
 from configdb_sync.tenants.paths import ResourcePath
-from configdb_sync.tenants.queries import Located
+from configdb_sync.tenants.queries import ResourceLocation
 from configdb_sync.tenants.registry import Registry
-from configdb_sync.tenants.rows import Holding, Resource, StatusRow, Tenant, change_now, microseconds
-from configdb_sync.tenants.status import cut
+from configdb_sync.tenants.rows import Holding, Resource, StatusRow, Tenant, build_change_info, read_microseconds
+from configdb_sync.tenants.status import truncate_details
 from configdb_sync.tenants.status_drivers import GuardedDriver, StatusContext, StatusDriver
-from configdb_sync.web.refusals import RefusalError
+from configdb_sync.web.errors import HTTPError
 
 log = logging.getLogger(__name__)
 
-MOST = 500
+MAX_POLLED_DATA_SOURCES = 500
 """Data sources that one GET of an environment or tenant asks for; the others are reported by runs."""
-BREAK = 30.0
+SUSPEND_SECONDS = 30.0
 """Seconds for which a driver isn't asked after it failed or hung."""
-_REMEMBERED = 100_000
+_MAX_CACHED_PATHS = 100_000
 
 
-class Chain:
+class DriverChain:
     """Asks the drivers in order. Thread-safe. ``max_age``: seconds for which an answer is used again."""
 
     def __init__(self, registry: Registry, drivers: Mapping[str, StatusDriver], clock: Clock, max_age: float) -> None:
@@ -42,10 +42,10 @@ class Chain:
         self._drivers = {name: GuardedDriver(driver) for name, driver in drivers.items()}
         self._clock = clock
         self._max_age = max_age
-        self._turns = PollThrottle(registry.database, clock)
+        self._throttle = PollThrottle(registry.database, clock)
         self._lock = threading.Lock()
-        self._asked: dict[ResourcePath, tuple[float, bool]] = {}
-        self._open: dict[str, float] = {}
+        self._last_polls: dict[ResourcePath, tuple[float, bool]] = {}
+        self._suspended_until: dict[str, float] = {}
         self.failures: Counter[str] = Counter()
 
     def refresh(self, place: ResourcePath) -> bool:
@@ -55,91 +55,95 @@ class Chain:
         """
         now = self._clock.monotonic()
         # Without the lock, which every request would wait for: reading a dictionary is atomic.
-        known = self._asked.get(place)
+        known = self._last_polls.get(place)
         if known is not None and now - known[0] < self._max_age:
             return known[1]
         with self._lock:
-            known = self._asked.get(place)
+            known = self._last_polls.get(place)
             if known is not None and now - known[0] < self._max_age:
                 return known[1]
-            if len(self._asked) >= _REMEMBERED:
-                self._asked.clear()
+            if len(self._last_polls) >= _MAX_CACHED_PATHS:
+                self._last_polls.clear()
             # Set before asking, so that only one of many concurrent GETs asks.
-            self._asked[place] = (now, True if known is None else known[1])
+            self._last_polls[place] = (now, True if known is None else known[1])
         fresh, since = True, 0.0
         try:
-            fresh, since = self._in_turn(place)
-        except RefusalError:
+            fresh, since = self._refresh_if_due(place)
+        except HTTPError:
             pass  # it no longer exists; the GET itself reports that
         except Exception:
-            log.exception("the status of tenant %r %s couldn't be brought up to date", place.tenant, place.path)
+            log.exception("the status of tenant %r %s couldn't be brought up to date", place.tenant, place.relative)
             with self._lock:
                 self.failures["chain"] += 1
         with self._lock:
-            self._asked[place] = (now - since, fresh)
+            self._last_polls[place] = (now - since, fresh)
         return fresh
 
-    def _in_turn(self, place: ResourcePath) -> tuple[bool, float]:
+    def _refresh_if_due(self, place: ResourcePath) -> tuple[bool, float]:
         """Ask unless another process did recently; return whether all was available, and how many seconds ago."""
         if not self._max_age:
             return self._refresh(place), 0.0
         if place.environment is None:
-            self._registry.tenant(place.tenant)  # a path that doesn't exist takes no turn
+            self._registry.get_tenant(place.tenant)  # a path that doesn't exist takes no turn
         else:
             self._registry.locate(place)
-        turn = self._turns.take(place, self._max_age)
-        if not turn.mine:
-            return turn.fresh, turn.since
+        turn = self._throttle.acquire(place, self._max_age)
+        if not turn.is_acquired:
+            return turn.is_fresh, turn.age
         fresh = self._refresh(place)
-        if fresh is not turn.fresh:
-            self._turns.tell(place, fresh=fresh)
+        if fresh is not turn.is_fresh:
+            self._throttle.record_result(place, fresh=fresh)
         return fresh, 0.0
 
     def _refresh(self, place: ResourcePath) -> bool:
         if place.environment is None:
-            tenant = self._registry.tenant(place.tenant)
-            page = self._registry.read(lambda one: queries.all_resources(one, tenant.number, None, MOST))
-            fresh = self._sources(place, page.items)
-            return self._whole(place, self._registry.tenant(place.tenant), "tenant") and fresh
+            tenant = self._registry.get_tenant(place.tenant)
+            page = self._registry.read(
+                lambda one: queries.list_tenant_resources(one, tenant.number, None, MAX_POLLED_DATA_SOURCES)
+            )
+            fresh = self._refresh_data_sources(place, page.items)
+            return self._refresh_aggregate(place, self._registry.get_tenant(place.tenant), "tenant") and fresh
         _, found = self._registry.locate(place)
-        if not isinstance(found, Located):
+        if not isinstance(found, ResourceLocation):
             return True
         if found.resource is not None:
-            return self._sources(place, [found.resource])
+            return self._refresh_data_sources(place, [found.resource])
         number = found.holding.number
-        page = self._registry.read(lambda one: queries.resources(one, number, None, MOST))
-        fresh = self._sources(place, page.items)
+        page = self._registry.read(lambda one: queries.list_resources(one, number, None, MAX_POLLED_DATA_SOURCES))
+        fresh = self._refresh_data_sources(place, page.items)
         _, found = self._registry.locate(place)
-        return not isinstance(found, Located) or (self._whole(place, found.holding, "environment") and fresh)
+        return not isinstance(found, ResourceLocation) or (
+            self._refresh_aggregate(place, found.holding, "environment") and fresh
+        )
 
-    def _sources(self, place: ResourcePath, sources: Sequence[Resource]) -> bool:
+    def _refresh_data_sources(self, place: ResourcePath, sources: Sequence[Resource]) -> bool:
         before = []
         for source in sources:
             path = ResourcePath(place.tenant, source.environment, source.name)
             before.append(StatusContext(path, source.status, source.details, source.definition, source.run))
-        answers, fresh = self._ask(before, "data_source")
-        changed: dict[int, dict[str, Report]] = defaultdict(dict)
+        answers, fresh = self._poll_drivers(before, "data_source")
+        changed: dict[int, dict[str, StatusUpdate]] = defaultdict(dict)
         # Only over what was read: what a run reported meanwhile is newer.
         read: dict[int, dict[str, int]] = defaultdict(dict)
         for source, after in zip(sources, answers, strict=True):
-            if (after.status, cut(after.details)) != (source.status, source.details):
+            if (after.status, truncate_details(after.details)) != (source.status, source.details):
                 changed[source.environment][source.name] = (after.status, after.details)
                 read[source.environment][source.name] = source.version
         for environment, reports in changed.items():
-            change = change_now(self._clock, "status drivers", "service")
-            self._registry.tell(change, environment, reports, only=read[environment])
+            change = build_change_info(self._clock, "status drivers", "service")
+            self._registry.set_status(change, environment, reports, only=read[environment])
         return fresh
 
-    def _whole(self, place: ResourcePath, state: StatusRow, kind: str) -> bool:
+    def _refresh_aggregate(self, place: ResourcePath, state: StatusRow, kind: str) -> bool:
         """Ask for a tenant or an environment itself, beyond what follows from its data sources."""
         before = StatusContext(place, state.status, state.details)
-        (after,), fresh = self._ask([before], kind)
-        if (after.status, cut(after.details)) != (state.status, state.details):
+        (after,), fresh = self._poll_drivers([before], kind)
+        if (after.status, truncate_details(after.details)) != (state.status, state.details):
             table = tenant_schema.TENANTS if isinstance(state, Tenant) else tenant_schema.HOLDINGS
             assert isinstance(state, (Tenant, Holding))
             values = {
                 "status": after.status,
-                "status_details": cut(after.details),
+                "status_details": truncate_details(after.details),
                 "version": table.c.version + 1,
                 "tag": table.c.tag + int(after.status != state.status),
             }
@@ -148,33 +152,35 @@ class Chain:
             self._registry.database.write(lambda connection: connection.execute(statement))
         return fresh
 
-    def _ask(self, contexts: Sequence[StatusContext], kind: str) -> tuple[Sequence[StatusContext], bool]:
+    def _poll_drivers(self, contexts: Sequence[StatusContext], kind: str) -> tuple[Sequence[StatusContext], bool]:
         """Return the result of the chain, and whether ConfigDB was available."""
         fresh = True
         for name, driver in self._drivers.items():
             if not contexts:
                 break
-            if self._clock.monotonic() < self._open.get(name, 0.0):
+            if self._clock.monotonic() < self._suspended_until.get(name, 0.0):
                 fresh = fresh and driver.local
                 continue
-            answers, fault = driver.ask(kind, contexts)
+            answers, fault = driver.poll(kind, contexts)
             if fault is not None:
-                failed = contexts[min(len(answers), len(contexts) - 1)].place
+                failed = contexts[min(len(answers), len(contexts) - 1)].path
                 with self._lock:
                     self.failures[name] += 1
-                self._open[name] = self._clock.monotonic() + BREAK
+                self._suspended_until[name] = self._clock.monotonic() + SUSPEND_SECONDS
                 fresh = fresh and driver.local
-                where = f"tenant {failed.tenant!r} {failed.path}".rstrip()
-                log.warning("status driver %s failed for %s, isn't asked for %.0f s: %s", name, where, BREAK, fault)
+                where = f"tenant {failed.tenant!r} {failed.relative}".rstrip()
+                log.warning(
+                    "status driver %s failed for %s, isn't asked for %.0f s: %s", name, where, SUSPEND_SECONDS, fault
+                )
             contexts = [*answers, *contexts[len(answers) :]]
         return contexts, fresh
 
 
-_TURNS = tenant_schema.STATUS_TURNS
-_SECOND = 1_000_000
-_AHEAD = 60 * _SECOND
+_TURNS = tenant_schema.STATUS_POLLS
+_MICROSECONDS_PER_SECOND = 1_000_000
+_MAX_CLOCK_SKEW_MICROSECONDS = 60 * _MICROSECONDS_PER_SECOND
 """A time further ahead than clocks of masters differ was stored before a clock was set back."""
-_KEPT = 3600.0
+_PRUNE_SECONDS = 3600.0
 
 
 @dataclass(frozen=True)
@@ -185,9 +191,9 @@ class PollTurn:
     available at the last question.
     """
 
-    mine: bool
-    fresh: bool
-    since: float = 0.0
+    is_acquired: bool
+    is_fresh: bool
+    age: float = 0.0
 
 
 @dataclass
@@ -200,39 +206,46 @@ class PollThrottle:
 
     database: Database
     clock: Clock
-    _pruned: float = field(default=0.0, repr=False)
+    _pruned_at: float = field(default=0.0, repr=False)
 
-    def take(self, place: ResourcePath, max_age: float) -> PollTurn:
+    def acquire(self, place: ResourcePath, max_age: float) -> PollTurn:
         """Return whose turn it is for a path; if it is this process's, record that it asks."""
-        now, key = microseconds(self.clock), _key(place)
-        old = sa.or_(_TURNS.c.asked <= now - int(max_age * _SECOND), _TURNS.c.asked > now + _AHEAD)
+        now, key = read_microseconds(self.clock), _hash_path(place)
+        old = sa.or_(
+            _TURNS.c.asked <= now - int(max_age * _MICROSECONDS_PER_SECOND),
+            _TURNS.c.asked > now + _MAX_CLOCK_SKEW_MICROSECONDS,
+        )
         statement = self.database.insert(_TURNS).values(place=key, asked=now)
         statement = statement.on_conflict_do_update(index_elements=["place"], set_={"asked": now}, where=old)
-        self._prune(max(max_age, _KEPT))
+        self._prune(max(max_age, _PRUNE_SECONDS))
 
         def work(connection: Connection) -> PollTurn:
             given = connection.execute(statement.returning(_TURNS.c.fresh)).first()
             if given is not None:
-                return PollTurn(mine=True, fresh=bool(given.fresh))
+                return PollTurn(is_acquired=True, is_fresh=bool(given.fresh))
             row = connection.execute(sa.select(_TURNS).where(_TURNS.c.place == key)).first()
             if row is None:
-                return PollTurn(mine=True, fresh=True)
-            return PollTurn(mine=False, fresh=bool(row.fresh), since=max(0.0, (now - row.asked) / _SECOND))
+                return PollTurn(is_acquired=True, is_fresh=True)
+            return PollTurn(
+                is_acquired=False, is_fresh=bool(row.fresh), age=max(0.0, (now - row.asked) / _MICROSECONDS_PER_SECOND)
+            )
 
         return self.database.write(work)
 
-    def tell(self, place: ResourcePath, *, fresh: bool) -> None:
+    def record_result(self, place: ResourcePath, *, fresh: bool) -> None:
         """Record whether all sources were available."""
-        statement = sa.update(_TURNS).where(_TURNS.c.place == _key(place)).values(fresh=fresh)
+        statement = sa.update(_TURNS).where(_TURNS.c.place == _hash_path(place)).values(fresh=fresh)
         self.database.write(lambda connection: connection.execute(statement))
 
     def _prune(self, kept: float) -> None:
-        if self.clock.monotonic() - self._pruned < _KEPT:
+        if self.clock.monotonic() - self._pruned_at < _PRUNE_SECONDS:
             return
-        self._pruned = self.clock.monotonic()
-        statement = sa.delete(_TURNS).where(_TURNS.c.asked < microseconds(self.clock) - int(kept * _SECOND))
+        self._pruned_at = self.clock.monotonic()
+        statement = sa.delete(_TURNS).where(
+            _TURNS.c.asked < read_microseconds(self.clock) - int(kept * _MICROSECONDS_PER_SECOND)
+        )
         self.database.write(lambda connection: connection.execute(statement))
 
 
-def _key(place: ResourcePath) -> str:
+def _hash_path(place: ResourcePath) -> str:
     return hashlib.sha256(place.url.encode("ascii")).hexdigest()

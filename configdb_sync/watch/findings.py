@@ -6,38 +6,40 @@ from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from datetime import datetime, timedelta
 
-from configdb_sync.errors import BusError, ConfigDBError, NailgunError, ProductError, UnsafeError
-from configdb_sync.exits import Exit, exit_of
+from configdb_sync.common.exit_codes import ExitCode, get_exit_code
+from configdb_sync.common.names import natural_sort_key, sanitize_line
+from configdb_sync.errors import BusError, ConfigDBError, ConfigDBSyncError, NailgunError, UnsafeError
 from configdb_sync.hiera.keys import format_key
-from configdb_sync.names import natural_key, one_line
 from configdb_sync.overrides.rules import DamagedRulesError
 from configdb_sync.store.findings import Finding, FindingKind
-from configdb_sync.store.runs import AT_WORK, PastRun
+from configdb_sync.store.runs import RUNNING, StoredRun
 from configdb_sync.sync.plan import DocumentChange, NodePlan, Plan
-from configdb_sync.sync.render.wording import change_text
+from configdb_sync.sync.render.wording import format_leaf_change
 
-FAILURES = frozenset({FindingKind.CONFIGDB_AWAY, FindingKind.NODES_AWAY, FindingKind.NOT_WATCHED})
+PLAN_FAILURE_KINDS = frozenset(
+    {FindingKind.CONFIGDB_UNAVAILABLE, FindingKind.NODES_UNAVAILABLE, FindingKind.NOT_WATCHED}
+)
 """Why there was no plan."""
-APPLIED = frozenset({FindingKind.DRIFT, FindingKind.OVERRIDE_ENDED})
+FIXED_BY_SYNC_KINDS = frozenset({FindingKind.DRIFT, FindingKind.OVERRIDE_EXPIRED})
 """What a run settles that is carried out then (``--apply``)."""
-_OF_RUNS = frozenset({FindingKind.RUN_FAILED, FindingKind.RUN_MISSING})
-_NAMED = 5
-_MOST_LINES = 20
-_LONGEST_LINE = 200
-_LONGEST = 500
+_RUN_KINDS = frozenset({FindingKind.RUN_FAILED, FindingKind.RUN_MISSING})
+_MAX_LISTED_NAMES = 5
+_MAX_CHANGE_LINES = 20
+_MAX_LINE_LENGTH = 200
+_MAX_TEXT_LENGTH = 500
 
 
-def of_plan(plan: Plan) -> list[Finding]:
+def collect_plan_findings(plan: Plan) -> list[Finding]:
     """Return a plan's drift and failures. ``override_findings`` handles its warnings."""
-    return [*_drift(plan), *_problems(plan)]
+    return [*_find_drift(plan), *_find_problems(plan)]
 
 
-def of_runs(
+def collect_run_findings(
     environment: int,
-    newest: PastRun | None,
+    newest: StoredRun | None,
     last_done: Mapping[str, datetime | None],
     now: datetime,
-    longest: timedelta,
+    max_run_age: timedelta,
 ) -> list[Finding]:
     """Return what the runs say: the newest one, and when each node that there is was last done (``last_done``).
 
@@ -46,40 +48,40 @@ def of_runs(
     if newest is None:
         return [Finding(environment, FindingKind.RUN_MISSING, "no run was made yet")]
     found = []
-    if newest.outcome not in {Exit.OK.name, AT_WORK}:
-        text = f"the last run {newest.identity} of {_day(newest.started)} ended with {newest.outcome}"
+    if newest.outcome not in {ExitCode.OK.name, RUNNING}:
+        text = f"the last run {newest.identity} of {_format_time(newest.started)} ended with {newest.outcome}"
         found.append(Finding(environment, FindingKind.RUN_FAILED, text))
-    if newest.started < now - longest:
-        text = f"the last run was on {_day(newest.started)}"
+    if newest.started < now - max_run_age:
+        text = f"the last run was on {_format_time(newest.started)}"
         return [*found, Finding(environment, FindingKind.RUN_MISSING, text)]
-    for node, done in sorted(last_done.items(), key=lambda item: natural_key(item[0])):
-        if done is None or done < now - longest:
-            text = "no run has done it yet" if done is None else f"the last run that did it was on {_day(done)}"
+    for node, done in sorted(last_done.items(), key=lambda item: natural_sort_key(item[0])):
+        if done is None or done < now - max_run_age:
+            text = "no run has done it yet" if done is None else f"the last run that did it was on {_format_time(done)}"
             found.append(Finding(environment, FindingKind.NODE_WITHOUT_RUN, text, node=node))
     return found
 
 
-def of_error(environment: int, error: ProductError) -> Finding:
+def build_error_finding(environment: int, error: ConfigDBSyncError) -> Finding:
     """Return the finding that there could be no plan."""
     kind = FindingKind.NOT_WATCHED
     if isinstance(error, ConfigDBError) and not isinstance(error, DamagedRulesError):
-        kind = FindingKind.CONFIGDB_AWAY
+        kind = FindingKind.CONFIGDB_UNAVAILABLE
     elif isinstance(error, (BusError, NailgunError)):
-        kind = FindingKind.NODES_AWAY
-    return Finding(environment, kind, one_line(str(error), _LONGEST))
+        kind = FindingKind.NODES_UNAVAILABLE
+    return Finding(environment, kind, sanitize_line(str(error), _MAX_TEXT_LENGTH))
 
 
-def settles(plan: Plan | None) -> Callable[[Finding], bool]:
+def build_recheck_filter(plan: Plan | None) -> Callable[[Finding], bool]:
     """Return what tells whether a finding that a round no longer found is settled: not if it couldn't look.
 
     ``plan``: None if there could be none.
     """
-    blind = set() if plan is None else {node.node for node in plan.nodes if unread(node)}
+    blind = set() if plan is None else {node.node for node in plan.nodes if is_unreadable(node)}
     skipped = set() if plan is None else {node.node for node in plan.nodes if node.skipped}
     partly = set() if plan is None else {(node.node, one.data_source) for node in plan.nodes for one in node.problems}
 
     def settled(finding: Finding) -> bool:
-        if finding.kind in FAILURES or finding.kind in _OF_RUNS:
+        if finding.kind in PLAN_FAILURE_KINDS or finding.kind in _RUN_KINDS:
             return True
         if plan is None:
             return False
@@ -91,33 +93,33 @@ def settles(plan: Plan | None) -> Callable[[Finding], bool]:
     return settled
 
 
-def exit_of_findings(found: Iterable[Finding], failure: ProductError | None = None) -> Exit:
+def get_findings_exit_code(found: Iterable[Finding], failure: ConfigDBSyncError | None = None) -> ExitCode:
     """Return the exit code: why there is no plan, else as ``plan --exit-code`` has it."""
     kinds = {one.kind for one in found}
     if failure is not None:
-        return exit_of(failure)
+        return get_exit_code(failure)
     if FindingKind.NODE_FAILED in kinds:
-        return Exit.PARTIAL
+        return ExitCode.PARTIAL
     if FindingKind.WITHHELD in kinds:
-        return Exit.UNSAFE
-    return Exit.DRIFT if kinds else Exit.OK
+        return ExitCode.UNSAFE
+    return ExitCode.DRIFT if kinds else ExitCode.OK
 
 
-def _drift(plan: Plan) -> Iterator[Finding]:
+def _find_drift(plan: Plan) -> Iterator[Finding]:
     environment = plan.environment
     if plan.change:
         lacks = plan.change.data_sources
-        text = f"ConfigDB lacks {named(lacks)}" if lacks else "ConfigDB does not have the environment"
+        text = f"ConfigDB lacks {abbreviate_names(lacks)}" if lacks else "ConfigDB does not have the environment"
         yield Finding(environment, FindingKind.DRIFT, text, count=max(1, len(lacks)))
     for node in plan.nodes:
         moves: dict[str, list[str]] = defaultdict(list)
         for move in node.moves:
-            moves[move.data_source].append(move.place)
+            moves[move.data_source].append(move.source_path)
         for change in node.changes:
-            text, count = _changed(change)
+            text, count = _describe_change(change)
             moved = moves.pop(change.data_source, None)
             text += f"; overrides are to be moved to it from {change.data_source}" if moved else ""
-            lines = tuple(_lines(change))
+            lines = tuple(_format_change_lines(change))
             yield Finding(
                 environment, FindingKind.DRIFT, text, node.node, change.data_source, count=count, changes=lines
             )
@@ -126,55 +128,55 @@ def _drift(plan: Plan) -> Iterator[Finding]:
             yield Finding(environment, FindingKind.DRIFT, text, node.node, name, count=len(places))
 
 
-def _changed(change: DocumentChange) -> tuple[str, int]:
+def _describe_change(change: DocumentChange) -> tuple[str, int]:
     """Return how a document differs, and in how many keys."""
     on_node = {leaf.path for leaf in change.upload}
     written = {leaf.path for leaf in change.written}
     count = max(1, len(on_node | written))
-    if change.first:
+    if change.is_first_upload:
         return "ConfigDB holds nothing of it yet", count
     texts = []
     if on_node:
-        texts.append(f"changed on the node: {named(map(format_key, sorted(on_node)))}")
+        texts.append(f"changed on the node: {abbreviate_names(map(format_key, sorted(on_node)))}")
     if written - on_node:
-        texts.append(f"to be written to the node: {named(map(format_key, sorted(written - on_node)))}")
+        texts.append(f"to be written to the node: {abbreviate_names(map(format_key, sorted(written - on_node)))}")
     return "; ".join(texts) or "the file is to be written anew", count
 
 
-def _lines(change: DocumentChange) -> Iterator[str]:
-    if change.first:
+def _format_change_lines(change: DocumentChange) -> Iterator[str]:
+    if change.is_first_upload:
         return
     leaves = [("on the node", leaf) for leaf in change.upload] + [("to be written", leaf) for leaf in change.written]
-    for where, leaf in leaves[:_MOST_LINES]:
-        yield f"{where}: {one_line(change_text(leaf), _LONGEST_LINE)}"
-    if len(leaves) > _MOST_LINES:
-        yield f"and {len(leaves) - _MOST_LINES} more"
+    for where, leaf in leaves[:_MAX_CHANGE_LINES]:
+        yield f"{where}: {sanitize_line(format_leaf_change(leaf), _MAX_LINE_LENGTH)}"
+    if len(leaves) > _MAX_CHANGE_LINES:
+        yield f"and {len(leaves) - _MAX_CHANGE_LINES} more"
 
 
-def _problems(plan: Plan) -> Iterator[Finding]:
+def _find_problems(plan: Plan) -> Iterator[Finding]:
     for node in plan.nodes:
         for one in node.unsafe:
             text = f"{one.reason}: withheld until someone approves it"
-            lost = max(1, len(one.lost))
+            lost = max(1, len(one.removed_keys))
             yield Finding(plan.environment, FindingKind.WITHHELD, text, node.node, one.data_source, count=lost)
         problems = [one for one in node.problems if not isinstance(one, UnsafeError)]
         if problems:
             more = f" (and {len(problems) - 1} more)" if len(problems) > 1 else ""
-            text = one_line(str(problems[0]), _LONGEST) + more
+            text = sanitize_line(str(problems[0]), _MAX_TEXT_LENGTH) + more
             yield Finding(plan.environment, FindingKind.NODE_FAILED, text, node.node, count=len(problems))
 
 
-def unread(node: NodePlan) -> bool:
+def is_unreadable(node: NodePlan) -> bool:
     """Tell whether a node as a whole couldn't be looked at."""
     return any(one.data_source is None for one in node.problems)
 
 
-def named(names: Iterable[str]) -> str:
+def abbreviate_names(names: Iterable[str]) -> str:
     """Return the first few names, and how many more there are."""
-    listed = [one_line(name, 60) for name in names]
-    more = f" and {len(listed) - _NAMED} more" if len(listed) > _NAMED else ""
-    return f"{', '.join(listed[:_NAMED])}{more}"
+    listed = [sanitize_line(name, 60) for name in names]
+    more = f" and {len(listed) - _MAX_LISTED_NAMES} more" if len(listed) > _MAX_LISTED_NAMES else ""
+    return f"{', '.join(listed[:_MAX_LISTED_NAMES])}{more}"
 
 
-def _day(moment: datetime) -> str:
+def _format_time(moment: datetime) -> str:
     return f"{moment:%Y-%m-%d %H:%M} UTC"

@@ -8,9 +8,9 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import NamedTuple
 
+from configdb_sync.common.names import LevelPath, format_level_path, format_names
 from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.inventory.nodes import Node
-from configdb_sync.names import LevelPath, format_names, place_of
 from configdb_sync.overrides.node_data import RawAddress
 from configdb_sync.overrides.rules import Rule, Scope
 from configdb_sync.overrides.warnings import WarningKind
@@ -20,7 +20,7 @@ from configdb_sync.sync.plan import NodePlan, Plan
 _PER_OVERRIDE = {
     WarningKind.BLOCKED: FindingKind.OVERRIDE_WITHOUT_EFFECT,
     WarningKind.SHADOWED: FindingKind.OVERRIDE_WITHOUT_EFFECT,
-    WarningKind.EXPIRED: FindingKind.OVERRIDE_ENDED,
+    WarningKind.EXPIRED: FindingKind.OVERRIDE_EXPIRED,
 }
 _PER_NODE = {
     WarningKind.HELD_BACK: FindingKind.VALUE_HELD_BACK,
@@ -38,7 +38,7 @@ class _Subject(NamedTuple):
     @property
     def labels(self) -> tuple[str, str, str]:
         """The finding's ``data_source``, ``level`` and ``key``. A document belongs to its innermost level."""
-        level = str(self.scope) if isinstance(self.scope, Scope) else place_of(self.scope[-1:])
+        level = str(self.scope) if isinstance(self.scope, Scope) else format_level_path(self.scope[-1:])
         return self.data_source or "", level, format_key(self.key)
 
     def may_reach(self, node: Node | None) -> bool:
@@ -89,7 +89,7 @@ class OverrideFindings:
         for (kind, subject), messages in groups.items():
             # A rule promises its value to every node in its scope. A raw override above the nodes is only a default.
             others = (node for node in self.plan.nodes if node.node not in messages)
-            if isinstance(subject.scope, Scope) or not any(_reads(node, subject) for node in others):
+            if isinstance(subject.scope, Scope) or not any(_is_reader(node, subject) for node in others):
                 text = f"node{'s' * (len(messages) > 1)} {format_names(messages)}: {next(iter(messages.values()))}"
                 yield Finding(self.plan.environment, kind, text, "", *subject.labels, count=len(messages))
 
@@ -117,7 +117,7 @@ class OverrideFindings:
                     yield Finding(self.plan.environment, kind, warning.message, node.node, source, key=key)
 
 
-def _reads(node: NodePlan, subject: _Subject) -> bool:
+def _is_reader(node: NodePlan, subject: _Subject) -> bool:
     """Return whether the plan examined a file of the node that a raw override applies to."""
     sources = (*node.unchanged, *(change.data_source for change in node.changes))
     return subject.data_source in sources and subject.may_reach(node.details)

@@ -17,8 +17,8 @@ from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Any, Protocol
 
-from configdb_sync.clock import Clock
-from configdb_sync.web.refusals import RefusalError, refuse
+from configdb_sync.common.clock import Clock
+from configdb_sync.web.errors import HTTPError, http_error
 from configdb_sync.web.requests import Environ
 
 if TYPE_CHECKING:
@@ -28,10 +28,10 @@ if TYPE_CHECKING:
 
 log = logging.getLogger(__name__)
 
-_MOST = 10_000
+_MAX_CACHE_ENTRIES = 10_000
 """Clients and tokens that are remembered."""
-_LONGEST_TOKEN = 8192
-_BELIEVED = 10.0
+_MAX_TOKEN_LENGTH = 8192
+TOKEN_CACHE_SECONDS = 10.0
 
 
 @dataclass(frozen=True)
@@ -49,7 +49,7 @@ class Caller:
 class Access(Protocol):
     """A way to tell who sends a request. ``place``: what its URL names, where tokens are for single places."""
 
-    def caller(self, environ: Environ, place: Any = None) -> Caller:
+    def authenticate(self, environ: Environ, resource: Any = None) -> Caller:
         """Return who calls. Raises ``RefusalError`` 401, 403."""
 
 
@@ -59,9 +59,9 @@ class OpenAccess:
 
     role: str = "admin"
 
-    def caller(self, environ: Environ, place: Any = None) -> Caller:
+    def authenticate(self, environ: Environ, resource: Any = None) -> Caller:
         """Return an operator without a name."""
-        del environ, place
+        del environ, resource
         return Caller("anonymous", admin=True, roles=frozenset({self.role}))
 
 
@@ -73,14 +73,14 @@ class TokenAccess:
     role: str = "admin"
     realm: str = "tenants"
 
-    def caller(self, environ: Environ, place: Any = None) -> Caller:
+    def authenticate(self, environ: Environ, resource: Any = None) -> Caller:
         """Return the operator."""
-        del place
+        del resource
         check_token(environ, self.token, self.realm)
         return Caller("token", admin=True, roles=frozenset({self.role}))
 
 
-def given_token(environ: Environ) -> str | None:
+def get_request_token(environ: Environ) -> str | None:
     """Return the token of a request: ``X-Auth-Token``, or ``Authorization: Bearer``."""
     given = environ.get("HTTP_X_AUTH_TOKEN")
     scheme, _, bearer = str(environ.get("HTTP_AUTHORIZATION", "")).partition(" ")
@@ -91,20 +91,20 @@ def given_token(environ: Environ) -> str | None:
 
 def check_token(environ: Environ, token: str, realm: str = "tenants") -> None:
     """Raise ``RefusalError`` 401 unless a request has this token."""
-    given = given_token(environ)
+    given = get_request_token(environ)
     named = ("WWW-Authenticate", f'Bearer realm="{realm}"')
     if given is None:
-        raise refuse(401, "no token was given: send it as X-Auth-Token", named)
+        raise http_error(401, "no token was given: send it as X-Auth-Token", named)
     # In bytes, since compare_digest takes no text beyond ASCII; the time tells nothing of the token.
     if not hmac.compare_digest(given.encode("latin-1", "replace"), token.encode("utf-8")):
-        raise refuse(401, "the token is not the one that is asked for here", named)
+        raise http_error(401, "the token is not the one that is asked for here", named)
 
 
 def has_token(environ: Environ, token: str | None) -> bool:
     """Tell whether a request has this token; not if there is none."""
     try:
         check_token(environ, token or "")
-    except RefusalError:
+    except HTTPError:
         return False
     return token is not None
 
@@ -119,27 +119,27 @@ class TokenBuckets:
     clock: Clock
     rate: float
     burst: float
-    most: int = _MOST
+    max_buckets: int = _MAX_CACHE_ENTRIES
     _levels: OrderedDict[str, tuple[float, float]] = field(default_factory=OrderedDict, repr=False)
     _lock: threading.Lock = field(default_factory=threading.Lock, repr=False)
 
     def take(self, name: str) -> None:
         """Take one from a bucket. Raises ``RefusalError`` 429 with Retry-After where it is empty."""
         with self._lock:
-            now, level = self._level(name)
+            now, level = self._refill(name)
             if level >= 1.0:
                 self._levels[name] = (now, level - 1.0)
                 return
-        raise self._refusal(level)
+        raise self._build_error(level)
 
     def check(self, name: str) -> None:
         """Raise ``RefusalError`` 429 if a bucket is empty; take nothing."""
         with self._lock:
-            _, level = self._level(name)
+            _, level = self._refill(name)
         if level < 1.0:
-            raise self._refusal(level)
+            raise self._build_error(level)
 
-    def _level(self, name: str) -> tuple[float, float]:
+    def _refill(self, name: str) -> tuple[float, float]:
         now = self.clock.monotonic()
         known = self._levels.get(name)
         if known is None:
@@ -148,66 +148,66 @@ class TokenBuckets:
             level = min(self.burst, known[1] + (now - known[0]) * self.rate)
         self._levels[name] = (now, level)
         self._levels.move_to_end(name)
-        if len(self._levels) > self.most:
+        if len(self._levels) > self.max_buckets:
             self._levels.popitem(last=False)
         return now, level
 
-    def _refusal(self, level: float) -> RefusalError:
+    def _build_error(self, level: float) -> HTTPError:
         wait = math.ceil((1.0 - level) / self.rate)
-        return refuse(429, "too many requests; send fewer, or later", ("Retry-After", str(max(1, wait))))
+        return http_error(429, "too many requests; send fewer, or later", ("Retry-After", str(max(1, wait))))
 
 
-def buckets(clock: Clock, rate: float, at_once: float = 2) -> TokenBuckets | None:
+def create_buckets(clock: Clock, rate: float, burst_seconds: float = 2) -> TokenBuckets | None:
     """Return buckets that let ``rate`` requests a second through, and at once those of ``at_once`` seconds; None for a
     rate of 0: no limit."""
-    return TokenBuckets(clock, rate, max(1.0, at_once * rate)) if rate > 0 else None
+    return TokenBuckets(clock, rate, max(1.0, burst_seconds * rate)) if rate > 0 else None
 
 
-class LimitedAccess:
+class RateLimitedAccess:
     """As ``others``, but one address may send only so many bad tokens. Safe for several threads.
 
     While an address has sent too many, a token isn't even looked at, nor is Keystone asked, unless it was good from
     there before: who works goes on, and who guesses learns nothing.
     """
 
-    def __init__(self, others: Access, refusals: TokenBuckets) -> None:
-        self.others = others
-        self._refusals = refusals
+    def __init__(self, inner: Access, failures: TokenBuckets) -> None:
+        self.inner = inner
+        self._failures = failures
         self._lock = threading.Lock()
-        self._good: OrderedDict[tuple[str, bytes], None] = OrderedDict()
+        self._accepted: OrderedDict[tuple[str, bytes], None] = OrderedDict()
 
-    def caller(self, environ: Environ, place: Any = None) -> Caller:
+    def authenticate(self, environ: Environ, resource: Any = None) -> Caller:
         """Return who calls. Raises ``RefusalError`` 429, too."""
-        address, given = str(environ.get("REMOTE_ADDR") or ""), given_token(environ)
+        address, given = str(environ.get("REMOTE_ADDR") or ""), get_request_token(environ)
         key = (address, hashlib.sha256((given or "").encode("latin-1", "replace")).digest())
         with self._lock:
-            known = key in self._good
+            known = key in self._accepted
         if not known:
-            self._refusals.check(address)
+            self._failures.check(address)
         try:
-            caller = self.others.caller(environ, place)
-        except RefusalError as refusal:
+            caller = self.inner.authenticate(environ, resource)
+        except HTTPError as refusal:
             if refusal.status == 401 and given is not None:
                 with self._lock:
-                    self._good.pop(key, None)
-                self._refusals.take(address)
+                    self._accepted.pop(key, None)
+                self._failures.take(address)
             raise
         with self._lock:
-            self._good[key] = None
-            self._good.move_to_end(key)
-            if len(self._good) > _MOST:
-                self._good.popitem(last=False)
+            self._accepted[key] = None
+            self._accepted.move_to_end(key)
+            if len(self._accepted) > _MAX_CACHE_ENTRIES:
+                self._accepted.popitem(last=False)
         return caller
 
 
-def limited(others: Access, clock: Clock, rate: float, *, keystone: bool = False) -> Access:
+def limit_failures(inner: Access, clock: Clock, rate: float, *, keystone: bool = False) -> Access:
     """Return an access that lets one address send ``rate`` bad tokens a second to this process; 0: no limit.
 
     No process knows what another one refused: each has its part of the rate. Keystone is asked about every bad token; a
     comparison here costs nothing, and many clients may share an address.
     """
-    few = buckets(clock, rate, 2 if keystone else 8)
-    return others if few is None else LimitedAccess(others, few)
+    few = create_buckets(clock, rate, 2 if keystone else 8)
+    return inner if few is None else RateLimitedAccess(inner, few)
 
 
 class KeystoneAccess:
@@ -225,42 +225,42 @@ class KeystoneAccess:
         self._role = None if role is None else role.lower()
         self._clock = clock
         self._lock = threading.Lock()
-        self._kept: dict[bytes, tuple[float, Caller]] = {}
-        self._middleware = _middleware(login, name)
+        self._cache: dict[bytes, tuple[float, Caller]] = {}
+        self._middleware = _create_middleware(login, name)
 
-    def caller(self, environ: Environ, place: Any = None) -> Caller:
+    def authenticate(self, environ: Environ, resource: Any = None) -> Caller:
         """Return who calls. Raises ``RefusalError`` 401, 503."""
-        del place
+        del resource
         token = environ.get("HTTP_X_AUTH_TOKEN")
-        if not token or len(token) > _LONGEST_TOKEN:
-            raise self._unauthorized("no token was given" if not token else "the token is too long")
+        if not token or len(token) > _MAX_TOKEN_LENGTH:
+            raise self._build_unauthorized_error("no token was given" if not token else "the token is too long")
         key = hashlib.sha256(token.encode("latin-1", "replace")).digest()
         # Without the lock, which every request would wait for: one read of a dictionary is whole in itself.
-        kept = self._kept.get(key)
+        kept = self._cache.get(key)
         if kept is not None and self._clock.monotonic() < kept[0]:
             return kept[1]
         return self._judged(key, token)
 
     def _judged(self, key: bytes, token: str) -> Caller:
         asked, now = self._clock.monotonic(), self._clock.now().timestamp()
-        confirmed = self._asked(token)
-        caller = self._caller(confirmed)
+        confirmed = self._validate(token)
+        caller = self._build_caller(confirmed)
         with self._lock:
             # Put behind all others: those that end first are at the front.
-            self._kept.pop(key, None)
-            self._kept[key] = (asked + min(_BELIEVED, _expiry(confirmed) - now), caller)
-            while len(self._kept) > _MOST:
-                self._kept.pop(next(iter(self._kept)))
+            self._cache.pop(key, None)
+            self._cache[key] = (asked + min(TOKEN_CACHE_SECONDS, _get_token_expiry(confirmed) - now), caller)
+            while len(self._cache) > _MAX_CACHE_ENTRIES:
+                self._cache.pop(next(iter(self._cache)))
         return caller
 
-    def _caller(self, confirmed: WSGIEnvironment) -> Caller:
-        told = (role.strip().lower() for role in (_text(confirmed, "HTTP_X_ROLES") or "").split(","))
+    def _build_caller(self, confirmed: WSGIEnvironment) -> Caller:
+        told = (role.strip().lower() for role in (_decode_header(confirmed, "HTTP_X_ROLES") or "").split(","))
         roles = frozenset(role for role in told if role)
-        name = _text(confirmed, "HTTP_X_USER_NAME") or _text(confirmed, "HTTP_X_USER_ID") or "unknown"
+        name = _decode_header(confirmed, "HTTP_X_USER_NAME") or _decode_header(confirmed, "HTTP_X_USER_ID") or "unknown"
         admin = self._role is not None and self._role in roles
-        return Caller(name, admin=admin, project=_text(confirmed, "HTTP_X_PROJECT_ID"), roles=roles)
+        return Caller(name, admin=admin, project=_decode_header(confirmed, "HTTP_X_PROJECT_ID"), roles=roles)
 
-    def _asked(self, token: str) -> WSGIEnvironment:
+    def _validate(self, token: str) -> WSGIEnvironment:
         """Return the blank request as the middleware hands it on. Raises ``RefusalError`` 401, 503."""
         seen: list[WSGIEnvironment] = []
         status: list[int] = []
@@ -269,7 +269,7 @@ class KeystoneAccess:
             status.append(int(line[:3]))
             return lambda _: None
 
-        environ = {**_BLANK, "HTTP_X_AUTH_TOKEN": token, "wsgi.input": io.BytesIO(), "configdb.seen": seen}
+        environ = {**_BLANK_ENVIRON, "HTTP_X_AUTH_TOKEN": token, "wsgi.input": io.BytesIO(), "configdb.seen": seen}
         try:
             body = self._middleware(environ, start)
             if hasattr(body, "close"):
@@ -280,15 +280,15 @@ class KeystoneAccess:
         if seen and seen[0].get("HTTP_X_IDENTITY_STATUS") == "Confirmed":
             return seen[0]
         if status and status[-1] == 401:
-            raise self._unauthorized("the token isn't valid (any more)")
-        raise refuse(503, "Keystone can't be asked whether the token is valid", ("Retry-After", "5"))
+            raise self._build_unauthorized_error("the token isn't valid (any more)")
+        raise http_error(503, "Keystone can't be asked whether the token is valid", ("Retry-After", "5"))
 
-    def _unauthorized(self, what: str) -> RefusalError:
+    def _build_unauthorized_error(self, what: str) -> HTTPError:
         named = ("WWW-Authenticate", f'Keystone uri="{self._uri}"')
-        return refuse(401, f"{what}: send one of Keystone's as X-Auth-Token", named)
+        return http_error(401, f"{what}: send one of Keystone's as X-Auth-Token", named)
 
 
-_BLANK: dict[str, Any] = {
+_BLANK_ENVIRON: dict[str, Any] = {
     "REQUEST_METHOD": "GET",
     "SCRIPT_NAME": "",
     "PATH_INFO": "/",
@@ -306,7 +306,7 @@ _BLANK: dict[str, Any] = {
 }
 
 
-def _middleware(login: Cloud, name: str) -> WSGIApplication:
+def _create_middleware(login: Cloud, name: str) -> WSGIApplication:
     # Late: it takes long to load.
     from keystonemiddleware.auth_token import AuthProtocol
 
@@ -339,7 +339,7 @@ def _middleware(login: Cloud, name: str) -> WSGIApplication:
     return middleware
 
 
-def _text(environ: WSGIEnvironment, name: str) -> str | None:
+def _decode_header(environ: WSGIEnvironment, name: str) -> str | None:
     # Attributes that the token lacks are there with the value None; WSGI's texts are bytes in disguise.
     value = environ.get(name)
     if not value:
@@ -350,7 +350,7 @@ def _text(environ: WSGIEnvironment, name: str) -> str | None:
         return str(value)
 
 
-def _expiry(environ: WSGIEnvironment) -> float:
+def _get_token_expiry(environ: WSGIEnvironment) -> float:
     """Return the seconds since 1970 at which a token ends by itself; 0, so that it isn't kept, if that isn't told."""
     told = environ.get("keystone.token_info")
     text = told.get("token", {}).get("expires_at") if isinstance(told, dict) else None

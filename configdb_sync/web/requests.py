@@ -15,80 +15,80 @@ from functools import lru_cache
 from typing import Any
 from urllib.parse import quote_from_bytes, unquote_to_bytes
 
-from configdb_sync.web.refusals import RefusalError, refuse
+from configdb_sync.web.errors import HTTPError, http_error
 
 Environ = Mapping[str, Any]
 
-_RAW_TARGET = ("RAW_URI", "REQUEST_URI")
+_RAW_TARGET_KEYS = ("RAW_URI", "REQUEST_URI")
 """Where servers put the raw target: gunicorn, then waitress, uWSGI, mod_wsgi."""
 
-_PLAIN = re.compile(r"[\x21\x22\x24-\x7e]*")
-_ABSOLUTE = re.compile(r"[A-Za-z][A-Za-z0-9+.-]*://[^/?]*")
-_BROKEN = re.compile(r"%(?![0-9A-Fa-f]{2})")
+_VALID_TARGET = re.compile(r"[\x21\x22\x24-\x7e]*")
+_ABSOLUTE_FORM = re.compile(r"[A-Za-z][A-Za-z0-9+.-]*://[^/?]*")
+_INVALID_ESCAPE = re.compile(r"%(?![0-9A-Fa-f]{2})")
 
 
 @dataclass(frozen=True)
-class Target:
+class RequestTarget:
     """A request target: its decoded path segments (none holds a slash or NUL), and the query as it came."""
 
     segments: tuple[str, ...]
     query: str | None = None
 
 
-def target_of(environ: Environ) -> Target:
+def get_target(environ: Environ) -> RequestTarget:
     """Return the request's target. Raises ``RefusalError``: 500 if the server doesn't give it raw, 400."""
-    for key in _RAW_TARGET:
+    for key in _RAW_TARGET_KEYS:
         if key in environ:
-            return read_target(environ[key])
-    raise refuse(500, "this server gives no raw request target; see the documentation for those that do")
+            return parse_target(environ[key])
+    raise http_error(500, "this server gives no raw request target; see the documentation for those that do")
 
 
-def client_address(environ: Environ, *, behind_proxy: bool) -> str:
+def get_client_address(environ: Environ, *, behind_proxy: bool) -> str:
     """Return the client's address; behind a proxy the one that the proxy itself added last to X-Forwarded-For."""
     told = str(environ.get("HTTP_X_FORWARDED_FOR", "")).rpartition(",")[2].strip() if behind_proxy else ""
     return told[:64] or str(environ.get("REMOTE_ADDR") or "")
 
 
 @lru_cache(maxsize=1024)
-def read_target(raw: str) -> Target:
+def parse_target(raw: str) -> RequestTarget:
     """Return what a raw request target says. Raises ``RefusalError`` 400.
 
     Taken are origin-form and absolute-form. Refused are raw spaces, control characters, bytes from 0x80 and ``#``,
     ``%`` without two hexadecimal digits, bytes that aren't UTF-8, an encoded slash and NUL.
     """
-    if not _PLAIN.fullmatch(raw):
-        raise refuse(400, "the request target holds a character that must be percent-encoded")
+    if not _VALID_TARGET.fullmatch(raw):
+        raise http_error(400, "the request target holds a character that must be percent-encoded")
     if not raw.startswith("/"):
-        absolute = _ABSOLUTE.match(raw)
+        absolute = _ABSOLUTE_FORM.match(raw)
         if absolute is None:
-            raise refuse(400, "the request target is no path")
+            raise http_error(400, "the request target is no path")
         raw = raw[absolute.end() :]
         raw = raw if raw.startswith("/") else f"/{raw}"
     path, mark, query = raw.partition("?")
     parts = path[1:].split("/")
-    segments = tuple([decoded(part, "the path") for part in parts] if "%" in path else parts)
-    return Target(segments, query if mark else None)
+    segments = tuple([percent_decode(part, "the path") for part in parts] if "%" in path else parts)
+    return RequestTarget(segments, query if mark else None)
 
 
-def decoded(text: str, where: str, *, slash: bool = False) -> str:
+def percent_decode(text: str, label: str, *, allow_slash: bool = False) -> str:
     """Return percent-encoded UTF-8 as text. ``+`` is a plus. ``slash``: an encoded one is taken.
 
     Raises ``RefusalError`` 400 (``where`` names it).
     """
     if "%" not in text:
         return text
-    if _BROKEN.search(text):
-        raise refuse(400, f"{where} has a % that no two hexadecimal digits follow")
+    if _INVALID_ESCAPE.search(text):
+        raise http_error(400, f"{label} has a % that no two hexadecimal digits follow")
     content = unquote_to_bytes(text)
-    if (b"/" in content and not slash) or b"\0" in content:
-        raise refuse(400, f"{where} has an encoded slash or NUL, which no ID can hold")
+    if (b"/" in content and not allow_slash) or b"\0" in content:
+        raise http_error(400, f"{label} has an encoded slash or NUL, which no ID can hold")
     try:
         return content.decode("utf-8")
     except UnicodeDecodeError:
-        raise refuse(400, f"{where} isn't percent-encoded UTF-8") from None
+        raise http_error(400, f"{label} isn't percent-encoded UTF-8") from None
 
 
-def parameters(query: str | None, known: frozenset[str]) -> dict[str, str]:
+def parse_query(query: str | None, known: frozenset[str]) -> dict[str, str]:
     """Return the query's parameters by name. Raises ``RefusalError`` 400 for one unknown or given twice."""
     found: dict[str, str] = {}
     if not query:
@@ -97,17 +97,17 @@ def parameters(query: str | None, known: frozenset[str]) -> dict[str, str]:
         if not part:
             continue
         name, _, value = part.partition("=")
-        name = decoded(name, "the query")
+        name = percent_decode(name, "the query")
         if name not in known:
-            raise refuse(400, f"the query has a parameter that isn't known here; known: {', '.join(sorted(known))}")
+            raise http_error(400, f"the query has a parameter that isn't known here; known: {', '.join(sorted(known))}")
         if name in found:
-            raise refuse(400, f"the query gives {name} twice")
-        found[name] = decoded(value, f"the query's {name}", slash=name != "dest")
+            raise http_error(400, f"the query gives {name} twice")
+        found[name] = percent_decode(value, f"the query's {name}", allow_slash=name != "dest")
     return found
 
 
 @lru_cache(maxsize=1024)  # one answer names its tenant several times
-def encoded(text: str) -> str:
+def percent_encode(text: str) -> str:
     """Return a text as one path segment or query value. Dots alone are encoded too, since clients collapse them."""
     if text in {".", ".."}:
         return text.replace(".", "%2E")
@@ -115,7 +115,7 @@ def encoded(text: str) -> str:
 
 
 _TAG = re.compile(r'(W/)?"([\x21\x23-\x7e\x80-\xff]*)"')
-_LONGEST_CONDITION = 4096
+_MAX_CONDITION_LENGTH = 4096
 _TAG_LENGTH = 40
 
 
@@ -138,7 +138,7 @@ class Preconditions:
     match: EntityTags | None = None
     none_match: EntityTags | None = None
 
-    def matches(self, *current: str, exists: bool | None = None) -> bool:
+    def passes_if_match(self, *current: str, exists: bool | None = None) -> bool:
         """Tell whether If-Match lets the request through."""
         if self.match is None:
             return True
@@ -146,7 +146,7 @@ class Preconditions:
             return bool(current) if exists is None else exists
         return not self.match.strong.isdisjoint(current)
 
-    def none_matches(self, *current: str, exists: bool | None = None) -> bool:
+    def passes_if_none_match(self, *current: str, exists: bool | None = None) -> bool:
         """Tell whether If-None-Match lets the request through; a read that it doesn't is answered with 304."""
         if self.none_match is None:
             return True
@@ -154,20 +154,21 @@ class Preconditions:
             return not (bool(current) if exists is None else exists)
         return (self.none_match.strong | self.none_match.weak).isdisjoint(current)
 
-    def hold(self, *current: str, exists: bool | None = None) -> bool:
+    def are_met(self, *current: str, exists: bool | None = None) -> bool:
         """Tell whether both let a change through."""
-        return self.matches(*current, exists=exists) and self.none_matches(*current, exists=exists)
+        return self.passes_if_match(*current, exists=exists) and self.passes_if_none_match(*current, exists=exists)
 
     def check(self, *current: str) -> None:
         """Raise ``RefusalError`` 412 unless what has these tags (none: it isn't there) may be changed."""
-        if not self.hold(*current):
-            raise refuse(412, "it has changed, or is there, since the ETag in the condition")
+        if not self.are_met(*current):
+            raise http_error(412, "it has changed, or is there, since the ETag in the condition")
 
 
 def read_preconditions(environ: Environ) -> Preconditions:
     """Return the conditions of a request. Raises ``RefusalError`` 400 for a malformed header."""
     return Preconditions(
-        _condition(environ, "If-Match", "HTTP_IF_MATCH"), _condition(environ, "If-None-Match", "HTTP_IF_NONE_MATCH")
+        _read_condition(environ, "If-Match", "HTTP_IF_MATCH"),
+        _read_condition(environ, "If-None-Match", "HTTP_IF_NONE_MATCH"),
     )
 
 
@@ -176,23 +177,23 @@ def is_conditional(environ: Environ) -> bool:
     return "HTTP_IF_MATCH" in environ or "HTTP_IF_NONE_MATCH" in environ
 
 
-def _condition(environ: Environ, name: str, key: str) -> EntityTags | None:
+def _read_condition(environ: Environ, name: str, key: str) -> EntityTags | None:
     # Asked by presence: an empty header is malformed, not absent.
     if key not in environ:
         return None
     try:
-        return read_entity_tags(name, environ[key])
+        return parse_entity_tags(name, environ[key])
     except ValueError as error:
-        raise refuse(400, str(error)) from None
+        raise http_error(400, str(error)) from None
 
 
-def read_entity_tags(name: str, text: str) -> EntityTags:
+def parse_entity_tags(name: str, text: str) -> EntityTags:
     """Return the tags of a header's text. Raises ``ValueError`` that names the header and what is wrong.
 
     Werkzeug's ``parse_etags`` takes a malformed header for none, and the change would go through.
     """
-    if len(text) > _LONGEST_CONDITION:
-        raise ValueError(f"{name} is longer than {_LONGEST_CONDITION} characters")
+    if len(text) > _MAX_CONDITION_LENGTH:
+        raise ValueError(f"{name} is longer than {_MAX_CONDITION_LENGTH} characters")
     text = text.strip(" \t")
     if text == "*":
         return EntityTags(any=True)
@@ -219,13 +220,13 @@ def read_entity_tags(name: str, text: str) -> EntityTags:
     return EntityTags(strong=frozenset(strong), weak=frozenset(weak))
 
 
-def tag_of_parts(*parts: object) -> str:
+def compute_etag(*parts: object) -> str:
     """Return the entity tag (T2) of what these parts (texts and numbers) tell apart."""
     text = "\0".join(map(str, parts))
     return hashlib.sha256(text.encode("utf-8", "surrogatepass")).hexdigest()[:_TAG_LENGTH]
 
 
-def tag_of_body(body: bytes) -> str:
+def compute_body_etag(body: bytes) -> str:
     """Return the entity tag of an answer by its bytes."""
     return hashlib.sha256(body).hexdigest()[:_TAG_LENGTH]
 
@@ -238,17 +239,17 @@ def read_body(environ: Environ, limit: int) -> bytes:
     told = environ.get("CONTENT_LENGTH") or ""
     chunked = "HTTP_TRANSFER_ENCODING" in environ
     if chunked and not environ.get("wsgi.input_terminated"):
-        raise refuse(411, "this server needs a Content-Length")
+        raise http_error(411, "this server needs a Content-Length")
     if told and not (told.isascii() and told.isdigit()):
-        raise refuse(400, "Content-Length is no number, or given twice")
+        raise http_error(400, "Content-Length is no number, or given twice")
     length = int(told) if told else 0
     if length > limit:
-        raise refuse(413, f"the body is larger than {limit} bytes")
-    content = _read(environ, limit + 1 if chunked else length)
+        raise http_error(413, f"the body is larger than {limit} bytes")
+    content = _read_input(environ, limit + 1 if chunked else length)
     if len(content) > limit:
-        raise refuse(413, f"the body is larger than {limit} bytes")
+        raise http_error(413, f"the body is larger than {limit} bytes")
     if not chunked and len(content) < length:
-        raise refuse(400, f"the body was cut: {len(content)} of {length} bytes came")
+        raise http_error(400, f"the body was cut: {len(content)} of {length} bytes came")
     return content
 
 
@@ -257,33 +258,33 @@ def drain(environ: Environ, limit: int) -> None:
     and the client might never see the answer."""
     told = environ.get("CONTENT_LENGTH") or ""
     if told.isascii() and told.isdigit() and 0 < int(told) <= limit:
-        with contextlib.suppress(RefusalError):
-            _read(environ, int(told))
+        with contextlib.suppress(HTTPError):
+            _read_input(environ, int(told))
 
 
-def _read(environ: Environ, wanted: int) -> bytes:
+def _read_input(environ: Environ, wanted: int) -> bytes:
     parts = []
     try:
         while wanted > 0 and (part := environ["wsgi.input"].read(wanted)):
             parts.append(part)
             wanted -= len(part)
     except (OSError, ValueError):
-        raise refuse(400, "the body was cut") from None
+        raise http_error(400, "the body was cut") from None
     return b"".join(parts)
 
 
-def media_type(environ: Environ) -> str:
+def get_media_type(environ: Environ) -> str:
     """Return the type of the body in lower case, without parameters; empty if none is given."""
     return str(environ.get("CONTENT_TYPE") or "").partition(";")[0].strip().lower()
 
 
-def content_coding(environ: Environ) -> str:
+def get_content_encoding(environ: Environ) -> str:
     """Return the Content-Encoding in lower case, empty for none."""
     coding = str(environ.get("HTTP_CONTENT_ENCODING", "identity")).strip().lower()
     return "" if coding == "identity" else coding
 
 
-def json_fault(error: ValueError) -> str:
+def describe_json_error(error: ValueError) -> str:
     """Return why a text is no JSON as it is taken here, for the client.
 
     The error's own text names a place and never holds the document, but for long numbers it is advice to programmers.

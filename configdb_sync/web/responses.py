@@ -8,10 +8,10 @@ from typing import Any
 from werkzeug.datastructures import Headers
 from werkzeug.wrappers import Response
 
-from configdb_sync import jsonvalues
+from configdb_sync.common import jsonvalues
 
 HeaderLines = tuple[tuple[str, str], ...]
-METRICS_TYPE = "text/plain; version=0.0.4; charset=utf-8"
+METRICS_CONTENT_TYPE = "text/plain; version=0.0.4; charset=utf-8"
 """The media type of metrics in Prometheus's text format."""
 
 
@@ -25,9 +25,9 @@ class ApiResponse(Response):
         status: int = 200,
         body: bytes = b"",
         headers: Iterable[tuple[str, str]] = (),
-        kind: str = "application/json",
+        content_type: str = "application/json",
     ) -> None:
-        super().__init__(body, status, list(headers), content_type=kind if body else None)
+        super().__init__(body, status, list(headers), content_type=content_type if body else None)
 
     def get_wsgi_headers(self, environ: dict[str, Any]) -> Headers:
         """Return the headers as WSGI has them. A 304 keeps Last-Modified, which Werkzeug would drop."""
@@ -39,11 +39,11 @@ class ApiResponse(Response):
         return headers
 
 
-def json_body(value: jsonvalues.Json) -> bytes:
+def encode_json_body(value: jsonvalues.Json) -> bytes:
     """Return a value as the body of an answer: compact JSON with a line end."""
     return jsonvalues.dumps(value).encode("ascii") + b"\n"
 
 
 def json_response(value: jsonvalues.Json, status: int = 200, headers: HeaderLines = ()) -> ApiResponse:
     """Return an answer with a value as JSON."""
-    return ApiResponse(status, json_body(value), headers)
+    return ApiResponse(status, encode_json_body(value), headers)

@@ -25,20 +25,20 @@ from gunicorn.glogging import Logger
 from werkzeug.wrappers import Response
 
 from configdb_sync.errors import SettingsError
-from configdb_sync.web.refusals import FAILED, RefusalError, refuse
+from configdb_sync.web.errors import INTERNAL_ERROR_MESSAGE, HTTPError, http_error
 
-_STOP_SECONDS = 10
+_GRACEFUL_TIMEOUT_SECONDS = 10
 
 
 @dataclass(frozen=True)
-class Listen:
+class ListenAddress:
     """Where to listen; port 0 has the system choose one."""
 
     host: str
     port: int
 
     @property
-    def loopback(self) -> bool:
+    def is_loopback(self) -> bool:
         """Tell whether only this machine can reach it."""
         if self.host == "localhost":
             return True
@@ -47,7 +47,7 @@ class Listen:
         except ValueError:
             return False
 
-    def address(self, port: int | None = None) -> str:
+    def format(self, port: int | None = None) -> str:
         """Return host and port as a URL has them."""
         host = f"[{self.host}]" if ":" in self.host else self.host
         return f"{host}:{self.port if port is None else port}"
@@ -69,7 +69,7 @@ class GunicornOptions:
         return "http" if self.certificate is None else "https"
 
 
-def read_listen(text: str, flag: str = "--listen") -> Listen:
+def parse_listen_address(text: str, flag: str = "--listen") -> ListenAddress:
     """Return ``HOST:PORT`` (``[::1]:8082`` for IPv6). Raises ``SettingsError``."""
     host, colon, port = text.rpartition(":")
     if host.startswith("[") and host.endswith("]"):
@@ -78,37 +78,37 @@ def read_listen(text: str, flag: str = "--listen") -> Listen:
         host = ""
     if not (host and colon and port.isascii() and port.isdigit() and int(port) < 65536):
         raise SettingsError(
-            f"{flag} {text!r} is no HOST:PORT", way_out="for example 127.0.0.1:8082, or [::1]:8082; port 0 takes any"
+            f"{flag} {text!r} is no HOST:PORT", hint="for example 127.0.0.1:8082, or [::1]:8082; port 0 takes any"
         )
-    return Listen(host, int(port))
+    return ListenAddress(host, int(port))
 
 
-def check_reach(listen: Listen, transport: GunicornOptions, *, unguarded: bool) -> None:
+def check_exposure(listen: ListenAddress, transport: GunicornOptions, *, unauthenticated: bool) -> None:
     """Raise ``SettingsError`` if a service would be open to whom it must not; ``unguarded``: it asks for no token."""
     certificate, key = transport.certificate, transport.key
     if (certificate is None) != (key is None):
-        raise SettingsError("TLS needs both a certificate and a key", way_out="give --tls-cert and --tls-key")
-    if unguarded and (not listen.loopback or transport.behind_proxy):
+        raise SettingsError("TLS needs both a certificate and a key", hint="give --tls-cert and --tls-key")
+    if unauthenticated and (not listen.is_loopback or transport.behind_proxy):
         raise SettingsError(
-            f"--auth none would give every password to whoever reaches {listen.address()}",
-            way_out="use --auth token, or listen on 127.0.0.1 without a proxy",
+            f"--auth none would give every password to whoever reaches {listen.format()}",
+            hint="use --auth token, or listen on 127.0.0.1 without a proxy",
         )
-    if not listen.loopback and certificate is None and not transport.behind_proxy:
+    if not listen.is_loopback and certificate is None and not transport.behind_proxy:
         raise SettingsError(
-            f"passwords would cross the network in clear at {listen.address()}",
-            way_out="give --tls-cert and --tls-key, or --behind-proxy if a proxy does TLS, or listen on 127.0.0.1",
+            f"passwords would cross the network in clear at {listen.format()}",
+            hint="give --tls-cert and --tls-key, or --behind-proxy if a proxy does TLS, or listen on 127.0.0.1",
         )
     if certificate is not None and key is not None:
         try:
-            ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER).load_cert_chain(certificate, key, password=_none)
+            ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER).load_cert_chain(certificate, key, password=_get_empty_password)
         except (OSError, ValueError) as error:
             raise SettingsError(
                 f"the certificate {certificate} and its key can't be used: {error}",
-                way_out="give both in PEM form, the key without a password",
+                hint="give both in PEM form, the key without a password",
             ) from None
 
 
-def check_bindable(listen: Listen, flag: str = "--listen") -> None:
+def check_bindable(listen: ListenAddress, flag: str = "--listen") -> None:
     """Raise ``SettingsError`` if an address can't be listened on."""
     # gunicorn would try five times and end with a log line; asked here, it is an error that names the address.
     try:
@@ -120,7 +120,7 @@ def check_bindable(listen: Listen, flag: str = "--listen") -> None:
             probe.bind(address)
     except OSError as error:
         raise SettingsError(
-            f"{listen.address()} can't be listened on: {error.strerror}", way_out=f"choose another {flag}"
+            f"{listen.format()} can't be listened on: {error.strerror}", hint=f"choose another {flag}"
         ) from None
 
 
@@ -130,21 +130,21 @@ class WorkerLoads:
     It is only advice, so there is no lock, and two workers may share a slot.
     """
 
-    _SLOTS, _GONE = 64, 255
+    _SLOTS, _NO_WORKER = 64, 255
 
     def __init__(self) -> None:
         self._loads = mmap.mmap(-1, self._SLOTS)
-        self._loads[:] = bytes([self._GONE]) * self._SLOTS
+        self._loads[:] = bytes([self._NO_WORKER]) * self._SLOTS
 
-    def note(self, age: int, load: int) -> None:
+    def record(self, age: int, load: int) -> None:
         """Note the load of a worker."""
-        self._loads[age % self._SLOTS] = min(load, self._GONE)
+        self._loads[age % self._SLOTS] = min(load, self._NO_WORKER)
 
     def forget(self, age: int) -> None:
         """Note that a worker has ended."""
-        self.note(age, self._GONE)
+        self.record(age, self._NO_WORKER)
 
-    def least(self) -> int:
+    def get_minimum(self) -> int:
         """Return the load of the worker that has the least."""
         return min(self._loads[:])
 
@@ -162,35 +162,35 @@ class Gunicorn(BaseApplication):  # type: ignore[misc]  # gunicorn has no types
     def __init__(
         self,
         name: str,
-        listen: list[Listen],
+        listen: list[ListenAddress],
         transport: GunicornOptions,
-        make: Callable[[list[int]], tuple[Any, Any]],
+        app_factory: Callable[[list[int]], tuple[Any, Any]],
         *,
-        refused: Callable[[RefusalError], Response],
+        render_error: Callable[[HTTPError], Response],
         body_limit: int,
-        ready: Callable[[list[int]], None] | None = None,
-        started: Callable[[int, list[int]], None] | None = None,
+        on_ready: Callable[[list[int]], None] | None = None,
+        on_started: Callable[[int, list[int]], None] | None = None,
         formatter: logging.Formatter | None = None,
     ) -> None:
         self._name = name
-        self._refused = refused
+        self._render_error = render_error
         self.body_limit = body_limit
         self.loads = WorkerLoads()
         self._formatter = formatter
         self._listen = listen
         self._transport = transport
-        self._make = make
-        self._on_ready = ready
-        self._on_started = started
+        self._app_factory = app_factory
+        self._on_ready = on_ready
+        self._on_started = on_started
         self._ports: list[int] = []
-        self._made: Any = None  # a worker's own
+        self._closeable: Any = None  # a worker's own
         super().__init__()
 
     def load_config(self) -> None:
         """Give gunicorn its settings."""
         transport = self._transport
         settings: dict[str, Any] = {
-            "bind": [listen.address() for listen in self._listen],
+            "bind": [listen.format() for listen in self._listen],
             "worker_class": "configdb_sync.web.worker.Worker",
             "workers": transport.workers,
             "threads": transport.threads,
@@ -203,13 +203,13 @@ class Gunicorn(BaseApplication):  # type: ignore[misc]  # gunicorn has no types
             "forwarder_headers": "",
             "worker_connections": min(1000, resource.getrlimit(resource.RLIMIT_NOFILE)[0] // 2),
             "keepalive": 75,
-            "graceful_timeout": _STOP_SECONDS,
+            "graceful_timeout": _GRACEFUL_TIMEOUT_SECONDS,
             "loglevel": "warning",
             "proc_name": self._name,
             "umask": 0o077,
-            "when_ready": self._ready,
-            "post_worker_init": self._started,
-            "worker_exit": self._ended,
+            "when_ready": self._handle_ready,
+            "post_worker_init": self._handle_worker_start,
+            "worker_exit": self._handle_worker_exit,
             "child_exit": lambda _arbiter, worker: self.loads.forget(worker.age),
         }
         if transport.certificate is not None:
@@ -218,34 +218,34 @@ class Gunicorn(BaseApplication):  # type: ignore[misc]  # gunicorn has no types
         if "control_socket_disable" in self.cfg.settings:
             settings["control_socket_disable"] = True
         if self._formatter is not None:
-            settings["logger_class"] = _logger(self._formatter)
+            settings["logger_class"] = _build_logger_class(self._formatter)
         for name, value in settings.items():
             self.cfg.set(name, value)
 
-    def refusal(self, status: int) -> bytes:
+    def serialize_error(self, status: int) -> bytes:
         """Return the answer by which the server itself refuses a request."""
-        return refusal_bytes(self._refused, status)
+        return serialize_protocol_error(self._render_error, status)
 
     def load(self) -> Any:
         """Return the application, in a worker."""
-        self._made, application = self._make(self._ports)
+        self._closeable, application = self._app_factory(self._ports)
         return application
 
-    def _ready(self, arbiter: Any) -> None:
+    def _handle_ready(self, arbiter: Any) -> None:
         self._ports = [listener.sock.getsockname()[1] for listener in arbiter.LISTENERS]
         if self._on_ready is not None:
             self._on_ready(self._ports)
 
-    def _started(self, worker: Any) -> None:
+    def _handle_worker_start(self, worker: Any) -> None:
         if self._on_started is not None:
             self._on_started(worker.age, self._ports)
 
-    def _ended(self, _arbiter: Any, _worker: Any) -> None:
-        if self._made is not None:
-            self._made.close()
+    def _handle_worker_exit(self, _arbiter: Any, _worker: Any) -> None:
+        if self._closeable is not None:
+            self._closeable.close()
 
 
-def _logger(formatter: logging.Formatter) -> type[Logger]:
+def _build_logger_class(formatter: logging.Formatter) -> type[Logger]:
     class Formatted(Logger):  # type: ignore[misc]  # gunicorn has no types
         def setup(self, cfg: Any) -> None:
             super().setup(cfg)
@@ -255,26 +255,28 @@ def _logger(formatter: logging.Formatter) -> type[Logger]:
     return Formatted
 
 
-_REFUSED = {
+_PROTOCOL_ERRORS = {
     408: "the request came too slowly",
     413: "the body is too large, or comes in more than 100000 chunks",
     414: "the request line is longer than the 8190 characters that are taken",
     417: "no such expectation can be met",
     431: "the headers are too long, or more than 64",
-    500: FAILED,
+    500: INTERNAL_ERROR_MESSAGE,
     501: "no such transfer coding is taken",
 }
 
 
-def refusal_bytes(refused: Callable[[RefusalError], Response], status: int) -> bytes:
+def serialize_protocol_error(render_error: Callable[[HTTPError], Response], status: int) -> bytes:
     """Return an answer as it goes to a client whose connection ends with it."""
-    answer = refused(refuse(status, _REFUSED.get(status, "the request isn't HTTP as it is taken here")))
+    answer = render_error(
+        http_error(status, _PROTOCOL_ERRORS.get(status, "the request isn't HTTP as it is taken here"))
+    )
     headers = [*answer.get_wsgi_headers({}), ("Connection", "close")]
     lines = [f"HTTP/1.1 {answer.status}", *(f"{name}: {value}" for name, value in headers), "", ""]
     return "\r\n".join(lines).encode("latin-1") + answer.get_data()
 
 
-def _none() -> bytes:
+def _get_empty_password() -> bytes:
     # An encrypted key would otherwise stop at a prompt on the terminal.
     return b""
 
@@ -287,7 +289,7 @@ class LoggedRequest:
     tenant: str | None = None
 
 
-CURRENT: ContextVar[LoggedRequest | None] = ContextVar("configdb_sync_tenants_request", default=None)
+CURRENT_REQUEST: ContextVar[LoggedRequest | None] = ContextVar("configdb_sync_tenants_request", default=None)
 
 
 class TextFormatter(logging.Formatter):
@@ -299,7 +301,7 @@ class TextFormatter(logging.Formatter):
 
     def formatMessage(self, record: logging.LogRecord) -> str:  # noqa: N802  logging's own name
         """Return the line, without what is told of an exception."""
-        asked = CURRENT.get()
+        asked = CURRENT_REQUEST.get()
         about = self._service
         if asked is not None:
             tenant = "no tenant" if asked.tenant is None else f"tenant {asked.tenant!a}"
@@ -312,7 +314,7 @@ class JsonFormatter(logging.Formatter):
 
     def __init__(self, **more: str) -> None:
         super().__init__()
-        self._more = more
+        self._extra_fields = more
 
     def format(self, record: logging.LogRecord) -> str:
         """Return the line."""
@@ -323,9 +325,9 @@ class JsonFormatter(logging.Formatter):
             "logger": record.name,
             "message": record.getMessage(),
             "process": record.process,
-            **self._more,
+            **self._extra_fields,
         }
-        asked = CURRENT.get()
+        asked = CURRENT_REQUEST.get()
         if asked is not None:
             line |= {"request_id": asked.request_id, "tenant": asked.tenant}
         if record.exc_info:
@@ -333,7 +335,7 @@ class JsonFormatter(logging.Formatter):
         return json.dumps(line)
 
 
-def use(formatter: logging.Formatter) -> None:
+def install_formatter(formatter: logging.Formatter) -> None:
     """Have the lines on standard error made by this one, warnings of libraries among them."""
     logging.captureWarnings(True)
     for handler in logging.getLogger().handlers:

@@ -47,7 +47,7 @@ NEEDED = (
     *("deployment_scripts/hiera_backend", "deployment_scripts/puppet/configdb/lib/configdb_hiera.rb"),
     *("configdb_sync/cli/main.py", "vendor/common/click/__init__.py", "vendor/common/psycopg/__init__.py"),
     *("bom.cdx.json", "licences"),
-    *(f"share/{path}" for path in (man_page.MAN, man_page.COMPLETION)),
+    *(f"share/{path}" for path in (man_page.MAN_PAGE_PATH, man_page.COMPLETION_PATH)),
 )
 
 

@@ -22,14 +22,14 @@ from typing import Any
 from rich.console import Console
 from rich.text import Text
 
-from configdb_sync.errors import NodeError, ProductError
+from configdb_sync.errors import ConfigDBSyncError, NodeError
 from configdb_sync.hiera import hierarchy
-from configdb_sync.hiera.data_source_config import DEFAULT
+from configdb_sync.hiera.data_source_config import DEFAULT_DATA_SOURCES
 from configdb_sync.hiera.data_sources import map_node
-from configdb_sync.hiera.documents import Reader
-from configdb_sync.hiera.layouts import NodeFacts, facts_of, layout_of
+from configdb_sync.hiera.documents import HieraReader
+from configdb_sync.hiera.layouts import NodeFacts, detect_layout, extract_facts
 from configdb_sync.nodes.directory import DirectoryNodes
-from configdb_sync.nodes.node_files import NodeRead
+from configdb_sync.nodes.node_files import NodeSnapshot
 
 ROOT = Path(__file__).resolve().parents[2]
 EXAMPLE = ROOT / "examples/small-cloud"
@@ -185,7 +185,7 @@ def copy(source: Path, destination: Path) -> list[str]:
     return sorted((folder.name.removeprefix("node-") for folder in folders), key=lambda text: (len(text), text))
 
 
-def read_node(stage: Stage, node_id: str) -> NodeRead:
+def read_node(stage: Stage, node_id: str) -> NodeSnapshot:
     """Read a node's files as a run does, following absolute and flattened links. Raises ``NodeError``."""
     (node,) = DirectoryNodes(stage.nodes, env=None).read([node_id])
     if isinstance(node, NodeError):
@@ -193,13 +193,15 @@ def read_node(stage: Stage, node_id: str) -> NodeRead:
     return node
 
 
-def read_facts(node: NodeRead) -> NodeFacts:
+def read_facts(node: NodeSnapshot) -> NodeFacts:
     """Return the facts in a node's base files. Raises ``DemoError`` if they are missing or invalid."""
     try:
-        layout = layout_of(node.files)
-        return facts_of(layout, {path: Reader().read(node.files[path].content).values for path in layout.base_files})
-    except ProductError as error:
-        raise DemoError(f"node {node.identity}: {error}") from error
+        layout = detect_layout(node.files)
+        return extract_facts(
+            layout, {path: HieraReader().read(node.files[path].content).values for path in layout.base_files}
+        )
+    except ConfigDBSyncError as error:
+        raise DemoError(f"node {node.node_id}: {error}") from error
 
 
 def choose(stage: Stage, environment: str, ids: list[str]) -> Choice:
@@ -207,11 +209,11 @@ def choose(stage: Stage, environment: str, ids: list[str]) -> Choice:
     node = ids[len(ids) // 2]
     files = read_node(stage, node).files
     # Hiera asks globals first: a key that it has is hidden in the base files.
-    paths = [path for path in ("globals.yaml", *layout_of(files).base_files) if path in files]
+    paths = [path for path in ("globals.yaml", *detect_layout(files).base_files) if path in files]
     candidates = [
         (key, path.removesuffix(".yaml"), value)
         for path in paths
-        for key, value in Reader().read(files[path].content).values.items()
+        for key, value in HieraReader().read(files[path].content).values.items()
         if isinstance(value, bool)
     ]
     for key, data_source, value in sorted(candidates, key=lambda candidate: candidate[0] not in WELL_KNOWN):
@@ -240,7 +242,7 @@ def show_answers(stage: Stage, choice: Choice) -> None:
         stage.command("env", f"RUBYOPT=-r./{ALIASES_FILE}", "hiera", "--config", HIERA_YAML, choice.key, *scope)
 
 
-def prepare_hiera(directory: Path, node: NodeRead, facts: NodeFacts) -> None:
+def prepare_hiera(directory: Path, node: NodeSnapshot, facts: NodeFacts) -> None:
     """Write what Hiera needs to ``directory``: the node's files and its hierarchy, or Fuel's if it has none."""
     # Hiera gets plain copies: it would follow an absolute link to this machine's /etc, and a flattened one not at all.
     datadir = directory / "hiera"
@@ -248,7 +250,7 @@ def prepare_hiera(directory: Path, node: NodeRead, facts: NodeFacts) -> None:
         (datadir / path).parent.mkdir(parents=True, exist_ok=True)
         (datadir / path).write_bytes(file.content)
     if node.hiera_yaml is None:
-        paths = map_node(DEFAULT[layout_of(node.files)], facts.scope, node.files).sources.values()
+        paths = map_node(DEFAULT_DATA_SOURCES[detect_layout(node.files)], facts.scope, node.files).sources.values()
         levels = tuple(path.removesuffix(".yaml") for path in paths)
     else:
         levels = hierarchy.parse(node.hiera_yaml).levels
@@ -327,7 +329,7 @@ def main() -> int:
             stage.say("The copy stays. To go on with it:")
             for line in stage.shell_lines():
                 console.print(f"  {line}", markup=False, soft_wrap=True)
-    except (DemoError, ProductError, OSError) as error:
+    except (DemoError, ConfigDBSyncError, OSError) as error:
         console.print(f"demo: {error}", style="red", markup=False, soft_wrap=True)
         return 1
     finally:

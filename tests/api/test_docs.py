@@ -21,11 +21,11 @@ def test_python_examples_run_in_order(tmp_path: Path) -> None:
         process = subprocess.run(
             [sys.executable, "-c", example],
             cwd=tmp_path,
-            env=processes.environ(tmp_path / "state"),
+            env=processes.build_environ(tmp_path / "state"),
             capture_output=True,
             text=True,
             check=False,
-            timeout=processes.LIMIT_S,
+            timeout=processes.TIMEOUT_SECONDS,
         )
         assert (process.returncode, process.stderr) == (0, ""), example
         output += process.stdout

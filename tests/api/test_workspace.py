@@ -13,11 +13,11 @@ import pytest
 from configdb_sync import Workspace
 from configdb_sync.api import session
 from configdb_sync.api.sources import find_last_source
-from configdb_sync.clock import SystemClock, new_run_id
+from configdb_sync.common.clock import SystemClock, generate_run_id
+from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.errors import SettingsError
-from configdb_sync.exits import Exit
 from configdb_sync.plugin.fuel_settings import Master
-from configdb_sync.store.runs import About, Journal, PastRuns
+from configdb_sync.store.runs import RunInfo, RunJournal, RunStore
 from tests.support.product import Product
 
 
@@ -44,9 +44,9 @@ def workspace(product: Product) -> Iterator[Workspace]:
 def test_each_sync_is_a_new_silent_run(workspace: Workspace, tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
     env = workspace.environment(5, create_cloud(tmp_path, 5))
     assert [node.node for node in env.plan(node="12").nodes] == ["12"]
-    assert [env.sync().exit, env.sync(node=[12]).exit] == [Exit.OK, Exit.OK]
-    with closing(env.session.records()) as database:
-        runs = PastRuns(database, FixedClock()).newest()
+    assert [env.sync().exit, env.sync(node=[12]).exit] == [ExitCode.OK, ExitCode.OK]
+    with closing(env.session.open_database()) as database:
+        runs = RunStore(database, FixedClock()).list_recent()
     assert len({run.identity for run in runs}) == 2
     assert {(run.author, run.started) for run in runs} == {("alice", FixedClock().now())}
     assert capfd.readouterr() == ("", "")
@@ -97,9 +97,9 @@ def test_the_env_setting_selects_an_environment_and_its_plugin_settings(
     ],
 )
 def test_the_default_source_prefers_node_files(workspace: Workspace, history: list[str], expected: str | Path) -> None:
-    with closing(workspace.session.records()) as database:
+    with closing(workspace.session.open_database()) as database:
         for source in history:
-            Journal(database, About(new_run_id(), 5, source, "alice", "host", 1), FixedClock()).begin()
+            RunJournal(database, RunInfo(generate_run_id(), 5, source, "alice", "host", 1), FixedClock()).begin()
     assert find_last_source(workspace.session, 5) == expected
     with pytest.raises(SettingsError, match="no source"):
         workspace.environment(6).plan()
@@ -107,6 +107,6 @@ def test_the_default_source_prefers_node_files(workspace: Workspace, history: li
 
 def test_commands_use_the_defaults_even_after_a_mistyped_environment(product: Product, tmp_path: Path) -> None:
     cloud = create_cloud(tmp_path, 5)
-    assert product("sync", "--env", 5, "--from", cloud).code == Exit.OK
-    assert product("sync", "--env", 55, "--from", cloud).code != Exit.OK
-    assert [product("plan", "--exit-code").code, product("sync").code] == [Exit.OK, Exit.OK]
+    assert product("sync", "--env", 5, "--from", cloud).code == ExitCode.OK
+    assert product("sync", "--env", 55, "--from", cloud).code != ExitCode.OK
+    assert [product("plan", "--exit-code").code, product("sync").code] == [ExitCode.OK, ExitCode.OK]

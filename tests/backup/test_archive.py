@@ -19,10 +19,10 @@ from hypothesis import strategies as st
 
 from configdb_sync.backup import archive, state_copy
 from configdb_sync.backup.archive import BackupFile, Manifest
+from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.configdb_server.schema import open_configdb
 from configdb_sync.errors import StateError
-from configdb_sync.exits import Exit
-from configdb_sync.store.opening import STORE, open_store
+from configdb_sync.store.bootstrap import STORE_TABLES, open_store
 from tests.support.product import Product
 
 TEXT = b"sixteen characters and more\n"
@@ -87,7 +87,7 @@ HOSTILE: dict[str, list[tuple[tarfile.TarInfo, bytes]]] = {
     "less": [file(*MANIFEST)],
     "nothing": [],
     "a manifest that is none": [file("manifest.json", b"[]"), file("mask.key")],
-    "a huge manifest": [file("manifest.json", b" " * (archive.LONGEST + 1) + described()), file("mask.key")],
+    "a huge manifest": [file("manifest.json", b" " * (archive.MAX_MANIFEST_BYTES + 1) + described()), file("mask.key")],
     "a newer format": [file("manifest.json", described(format=2)), file("mask.key")],
     "a part that nobody knows": [
         file("manifest.json", described(parts={"../x": {"size": 1, "sha256": "0" * 64}})),
@@ -105,18 +105,18 @@ def test_a_backup_that_others_can_read_or_write_is_refused(mode: int, tmp_path: 
     path = archived(tmp_path / "a.tgz", [file(*MANIFEST), file("mask.key")])
     path.chmod(mode)
     done = product("restore", path)
-    assert done.code == Exit.USAGE
+    assert done.code == ExitCode.USAGE
     assert f"chmod 0600 {path}" in done.err
     assert list(product.state.iterdir()) == []
     path.chmod(0o600)
-    assert product("restore", path).code == Exit.OK
+    assert product("restore", path).code == ExitCode.OK
 
 
 @pytest.mark.parametrize("what", HOSTILE)
 def test_what_is_no_backup_is_refused_whole(what: str, tmp_path: Path, product: Product) -> None:
     path = archived(tmp_path / "a.tgz", HOSTILE[what])
     done = product("restore", path)
-    assert done.code == Exit.USAGE, done.out
+    assert done.code == ExitCode.USAGE, done.out
     assert list(product.state.iterdir()) == []
     assert sorted(entry.name for entry in tmp_path.iterdir()) == ["a.tgz", "state"]
 
@@ -132,13 +132,13 @@ def test_headers_of_headers_are_not_even_read(kind: bytes, tmp_path: Path, produ
     for name in ("large.tgz", "deep.tgz"):
         (tmp_path / name).chmod(0o600)
         done = product("restore", tmp_path / name)
-        assert (done.code, "no whole backup" in done.err, "Traceback" in done.err) == (Exit.USAGE, True, False)
+        assert (done.code, "no whole backup" in done.err, "Traceback" in done.err) == (ExitCode.USAGE, True, False)
     assert list(product.state.iterdir()) == []
 
 
 def test_the_good_one_beside_them_is_taken(tmp_path: Path, product: Product) -> None:
     path = archived(tmp_path / "a.tgz", [file(*MANIFEST), file("mask.key")])
-    assert product("restore", path).code == Exit.OK
+    assert product("restore", path).code == ExitCode.OK
     assert (product.state / "mask.key").read_bytes() == TEXT
 
 
@@ -157,7 +157,7 @@ def test_a_file_that_is_none(make: Callable[[Path], Any], words: str, tmp_path: 
     if (tmp_path / "a.tgz").is_file():
         (tmp_path / "a.tgz").chmod(0o600)
     done = product("restore", tmp_path / "a.tgz")
-    assert done.code == Exit.USAGE
+    assert done.code == ExitCode.USAGE
     assert words in done.err
 
 
@@ -180,20 +180,22 @@ def test_a_broken_one_is_refused_or_as_it_was(tmp_path_factory: Any, place: int,
 
 @given(
     version=st.text(st.characters(codec="ascii", categories=("L", "N")), max_size=9),
-    parts=st.dictionaries(st.sampled_from(archive.PARTS), st.builds(BackupFile, st.integers(0), st.just("a" * 64))),
-    elsewhere=st.dictionaries(st.sampled_from(archive.PARTS), st.just("postgresql://h/n")),
+    parts=st.dictionaries(
+        st.sampled_from(archive.PART_NAMES), st.builds(BackupFile, st.integers(0), st.just("a" * 64))
+    ),
+    elsewhere=st.dictionaries(st.sampled_from(archive.PART_NAMES), st.just("postgresql://h/n")),
 )
 def test_a_manifest_says_the_same_when_it_is_read(
     version: str, parts: dict[str, BackupFile], elsewhere: dict[str, str]
 ) -> None:
     made = Manifest(version, "2026-11-30T00:00:00+00:00", parts, elsewhere)
-    assert archive.decode(archive.encode(made)) == made
+    assert archive.decode_manifest(archive.encode_manifest(made)) == made
 
 
 @given(st.binary(max_size=200) | st.recursive(st.none() | st.text() | st.integers(), st.lists).map(json.dumps))
 def test_anything_else_is_no_manifest(content: bytes | str) -> None:
     with pytest.raises(StateError):
-        archive.decode(content if isinstance(content, bytes) else content.encode())
+        archive.decode_manifest(content if isinstance(content, bytes) else content.encode())
 
 
 def test_databases_are_copied_as_of_one_moment(tmp_path: Path) -> None:
@@ -222,7 +224,7 @@ def test_databases_are_copied_as_of_one_moment(tmp_path: Path) -> None:
         seen = []
         for turn in range(20):
             copies = [tmp_path / f"{turn}-{path.name}" for path in paths]
-            state_copy.copy_all(dict(zip(paths, copies, strict=True)))
+            state_copy.snapshot_databases(dict(zip(paths, copies, strict=True)))
             found = []
             for copy in copies:
                 assert copy.stat().st_mode & 0o777 == 0o600
@@ -237,7 +239,7 @@ def test_databases_are_copied_as_of_one_moment(tmp_path: Path) -> None:
 
 
 def packed(folder: Path, name: str, source: Path) -> Path:
-    parts = {name: archive.part_of(source)}
+    parts = {name: archive.describe_file(source)}
     archive.write(folder / "a.tgz", Manifest("0.1.0", "2026-11-30T00:00:00+00:00", parts, {}), {name: source})
     return folder / "a.tgz"
 
@@ -246,34 +248,36 @@ def test_a_database_is_brought_up_to_date(tmp_path: Path, product: Product) -> N
     source = tmp_path / "old.sqlite"
     with closing(sqlite3.connect(source)) as connection:
         connection.execute("CREATE TABLE older (n)")
-    assert product("restore", packed(tmp_path, archive.DATABASE, source)).code == Exit.OK
+    assert product("restore", packed(tmp_path, archive.STATE_DATABASE_NAME, source)).code == ExitCode.OK
     with closing(sqlite3.connect(product.state / "configdb-sync.sqlite")) as connection:
-        assert connection.execute(f"SELECT version_num FROM {STORE.table}").fetchone() == (STORE.head,)
+        assert connection.execute(f"SELECT version_num FROM {STORE_TABLES.version_table}").fetchone() == (
+            STORE_TABLES.head,
+        )
         assert connection.execute("SELECT * FROM older").fetchall() == []
         assert connection.execute("PRAGMA journal_mode").fetchone() == ("wal",)
 
 
-@pytest.mark.parametrize("name", [archive.DATABASE, archive.CONFIGDB])
+@pytest.mark.parametrize("name", [archive.STATE_DATABASE_NAME, archive.CONFIGDB_DATABASE_NAME])
 def test_a_newer_schema_is_refused(tmp_path: Path, product: Product, name: str) -> None:
     source = tmp_path / "new.sqlite"
-    opened = open_store if name == archive.DATABASE else open_configdb
+    opened = open_store if name == archive.STATE_DATABASE_NAME else open_configdb
     with closing(opened(f"sqlite:///{source}")):
         pass
-    table = STORE.table if name == archive.DATABASE else "configdb_schema"
+    table = STORE_TABLES.version_table if name == archive.STATE_DATABASE_NAME else "configdb_schema"
     with closing(sqlite3.connect(source)) as connection:
         connection.execute(f"UPDATE {table} SET version_num = '9999'")
         connection.commit()
         connection.execute("PRAGMA journal_mode=DELETE")
     done = product("restore", packed(tmp_path, name, source))
-    assert done.code == Exit.USAGE
+    assert done.code == ExitCode.USAGE
     assert "another version" in done.err
     assert list(product.state.iterdir()) == []
 
 
 def test_a_database_that_is_none_is_refused(tmp_path: Path, product: Product) -> None:
     (tmp_path / "x").write_bytes(b"SQLite format 3\0" + b"x" * 5000)
-    done = product("restore", packed(tmp_path, archive.CONFIGDB, tmp_path / "x"))
-    assert done.code == Exit.USAGE
+    done = product("restore", packed(tmp_path, archive.CONFIGDB_DATABASE_NAME, tmp_path / "x"))
+    assert done.code == ExitCode.USAGE
     assert "no sound database" in done.err
     assert list(product.state.iterdir()) == []
 

@@ -9,15 +9,15 @@ import pytest
 import requests
 import yaml
 
-from configdb_sync.clock import SystemClock
-from configdb_sync.exits import Exit
-from configdb_sync.failpoints import VARIABLE
-from configdb_sync.store.lease import run_lock
+from configdb_sync.common.clock import SystemClock
+from configdb_sync.common.exit_codes import ExitCode
+from configdb_sync.common.failpoints import VARIABLE
+from configdb_sync.store.lease import acquire_file_lock
 from tests.support import processes
 from tests.support.configdb_server import NODE
-from tests.support.product import MEANT, Product, contents, make_product
-from tests.support.service import fill, serving
-from tests.support.trees import make_trees
+from tests.support.product import SKIP_TYPO_CHECKS, Product, create_product, snapshot_contents
+from tests.support.service import create_sample_environment, run_configdb_server
+from tests.support.trees import create_node_trees
 
 PLACE = ("--env", 5, "-r", "astute", "--level", "nodes=2", "--key")
 
@@ -25,12 +25,12 @@ PLACE = ("--env", 5, "-r", "astute", "--level", "nodes=2", "--key")
 @pytest.fixture
 def other(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Product:
     """The new master: another state folder."""
-    return make_product(tmp_path / "other", monkeypatch)
+    return create_product(tmp_path / "other", monkeypatch)
 
 
 def good(product: Product, *arguments: object) -> str:
     done = product(*arguments)
-    assert done.code == Exit.OK, done.out + done.err
+    assert done.code == ExitCode.OK, done.out + done.err
     return done.out
 
 
@@ -38,48 +38,50 @@ def test_after_the_move_nothing_is_sent_and_no_override_is_lost(
     product: Product, other: Product, tmp_path: Path
 ) -> None:
     """U18: a raw override of one node, and a rule for all nodes, including those that are added later."""
-    trees = make_trees(tmp_path / "trees", "1", "2", "3")
+    trees = create_node_trees(tmp_path / "trees", "1", "2", "3")
     run = ("sync", "--env", 5, "--from", trees)
-    start = contents(trees)
+    start = snapshot_contents(trees)
     good(product, *run)
-    good(product, "config", "override", *MEANT, *PLACE, "nova.debug", "--value", "true", "--type", "bool")
+    good(product, "config", "override", *SKIP_TYPO_CHECKS, *PLACE, "nova.debug", "--value", "true", "--type", "bool")
     good(product, "override", "set", "use_syslog=false", "--env", 5, "--all", "--reason", "ticket 4711")
     good(product, *run)
     good(product, "tenants", "create", "blue")
     archive = tmp_path / "a.tgz"
     good(product, "backup", archive)
     assert archive.stat().st_mode & 0o777 == 0o600
-    settled = contents(trees)
+    settled = snapshot_contents(trees)
     assert settled != start
 
     good(other, "restore", archive)
-    other.changing()
+    other.pop_writes()
     for command in (("override", "list"), ("history", "list"), ("history", "list", *PLACE[2:6])):
         assert good(other, *command, "--env", 5) == good(product, *command, "--env", 5)
     assert "ticket 4711" in good(other, "override", "list", "--env", 5)
     assert "blue" in good(other, "tenants", "list")
     assert "0 documents uploaded, 0 files written" in good(other, *run, "--stage", "main")
-    assert other.changing() == []
-    assert contents(trees) == settled
+    assert other.pop_writes() == []
+    assert snapshot_contents(trees) == settled
     # A node that comes later gets the rule too; taken away, everything is byte for byte as it was.
-    make_trees(tmp_path / "late", "4")
+    create_node_trees(tmp_path / "late", "4")
     (tmp_path / "late/node-4").rename(trees / "node-4")
     good(other, *run)
     assert b"use_syslog: false" in (trees / "node-4/etc/hiera/globals.yaml").read_bytes()
     good(other, "override", "unset", "use_syslog", "--env", 5, "--all")
     good(other, "config", "rm-override", *PLACE, "nova.debug")
     good(other, *run)
-    assert {path: facts for path, facts in contents(trees).items() if "node-4" not in path} == start
+    assert {path: facts for path, facts in snapshot_contents(trees).items() if "node-4" not in path} == start
 
 
 @pytest.mark.parametrize("point", ["run-begun", "after-upload", "after-record", "after-write", "node-done"])
 def test_a_backup_in_the_middle_of_a_run(product: Product, other: Product, tmp_path: Path, point: str) -> None:
     """As a kill there leaves the state. The old master's next run goes on, and the nodes are ahead of the backup."""
-    trees = make_trees(tmp_path / "trees", "1", "2")
+    trees = create_node_trees(tmp_path / "trees", "1", "2")
     run = ("sync", "--env", 5, "--from", trees)
     if point not in {"run-begun", "after-upload"}:
         good(product, *run)
-        good(product, "config", "override", *MEANT, *PLACE, "nova.debug", "--value", "true", "--type", "bool")
+        good(
+            product, "config", "override", *SKIP_TYPO_CHECKS, *PLACE, "nova.debug", "--value", "true", "--type", "bool"
+        )
         good(product, "override", "set", "use_syslog=false", "--env", 5, "--all")
     killed = processes.run(product.state, *run, **{VARIABLE: f"{point}:1"})
     assert killed.returncode == -signal.SIGKILL, killed.stderr
@@ -88,54 +90,54 @@ def test_a_backup_in_the_middle_of_a_run(product: Product, other: Product, tmp_p
     good(other, "restore", tmp_path / "a.tgz")
     good(other, *run)
     assert good(other, "override", "list", "--env", 5) == good(product, "override", "list", "--env", 5)
-    other.changing()
+    other.pop_writes()
     good(other, *run)
-    assert other.changing() == []
+    assert other.pop_writes() == []
 
 
 def test_backups_while_a_run_is_at_work(product: Product, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    trees = make_trees(tmp_path / "trees", *map(str, range(1, 13)))
-    before = contents(trees)
+    trees = create_node_trees(tmp_path / "trees", *map(str, range(1, 13)))
+    before = snapshot_contents(trees)
     run = ("sync", "--env", 5, "--from", trees)
     process = processes.start(product.state, *run)
     made: list[Path] = []
     while process.poll() is None or not made:
         archive = tmp_path / f"{len(made)}.tgz"
-        if product("backup", archive).code == Exit.OK:
+        if product("backup", archive).code == ExitCode.OK:
             made.append(archive)
     _, said = process.communicate()
-    assert process.returncode == Exit.OK, said
+    assert process.returncode == ExitCode.OK, said
     for archive in {made[0], made[len(made) // 2], made[-1]}:
-        other = make_product(tmp_path / f"{archive.stem}-state", monkeypatch)
+        other = create_product(tmp_path / f"{archive.stem}-state", monkeypatch)
         good(other, "restore", archive)
         good(other, *run)
-        assert contents(trees) == before
+        assert snapshot_contents(trees) == before
 
 
 def test_what_was_overridden_after_the_backup_is_never_taken_for_the_nodes_own(
     product: Product, other: Product, tmp_path: Path
 ) -> None:
     """U18: by the records that come back, the node would have changed these keys itself."""
-    trees = make_trees(tmp_path / "trees", "1", "2")
+    trees = create_node_trees(tmp_path / "trees", "1", "2")
     run = ("sync", "--env", 5, "--from", trees)
     good(product, *run)
     file = trees / "node-2/etc/fuel/cluster/5/astute.yaml"
     start = yaml.safe_load(file.read_text())
     good(product, "backup", tmp_path / "a.tgz")
-    good(product, "config", "override", *MEANT, *PLACE, "nova.debug", "--value", "true", "--type", "bool")
+    good(product, "config", "override", *SKIP_TYPO_CHECKS, *PLACE, "nova.debug", "--value", "true", "--type", "bool")
     extra = ("--env", 5, "-r", "override/common", "--level", "nodes=1", "--key", "x")
-    good(product, "config", "override", *MEANT, *extra, "--value", "1", "--type", "int")
+    good(product, "config", "override", *SKIP_TYPO_CHECKS, *extra, "--value", "1", "--type", "int")
     good(product, *run)
     good(other, "restore", tmp_path / "a.tgz")
     for _ in range(2):
         done = other(*run)
-        assert done.code == Exit.PARTIAL
+        assert done.code == ExitCode.PARTIAL
         assert "'nova'" in done.out
         assert "'x'" in done.out
         assert good(other, "config", "get", *PLACE, "nova.debug") == "false\n"
     # What ConfigDB has is what the nodes get when a person says so.
     done = other(*run, "--accept-configdb", "--node", 2)
-    assert done.code == Exit.OK, done.out
+    assert done.code == ExitCode.OK, done.out
     assert yaml.safe_load(file.read_text()) == start
 
 
@@ -143,7 +145,7 @@ def test_a_rule_set_after_the_backup_does_not_become_the_nodes_value(
     product: Product, other: Product, tmp_path: Path
 ) -> None:
     """U18: the restored state has the older rule, while the node's file has both."""
-    trees = make_trees(tmp_path / "trees", "2")
+    trees = create_node_trees(tmp_path / "trees", "2")
     sync = ("sync", "--env", 5, "--from", trees)
     good(product, *sync)
     good(product, "override", "set", "use_syslog=false", "--env", 5, "--all")
@@ -153,7 +155,7 @@ def test_a_rule_set_after_the_backup_does_not_become_the_nodes_value(
     good(product, *sync)
 
     good(other, "restore", tmp_path / "a.tgz")
-    assert other(*sync).code == Exit.PARTIAL
+    assert other(*sync).code == ExitCode.PARTIAL
     assert good(other, "config", "get", *PLACE, "nova.debug") == "false\n"
     good(other, *sync, "--accept-configdb")
     assert yaml.safe_load((trees / "node-2/etc/fuel/cluster/5/astute.yaml").read_text())["nova"]["debug"] is False
@@ -161,7 +163,7 @@ def test_a_rule_set_after_the_backup_does_not_become_the_nodes_value(
 
 
 def test_a_node_that_changed_nothing_since_is_trusted_again(product: Product, other: Product, tmp_path: Path) -> None:
-    trees = make_trees(tmp_path / "trees", "1")
+    trees = create_node_trees(tmp_path / "trees", "1")
     run = ("sync", "--env", 5, "--from", trees)
     good(product, *run)
     good(product, "backup", tmp_path / "a.tgz")
@@ -173,28 +175,28 @@ def test_a_node_that_changed_nothing_since_is_trusted_again(product: Product, ot
 
 
 def test_a_state_that_is_not_empty_is_left_alone(product: Product, tmp_path: Path) -> None:
-    trees = make_trees(tmp_path / "trees", "1", "2")
+    trees = create_node_trees(tmp_path / "trees", "1", "2")
     good(product, "sync", "--env", 5, "--from", trees)
     good(product, "backup", tmp_path / "a.tgz")
-    good(product, "config", "override", *MEANT, *PLACE, "nova.debug", "--value", "true", "--type", "bool")
+    good(product, "config", "override", *SKIP_TYPO_CHECKS, *PLACE, "nova.debug", "--value", "true", "--type", "bool")
     refused = product("restore", tmp_path / "a.tgz")
-    assert refused.code == Exit.USAGE
+    assert refused.code == ExitCode.USAGE
     assert "--replace" in refused.err
     assert "nova" in good(product, "override", "list", "--env", 5)
     # Nor is it touched while a run is at work on it.
-    with run_lock(product.state, 5, 0, SystemClock()):
-        assert product("restore", "--replace", tmp_path / "a.tgz", "--wait", 0).code == Exit.BUSY
+    with acquire_file_lock(product.state, 5, 0, SystemClock()):
+        assert product("restore", "--replace", tmp_path / "a.tgz", "--wait", 0).code == ExitCode.BUSY
     assert "nova" in good(product, "override", "list", "--env", 5)
     good(product, "restore", "--replace", tmp_path / "a.tgz")
     assert "nova" not in good(product, "override", "list", "--env", 5)
     assert {path.stat().st_mode & 0o777 for path in product.state.iterdir()} == {0o600}
-    assert product("backup", tmp_path / "a.tgz").code == Exit.USAGE
+    assert product("backup", tmp_path / "a.tgz").code == ExitCode.USAGE
 
 
 def test_a_service_at_work_goes_on_over_backup_and_restore(product: Product, tmp_path: Path) -> None:
-    with serving("--state", str(product.state)) as (url, _):
+    with run_configdb_server("--state", str(product.state)) as (url, _):
         headers = {"X-Auth-Token": (product.state / "configdb.token").read_text()}
-        fill(url, headers)
+        create_sample_environment(url, headers)
 
         def put(value: int) -> None:
             answer = requests.put(f"{url}{NODE}/values", json={"a": value}, headers=headers, timeout=20)
@@ -213,7 +215,7 @@ def test_a_service_at_work_goes_on_over_backup_and_restore(product: Product, tmp
 
 
 def test_nothing_to_back_up(product: Product, tmp_path: Path) -> None:
-    assert product("backup", tmp_path / "a.tgz").code == Exit.USAGE
+    assert product("backup", tmp_path / "a.tgz").code == ExitCode.USAGE
     assert list(tmp_path.glob("*.tgz")) == []
 
 
@@ -228,7 +230,7 @@ def test_what_postgresql_holds_is_said_and_never_its_password(product: Product, 
     assert b"CANARY" not in content
     assert "CANARY" not in done
     refused = product("restore", "--replace", tmp_path / "a.tgz", "--database", url)
-    assert refused.code == Exit.USAGE
+    assert refused.code == ExitCode.USAGE
     assert f"postgresql://{server}/configdb" in refused.err
     assert "CANARY" not in refused.err
     assert "pg_restore" in good(product, "restore", "--replace", tmp_path / "a.tgz", "--configdb-database", url)

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from benchmarks.trees import Layout, astute_text, write_environment
-from configdb_sync.hiera.documents import Reader
+from configdb_sync.hiera.documents import HieraReader
 
 
 def test_astute_yaml_grows_by_the_node() -> None:
@@ -23,7 +23,7 @@ def test_the_same_arguments_give_the_same_text() -> None:
 @pytest.mark.parametrize("layout", ["fuel9", "fuel10"])
 def test_every_file_is_readable_and_names_its_node(tmp_path: Path, layout: Layout) -> None:
     write_environment(tmp_path, 3, 5, layout=layout)
-    reader = Reader()
+    reader = HieraReader()
     facts: dict[str, object] = {}
     files = sorted((tmp_path / "node-2/etc/hiera").rglob("*.yaml"))
     assert len(files) >= 12
@@ -37,7 +37,7 @@ def test_every_file_is_readable_and_names_its_node(tmp_path: Path, layout: Layou
 
 
 def test_nodes_differ_in_what_is_theirs_alone(tmp_path: Path) -> None:
-    reader = Reader()
+    reader = HieraReader()
     one, two = (reader.read(astute_text(3, number, 5).encode()) for number in (1, 2))
     differing = {key for key, digest in one.key_digests.items() if two.key_digests[key] != digest}
     assert {"network_scheme", "node_volumes", "uid", "fqdn", "role"} <= differing

@@ -20,7 +20,7 @@ def database(tmp_path: Path) -> str:
     with connect_embedded(url) as client:
         component = client.create_component("admin/7", ["globals", "override/plugins"])
         environment = client.create_environment(ENV, [component.id], ["nodes"])
-        number = client.definitions(environment)["globals"].id
+        number = client.get_definitions(environment)["globals"].id
         client.put_values(
             ENV, NODE, number, {"debug": False, "block": {"x": 1, "y": [1, 2]}, "admin": {"password": "p"}}
         )

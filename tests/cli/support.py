@@ -8,7 +8,7 @@ from pathlib import Path
 from click.testing import CliRunner, Result
 
 from configdb_sync.cli.main import cli
-from configdb_sync.errors import ProductError
+from configdb_sync.errors import ConfigDBSyncError
 
 ENV = 7
 NODE = (("nodes", "46"),)
@@ -32,7 +32,7 @@ class Run:
         """Run any command."""
         line = [*command.split(), *self.configdb, "--state", str(self.state), *arguments]
         result = CliRunner().invoke(cli, line, input=stdin)
-        if isinstance(result.exception, ProductError):
+        if isinstance(result.exception, ConfigDBSyncError):
             raise result.exception
         assert result.exception is None or isinstance(result.exception, SystemExit), result.exception
         return result

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from configdb_sync.exits import Exit
+from configdb_sync.common.exit_codes import ExitCode
 from tests.support.product import Product
 
 BROKER = """\
@@ -39,7 +39,7 @@ def test_a_file_of_tls_that_cannot_be_used_is_a_usage_error(
     way = ("--from", "mcollective", "--mco-config", file, "--mco-attempts", 100, "--mco-connect-limit", 3600)
     result = product("sync", "--env", 5, *way, *stage)
     said = result.out + result.err
-    assert result.code == Exit.USAGE, said
+    assert result.code == ExitCode.USAGE, said
     assert "plugin.rabbitmq.pool.1.ssl" in said
     assert str(file) in said
     assert option == "ciphers" or str(named) in said
@@ -70,5 +70,5 @@ def test_a_file_that_a_setting_names_must_be_there(
     (tmp_path / "trees/node-1/etc/hiera").mkdir(parents=True)
     place = () if "--from" in flags else ("--from", tmp_path / "trees")
     result = product("sync", "--env", 5, *place, *flags)
-    assert result.code == Exit.USAGE, result.err
+    assert result.code == ExitCode.USAGE, result.err
     assert named in result.err

@@ -16,14 +16,14 @@ import pytest
 from click.shell_completion import ShellComplete
 
 from configdb_sync.cli import completion
-from configdb_sync.cli.completion import ConfigDBSyncBash
-from configdb_sync.cli.main import VARIABLE, cli
+from configdb_sync.cli.completion import PortableBashComplete
+from configdb_sync.cli.main import COMPLETION_VARIABLE, cli
 from configdb_sync.errors import ConnectionLostError
 from configdb_sync.http.transport import HttpRequest
 from tests.cli.test_help import LEAVES
 from tests.support import processes
-from tests.support.product import Product, make_product, snapshot
-from tests.support.trees import make_trees
+from tests.support.product import Product, create_product, snapshot
+from tests.support.trees import create_node_trees
 
 DOCUMENT = ("config", "get", "--env", "5", "-r", "globals")
 
@@ -32,11 +32,11 @@ DOCUMENT = ("config", "get", "--env", "5", "-r", "globals")
 def cloud(tmp_path_factory: pytest.TempPathFactory) -> Any:
     folder = tmp_path_factory.mktemp("completion")
     with pytest.MonkeyPatch.context() as patch:
-        product = make_product(folder / "state", patch)
-        assert product("sync", "--env", 5, "--from", make_trees(folder / "trees", "2", "10")).code == 0
+        product = create_product(folder / "state", patch)
+        assert product("sync", "--env", 5, "--from", create_node_trees(folder / "trees", "2", "10")).code == 0
         assert product("tenants", "create", "acme").code == 0
         # How long it takes says something of the machine.
-        patch.setattr(completion, "_PATIENCE", 60)
+        patch.setattr(completion, "_TIMEOUT_SECONDS", 60)
         yield product
 
 
@@ -44,7 +44,7 @@ def completed(product: Product, *words: str) -> list[str]:
     *args, incomplete = words
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("CONFIGDB_SYNC_STATE", str(product.state))
-        found = ShellComplete(cli, {}, "configdb-sync", VARIABLE).get_completions(args, incomplete)
+        found = ShellComplete(cli, {}, "configdb-sync", COMPLETION_VARIABLE).get_completions(args, incomplete)
     return [item.value for item in found]
 
 
@@ -101,7 +101,7 @@ def test_what_is_not_there_is_neither_made_nor_said(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setenv("CONFIGDB_SYNC_STATE", str(tmp_path / "state"))
-    complete = ShellComplete(cli, {}, "configdb-sync", VARIABLE).get_completions
+    complete = ShellComplete(cli, {}, "configdb-sync", COMPLETION_VARIABLE).get_completions
     for args in (
         ["plan", "--env"],
         ["config", "get", "--env", "5", "-k"],
@@ -133,23 +133,23 @@ def test_a_database_without_todays_tables_stays_as_it_is(cloud: Product, tmp_pat
 
 
 def test_a_peer_that_hangs_or_is_away_is_not_waited_for(cloud: Product, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(completion, "_PATIENCE", 0.05)
+    monkeypatch.setattr(completion, "_TIMEOUT_SECONDS", 0.05)
     ended = threading.Event()
 
     def hang(_: HttpRequest) -> None:
         ended.wait(30)
 
-    cloud.fault = hang
+    cloud.interceptor = hang
     assert completed(cloud, *DOCUMENT, "--key", "") == []
     ended.set()
 
     def away(_: HttpRequest) -> None:
         raise ConnectionLostError("x")
 
-    cloud.fault = away
-    monkeypatch.setattr(completion, "_PATIENCE", 60)
+    cloud.interceptor = away
+    monkeypatch.setattr(completion, "_TIMEOUT_SECONDS", 60)
     assert completed(cloud, *DOCUMENT, "--key", "") == []
-    cloud.fault = None
+    cloud.interceptor = None
 
 
 @pytest.mark.parametrize(
@@ -164,7 +164,7 @@ def test_bash_4_2_gets_what_follows_its_word_break(
     monkeypatch: pytest.MonkeyPatch, line: str, words: list[str], incomplete: str, shown: str
 ) -> None:
     monkeypatch.setenv("COMP_LINE", line)
-    bash = ConfigDBSyncBash(cli, {}, "configdb-sync", VARIABLE)
+    bash = PortableBashComplete(cli, {}, "configdb-sync", COMPLETION_VARIABLE)
     assert bash.get_completion_args() == (words, incomplete)
     assert bash.format_completion(click.shell_completion.CompletionItem("nodes=10")) == f"plain,{shown}"
 
@@ -173,15 +173,15 @@ def test_bash_4_2_gets_what_follows_its_word_break(
 def test_bash_completes_with_the_script(cloud: Product, tmp_path: Path) -> None:
     """As a user has it: the documented line, then a word completed by the function that it defines."""
     tool = tmp_path / "configdb-sync"
-    tool.write_text(f'#!/bin/sh\nexec {" ".join(processes.command())} "$@"\n')
+    tool.write_text(f'#!/bin/sh\nexec {" ".join(processes.build_command())} "$@"\n')
     tool.chmod(0o755)
     script = f"""
-eval "$({VARIABLE}=bash_source configdb-sync)"
+eval "$({COMPLETION_VARIABLE}=bash_source configdb-sync)"
 COMP_LINE="configdb-sync history show la"
 COMP_POINT=${{#COMP_LINE}}; _configdb_sync_completion configdb-sync
 echo "${{COMPREPLY[@]}}"
 """
-    environ = processes.environ(cloud.state) | {"PATH": f"{tmp_path}{os.pathsep}{os.environ['PATH']}"}
+    environ = processes.build_environ(cloud.state) | {"PATH": f"{tmp_path}{os.pathsep}{os.environ['PATH']}"}
     done = subprocess.run(
         ["bash", "--norc", "-eu", "-c", script], env=environ, capture_output=True, text=True, check=True, timeout=60
     )

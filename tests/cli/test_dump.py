@@ -10,10 +10,10 @@ import pytest
 
 from configdb_sync.api.embedded import connect_embedded
 from configdb_sync.configdb import changes
-from configdb_sync.errors import ConflictError, DocumentError, EnvironmentMismatchError, MissingError, SettingsError
+from configdb_sync.errors import ConflictError, DocumentError, EnvironmentMismatchError, NotFoundError, SettingsError
 from tests.cli.support import Run
-from tests.support.product import Product, make_product
-from tests.support.trees import make_trees
+from tests.support.product import Product, create_product
+from tests.support.trees import create_node_trees
 
 
 @pytest.fixture
@@ -26,7 +26,7 @@ def other(tmp_path: Path) -> Run:
 def dumped(run: Run, database: str, tmp_path: Path) -> Path:
     run("config override", "-k", "debug", "-t", "int", "-v", "1")
     with connect_embedded(database) as client:  # Only another tool can create a level that is not a node's ID.
-        address = changes.find(client, 7, (("nodes", "node 47"),), "override/plugins")
+        address = changes.resolve_address(client, 7, (("nodes", "node 47"),), "override/plugins")
         client.put_values(7, address.levels, address.definition, {"é/☃": None})
     result = run.bare("dump", "--env", "7", str(tmp_path / "dump"))
     assert result.stdout == f"environment 7: 3 documents are in {tmp_path / 'dump'}.\n"
@@ -50,10 +50,10 @@ def test_what_was_dumped_is_loaded_elsewhere(run: Run, other: Run, dumped: Path)
 
 def test_rules_are_loaded_as_rules(product: Product, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """U32: without the ledgers, the rendered blocks would arrive as raw overrides."""
-    assert product("sync", "--env", 5, "--from", make_trees(tmp_path / "trees", "1")).code == 0
+    assert product("sync", "--env", 5, "--from", create_node_trees(tmp_path / "trees", "1")).code == 0
     assert product("override", "set", "nova.debug=true", "--all", "--reason", "ticket 4711").code == 0
     assert product("dump", "--env", 5, tmp_path / "dump").code == 0
-    new_master = make_product(tmp_path / "new-state", monkeypatch)
+    new_master = create_product(tmp_path / "new-state", monkeypatch)
     assert new_master("load", tmp_path / "dump").code == 0
     assert new_master("override", "list", "-f", "json").json == product("override", "list", "-f", "json").json
 
@@ -88,7 +88,9 @@ def test_to_0_1_0_and_back(
     run: Run, other: Run, dumped: Path, legacy_url: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """0.1.0 doesn't list its nodes: they are named."""
-    monkeypatch.setattr("configdb_sync.addresses.Addresses.is_node_value", lambda *_: True)  # Accept "node 47".
+    monkeypatch.setattr(
+        "configdb_sync.configdb.addresses.Addresses.is_node_value", lambda *_: True
+    )  # Accept "node 47".
     legacy = Run(run.state, ("--configdb", legacy_url))
     assert "4 documents written" in legacy.bare("load", str(dumped)).stdout
     with pytest.raises(SettingsError, match="name them: --level"):
@@ -109,9 +111,9 @@ def test_levels_below_levels(run: Run, other: Run, tmp_path: Path) -> None:
     run.bare("dump", "--env", "9", str(tmp_path / "dump"))
     other.bare("load", str(tmp_path / "dump"))
     with connect_embedded(other.configdb[-1]) as client:
-        number = client.components()[0].definitions[0].id
-        assert client.effective(9, (("cluster", "c1"), ("nodes", "3")), number) == {"a": 3}
-        assert client.effective(9, (("cluster", "c1"),), number) == {"a": 1}
+        number = client.list_components()[0].definitions[0].id
+        assert client.get_effective(9, (("cluster", "c1"), ("nodes", "3")), number) == {"a": 3}
+        assert client.get_effective(9, (("cluster", "c1"),), number) == {"a": 1}
 
 
 def test_what_can_not_be_loaded(run: Run, other: Run, dumped: Path, tmp_path: Path) -> None:
@@ -119,7 +121,7 @@ def test_what_can_not_be_loaded(run: Run, other: Run, dumped: Path, tmp_path: Pa
         other.bare("load", str(tmp_path / "nothing"))
     with pytest.raises(SettingsError, match="isn't empty"):
         run.bare("dump", "--env", "7", str(dumped))
-    with pytest.raises(MissingError, match="environment 99 isn't in ConfigDB"):
+    with pytest.raises(NotFoundError, match="environment 99 isn't in ConfigDB"):
         run.bare("dump", "--env", "99", str(tmp_path / "new"))
     with pytest.raises(SettingsError, match=r"--level is for tuning-box 0\.1\.0"):
         run.bare("dump", "--env", "7", "--level", "nodes=46", str(tmp_path / "new"))
@@ -147,7 +149,7 @@ def test_a_broken_file_is_found_before_anything_is_sent(other: Run, dumped: Path
     with pytest.raises(DocumentError):
         other.bare("load", str(dumped))
     with connect_embedded(other.configdb[-1]) as client:
-        assert client.components() == []
+        assert client.list_components() == []
 
 
 @pytest.mark.parametrize("text", ["{", "[]", "{}", '{"format": 2}', '{"format": 1, "environment": 1, "levels": [1]}'])

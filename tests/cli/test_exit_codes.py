@@ -6,12 +6,12 @@ from collections.abc import Iterator
 
 import pytest
 
+from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.errors import ConnectionLostError
-from configdb_sync.exits import Exit
-from configdb_sync.http.transport import HttpAnswer, HttpRequest
+from configdb_sync.http.transport import HttpRequest, HttpResponse
 from tests.cli.test_help import LEAVES
-from tests.support.product import MEANT, Product, make_product
-from tests.support.trees import make_trees
+from tests.support.product import SKIP_TYPO_CHECKS, Product, create_product
+from tests.support.trees import create_node_trees
 
 DOCUMENT = ("-r", "globals", "--level", "nodes=1")
 KEY = (*DOCUMENT, "-k", "use_syslog")
@@ -27,7 +27,7 @@ COMMANDS: dict[str, tuple[str, ...]] = {
     "find": ("use_syslog",),
     "compare": (),
     "config get": DOCUMENT,
-    "config override": (*MEANT, *VALUE),
+    "config override": (*SKIP_TYPO_CHECKS, *VALUE),
     "config rm-override": KEY,
     "config set": VALUE,
     "config del": KEY,
@@ -64,8 +64,8 @@ def options(path: tuple[str, ...]) -> set[str]:
 def cloud(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Product]:
     folder = tmp_path_factory.mktemp("codes")
     with pytest.MonkeyPatch.context() as patch:
-        product = make_product(folder / "state", patch)
-        assert product("sync", "--env", 5, "--from", make_trees(folder / "TREES", "1")).code == Exit.OK
+        product = create_product(folder / "state", patch)
+        assert product("sync", "--env", 5, "--from", create_node_trees(folder / "TREES", "1")).code == ExitCode.OK
         (folder / "FILE").write_text(
             "{version: 2, name: site, overrides: [{all: true, key: use_syslog, value: false}]}"
         )
@@ -79,7 +79,7 @@ def call(cloud: Product, name: str, *more: object) -> tuple[int, str]:
     return done.code, done.err.splitlines()[-1] if done.err else ""
 
 
-def away(_: HttpRequest) -> HttpAnswer | None:
+def away(_: HttpRequest) -> HttpResponse | None:
     raise ConnectionLostError("embedded: Connection refused")
 
 
@@ -92,19 +92,19 @@ def test_every_command_on_configdb_is_in_the_table() -> None:
 def test_a_mistake_has_its_code(cloud: Product, name: str) -> None:
     here = ("--env", 5)
     missing = cloud.state.parent / "none"
-    assert call(cloud, name, *here, "--xyzzy")[0] == Exit.USAGE
-    assert call(cloud, name, "--env", "five")[0] == Exit.USAGE
+    assert call(cloud, name, *here, "--xyzzy")[0] == ExitCode.USAGE
+    assert call(cloud, name, "--env", "five")[0] == ExitCode.USAGE
     code, said = call(cloud, name, *here, "--settings", missing)
-    assert (code, str(missing) in said) == (Exit.USAGE, True)
+    assert (code, str(missing) in said) == (ExitCode.USAGE, True)
     code, said = call(cloud, name, *here, "--configdb", "ftp://x")
-    assert (code, "--configdb" in said) == (Exit.USAGE, True)
+    assert (code, "--configdb" in said) == (ExitCode.USAGE, True)
     if name not in OF_RUNS:
         code, said = call(cloud, name, "--env", 99)
-        assert (code, "environment 99" in said) == (Exit.USAGE, True)
-    cloud.fault = away
+        assert (code, "environment 99" in said) == (ExitCode.USAGE, True)
+    cloud.interceptor = away
     code, said = call(cloud, name, *here)
-    cloud.fault = None
-    assert (code, "Connection refused" in said) == (Exit.CONFIGDB, True), said
+    cloud.interceptor = None
+    assert (code, "Connection refused" in said) == (ExitCode.CONFIGDB, True), said
 
 
 NOT_THERE = [
@@ -116,7 +116,7 @@ NOT_THERE = [
     ("node", "show", "none", "--env", "5"),
     ("history", "undo", "77", "--env", "5"),
     ("config", "get", "--env", "5", "-r", "none"),
-    ("config", "override", *MEANT, "--env", "5", "-r", "none", "-k", "a", "-t", "null"),
+    ("config", "override", *SKIP_TYPO_CHECKS, "--env", "5", "-r", "none", "-k", "a", "-t", "null"),
     ("history", "list", "--env", "5", "-r", "none"),
     ("config", "get", "--env", "5", "-r", "globals", "-k", "none"),
     ("config", "rm-override", "--env", "5", "-r", "globals", "-k", "none"),
@@ -139,13 +139,13 @@ NOT_THERE = [
 @pytest.mark.parametrize("words", NOT_THERE, ids=" ".join)
 def test_what_is_named_and_not_there_is_2_and_named(cloud: Product, words: tuple[str, ...]) -> None:
     done = cloud(*words)
-    assert done.code == Exit.USAGE
+    assert done.code == ExitCode.USAGE
     assert "none" in done.err.splitlines()[-1] or "77" in done.err.splitlines()[-1]
 
 
 @pytest.mark.parametrize("command", ["plan", "sync"])
 def test_a_run_refuses_an_unknown_node(cloud: Product, command: str) -> None:
-    cloud.changing()
+    cloud.pop_writes()
     code, message = call(cloud, command, "--env", 5, "--node", "1,77")
-    assert (code, "77" in message) == (Exit.USAGE, True)
-    assert cloud.changing() == []
+    assert (code, "77" in message) == (ExitCode.USAGE, True)
+    assert cloud.pop_writes() == []

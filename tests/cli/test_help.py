@@ -9,12 +9,12 @@ import click
 import pytest
 from click.testing import CliRunner
 
-from configdb_sync.cli.help import HelpfulCommand
+from configdb_sync.cli.help import DocumentedCommand
 from configdb_sync.cli.main import COMMANDS, cli
-from configdb_sync.cli.options import SETTINGS
-from configdb_sync.settings import READERS
+from configdb_sync.cli.options import SETTING_OPTIONS
+from configdb_sync.settings.loader import PARSERS
 from configdb_sync.sync.run_options import Stage
-from configdb_sync.tenants.status_drivers import DEFAULT
+from configdb_sync.tenants.status_drivers import DEFAULT_DRIVERS
 
 HEADINGS = ["What", "Options", "Run", "ConfigDB", "State and database", "Nailgun", "MCollective", "General", "Example"]
 LONGEST_SHORT_HELP = 60
@@ -70,7 +70,7 @@ def test_headings_are_in_order(path: tuple[str, ...]) -> None:
 @pytest.mark.parametrize("path", LEAVES, ids=" ".join)
 def test_every_example_is_a_command_line(path: tuple[str, ...]) -> None:
     command = LEAVES[path]
-    assert isinstance(command, HelpfulCommand)
+    assert isinstance(command, DocumentedCommand)
     name, *words = shlex.split(command.example)
     assert name == "configdb-sync"
     assert tuple(words[: len(path)]) == path
@@ -86,10 +86,10 @@ def test_every_option_has_a_text(path: tuple[str, ...]) -> None:
 
 
 def test_every_setting_has_an_option() -> None:
-    assert SETTINGS.keys() == READERS.keys() - {"env"}
-    assert SETTINGS["mco_timeout"].default_text == "60"
-    assert SETTINGS["levels"].default_text == "nodes=%{uid}"
-    assert SETTINGS["configdb_insecure"].default_text is None
+    assert SETTING_OPTIONS.keys() == PARSERS.keys() - {"env"}
+    assert SETTING_OPTIONS["mco_timeout"].default_text == "60"
+    assert SETTING_OPTIONS["levels"].default_text == "nodes=%{uid}"
+    assert SETTING_OPTIONS["configdb_insecure"].default_text is None
 
 
 def test_values_that_stand_in_the_help_are_the_real_ones() -> None:
@@ -97,7 +97,7 @@ def test_values_that_stand_in_the_help_are_the_real_ones() -> None:
     assert isinstance(stage.type, click.Choice)
     assert list(stage.type.choices) == [one.value for one in Stage]
     (drivers,) = [one for one in LEAVES["tenants", "serve"].params if one.name == "drivers"]
-    assert drivers.default == ",".join(DEFAULT)
+    assert drivers.default == ",".join(DEFAULT_DRIVERS)
 
 
 @pytest.mark.parametrize(

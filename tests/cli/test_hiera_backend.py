@@ -13,25 +13,25 @@ import pytest
 
 from configdb_sync.api import sources
 from configdb_sync.api.session import Session
-from configdb_sync.errors import BusError, EnvironmentMismatchError, NailgunError, ProductError
-from configdb_sync.mcollective.outcomes import Missing, Outcome, Reply, ReplyCounts
+from configdb_sync.errors import BusError, ConfigDBSyncError, EnvironmentMismatchError, NailgunError
+from configdb_sync.mcollective.outcomes import NoReply, Outcome, Reply, ReplyCounts
 from configdb_sync.nailgun.model import NailgunNode
-from tests.support.product import Product, Result, make_product
-from tests.support.rpc import OneByOne
+from tests.support.product import Product, Result, create_product
+from tests.support.rpc import SequentialRpc
 
 
 @dataclass
-class Bus(OneByOne):
+class Bus(SequentialRpc):
     """Nodes by identity, each with the environment that it says it is of."""
 
     environments: Mapping[str, int]
     asked: list[str] = field(default_factory=list)
     counts: ReplyCounts = field(default_factory=ReplyCounts)
 
-    def ask(self, identity: str, agent: str, action: str, data: Mapping[str, Any]) -> Outcome:
+    def call_node(self, identity: str, agent: str, action: str, data: Mapping[str, Any]) -> Outcome:
         self.asked.append(identity)
         if identity not in self.environments:
-            return Missing(identity, "no reply")
+            return NoReply(identity, "no reply")
         answer = {"environment": self.environments[identity], "found": ["/x"], "own": None, "error": None}
         line = f"configdb-sync 1 {json.dumps(answer)}\n".encode()
         return Reply(identity, {"stdout": line, "stderr": b"", "exit_code": 0})
@@ -44,7 +44,7 @@ class Bus(OneByOne):
 class Nailgun:
     """What it says of environment 5, or the error that it ends in."""
 
-    said: tuple[int, ...] | ProductError
+    said: tuple[int, ...] | ConfigDBSyncError
     base: str = "http://master:8000"
 
     def __enter__(self) -> Nailgun:
@@ -54,7 +54,7 @@ class Nailgun:
         pass
 
     def nodes(self, environment: int) -> list[NailgunNode]:
-        if isinstance(self.said, ProductError):
+        if isinstance(self.said, ConfigDBSyncError):
             raise self.said
         return [
             NailgunNode(one, f"node-{one}.x", "ready", True, False, (f"role-{one}",), f"Server {one}")
@@ -76,11 +76,11 @@ def bus(monkeypatch: pytest.MonkeyPatch) -> Bus:
 
 @pytest.fixture
 def product(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Product:
-    return make_product(tmp_path / "state", monkeypatch)
+    return create_product(tmp_path / "state", monkeypatch)
 
 
 def remove(product: Product, patch: pytest.MonkeyPatch, nailgun: Nailgun | None, *more: object) -> Result:
-    patch.setattr(Session, "nailgun", lambda session, **_: nailgun)
+    patch.setattr(Session, "connect_nailgun", lambda session, **_: nailgun)
     return product("hiera-backend", "remove", "--env", 5, "--mco-timeout", 1, *more)
 
 

@@ -11,13 +11,13 @@ from pathlib import Path
 import pytest
 import requests
 
-from configdb_sync.exits import Exit
-from configdb_sync.failpoints import VARIABLE
+from configdb_sync.common.exit_codes import ExitCode
+from configdb_sync.common.failpoints import VARIABLE
 from configdb_sync.store import keyring
 from tests.support import processes
-from tests.support.product import MEANT, Product, contents, make_product
-from tests.support.service import serving
-from tests.support.trees import make_trees
+from tests.support.product import SKIP_TYPO_CHECKS, Product, create_product, snapshot_contents
+from tests.support.service import run_configdb_server
+from tests.support.trees import create_node_trees
 
 OVERRIDE = ("--env", 5, "-r", "astute", "--level", "nodes=2", "--key", "nova.user_password")
 CANARY = "canary-Passw0rd-in-no-file"
@@ -41,7 +41,7 @@ STORED: dict[str, dict[str, tuple[str, ...]]] = {
 
 @pytest.fixture
 def trees(tmp_path: Path) -> Path:
-    return make_trees(tmp_path / "trees", "1", "2")
+    return create_node_trees(tmp_path / "trees", "1", "2")
 
 
 @pytest.fixture
@@ -52,14 +52,14 @@ def keys(tmp_path: Path) -> Path:
 @pytest.fixture
 def sealed(product: Product, keys: Path, monkeypatch: pytest.MonkeyPatch) -> Product:
     """A product whose settings name a new key file."""
-    keyring.make(keys)
+    keyring.create_key_file(keys)
     monkeypatch.setenv("CONFIGDB_SYNC_KEY_FILE", str(keys))
     return product
 
 
 def good(product: Product, *arguments: object, stdin: str = "") -> str:
     done = product(*arguments, stdin=stdin)
-    assert done.code == Exit.OK, done.out + done.err
+    assert done.code == ExitCode.OK, done.out + done.err
     return done.out
 
 
@@ -71,7 +71,7 @@ def in_clear(state: Path) -> list[str]:
             for table, columns in tables.items():
                 for column in columns:
                     for (value,) in connection.execute(f"SELECT {column} FROM {table} WHERE {column} IS NOT NULL"):
-                        if not (value.startswith("sealed:") if isinstance(value, str) else keyring.is_sealed(value)):
+                        if not (value.startswith("sealed:") if isinstance(value, str) else keyring.is_encrypted(value)):
                             found.append(f"{table}.{column}")
     return found
 
@@ -79,16 +79,18 @@ def in_clear(state: Path) -> list[str]:
 def story(product: Product, trees: Path) -> dict[str, tuple[object, ...]]:
     """A node's life: upload, override, its way to the node and back."""
     run = ("sync", "--env", 5, "--from", trees)
-    start = contents(trees)
+    start = snapshot_contents(trees)
     good(product, *run)
-    good(product, "config", "override", *MEANT, *OVERRIDE, "--type", "str", "--value-file", "-", stdin=CANARY)
-    assert product("watch", "--env", 5, "--from", trees).code == Exit.DRIFT
+    good(
+        product, "config", "override", *SKIP_TYPO_CHECKS, *OVERRIDE, "--type", "str", "--value-file", "-", stdin=CANARY
+    )
+    assert product("watch", "--env", 5, "--from", trees).code == ExitCode.DRIFT
     good(product, *run)
     assert CANARY.encode() in b"".join(path.read_bytes() for path in trees.rglob("*.yaml"))
     assert good(product, "config", "get", *OVERRIDE).strip() == CANARY
     good(product, "config", "rm-override", *OVERRIDE)
     good(product, *run)
-    assert contents(trees) == start
+    assert snapshot_contents(trees) == start
     assert "0 documents uploaded, 0 files written" in good(product, *run, "--stage", "main")
     good(product, "history", "list", *OVERRIDE[:-2])
     good(product, "history", "list", "--env", 5)
@@ -112,8 +114,8 @@ def test_the_whole_story_with_keys_leaves_nothing_in_clear(sealed: Product, tree
 def test_rules_and_their_history_are_encrypted(
     product: Product, keys: Path, trees: Path, monkeypatch: pytest.MonkeyPatch, *, plain: bool, convert: bool
 ) -> None:
-    product.plain = plain
-    keyring.make(keys)
+    product.mimics_tuning_box = plain
+    keyring.create_key_file(keys)
     if not convert:
         monkeypatch.setenv("CONFIGDB_SYNC_KEY_FILE", str(keys))
     sync = ("sync", "--env", 5, "--from", trees)
@@ -134,10 +136,21 @@ def test_rules_and_their_history_are_encrypted(
 
 
 def test_on_a_server_without_versions_they_are_encrypted_too(sealed: Product, trees: Path) -> None:
-    sealed.plain = True
+    sealed.mimics_tuning_box = True
     good(sealed, "sync", "--env", 5, "--from", trees)
     for value in ("a", "b", "a"):
-        good(sealed, "config", "override", *MEANT, *OVERRIDE, "--type", "str", "--value-file", "-", stdin=value)
+        good(
+            sealed,
+            "config",
+            "override",
+            *SKIP_TYPO_CHECKS,
+            *OVERRIDE,
+            "--type",
+            "str",
+            "--value-file",
+            "-",
+            stdin=value,
+        )
     assert in_clear(sealed.state) == []
     with closing(sqlite3.connect(sealed.state / "configdb-sync.sqlite")) as connection:
         assert connection.execute("SELECT count(*) FROM document_versions").fetchone()[0] > 3
@@ -152,9 +165,11 @@ def test_a_conversion_that_was_killed_is_gone_on_with(
     product: Product, keys: Path, trees: Path, point: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     good(product, "sync", "--env", 5, "--from", trees)
-    good(product, "config", "override", *MEANT, *OVERRIDE, "--type", "str", "--value-file", "-", stdin=CANARY)
+    good(
+        product, "config", "override", *SKIP_TYPO_CHECKS, *OVERRIDE, "--type", "str", "--value-file", "-", stdin=CANARY
+    )
     shown = good(product, "override", "list", "--env", 5)
-    keyring.make(keys)
+    keyring.create_key_file(keys)
     monkeypatch.setenv("CONFIGDB_SYNC_KEY_FILE", str(keys))
     killed = processes.run(product.state, "keys", "convert", **{VARIABLE: point, "CONFIGDB_SYNC_KEY_FILE": str(keys)})
     assert killed.returncode == -signal.SIGKILL, killed.stderr
@@ -169,9 +184,9 @@ def test_a_conversion_that_was_killed_is_gone_on_with(
 
 def test_the_key_is_changed_while_a_service_runs(sealed: Product, keys: Path, trees: Path) -> None:
     good(sealed, "sync", "--env", 5, "--from", trees)
-    first = keyring.read(keys)[0].id
-    environ = processes.environ(sealed.state, CONFIGDB_SYNC_KEY_FILE=str(keys))
-    with serving(environ=environ) as (url, _process):
+    first = keyring.read_key_file(keys)[0].id
+    environ = processes.build_environ(sealed.state, CONFIGDB_SYNC_KEY_FILE=str(keys))
+    with run_configdb_server(environ=environ) as (url, _process):
         headers = {"Authorization": f"Bearer {(sealed.state / 'configdb.token').read_text()}"}
 
         def ask(method: str, **body: object) -> requests.Response:
@@ -182,7 +197,7 @@ def test_the_key_is_changed_while_a_service_runs(sealed: Product, keys: Path, tr
         good(sealed, "keys", "add")
         assert ask("PUT", json={"a": 2}).status_code == 204
         refused = sealed("keys", "drop", first)
-        assert (refused.code, "keys convert" in refused.err) == (Exit.USAGE, True)
+        assert (refused.code, "keys convert" in refused.err) == (ExitCode.USAGE, True)
         good(sealed, "keys", "convert")
         assert ask("GET").json() == {"a": 2}
         good(sealed, "keys", "drop", first)
@@ -196,14 +211,16 @@ def test_without_the_key_every_command_says_which_one_is_missing(
     sealed: Product, keys: Path, trees: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     good(sealed, "sync", "--env", 5, "--from", trees)
-    number = keyring.read(keys)[0].id
-    keyring.make(tmp_path / "other")
+    number = keyring.read_key_file(keys)[0].id
+    keyring.create_key_file(tmp_path / "other")
     monkeypatch.setenv("CONFIGDB_SYNC_KEY_FILE", str(tmp_path / "other"))
     commands: list[tuple[object, ...]] = [("sync", "--env", 5, "--from", trees), ("history", "list", "--env", 5)]
     commands += [("config", "get", *OVERRIDE[:-2]), ("status", "--env", 5), ("keys", "convert")]
     for command in commands:
         done = sealed(*command)
-        assert (done.code, f"key {number}, which is not in {tmp_path}/other" in done.err) == (Exit.USAGE, True), done
+        assert (done.code, f"key {number}, which is not in {tmp_path}/other" in done.err) == (ExitCode.USAGE, True), (
+            done
+        )
     assert f"with key {number}, which is not in the file" in good(sealed, "keys", "list")
     monkeypatch.setenv("CONFIGDB_SYNC_KEY_FILE", str(tmp_path / "lost"))
     assert "keys make" in sealed("history", "list", "--env", 5).err
@@ -216,9 +233,9 @@ def test_a_backup_is_encrypted_as_the_databases_are_and_has_no_key(
 ) -> None:
     story(sealed, trees)
     good(sealed, "backup", tmp_path / "a.tgz")
-    other = make_product(tmp_path / "other", monkeypatch)
+    other = create_product(tmp_path / "other", monkeypatch)
     refused = other("restore", tmp_path / "a.tgz")
-    assert refused.code == Exit.USAGE
+    assert refused.code == ExitCode.USAGE
     assert re.search(r"in the backup .* is encrypted with key \w+, and no key file is set; nothing was", refused.err)
     monkeypatch.setenv("CONFIGDB_SYNC_KEY_FILE", str(keys))
     good(other, "restore", tmp_path / "a.tgz")
@@ -233,7 +250,7 @@ def test_a_backup_in_clear_is_encrypted_by_restore_where_a_key_file_is_set(
 ) -> None:
     good(product, "sync", "--env", 5, "--from", trees)
     good(product, "backup", tmp_path / "a.tgz")
-    keyring.make(keys)
+    keyring.create_key_file(keys)
     monkeypatch.setenv("CONFIGDB_SYNC_KEY_FILE", str(keys))
     good(product, "restore", "--replace", tmp_path / "a.tgz")
     assert in_clear(product.state) == []
@@ -247,10 +264,10 @@ def test_a_dump_is_encrypted_on_request(
 ) -> None:
     good(sealed, "sync", "--env", 5, "--from", trees)
     good(sealed, "dump", "--env", 5, "--encrypt", tmp_path / "dump")
-    assert all(keyring.is_sealed(path.read_bytes()) for path in (tmp_path / "dump").iterdir())
-    other = make_product(tmp_path / "other", monkeypatch)
+    assert all(keyring.is_encrypted(path.read_bytes()) for path in (tmp_path / "dump").iterdir())
+    other = create_product(tmp_path / "other", monkeypatch)
     refused = other("load", tmp_path / "dump")
-    assert f"the dump {tmp_path}/dump is encrypted with key {keyring.read(keys)[0].id}" in refused.err
+    assert f"the dump {tmp_path}/dump is encrypted with key {keyring.read_key_file(keys)[0].id}" in refused.err
     assert "needs a key file" in other("dump", "--env", 5, "--encrypt", tmp_path / "no").err
     good(other, "load", "--key-file", keys, tmp_path / "dump")
     monkeypatch.setenv("CONFIGDB_SYNC_KEY_FILE", str(keys))
@@ -262,25 +279,25 @@ def test_a_dump_is_encrypted_on_request(
 def test_commands_that_need_a_key_file_say_so(product: Product) -> None:
     for command in (("add",), ("convert",), ("drop", "ab12cd34")):
         done = product("keys", *command)
-        assert (done.code, "keys make FILE" in done.err) == (Exit.USAGE, True)
+        assert (done.code, "keys make FILE" in done.err) == (ExitCode.USAGE, True)
     assert "No key file is set" in good(product, "keys", "list")
 
 
 def test_make_says_what_is_to_be_done_next(tmp_path: Path) -> None:
     done = processes.run(tmp_path / "state", "keys", "make", tmp_path / "keys")
     assert done.returncode == 0, done.stderr
-    (key,) = keyring.read(tmp_path / "keys")
+    (key,) = keyring.read_key_file(tmp_path / "keys")
     assert f"holds key {key.id}" in done.stdout
     assert "keys convert" in done.stdout
     assert key.text.decode() not in done.stdout
     again = processes.run(tmp_path / "state", "keys", "make", tmp_path / "keys")
-    assert (again.returncode, "File exists" in again.stderr) == (Exit.USAGE, True)
+    assert (again.returncode, "File exists" in again.stderr) == (ExitCode.USAGE, True)
 
 
 def test_a_key_is_not_dropped_while_another_process_keeps_a_database_to_itself(
     sealed: Product, keys: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    old = keyring.read(keys)[0]
+    old = keyring.read_key_file(keys)[0]
     good(sealed, "history", "list")
     good(sealed, "keys", "add")
     good(sealed, "keys", "convert")
@@ -288,6 +305,6 @@ def test_a_key_is_not_dropped_while_another_process_keeps_a_database_to_itself(
     with closing(sqlite3.connect(sealed.state / "configdb-sync.sqlite", isolation_level=None)) as other:
         other.execute("BEGIN IMMEDIATE")
         refused = sealed("keys", "drop", old.id)
-    assert (refused.code, "can't be used now" in refused.err) == (Exit.USAGE, True)
-    assert len(keyring.read(keys)) == 2
+    assert (refused.code, "can't be used now" in refused.err) == (ExitCode.USAGE, True)
+    assert len(keyring.read_key_file(keys)) == 2
     good(sealed, "keys", "drop", old.id)

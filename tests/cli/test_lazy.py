@@ -11,7 +11,7 @@ import click
 import pytest
 
 from configdb_sync.cli.main import LazyGroup, cli
-from configdb_sync.exits import Exit
+from configdb_sync.common.exit_codes import ExitCode
 from tests.support.product import Product
 
 HEAVY = ("alembic", "gunicorn", "keystoneauth1", "mako", "requests", "rich", "sqlalchemy", "stomp", "werkzeug", "yaml")
@@ -67,7 +67,7 @@ def test_no_help_loads_more_than_the_settings_reader() -> None:
 
 def words_of(group: click.Group, *before: str) -> Iterator[tuple[str, ...]]:
     """The words of each command below a group, subcommands included."""
-    found = group.all_commands() if isinstance(group, LazyGroup) else group.commands
+    found = group.load_commands() if isinstance(group, LazyGroup) else group.commands
     for name, one in found.items():
         yield (*before, name)
         if isinstance(one, click.Group):
@@ -75,7 +75,7 @@ def words_of(group: click.Group, *before: str) -> Iterator[tuple[str, ...]]:
 
 
 def test_every_command_is_where_it_is_said_to_be() -> None:
-    assert all(command.name == name for name, command in cli.all_commands().items())
+    assert all(command.name == name for name, command in cli.load_commands().items())
 
 
 @pytest.fixture
@@ -85,7 +85,7 @@ def state(product: Product, tmp_path: Path) -> Path:
     node.mkdir(parents=True)
     (node / "astute.yaml").write_text("uid: 1\nfqdn: n.example.com\ndeployment_id: 5\nrole: compute\n")
     (node / "globals.yaml").write_text("debug: false\n")
-    assert product("sync", "--env", 5, "--from", tmp_path / "trees").code == Exit.OK
+    assert product("sync", "--env", 5, "--from", tmp_path / "trees").code == ExitCode.OK
     return product.state
 
 

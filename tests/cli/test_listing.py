@@ -14,9 +14,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from configdb_sync.cli import listing
-from configdb_sync.cli.listing import ListOutput, csv_text, list_options, table_text
+from configdb_sync.cli.listing import ListOutput, format_csv, format_table, list_options
+from configdb_sync.common.jsonvalues import loads
 from configdb_sync.configdb import typed
-from configdb_sync.jsonvalues import loads
 from tests.cli.test_help import LEAVES
 from tests.cli.test_outputs import choices
 
@@ -29,7 +29,7 @@ ENTRIES = [
 @click.command()
 @list_options("keys", "node", "key", "value", "run.outcome", "nodes", "more")
 def shown(output: ListOutput) -> None:
-    if output.is_own:
+    if output.is_text:
         click.echo("text")
     else:
         output.show(ENTRIES, {"environment": 5})
@@ -47,13 +47,13 @@ def test_a_table_is_as_wide_as_its_content_if_nobody_looks() -> None:
         '1     a."b.c"  =1+1   OK           1, 2\n'
         '2     x        -5                         {"z":true}\n'
     )
-    (head, line) = table_text(["a"], [["x" * 500]]).splitlines()
+    (head, line) = format_table(["a"], [["x" * 500]]).splitlines()
     assert (head, line) == ("a", "x" * 500)
 
 
 def test_a_cell_cannot_break_out_of_its_row() -> None:
     assert (
-        table_text(["a", "b"], [["x\ny\x1b[31m[bold]", None]])
+        format_table(["a", "b"], [["x\ny\x1b[31m[bold]", None]])
         == "a                         b\nx\\u000ay\\u001b[31m[bold]\n"
     )
 
@@ -90,7 +90,7 @@ values = st.none() | st.booleans() | st.integers() | st.floats(allow_nan=False, 
 
 @given(st.lists(st.tuples(values, texts), max_size=5))
 def test_what_csv_holds_reads_back(rows: list[tuple[Any, str]]) -> None:
-    found = list(csv.reader(io.StringIO(csv_text(["a", "b"], rows), newline="")))
+    found = list(csv.reader(io.StringIO(format_csv(["a", "b"], rows), newline="")))
     assert found[0] == ["a", "b"]
     for row, (value, text) in zip(found[1:], rows, strict=True):
         assert row[1].removeprefix("'") == text if text.startswith(listing._FORMULA) else row[1] == text

@@ -15,14 +15,14 @@ from pathlib import Path
 
 import pytest
 
-from configdb_sync.exits import Exit
-from configdb_sync.http.transport import HttpAnswer, HttpRequest
-from configdb_sync.settings import ENVIRON_PREFIX
-from tests.support.product import Product, Result, make_product
+from configdb_sync.common.exit_codes import ExitCode
+from configdb_sync.http.transport import HttpRequest, HttpResponse
+from configdb_sync.settings.loader import ENVIRON_PREFIX
+from tests.support.product import Product, Result, create_product
 
 CLOUD = Path(__file__).resolve().parents[2] / "examples/small-cloud"
 CANARY = "CANARY"
-USAGE, PARTIAL, ENVIRONMENT = Exit.USAGE, Exit.PARTIAL, Exit.ENVIRONMENT
+USAGE, PARTIAL, ENVIRONMENT = ExitCode.USAGE, ExitCode.PARTIAL, ExitCode.ENVIRONMENT
 
 HEAD = "version: 2\nname: t\nenvironment: 1\noverrides:\n"
 ENTRY = "- {node: 2, data_source: globals, key: debug, value: true}\n"
@@ -78,7 +78,7 @@ TRUE = "--type bool --value true"
 SERVER = "CONFIGDB_SYNC_CONFIGDB=http://127.0.0.1:9"
 STATUS = "status --env 1"
 
-MISTAKES: list[tuple[str, Exit, str, str, str]] = [
+MISTAKES: list[tuple[str, ExitCode, str, str, str]] = [
     # Names of commands and options
     ("overide --env 1", USAGE, "command", "overide", "Did you mean 'override'?"),
     ("override exprt --env 1", USAGE, "command", "exprt", "Did you mean 'export'?"),
@@ -228,9 +228,9 @@ MISTAKES: list[tuple[str, Exit, str, str, str]] = [
         "kept: none",
     ),
     ("history show abc", USAGE, "run", "'abc'", "`configdb-sync history list` lists them"),
-    ("approve xyz", Exit.UNSAFE, "digest", "'xyz'", "12 digits"),
-    ("sync --env 1 --from TOP/cloud --digest 123", Exit.CHANGED, "digest", "123", "`configdb-sync plan`"),
-    ("sync --env 1 --from TOP/cloud --force 123", Exit.UNSAFE, "digest", "123", "without --force"),
+    ("approve xyz", ExitCode.UNSAFE, "digest", "'xyz'", "12 digits"),
+    ("sync --env 1 --from TOP/cloud --digest 123", ExitCode.CHANGED, "digest", "123", "`configdb-sync plan`"),
+    ("sync --env 1 --from TOP/cloud --force 123", ExitCode.UNSAFE, "digest", "123", "without --force"),
     ("history undo 9", USAGE, "change", "9", "history list"),
     ("history undo last", USAGE, "change", "recorded", "history list"),
     ("history undo 1 --to 1", USAGE, "ID", "--to", "--data-source"),
@@ -282,7 +282,7 @@ MISTAKES: list[tuple[str, Exit, str, str, str]] = [
     # The way to ConfigDB
     (
         f"{SERVER} config get --env 1 -r globals",
-        Exit.CONFIGDB,
+        ExitCode.CONFIGDB,
         "http://127.0.0.1:9/",
         "Connection refused",
         "is it running",
@@ -330,8 +330,8 @@ def top(tmp_path_factory: pytest.TempPathFactory) -> Path:
 def shared(top: Path) -> Iterator[Product]:
     """Environment 1 with its three nodes, which no row changes."""
     with pytest.MonkeyPatch.context() as patch:
-        product = make_product(top / "state", patch)
-        assert product("sync", "--env", 1, "--from", top / "cloud").code == Exit.OK
+        product = create_product(top / "state", patch)
+        assert product("sync", "--env", 1, "--from", top / "cloud").code == ExitCode.OK
         yield product
 
 
@@ -349,7 +349,7 @@ def run(product: Product, top: Path, line: str) -> Result:
     return Result(done.code, done.out.replace(str(top), "TOP"), done.err.replace(str(top), "TOP"))
 
 
-def check(done: Result, code: Exit, parts: tuple[str, ...]) -> None:
+def check(done: Result, code: ExitCode, parts: tuple[str, ...]) -> None:
     """Assert that an error has these parts, no secret, and the form of an error."""
     said = done.out + done.err
     assert done.code == code, said
@@ -360,33 +360,33 @@ def check(done: Result, code: Exit, parts: tuple[str, ...]) -> None:
     )
 
 
-@pytest.mark.parametrize(("line", "code", "thing", "value", "way_out"), MISTAKES, ids=[row[0][:70] for row in MISTAKES])
+@pytest.mark.parametrize(("line", "code", "thing", "value", "hint"), MISTAKES, ids=[row[0][:70] for row in MISTAKES])
 def test_a_mistake_names_the_thing_the_value_and_the_way_out(
-    shared: Product, top: Path, line: str, code: Exit, thing: str, value: str, way_out: str
+    shared: Product, top: Path, line: str, code: ExitCode, thing: str, value: str, hint: str
 ) -> None:
-    shared.changing()
-    check(run(shared, top, line), code, (thing, value, way_out))
-    assert shared.changing() == []
+    shared.pop_writes()
+    check(run(shared, top, line), code, (thing, value, hint))
+    assert shared.pop_writes() == []
 
 
 @pytest.mark.parametrize(
     ("status", "code", "parts"),
     [
-        (401, Exit.ACCESS, ("GET embedded:/environments/1", "401", "token")),
-        (403, Exit.ACCESS, ("GET embedded:/environments/1", "403", "token")),
+        (401, ExitCode.ACCESS, ("GET embedded:/environments/1", "401", "token")),
+        (403, ExitCode.ACCESS, ("GET embedded:/environments/1", "403", "token")),
     ],
 )
 def test_a_refused_login_says_what_to_check(
-    shared: Product, top: Path, status: int, code: Exit, parts: tuple[str, ...]
+    shared: Product, top: Path, status: int, code: ExitCode, parts: tuple[str, ...]
 ) -> None:
-    def refuse(_: HttpRequest) -> HttpAnswer:
-        return HttpAnswer(status, {"content-type": "text/plain"}, b"no")
+    def refuse(_: HttpRequest) -> HttpResponse:
+        return HttpResponse(status, {"content-type": "text/plain"}, b"no")
 
-    shared.fault = refuse
+    shared.interceptor = refuse
     try:
         check(run(shared, top, "config get --env 1 -r globals"), code, parts)
     finally:
-        shared.fault = None
+        shared.interceptor = None
 
 
 MEANT = [
@@ -406,14 +406,14 @@ def test_an_override_that_looks_like_a_mistake_is_refused(
 ) -> None:
     """U25: refused with exit code 2, nothing changes, close matches are named, and an option lets it through."""
     others = {"--new-key", "--new-node", "--change-type"} - {let_through}
-    shared.changing()
+    shared.pop_writes()
     for more in ("", *sorted(others)):
         check(run(shared, top, f"config override --env 1 {where} {TRUE} {more}"), USAGE, (thing, hint, let_through))
-    assert shared.changing() == []
+    assert shared.pop_writes() == []
 
 
 def test_an_override_is_let_through_if_it_is_meant(product: Product, top: Path) -> None:
-    assert product("sync", "--env", 1, "--from", top / "cloud").code == Exit.OK
+    assert product("sync", "--env", 1, "--from", top / "cloud").code == ExitCode.OK
     for where, let_through, *_ in MEANT:
         done = run(product, top, f"config override --env 1 {where} {TRUE} {let_through}")
-        assert done.code == Exit.OK, done.err
+        assert done.code == ExitCode.OK, done.err

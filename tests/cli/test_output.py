@@ -8,36 +8,36 @@ from pathlib import Path
 
 import pytest
 
-from configdb_sync.exits import Exit
+from configdb_sync.common.exit_codes import ExitCode
 from tests.support import processes
-from tests.support.product import MEANT
-from tests.support.trees import make_trees
+from tests.support.product import SKIP_TYPO_CHECKS
+from tests.support.trees import create_node_trees
 
 
 @pytest.fixture
 def trees(tmp_path: Path) -> Path:
-    return make_trees(tmp_path / "trees", "1", "2")
+    return create_node_trees(tmp_path / "trees", "1", "2")
 
 
 def in_shell(state: Path, line: str, *arguments: object, **more: str) -> subprocess.CompletedProcess[str]:
     """Run a shell's line in which ``"$@"`` is ``configdb-sync`` with these arguments."""
     return subprocess.run(
-        ["sh", "-c", line, "sh", *processes.command(*arguments)],
-        env=processes.environ(state, **more),
+        ["sh", "-c", line, "sh", *processes.build_command(*arguments)],
+        env=processes.build_environ(state, **more),
         stdin=subprocess.DEVNULL,
         capture_output=True,
         text=True,
-        timeout=processes.LIMIT_S,
+        timeout=processes.TIMEOUT_SECONDS,
         check=False,
     )
 
 
 @pytest.mark.parametrize(
     ("command", "code", "joined"),
-    [(("plan", "--exit-code"), Exit.DRIFT, ""), (("sync",), Exit.OK, "2>&1"), (("--help",), Exit.OK, "")],
+    [(("plan", "--exit-code"), ExitCode.DRIFT, ""), (("sync",), ExitCode.OK, "2>&1"), (("--help",), ExitCode.OK, "")],
 )
 def test_a_reader_that_left_changes_nothing(
-    tmp_path: Path, trees: Path, command: tuple[str, ...], code: Exit, joined: str
+    tmp_path: Path, trees: Path, command: tuple[str, ...], code: ExitCode, joined: str
 ) -> None:
     """As after ``| head -1``: the reader has gone before anything is printed."""
     arguments = (*command, "--env", 5, "--from", trees) if command != ("--help",) else command
@@ -51,7 +51,7 @@ def test_a_reader_that_left_changes_nothing(
 def test_output_that_cannot_be_written_is_said(tmp_path: Path, trees: Path, command: tuple[object, ...]) -> None:
     arguments = [trees if argument == "trees" else argument for argument in command]
     done = in_shell(tmp_path / "state", '"$@" >/dev/full', *arguments)
-    assert done.returncode == Exit.USAGE
+    assert done.returncode == ExitCode.USAGE
     assert done.stderr.splitlines() == [
         "configdb-sync: the output can't be written: No space left on device (redirect it elsewhere)"
     ]
@@ -62,20 +62,22 @@ def test_a_run_without_streams_is_a_run(tmp_path: Path, trees: Path, closed: str
     """No database gets the number that messages are printed to."""
     arguments = ("sync", "--env", 5, "--from", trees, "--report", tmp_path / "report.txt")
     done = in_shell(tmp_path / "state", f'"$@" {closed}', *arguments)
-    assert done.returncode == Exit.OK, done.stderr
+    assert done.returncode == ExitCode.OK, done.stderr
     assert "all in step" in (tmp_path / "report.txt").read_text()
 
 
 def test_a_terminal_that_lacks_a_character_shows_its_number(tmp_path: Path, trees: Path) -> None:
     state = tmp_path / "state"
-    assert processes.run(state, "sync", "--env", 5, "--from", trees).returncode == Exit.OK
+    assert processes.run(state, "sync", "--env", 5, "--from", trees).returncode == ExitCode.OK
     place = ("--env", 5, "-r", "astute", "--level", "nodes=2", "--key", "ключ")
     assert (
-        processes.run(state, "config", "override", *MEANT, *place, "--value", "Ключ", "--type", "str").returncode
-        == Exit.OK
+        processes.run(
+            state, "config", "override", *SKIP_TYPO_CHECKS, *place, "--value", "Ключ", "--type", "str"
+        ).returncode
+        == ExitCode.OK
     )
     shown = processes.run(state, "config", "get", *place, PYTHONIOENCODING="latin-1")
-    assert (shown.returncode, shown.stdout) == (Exit.OK, "\\u041a\\u043b\\u044e\\u0447\n")
+    assert (shown.returncode, shown.stdout) == (ExitCode.OK, "\\u041a\\u043b\\u044e\\u0447\n")
     assert processes.run(state, "config", "get", *place, LC_ALL="C").stdout == "Ключ\n"
 
 
@@ -85,7 +87,7 @@ def test_arguments_that_are_no_text_are_refused_and_odd_folders_are_not(tmp_path
     state = tmp_path / "state"
     for command in ("plan", "sync"):
         done = processes.run(state, command, "--env", 5, "--from", odd, LOGNAME="\udcff")
-        assert done.returncode == Exit.OK, done.stderr
+        assert done.returncode == ExitCode.OK, done.stderr
     assert r"trees\xff" in processes.run(state, "history", "show", "last", "--format", "json").stdout.replace(
         r"\\", "\\"
     )
@@ -94,6 +96,6 @@ def test_arguments_that_are_no_text_are_refused_and_odd_folders_are_not(tmp_path
         ("config", "get", "--env", 5, "-r", "astute", "--level", "nodes=\udcff"),
     ):
         done = processes.run(state, *arguments)
-        assert done.returncode == Exit.USAGE
+        assert done.returncode == ExitCode.USAGE
         assert done.stderr.splitlines()[-1].startswith("configdb-sync: ")
         assert r"\xff is not UTF-8 text" in done.stderr

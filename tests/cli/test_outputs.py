@@ -10,12 +10,12 @@ import click
 import pytest
 from jsonschema import Draft202012Validator  # type: ignore[import-untyped]
 
-from configdb_sync.exits import Exit
-from configdb_sync.jsonvalues import OUTPUT_VERSION
+from configdb_sync.common.exit_codes import ExitCode
+from configdb_sync.common.jsonvalues import OUTPUT_VERSION
 from tests.cli.test_help import LEAVES
 from tests.support import outputs
-from tests.support.product import MEANT, Product, make_product
-from tests.support.trees import make_trees
+from tests.support.product import SKIP_TYPO_CHECKS, Product, create_product
+from tests.support.trees import create_node_trees
 
 VALUES = {"config get", "lookup"}
 """Commands that print a value of any type, which is no form of ours."""
@@ -33,17 +33,17 @@ PRINTING = {" ".join(path) for path, command in LEAVES.items() if "json" in choi
 def filled(tmp_path_factory: pytest.TempPathFactory) -> Any:
     """Two nodes with a run, a raw override and a rule behind them, which two tenants own."""
     folder = tmp_path_factory.mktemp("outputs")
-    make_trees(folder / "trees", "1", "2")
+    create_node_trees(folder / "trees", "1", "2")
     with pytest.MonkeyPatch.context() as patch:
-        product = make_product(folder / "state", patch)
+        product = create_product(folder / "state", patch)
         place = ("--env", 5, "-r", "globals", "--level", "nodes=1", "-k", "use_syslog", "-t", "bool", "-v", "false")
         for command in (
             ("sync", "--env", 5, "--from", folder / "trees"),
-            ("config", "override", *MEANT, *place, "--comment", "why"),
+            ("config", "override", *SKIP_TYPO_CHECKS, *place, "--comment", "why"),
             ("override", "set", "debug=true", "--env", 5, "--all", "--reason", "why", "--for", "8h"),
             ("tenants", "create", "acme"),
         ):
-            assert product(*command).code == Exit.OK
+            assert product(*command).code == ExitCode.OK
         yield product
 
 
@@ -93,11 +93,11 @@ def test_a_real_output_is_as_the_schema_says(filled: Product, name: str) -> None
         "{version: 2, name: site, environment: 5, overrides: [{all: true, key: nova.debug, value: true}]}"
     )
     done = filled(*name.split(), *commands(folder)[name], "--format", "json")
-    assert done.code == Exit.OK, done.err
+    assert done.code == ExitCode.OK, done.err
     assert name in VALUES or done.json["version"] == OUTPUT_VERSION
     # It was checked already; that it is what the schema describes, and not anything, shows with one field less or more.
     for wrong in ({**json.loads(done.out), "more": 1}, {}) if name not in VALUES else ():
-        assert not outputs.validator(name).is_valid(wrong)
+        assert not outputs.get_validator(name).is_valid(wrong)
 
 
 def test_one_run_and_the_parts_of_a_tenant_are_as_the_schema_says(filled: Product) -> None:
@@ -105,7 +105,7 @@ def test_one_run_and_the_parts_of_a_tenant_are_as_the_schema_says(filled: Produc
     assert filled("history", "show", run_id, "--format", "json").json["report"]["version"] == OUTPUT_VERSION
     assert filled("history", "list", "-r", "globals", "--level", "nodes=1", "--format", "json").json["versions"]
     for more in (("--env", 5), ("--env", 5, "-r", "globals")):
-        assert filled("tenants", "show", "admin", *more, "--format", "json").code == Exit.OK
+        assert filled("tenants", "show", "admin", *more, "--format", "json").code == ExitCode.OK
 
 
 def test_yaml_has_the_same_fields(filled: Product) -> None:

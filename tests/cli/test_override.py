@@ -11,8 +11,8 @@ from unittest.mock import Mock
 
 import pytest
 
+from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.errors import ConfigDBError
-from configdb_sync.exits import Exit
 from configdb_sync.overrides.storage import OverrideStorage
 from tests.support.cloud import DEFAULT_SETTINGS, Cloud
 from tests.support.product import Product
@@ -26,11 +26,11 @@ def cloud(product: Product, tmp_path: Path) -> Iterator[Cloud]:
         cloud.add_node(1, "primary-controller", debug=False, release="1.9")
         cloud.add_node(2, "compute")
         cloud.sync()
-        product.changing()
+        product.pop_writes()
         yield cloud
 
 
-def run(cloud: Cloud, command: str, *, stdin: str = "", code: Exit = Exit.OK) -> str:
+def run(cloud: Cloud, command: str, *, stdin: str = "", code: ExitCode = ExitCode.OK) -> str:
     result = cloud.cli("override", *shlex.split(command), stdin=stdin)
     assert result.code == code, result.out + result.err
     return result.out + result.err
@@ -97,20 +97,20 @@ def test_types_removals_and_new_keys(cloud: Cloud) -> None:
     ],
 )
 def test_usage_errors_change_nothing(cloud: Cloud, command: str, hint: str) -> None:
-    output = run(cloud, command, stdin="<masked 12ab34cd>", code=Exit.USAGE)
+    output = run(cloud, command, stdin="<masked 12ab34cd>", code=ExitCode.USAGE)
     assert hint in output
     assert "CANARY" not in output
-    assert not cloud.product.changing()
+    assert not cloud.product.pop_writes()
 
 
 def test_dry_run_shows_the_effect_and_changes_nothing(cloud: Cloud) -> None:
     run(cloud, "set debug=true --node 1")
     cloud.put_overrides(2, "astute", {"workers": 8})
-    cloud.product.changing()
+    cloud.product.pop_writes()
     assert "nova.port: 1 -> 2" in run(cloud, "set nova.port=2 --all --dry-run")
     assert "globals task must run" in run(cloud, "unset debug --node 1 --dry-run")
     assert "workers = 8" in run(cloud, "adopt --dry-run")
-    assert not cloud.product.changing()
+    assert not cloud.product.pop_writes()
 
 
 def test_value_from_a_file_is_literal_and_always_masked(cloud: Cloud) -> None:
@@ -165,7 +165,7 @@ def test_no_effect_is_claimed_if_there_is_none(cloud: Cloud, command: str, state
 
 def test_failure_to_render_exits_3(cloud: Cloud, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(OverrideStorage, "write_rendering", Mock(side_effect=ConfigDBError("unavailable")))
-    assert "unavailable" in run(cloud, "set workers=4 --all", code=Exit.PARTIAL)
+    assert "unavailable" in run(cloud, "set workers=4 --all", code=ExitCode.PARTIAL)
 
 
 def test_list_shows_rules_and_raw_overrides(cloud: Cloud) -> None:
@@ -182,8 +182,10 @@ def test_list_shows_rules_and_raw_overrides(cloud: Cloud) -> None:
     assert max(map(len, text.splitlines())) <= 80
 
 
-@pytest.mark.parametrize(("answer", "code", "kind"), [("y\n", Exit.OK, "rule"), ("\n", Exit.PARTIAL, "raw")])
-def test_adopt_asks_first(cloud: Cloud, monkeypatch: pytest.MonkeyPatch, answer: str, code: Exit, kind: str) -> None:
+@pytest.mark.parametrize(("answer", "code", "kind"), [("y\n", ExitCode.OK, "rule"), ("\n", ExitCode.PARTIAL, "raw")])
+def test_adopt_asks_first(
+    cloud: Cloud, monkeypatch: pytest.MonkeyPatch, answer: str, code: ExitCode, kind: str
+) -> None:
     monkeypatch.setattr("configdb_sync.cli.override._is_interactive", lambda: True)
     cloud.put_overrides(2, "astute", {"nova": {"db_password": "CANARY", "port": 1}})
     output = run(cloud, "adopt", stdin=answer, code=code)
@@ -194,4 +196,4 @@ def test_adopt_asks_first(cloud: Cloud, monkeypatch: pytest.MonkeyPatch, answer:
 
 def test_adopt_reports_what_stays_raw(cloud: Cloud) -> None:
     cloud.put_overrides(2, "astute", {"fqdn": "other"})
-    assert "Stays raw: fqdn" in run(cloud, "adopt --yes", code=Exit.PARTIAL)
+    assert "Stays raw: fqdn" in run(cloud, "adopt --yes", code=ExitCode.PARTIAL)

@@ -15,7 +15,7 @@ from typing import Any
 import pytest
 import yaml
 
-from configdb_sync.exits import Exit
+from configdb_sync.common.exit_codes import ExitCode
 from tests.support import processes, service
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -77,11 +77,11 @@ class Runner:
         done = subprocess.run(
             ["bash", "-ec", script],
             cwd=self.folder / "checkout",
-            env=processes.environ(state, PATH=path, **variables),
+            env=processes.build_environ(state, PATH=path, **variables),
             capture_output=True,
             text=True,
             check=False,
-            timeout=processes.LIMIT_S,
+            timeout=processes.TIMEOUT_SECONDS,
         )
         shutil.rmtree(state, ignore_errors=True)
         return done.returncode, done.stdout + done.stderr
@@ -107,11 +107,11 @@ def runner(tmp_path: Path) -> Iterator[Runner]:
     token.write_text(TOKEN)
     master = tmp_path / "master"
     arguments = ("--state", str(master), "--token-file", str(token), "--workers", "1")
-    with service.serving(*arguments, environ=processes.environ(master)) as (url, _):
+    with service.run_configdb_server(*arguments, environ=processes.build_environ(master)) as (url, _):
         found = Runner(tmp_path, url)
         cloud = ROOT / "examples/small-cloud"
         done = processes.run(master, "sync", "--env", 1, "--from", cloud)
-        assert done.returncode == Exit.OK, done.stderr
+        assert done.returncode == ExitCode.OK, done.stderr
         found.git("init", "--quiet", "--bare", "--initial-branch=main", "cloud.git")
         found.git("clone", "--quiet", "cloud.git", "work")
         yield found
@@ -121,19 +121,19 @@ def test_the_pipeline_shows_applies_prunes_and_finds_drift(runner: Runner) -> No
     text = (ROOT / "examples/overrides.yaml").read_text("utf-8")
     runner.commit(text)
     code, output = runner("merge_request_event", branch="")["difference"]
-    assert (code, output.count("Set ")) == (Exit.OK, 3), output
-    assert runner("schedule")["drift"][0] == Exit.DRIFT
+    assert (code, output.count("Set ")) == (ExitCode.OK, 3), output
+    assert runner("schedule")["drift"][0] == ExitCode.DRIFT
     assert runner("push", branch="feature") == {}
-    assert runner("push")["apply"][0] == Exit.OK
-    assert runner("schedule")["drift"][0] == Exit.OK
+    assert runner("push")["apply"][0] == ExitCode.OK
+    assert runner("schedule")["drift"][0] == ExitCode.OK
 
     master = runner.folder / "master"
-    assert processes.run(master, "override", "set", "kombu_compression=bz2", "--all").returncode == Exit.OK
+    assert processes.run(master, "override", "set", "kombu_compression=bz2", "--all").returncode == ExitCode.OK
     code, output = runner("schedule")["drift"]
-    assert (code, '"bz2" -> "gzip"' in output) == (Exit.DRIFT, True), output
-    assert runner("push")["apply"][0] == Exit.USAGE
+    assert (code, '"bz2" -> "gzip"' in output) == (ExitCode.DRIFT, True), output
+    assert runner("push")["apply"][0] == ExitCode.USAGE
 
     runner.commit(text[: text.index("- key: default_log_levels")].replace("gzip", "bz2"))
     code, output = runner("push")["apply"]
-    assert (code, "Unset default_log_levels.amqp" in output) == (Exit.OK, True), output
-    assert runner("schedule")["drift"][0] == Exit.OK
+    assert (code, "Unset default_log_levels.amqp" in output) == (ExitCode.OK, True), output
+    assert runner("schedule")["drift"][0] == ExitCode.OK

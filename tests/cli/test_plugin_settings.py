@@ -11,10 +11,10 @@ import yaml
 
 from configdb_sync.api import session
 from configdb_sync.plugin.fuel_settings import Master
-from tests.nailgun.conftest import make_small
-from tests.support.nailgun import Nailgun, at_work
+from tests.nailgun.conftest import create_small_nailgun
+from tests.support.nailgun import Nailgun, serve_with_login
 from tests.support.product import Product
-from tests.support.trees import make_trees
+from tests.support.trees import create_node_trees
 
 ROOT = Path(__file__).resolve().parents[2]
 FILE = "etc/fuel/cluster/5/astute.yaml"
@@ -59,11 +59,11 @@ def test_what_was_changed_in_the_ui_since_holds_in_a_shell_and_not_in_a_deployme
     product: Product, master: Path, tmp_path: Path
 ) -> None:
     write(master, tenant="deployed")
-    trees = make_trees(tmp_path / "trees", "1")
-    nailgun = make_small()
+    trees = create_node_trees(tmp_path / "trees", "1")
+    nailgun = create_small_nailgun()
     nailgun.nodes = nailgun.nodes[:1]
     nailgun.attributes = changed(tenant="since", configdb="embedded")
-    with at_work(nailgun) as url:
+    with serve_with_login(nailgun) as url:
         over = ("--nailgun", url, "--env", 5, "--from", trees)
         assert settings(product, "--nailgun", url)["tenant"] == ("since", f"Nailgun {url} (configdb-sync)")
         assert product("sync", *over, "--stage", "main").code == 0
@@ -88,8 +88,8 @@ def test_nailgun_away_leaves_the_environments_file(product: Product, master: Pat
 
 def test_a_nailgun_that_does_not_offer_the_plugin(product: Product, master: Path) -> None:
     write(master, tenant="deployed")
-    small: Nailgun = make_small()
-    with at_work(small) as url:
+    small: Nailgun = create_small_nailgun()
+    with serve_with_login(small) as url:
         assert settings(product, "--nailgun", url)["tenant"][0] == "deployed"
 
 
@@ -101,6 +101,6 @@ def test_without_the_plugin_in_the_environment_nothing_changes(product: Product,
 def test_a_deployment_without_the_environments_file_goes_by_the_defaults(
     product: Product, master: Path, tmp_path: Path
 ) -> None:
-    found = product("sync", "--env", 5, "--from", make_trees(tmp_path / "trees", "1"), "--stage", "main")
+    found = product("sync", "--env", 5, "--from", create_node_trees(tmp_path / "trees", "1"), "--stage", "main")
     assert found.code == 2
     assert "Keystone's address isn't known" in found.out

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from configdb_sync.cli import services
-from configdb_sync.exits import Exit
+from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.plugin.units import Systemd
 from tests.support.product import Product
 
@@ -75,14 +75,14 @@ def machine(tmp_path: Path, product: Product, monkeypatch: pytest.MonkeyPatch) -
     found = Machine(tmp_path / "m", product)
     monkeypatch.setenv("PATH", f"{found.folder / 'bin'}{os.pathsep}{os.environ['PATH']}")
     monkeypatch.setattr(services, "SYSTEMD", Systemd(found.folder))
-    monkeypatch.setattr("configdb_sync.settings.DEFAULT_FILE", found.file)
+    monkeypatch.setattr("configdb_sync.settings.loader.DEFAULT_FILE", found.file)
     # The shell's own variables are nothing that a service would see.
     monkeypatch.setenv("CONFIGDB_SYNC_STATE", "/nonexistent")
     monkeypatch.setenv("CONFIGDB_SYNC_CONFIGDB_DATABASE", "nonsense")
     return found
 
 
-def run(command: str, code: Exit = Exit.OK) -> str:
+def run(command: str, code: ExitCode = ExitCode.OK) -> str:
     """Run it as it is: it takes no ``--state``."""
     import contextlib
     import io
@@ -105,7 +105,7 @@ def test_off_until_the_settings_switch_them_on(machine: Machine) -> None:
 
 def test_on_changed_and_off_each_once(machine: Machine) -> None:
     machine.say("services: {configdb: {enabled: true}}\n")
-    assert "not as the settings say" in run("status", Exit.PARTIAL)
+    assert "not as the settings say" in run("status", ExitCode.PARTIAL)
     assert "configdb: its unit was given" in run("apply")  # the tests' state folder is no usual one
     assert f'ReadWritePaths="{machine.product.state}"' in machine.drop_in(CONFIGDB)
     assert machine.calls() == ["daemon-reload", f"enable {CONFIGDB}", f"start {CONFIGDB}"]
@@ -166,10 +166,10 @@ def test_databases_on_several_servers_are_no_folders(machine: Machine) -> None:
 def test_one_that_does_not_start_is_said_so_and_the_other_is_started(machine: Machine) -> None:
     (machine.folder / "broken" / CONFIGDB).touch()
     machine.say("services: {configdb: {enabled: true}, tenants: {enabled: true}}\n")
-    said = run("apply", Exit.PARTIAL)
+    said = run("apply", ExitCode.PARTIAL)
     assert f"systemctl start {CONFIGDB}: Job for {CONFIGDB} failed. (journalctl -u {CONFIGDB}" in said
     assert f"start {TENANTS}" in machine.calls()
-    assert "failed; not as the settings say" in run("status", Exit.PARTIAL)
+    assert "failed; not as the settings say" in run("status", ExitCode.PARTIAL)
     (machine.folder / "broken" / CONFIGDB).unlink()
     assert "configdb: started" in run("apply")
     assert machine.calls() == [f"start {CONFIGDB}"]
@@ -205,7 +205,7 @@ def test_one_that_does_not_start_is_said_so_and_the_other_is_started(machine: Ma
 )
 def test_a_mistake_is_found_before_anything_is_done(machine: Machine, text: str, words: str) -> None:
     machine.say(f"{text}\n")
-    assert words in run("apply", Exit.USAGE)
+    assert words in run("apply", ExitCode.USAGE)
     assert machine.calls() == []
 
 
@@ -220,9 +220,9 @@ def test_what_the_documentation_shows_works(machine: Machine) -> None:
 def test_without_its_unit_or_without_systemd(machine: Machine) -> None:
     (machine.folder / "installed" / TENANTS).unlink()
     machine.say("services: {tenants: {enabled: true}}\n")
-    assert "the plugin's package installs it" in run("apply", Exit.PARTIAL)
+    assert "the plugin's package installs it" in run("apply", ExitCode.PARTIAL)
     (machine.folder / "run/systemd/system").rmdir()
-    assert "systemd doesn't run this machine" in run("apply", Exit.USAGE)
+    assert "systemd doesn't run this machine" in run("apply", ExitCode.USAGE)
 
 
 def test_the_watch_is_a_timer_with_its_interval(machine: Machine) -> None:
@@ -243,7 +243,7 @@ def test_the_watch_is_a_timer_with_its_interval(machine: Machine) -> None:
     assert machine.calls() == ["daemon-reload", "daemon-reload", f"disable {TIMER}", f"stop {TIMER}"]
     for wrong in ("interval: soon", "last: true", "environments: 1"):
         machine.say(f"services: {{watch: {{enabled: true, {wrong}}}}}\n")
-        run("apply", Exit.USAGE)
+        run("apply", ExitCode.USAGE)
 
 
 def test_the_watch_takes_its_settings_as_a_service_alone(
@@ -252,7 +252,7 @@ def test_the_watch_takes_its_settings_as_a_service_alone(
     monkeypatch.delenv("CONFIGDB_SYNC_CONFIGDB_DATABASE")
     file = tmp_path / "watch.prom"
     machine.say(f"services: {{watch: {{enabled: true, interval: 1h, text_file: {file}, from: {tmp_path}}}}}\n")
-    assert machine.product("watch").code == Exit.OK
+    assert machine.product("watch").code == ExitCode.OK
     assert not file.exists()
-    assert machine.product("watch", "--service").code == Exit.OK, "once: the interval is the timer's"
+    assert machine.product("watch", "--service").code == ExitCode.OK, "once: the interval is the timer's"
     assert file.exists()

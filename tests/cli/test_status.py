@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from configdb_sync.status_page import html, single_file
+from configdb_sync.tenant_service.status_page import html, single_file
 from tests.status_page.filled_environment import fill
-from tests.support.product import Product, make_product
+from tests.support.product import Product, create_product
 
 CLOUD = Path(__file__).resolve().parents[2] / "examples/small-cloud"
 
@@ -74,7 +74,7 @@ def test_the_page_is_its_owners_alone_and_whole(synced: Product, tmp_path: Path)
     text = page.read_text()
     assert text.count("<details ") == 9, "all documents of a small environment are in it"
     assert text.index("1 overridden") < text.index("keys</span>"), "what is overridden comes first"
-    assert html.policy(served=False) in text.replace("&#39;", "'")
+    assert html.build_security_policy(served=False) in text.replace("&#39;", "'")
     secrets = re.findall(r"password: '?([\w-]+)", (CLOUD / "node-2/etc/fuel/cluster/1/astute.yaml").read_text())
     assert secrets
     assert [secret for secret in secrets if secret in text] == []
@@ -91,7 +91,7 @@ def test_a_file_that_cant_be_written(synced: Product, tmp_path: Path, name: str)
 def test_a_large_environment_is_cut_and_says_so(
     synced: Product, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(single_file, "MOST_DOCUMENTS", 2)
+    monkeypatch.setattr(single_file, "MAX_DOCUMENTS", 2)
     page = tmp_path / "status.html"
     assert synced("status", "--html", page).code == 0
     text = page.read_text()
@@ -114,8 +114,8 @@ def test_a_configdb_that_keeps_no_versions_and_lists_no_overrides(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """As tuning-box: the documents themselves tell, and the product's own records what was."""
-    product = make_product(tmp_path / "state", monkeypatch)
-    product.plain = True
+    product = create_product(tmp_path / "state", monkeypatch)
+    product.mimics_tuning_box = True
     shutil.copytree(CLOUD, tmp_path / "cloud", symlinks=True)
     assert product("sync", "--env", 1, "--from", tmp_path / "cloud").code == 0
     where = ("--env", 1, "--level", "nodes=2", "--data-source", "astute", "--key", "debug")

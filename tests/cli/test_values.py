@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from configdb_sync.errors import MissingError, ProductError, SettingsError
+from configdb_sync.errors import ConfigDBSyncError, NotFoundError, SettingsError
 from tests.cli.support import ENV, Run
 
 
@@ -38,9 +38,9 @@ def test_get_shows_the_level_and_the_raw_documents(run: Run) -> None:
 def test_what_is_missing_is_named_with_what_there_is(run: Run) -> None:
     with pytest.raises(SettingsError, match=r"no key nothing \(the keys there: admin, block, debug, region\)"):
         run("config get", "--key", "nothing")
-    with pytest.raises(MissingError, match=r"no data source nope \(it has globals, override/plugins\)"):
+    with pytest.raises(NotFoundError, match=r"no data source nope \(it has globals, override/plugins\)"):
         run("config get", source="nope")
-    with pytest.raises(MissingError, match=r"environment 8 isn't in ConfigDB \S*[^: ] \(see --env"):
+    with pytest.raises(NotFoundError, match=r"environment 8 isn't in ConfigDB \S*[^: ] \(see --env"):
         run("config get", "--env", "8")
     with pytest.raises(SettingsError, match="its levels, outermost first: nodes"):
         run("config get", "--level", "role=x", node=None)
@@ -207,5 +207,5 @@ def test_without_a_level_or_a_data_source_get_tells_where_a_key_is(run: Run) -> 
     ],
 )
 def test_a_key_that_is_nowhere(run: Run, arguments: tuple[str, ...], part: str) -> None:
-    with pytest.raises(ProductError, match=part):
+    with pytest.raises(ConfigDBSyncError, match=part):
         run.bare("config get", "--env", str(ENV), *arguments)

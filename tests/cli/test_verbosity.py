@@ -15,15 +15,15 @@ import pytest
 
 from configdb_sync.cli import output
 from configdb_sync.cli.main import main
-from configdb_sync.exits import Exit
+from configdb_sync.common.exit_codes import ExitCode
 from tests.support import processes
 from tests.support.product import Product
-from tests.support.trees import make_trees
+from tests.support.trees import create_node_trees
 
 
 @pytest.fixture
 def run(product: Product, tmp_path: Path) -> tuple[object, ...]:
-    return ("--env", 5, "--from", make_trees(tmp_path / "trees", *map(str, range(1, 12))))
+    return ("--env", 5, "--from", create_node_trees(tmp_path / "trees", *map(str, range(1, 12))))
 
 
 @pytest.mark.parametrize("flag", ["-q", "--quiet"])
@@ -32,10 +32,10 @@ def test_quiet_leaves_results_and_errors(product: Product, run: tuple[object, ..
     assert "11 of 11 nodes done" in loud.err
     for words in ((flag, "plan", *run), ("plan", *run, flag), ("plan", flag, *run)):
         done = product(*words)
-        assert (done.code, done.err, "Digest of this plan" in done.out) == (Exit.OK, "", True)
+        assert (done.code, done.err, "Digest of this plan" in done.out) == (ExitCode.OK, "", True)
     (tmp_path / "trees/node-7/etc/hiera/globals.yaml").write_text("[")
     failed = product("plan", flag, *run)
-    assert (failed.code, failed.err) == (Exit.PARTIAL, "")
+    assert (failed.code, failed.err) == (ExitCode.PARTIAL, "")
     assert "globals.yaml" in failed.out
     assert "no key in environment 5" in product("find", "none", "--env", 5).err
     assert product(flag, "find", "none", "--env", 5).err == ""
@@ -43,11 +43,11 @@ def test_quiet_leaves_results_and_errors(product: Product, run: tuple[object, ..
 
 
 def test_it_may_stand_before_and_after_each_name(product: Product, run: tuple[object, ...]) -> None:
-    assert product("sync", "-q", *run).code == Exit.OK
+    assert product("sync", "-q", *run).code == ExitCode.OK
     for words in (("-q", "tenants", "list"), ("tenants", "-q", "list"), ("tenants", "list", "-q")):
         assert product(*words).out.startswith("'admin'")
     for command in ("export", "list"):
-        assert product("override", "-q", command, "--env", 5).code == Exit.OK
+        assert product("override", "-q", command, "--env", 5).code == ExitCode.OK
     assert logging.getLogger().level != logging.ERROR
 
 
@@ -55,10 +55,10 @@ def test_debug_shows_requests_and_times_and_no_secret(
     product: Product, run: tuple[object, ...], caplog: pytest.LogCaptureFixture
 ) -> None:
     place = ("--env", 5, "-r", "globals", "--level", "nodes=1", "-k", "glance.user_password")
-    assert product("sync", *run).code == Exit.OK
+    assert product("sync", *run).code == ExitCode.OK
     assert not caplog.records
     done = product("config", "override", "--debug", *place, "-t", "str", "--value-file", "-", stdin="CANARY-mine")
-    assert done.code == Exit.OK, done.err
+    assert done.code == ExitCode.OK, done.err
     assert product("--debug", "config", "get", *place).out == "CANARY-mine\n"
     lines = [record.getMessage() for record in caplog.records]
     assert any(
@@ -70,7 +70,7 @@ def test_debug_shows_requests_and_times_and_no_secret(
 
 def test_a_line_has_time_and_run(tmp_path: Path) -> None:
     done = processes.run(tmp_path / "state", "find", "none", "--env", 5, "--debug")
-    assert done.returncode == Exit.USAGE
+    assert done.returncode == ExitCode.USAGE
     first = done.stderr.splitlines()[0]
     assert re.match(
         r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d,\d{3} DEBUG req-[0-9a-f-]{36} configdb_sync\.http\.session: GET ", first
@@ -92,7 +92,7 @@ def test_colours_are_the_environments_choice(
     monkeypatch.delenv("NO_COLOR", raising=False)
     for name, value in variables.items():
         monkeypatch.setenv(name, value)
-    assert product("sync", "--env", 5, "--from", make_trees(tmp_path / "trees", "1")).code == Exit.OK
+    assert product("sync", "--env", 5, "--from", create_node_trees(tmp_path / "trees", "1")).code == ExitCode.OK
     file = tmp_path / "overrides.yaml"
     file.write_text("{version: 2, name: site, environment: 5, overrides: [{all: true, key: more, value: 1}]}")
     reader, writer = pty.openpty()
@@ -119,7 +119,7 @@ def test_a_line_of_progress_comes_at_once(*, unbuffered: bool) -> None:
     stream = io.TextIOWrapper(
         os.fdopen(writer, "wb", 0 if unbuffered else -1), write_through=unbuffered, line_buffering=not unbuffered
     )
-    with stream, output._wrapped(stream, kept, heed=False) as guarded:
+    with stream, output._guard_stream(stream, kept, heed=False) as guarded:
         print("1 of 2 nodes done", file=guarded)
         assert select.select([reader], [], [], 5)[0]
         assert os.read(reader, 100) == b"1 of 2 nodes done\n"

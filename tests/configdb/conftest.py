@@ -44,11 +44,11 @@ def client(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFact
             yield found
         return
     if request.param == "legacy-postgresql":
-        reason = tuning_box.unavailable()
+        reason = tuning_box.get_skip_reason()
         if reason:
             pytest.skip(reason)
         database_url = request.getfixturevalue("cluster").create("legacy")
-        with tuning_box.running(database_url) as url, connect(url, author=WRITER) as found:
+        with tuning_box.run_server(database_url) as url, connect(url, author=WRITER) as found:
             yield found
         return
     if request.param == "embedded-sqlite":

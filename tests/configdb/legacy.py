@@ -12,9 +12,9 @@ from tests.peers import tuning_box
 @pytest.fixture(scope="session")
 def legacy_url(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
     """The address of PyPI's tuning-box 0.1.0, mounted as in Nailgun."""
-    reason = tuning_box.unavailable()
+    reason = tuning_box.get_skip_reason()
     if reason:
         pytest.skip(reason)
     database = tmp_path_factory.mktemp("tuning-box") / "configdb.sqlite"
-    with tuning_box.running(f"sqlite:///{database}", "/api/v1/config") as url:
+    with tuning_box.run_server(f"sqlite:///{database}", "/api/v1/config") as url:
         yield url

@@ -14,7 +14,7 @@ from hypothesis import strategies as st
 from configdb_sync.configdb import model
 from configdb_sync.configdb.model import Component, Definition, Etags, StoredEnvironment
 from configdb_sync.http import json_bodies
-from configdb_sync.http.transport import HttpAnswer
+from configdb_sync.http.transport import HttpResponse
 from tests.configdb import support
 
 JSON = st.recursive(
@@ -38,14 +38,14 @@ def _refusal(read: Callable[[], object]) -> str | None:
     st.binary(max_size=60), st.sampled_from(["application/json", "APPLICATION/JSON; charset=utf-8", "text/html", ""])
 )
 def test_any_body_is_read_or_refused(body: bytes, kind: str) -> None:
-    text = _refusal(lambda: json_bodies.decode(HttpAnswer(200, {"content-type": kind}, body)))
+    text = _refusal(lambda: json_bodies.decode(HttpResponse(200, {"content-type": kind}, body)))
     assert text is None or text.isprintable()
 
 
 @given(SHAPES)
 def test_any_shape_is_read_or_refused(value: Any) -> None:
     for parse in (
-        model.document,
+        model.parse_document,
         model.definition,
         model.component,
         model.components,
@@ -89,9 +89,9 @@ def test_objects_of_the_api() -> None:
 def test_documents_that_only_look_like_errors(document: dict[str, Any]) -> None:
     if document == {"status": 500}:
         with pytest.raises(ValueError, match="status 500"):
-            model.document(document)
+            model.parse_document(document)
         return
-    assert model.document(document) == document
+    assert model.parse_document(document) == document
 
 
 @pytest.mark.parametrize(
@@ -108,17 +108,19 @@ def test_documents_that_only_look_like_errors(document: dict[str, Any]) -> None:
     ],
 )
 def test_messages_in_their_three_shapes(body: str, text: str) -> None:
-    assert json_bodies.message(support.json(500, body)) == text
+    assert json_bodies.extract_error_message(support.json_response(500, body)) == text
 
 
 @given(st.text(min_size=6, max_size=30), st.text(max_size=20), st.text(max_size=20))
 def test_no_word_that_was_sent_comes_back(secret: str, before: str, after: str) -> None:
     """Y20."""
     said = json.dumps({"message": f"{before} {secret} {after}"})
-    shown = json_bodies.message(support.json(400, said), secrets=json.dumps({"password": secret}).encode())
+    shown = json_bodies.extract_error_message(
+        support.json_response(400, said), secrets=json.dumps({"password": secret}).encode()
+    )
     words = [word for word in secret.split() if len(word) >= 6 and word.isalnum()]
     assert not any(word in shown and word not in "***" for word in words) or any(
         word in (before + after) for word in words
     )
-    assert len(shown) <= json_bodies.MESSAGE_LIMIT
+    assert len(shown) <= json_bodies.MAX_MESSAGE_LENGTH
     assert shown.isprintable()

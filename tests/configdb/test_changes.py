@@ -13,11 +13,11 @@ from configdb_sync.configdb.connect import open_client
 from configdb_sync.configdb.model import OVERRIDES, DocumentAddress, DocumentEdit
 from configdb_sync.errors import ConflictError, ConnectionLostError, SettingsError
 from configdb_sync.http.session import RetryPolicy
-from tests.configdb.support import NODE, FakeExchange, json, timing
+from tests.configdb.support import NODE, FakeTransport, fake_timing, json_response
 
 
 def override(client: ConfigDBClient, address: DocumentAddress, key: tuple[str, ...], value: int) -> DocumentEdit:
-    base = changes.beneath(client, address) if len(key) > 1 else {}
+    base = changes.read_without_overrides(client, address) if len(key) > 1 else {}
     return changes.rewrite(client, address, lambda document: edits.put(document, base, key, value), kind=OVERRIDES)
 
 
@@ -25,19 +25,19 @@ def override(client: ConfigDBClient, address: DocumentAddress, key: tuple[str, .
 def place(embedded: ConfigDBClient) -> DocumentAddress:
     component = embedded.create_component("c", ["globals"])
     environment = embedded.create_environment(5, [component.id], ["cluster", "nodes"])
-    number = embedded.definitions(environment)["globals"].id
+    number = embedded.get_definitions(environment)["globals"].id
     embedded.put_values(5, (), number, {"block": {"root": 1}, "other": 0})
-    return changes.find(embedded, 5, (("nodes", "46"), ("cluster", "c")), "globals")
+    return changes.resolve_address(embedded, 5, (("nodes", "46"), ("cluster", "c")), "globals")
 
 
 def test_levels_are_put_in_their_order(embedded: ConfigDBClient, place: DocumentAddress) -> None:
     assert place.levels == (("cluster", "c"), ("nodes", "46"))
     assert place.innermost
     assert place.level_text == "/cluster/c/nodes/46/"
-    assert not changes.find(embedded, 5, (("cluster", "c"),), "globals").innermost
-    assert not changes.find(embedded, 5, (), "globals").innermost
+    assert not changes.resolve_address(embedded, 5, (("cluster", "c"),), "globals").innermost
+    assert not changes.resolve_address(embedded, 5, (), "globals").innermost
     with pytest.raises(SettingsError, match="no level path nodes"):
-        changes.find(embedded, 5, NODE, "globals")
+        changes.resolve_address(embedded, 5, NODE, "globals")
 
 
 def test_twenty_writers_of_one_document_lose_nothing(embedded: ConfigDBClient, place: DocumentAddress) -> None:
@@ -62,16 +62,18 @@ def test_twenty_writers_of_one_document_lose_nothing(embedded: ConfigDBClient, p
 
 
 PLACE = DocumentAddress(5, NODE, "globals", 1, innermost=True)
-OK = json(204, "")
+OK = json_response(204, "")
 
 
-def client(*script: Any) -> tuple[FakeExchange, ConfigDBClient]:
-    exchange = FakeExchange(list(script))
-    return exchange, open_client(exchange, policy=RetryPolicy(attempts=3), timing=timing())
+def client(*script: Any) -> tuple[FakeTransport, ConfigDBClient]:
+    exchange = FakeTransport(list(script))
+    return exchange, open_client(exchange, policy=RetryPolicy(attempts=3), timing=fake_timing())
 
 
 def test_a_write_that_was_refused_is_made_anew() -> None:
-    exchange, made = client(json(200, "{}", etag='"1"'), json(412, "{}"), json(200, '{"b": 1}', etag='"2"'), OK)
+    exchange, made = client(
+        json_response(200, "{}", etag='"1"'), json_response(412, "{}"), json_response(200, '{"b": 1}', etag='"2"'), OK
+    )
     change = override(made, PLACE, ("a",), 2)
     assert (change.before, change.after) == ({"b": 1}, {"b": 1, "a": 2})
     assert [request.headers.get("If-Match") for request in exchange.requests] == [None, '"1"', None, '"2"']
@@ -80,18 +82,20 @@ def test_a_write_that_was_refused_is_made_anew() -> None:
 def test_a_write_whose_answer_was_lost_is_known_as_ours() -> None:
     """S07: the first write is done, its answer lost, reading back fails too; the second try is refused."""
     _, made = client(
-        json(200, '{"b": 1}', etag='"1"'),
+        json_response(200, '{"b": 1}', etag='"1"'),
         ConnectionLostError("x"),
-        json(400, "{}"),
-        json(412, "{}"),
-        json(200, '{"b": 1, "a": 2}', etag='"2"'),
+        json_response(400, "{}"),
+        json_response(412, "{}"),
+        json_response(200, '{"b": 1, "a": 2}', etag='"2"'),
     )
     change = override(made, PLACE, ("a",), 2)
     assert (change.before, change.after) == ({"b": 1}, {"b": 1, "a": 2})
 
 
 def test_it_ends_where_others_write_all_the_time() -> None:
-    answers = [answer for _ in range(200) for answer in (json(200, "{}", etag='"1"'), json(412, "{}"))]
+    answers = [
+        answer for _ in range(200) for answer in (json_response(200, "{}", etag='"1"'), json_response(412, "{}"))
+    ]
     exchange, made = client(*answers)
     with pytest.raises(ConflictError, match="nothing was written"):
         override(made, PLACE, ("a",), 2)

@@ -18,18 +18,18 @@ from typing import Any
 
 import pytest
 
+from configdb_sync.common.jsonvalues import hash_document
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.model import Component, ServerKind, StoredEnvironment
 from configdb_sync.errors import (
     ConflictError,
     DocumentError,
-    MissingError,
+    NotFoundError,
     PreconditionError,
-    RefusedError,
+    RequestRejectedError,
     SettingsError,
     UnsupportedError,
 )
-from configdb_sync.jsonvalues import document_digest
 from tests.configdb.support import NODE
 
 LEGACY = ServerKind.LEGACY
@@ -42,13 +42,13 @@ def made(client: ConfigDBClient) -> tuple[int, dict[str, int]]:
     env = next(_NUMBERS)
     component = client.create_component(f"component-{env}", [f"globals-{env}", f"override/plugins-{env}"])
     environment = client.create_environment(env, [component.id], ["nodes"])
-    definitions = client.definitions(environment)
+    definitions = client.get_definitions(environment)
     return env, {name.rpartition("-")[0]: definition.id for name, definition in definitions.items()}
 
 
 def test_it_is_found_out_which_server_answers(client: ConfigDBClient, request: pytest.FixtureRequest) -> None:
-    kinds = {"legacy": LEGACY, "embedded": ServerKind.EMBEDDED, "given": client.server()}
-    assert client.server() is kinds[request.node.callspec.id.partition("-")[0]]
+    kinds = {"legacy": LEGACY, "embedded": ServerKind.EMBEDDED, "given": client.get_capabilities()}
+    assert client.get_capabilities() is kinds[request.node.callspec.id.partition("-")[0]]
 
 
 def test_a_component_is_made_once(client: ConfigDBClient) -> None:
@@ -58,7 +58,7 @@ def test_a_component_is_made_once(client: ConfigDBClient) -> None:
     assert [definition.name for definition in first.definitions] == ["a", "b/c"]
     assert {definition.component_id for definition in first.definitions} == {first.id}
     assert client.create_component(f"c-{env}", ["a", "b/c"]) == first
-    assert first in client.components()
+    assert first in client.list_components()
 
 
 def test_of_many_that_make_an_environment_at_once_all_get_the_one(client: ConfigDBClient) -> None:
@@ -100,7 +100,7 @@ def test_levels_and_their_merge(client: ConfigDBClient) -> None:
     levels = ["zone", "cluster", "nodes"]
     made = client.create_environment(env, [component.id], levels)
     assert sorted(made.levels) == sorted(levels)
-    if client.server() is not LEGACY:
+    if client.get_capabilities() is not LEGACY:
         assert made.levels == tuple(levels)
     path = (("zone", "z"), ("cluster", "c"), ("nodes", "n"))
     for depth in range(4):
@@ -109,7 +109,7 @@ def test_levels_and_their_merge(client: ConfigDBClient) -> None:
     client.put_overrides(env, path[:1], number, {"mixed": "hidden"})
     expected = {"value": 3, "override": 3, "mixed": 3} | {f"v{n}": n for n in range(4)}
     expected |= {f"o{n}": n for n in (0, 2, 3)}
-    assert client.effective(env, path, number) == expected
+    assert client.get_effective(env, path, number) == expected
     assert {key: level for key, (_, level) in client.lookup(env, path, number).items()} == {
         "value": "/zone/z/cluster/c/nodes/n/",
         "override": "/zone/z/cluster/c/nodes/n/",
@@ -125,7 +125,7 @@ def test_levels_and_their_merge(client: ConfigDBClient) -> None:
 
 
 def test_a_missing_environment_is_none(client: ConfigDBClient) -> None:
-    assert client.environment(99_999_999) is None
+    assert client.get_environment(99_999_999) is None
 
 
 def test_documents_are_read_as_they_were_written(client: ConfigDBClient, made: tuple[int, dict[str, int]]) -> None:
@@ -141,15 +141,15 @@ def test_documents_are_read_as_they_were_written(client: ConfigDBClient, made: t
         "a.b/c": {"x": 1, "y": 2},
     }
     for name in sources:
-        assert client.values(env, NODE, sources[name]) == {}
-        assert client.overrides(env, NODE, sources[name]) == {}
+        assert client.get_values(env, NODE, sources[name]) == {}
+        assert client.get_overrides(env, NODE, sources[name]) == {}
         client.put_values(env, NODE, sources[name], document)
         client.put_values(env, (), sources[name], b'{"root": 1, "a.b/c": 0}')
         client.put_overrides(env, NODE, sources[name], {"a.b/c": {"x": 9}, "new": []})
-        found = client.values(env, NODE, sources[name])
-        assert document_digest(found) == document_digest(document)
-        assert client.effective(env, NODE, sources[name]) == {"root": 1, **document, "a.b/c": {"x": 9}, "new": []}
-        assert client.effective(env, (), sources[name]) == {"root": 1, "a.b/c": 0}
+        found = client.get_values(env, NODE, sources[name])
+        assert hash_document(found) == hash_document(document)
+        assert client.get_effective(env, NODE, sources[name]) == {"root": 1, **document, "a.b/c": {"x": 9}, "new": []}
+        assert client.get_effective(env, (), sources[name]) == {"root": 1, "a.b/c": 0}
 
 
 def test_the_level_of_each_key_is_told(client: ConfigDBClient, made: tuple[int, dict[str, int]]) -> None:
@@ -170,7 +170,7 @@ def test_level_values_of_any_text_are_kept_apart(client: ConfigDBClient, made: t
     for value in texts:
         client.put_values(env, (("nodes", value),), sources["globals"], {"mine": value})
     for value in texts:
-        assert client.values(env, (("nodes", value),), sources["globals"]) == {"mine": value}
+        assert client.get_values(env, (("nodes", value),), sources["globals"]) == {"mine": value}
 
 
 def test_level_values_that_no_server_keeps_are_refused(
@@ -179,18 +179,18 @@ def test_level_values_that_no_server_keeps_are_refused(
     env, sources = made
     for value in ["", ".", "..", "a/b", "x" * 129, "\0", "\ud800"]:
         with pytest.raises(SettingsError, match="level nodes"):
-            client.values(env, (("nodes", value),), sources["globals"])
+            client.get_values(env, (("nodes", value),), sources["globals"])
 
 
 def test_what_is_missing_is_named(client: ConfigDBClient, made: tuple[int, dict[str, int]]) -> None:
     env, sources = made
-    with pytest.raises(MissingError, match="environment 99999999 isn't there"):
-        client.values(99_999_999, NODE, sources["globals"])
-    with pytest.raises(MissingError, match=f"environment {env} has no data source with the id 999999"):
-        client.effective(env, NODE, 999_999)
+    with pytest.raises(NotFoundError, match="environment 99999999 isn't there"):
+        client.get_values(99_999_999, NODE, sources["globals"])
+    with pytest.raises(NotFoundError, match=f"environment {env} has no data source with the id 999999"):
+        client.get_effective(env, NODE, 999_999)
     # 0.1.0 says 400 with the reason where the others say 404.
-    with pytest.raises((MissingError, RefusedError), match="nodes"):
-        client.values(env, (("role", "x"),), sources["globals"])
+    with pytest.raises((NotFoundError, RequestRejectedError), match="nodes"):
+        client.get_values(env, (("role", "x"),), sources["globals"])
 
 
 def test_only_json_objects_are_sent(client: ConfigDBClient, made: tuple[int, dict[str, int]]) -> None:
@@ -200,7 +200,7 @@ def test_only_json_objects_are_sent(client: ConfigDBClient, made: tuple[int, dic
     for document in wrong:
         with pytest.raises(DocumentError):
             client.put_values(env, NODE, sources["globals"], document)
-    assert client.values(env, NODE, sources["globals"]) == {"a": 1}
+    assert client.get_values(env, NODE, sources["globals"]) == {"a": 1}
 
 
 def test_many_first_writes_of_one_new_node(client: ConfigDBClient, made: tuple[int, dict[str, int]]) -> None:
@@ -212,7 +212,7 @@ def test_many_first_writes_of_one_new_node(client: ConfigDBClient, made: tuple[i
         try:
             name = "globals" if number % 2 else "override/plugins"
             client.put_values(env, (("nodes", "77"),), sources[name], {"a": name})
-            client.effective(env, (("nodes", "77"),), sources[name])
+            client.get_effective(env, (("nodes", "77"),), sources[name])
         except Exception as error:
             faults.append(error)
 
@@ -223,7 +223,7 @@ def test_many_first_writes_of_one_new_node(client: ConfigDBClient, made: tuple[i
         thread.join()
     assert faults == []
     for name, number in sources.items():
-        assert client.effective(env, (("nodes", "77"),), number) == {"a": name}
+        assert client.get_effective(env, (("nodes", "77"),), number) == {"a": name}
 
 
 def test_definitions_are_added_and_components_attached(
@@ -231,10 +231,10 @@ def test_definitions_are_added_and_components_attached(
 ) -> None:
     """U6; 0.1.0 can do neither and is told apart before anything is sent."""
     env, _ = made
-    environment = client.environment(env)
+    environment = client.get_environment(env)
     assert environment is not None
     other = client.create_component(f"other-{env}", [f"x-{env}"])
-    if client.server() is LEGACY:
+    if client.get_capabilities() is LEGACY:
         with pytest.raises(UnsupportedError, match=r"tuning-box 0\.1\.0"):
             client.attach_component(environment, other.id)
         with pytest.raises(UnsupportedError, match=r"0\.1\.0"):
@@ -247,7 +247,7 @@ def test_definitions_are_added_and_components_attached(
     assert client.attach_component(environment, other.id) == attached
     added = client.add_definition(other.id, f"y-{env}")
     assert client.add_definition(other.id, f"y-{env}") == added
-    assert set(client.definitions(attached)) >= {f"x-{env}", f"y-{env}"}
+    assert set(client.get_definitions(attached)) >= {f"x-{env}", f"y-{env}"}
     extended = client.extend_levels(attached, ["nodes", "role"])
     assert extended.levels == ("nodes", "role")
     with pytest.raises(ConflictError, match="by appending"):
@@ -255,7 +255,7 @@ def test_definitions_are_added_and_components_attached(
 
 
 def test_of_many_that_add_one_name_all_get_the_same(client: ConfigDBClient) -> None:
-    if client.server() is LEGACY:
+    if client.get_capabilities() is LEGACY:
         return  # it can't add any
     component = client.create_component(f"c-{next(_NUMBERS)}", [])
     added: list[int] = []
@@ -268,7 +268,7 @@ def test_of_many_that_add_one_name_all_get_the_same(client: ConfigDBClient) -> N
         thread.join()
     assert len(added) == 6
     assert len(set(added)) == 1
-    found: Component = next(one for one in client.components() if one.id == component.id)
+    found: Component = next(one for one in client.list_components() if one.id == component.id)
     assert [definition.id for definition in found.definitions] == [added[0]]
 
 
@@ -278,31 +278,31 @@ def test_digests_of_a_node(client: ConfigDBClient, made: tuple[int, dict[str, in
     number = sources["globals"]
     client.put_values(env, NODE, number, {"a": 1, "b": {}})
     client.put_overrides(env, NODE, number, {"a": 2})
-    etags = client.etags(env, NODE)
-    if client.server() is not ServerKind.EMBEDDED:
+    etags = client.get_etags(env, NODE)
+    if client.get_capabilities() is not ServerKind.EMBEDDED:
         assert etags is None
         return
     assert etags is not None
     assert etags.keys() == set(sources.values())
-    assert etags[number].values == document_digest({"b": {}, "a": 1})
-    assert etags[number].overrides == document_digest({"a": 2})
-    assert etags[number].effective == document_digest({"a": 2, "b": {}})
+    assert etags[number].values == hash_document({"b": {}, "a": 1})
+    assert etags[number].overrides == hash_document({"a": 2})
+    assert etags[number].effective == hash_document({"a": 2, "b": {}})
 
 
 def test_a_write_against_an_etag(client: ConfigDBClient, made: tuple[int, dict[str, int]]) -> None:
     """Read, change, write: another's write in between isn't lost. 0.1.0 has no ETags."""
     env, sources = made
     client.put_overrides(env, NODE, sources["globals"], {"a": 1})
-    document, etag = client.tagged(env, NODE, sources["globals"], "overrides")
+    document, etag = client.get_with_etag(env, NODE, sources["globals"], "overrides")
     assert document == {"a": 1}
-    if client.server() is not ServerKind.EMBEDDED:
+    if client.get_capabilities() is not ServerKind.EMBEDDED:
         assert etag is None
         return
     assert etag is not None
     client.put_overrides(env, NODE, sources["globals"], {"a": 2}, if_match=etag)
     with pytest.raises(PreconditionError):
         client.put_overrides(env, NODE, sources["globals"], {"a": 3}, if_match=etag)
-    assert client.overrides(env, NODE, sources["globals"]) == {"a": 2}
+    assert client.get_overrides(env, NODE, sources["globals"]) == {"a": 2}
 
 
 def test_a_definition_is_moved_and_its_values_stay(client: ConfigDBClient, made: tuple[int, dict[str, int]]) -> None:
@@ -311,23 +311,23 @@ def test_a_definition_is_moved_and_its_values_stay(client: ConfigDBClient, made:
     number = ids["globals"]
     other = client.create_component(f"other-{env}", [])
     client.put_values(env, NODE, number, {"a": 1})
-    if client.server() is LEGACY:
+    if client.get_capabilities() is LEGACY:
         with pytest.raises(UnsupportedError, match=r"tuning-box 0\.1\.0"):
             client.move_definition(number, other.id)
         with pytest.raises(UnsupportedError, match=r"tuning-box 0\.1\.0"):
             client.delete_definition(number)
         return
-    environment = client.environment(env)
+    environment = client.get_environment(env)
     assert environment is not None
     client.attach_component(environment, other.id)
     for _ in range(2):
         client.move_definition(number, other.id)
-    placed = {one.id: [each.id for each in one.definitions] for one in client.components()}
+    placed = {one.id: [each.id for each in one.definitions] for one in client.list_components()}
     assert placed[other.id] == [number]
-    assert client.values(env, NODE, number) == {"a": 1}
-    assert {one.id for one in client.environments()} >= {env}
-    with pytest.raises(MissingError):
+    assert client.get_values(env, NODE, number) == {"a": 1}
+    assert {one.id for one in client.list_environments()} >= {env}
+    with pytest.raises(NotFoundError):
         client.move_definition(10**9, other.id)
     for _ in range(2):
         client.delete_definition(number)
-    assert all(number not in listed for listed in ([d.id for d in one.definitions] for one in client.components()))
+    assert all(number not in listed for listed in ([d.id for d in one.definitions] for one in client.list_components()))

@@ -9,12 +9,12 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from configdb_sync.common.jsonvalues import find_changed_paths, is_json_equal
 from configdb_sync.configdb import edits, level_merge
 from configdb_sync.configdb.edits import NoSuchKeyError, NotOverriddenError
 from configdb_sync.errors import SettingsError
 from configdb_sync.hiera.keys import format_key
 from configdb_sync.inventory.keys import parse_key
-from configdb_sync.jsonvalues import find_changed_paths, same
 
 KEYS = st.sampled_from(["a", "b", "c", "a.b", "0", ""])
 VALUES = st.recursive(
@@ -27,7 +27,7 @@ PATHS = st.lists(KEYS, min_size=1, max_size=3).map(tuple)
 
 
 def seen(values: dict[str, Any], overrides: dict[str, Any]) -> dict[str, Any]:
-    return level_merge.effective([(values, overrides)])
+    return level_merge.merge_levels([(values, overrides)])
 
 
 @given(PATHS.filter(all))  # Puppet's syntax cannot express an empty segment.
@@ -72,12 +72,12 @@ def test_an_override_is_seen_and_only_it(
         assert any(
             not isinstance(edits.get(before, path[:end]), dict)
             for end in range(1, len(path))
-            if edits.has(before, path[:end])
+            if edits.has_key(before, path[:end])
         )
         return
-    assert same(edits.get(after, path), value)
+    assert is_json_equal(edits.get(after, path), value)
     assert all(leaf[: len(path)] == path or path[: len(leaf)] == leaf for leaf in find_changed_paths(before, after))
-    assert same(list(untouched), [values, overrides])
+    assert is_json_equal(list(untouched), [values, overrides])
 
 
 @given(DOCUMENTS, PATHS, VALUES)
@@ -87,9 +87,9 @@ def test_an_override_that_is_freed_leaves_nothing(values: dict[str, Any], path: 
         overrides = edits.put({}, values, path, value)
     except NoSuchKeyError:
         return
-    if same(seen(values, overrides), values):
+    if is_json_equal(seen(values, overrides), values):
         return
-    assert edits.free(overrides, values, path) == {}
+    assert edits.remove_override(overrides, values, path) == {}
 
 
 @given(DOCUMENTS, DOCUMENTS, PATHS)
@@ -97,13 +97,13 @@ def test_a_freed_leaf_is_as_the_values_have_it(
     values: dict[str, Any], overrides: dict[str, Any], path: tuple[str, ...]
 ) -> None:
     try:
-        after = seen(values, edits.free(overrides, values, path))
+        after = seen(values, edits.remove_override(overrides, values, path))
     except NotOverriddenError:
         return
-    if edits.has(values, path):
-        assert same(edits.get(after, path), edits.get(values, path))
+    if edits.has_key(values, path):
+        assert is_json_equal(edits.get(after, path), edits.get(values, path))
     else:
-        assert not edits.has(after, path) or isinstance(edits.get(seen(values, overrides), path[:-1]), list)
+        assert not edits.has_key(after, path) or isinstance(edits.get(seen(values, overrides), path[:-1]), list)
     before = seen(values, overrides)
     for leaf in find_changed_paths(before, after):
         # Nothing is lost beside it: what changed is the leaf, on its way, or beneath it.
@@ -115,31 +115,31 @@ def test_the_leaves_of_a_block_are_freed_one_by_one() -> None:
     overrides = edits.put({}, values, ("block", "x"), 9)
     overrides = edits.put(overrides, seen(values, overrides), ("block", "new", "deep"), True)
     assert overrides == {"block": {"x": 9, "y": 2, "new": {"deep": True}}}
-    overrides = edits.free(overrides, values, ("block", "new", "deep"))
+    overrides = edits.remove_override(overrides, values, ("block", "new", "deep"))
     assert overrides == {"block": {"x": 9, "y": 2}}
     with pytest.raises(NotOverriddenError, match=r"leaves block\.y as it is \(overridden there: block\.x\)"):
-        edits.free(overrides, values, ("block", "y"))
-    assert edits.free(overrides, values, ("block", "x")) == {}
+        edits.remove_override(overrides, values, ("block", "y"))
+    assert edits.remove_override(overrides, values, ("block", "x")) == {}
 
 
 def test_an_override_that_changes_nothing_is_removed_by_the_key_it_was_set_with() -> None:
     values = {"block": {"x": 1, "y": 2}}
     overrides = edits.put({}, values, ("block", "x"), 1)
-    assert edits.free(overrides, values, ("block", "x")) == {}
+    assert edits.remove_override(overrides, values, ("block", "x")) == {}
 
 
 def test_a_leaf_that_the_override_left_out_comes_back() -> None:
     values = {"block": {"x": 1, "y": 2}}
-    assert edits.free({"block": {"x": 9}}, values, ("block", "y")) == {"block": {"y": 2, "x": 9}}
+    assert edits.remove_override({"block": {"x": 9}}, values, ("block", "y")) == {"block": {"y": 2, "x": 9}}
 
 
 def test_what_is_overridden_is_named() -> None:
     with pytest.raises(NotOverriddenError, match=r"z isn't overridden \(overridden there: a, b\)"):
-        edits.free({"b": 1, "a": 2}, {}, ("z",))
+        edits.remove_override({"b": 1, "a": 2}, {}, ("z",))
     with pytest.raises(NotOverriddenError, match="nothing is overridden there"):
-        edits.free({}, {}, ("z", "y"))
+        edits.remove_override({}, {}, ("z", "y"))
     with pytest.raises(NotOverriddenError, match=r"overridden as a whole.*rm-override --key a"):
-        edits.free({"a": None}, {"a": {"b": 1}}, ("a", "b"))
+        edits.remove_override({"a": None}, {"a": {"b": 1}}, ("a", "b"))
 
 
 def test_items_of_lists_are_reached_by_index() -> None:
@@ -161,7 +161,7 @@ def test_a_missing_key_offers_those_that_are_there() -> None:
 
 @given(DOCUMENTS, PATHS)
 def test_a_dropped_key_is_gone_and_only_it(document: dict[str, Any], path: tuple[str, ...]) -> None:
-    if not edits.has(document, path):
+    if not edits.has_key(document, path):
         with pytest.raises(NoSuchKeyError):
             edits.drop(document, path)
         return

@@ -13,7 +13,7 @@ from werkzeug.serving import make_server
 
 from configdb_sync.configdb.connect import connect
 from configdb_sync.configdb_server import app
-from configdb_sync.errors import AccessError, MissingError
+from configdb_sync.errors import AccessError, NotFoundError
 from tests.configdb.support import NODE
 from tests.peers.keystone import Keystone
 
@@ -48,12 +48,15 @@ def configdb(database: Path, valid: Callable[[str], bool]) -> Iterator[tuple[str
 def test_a_run_outlives_its_tokens(keystone: Keystone, tmp_path: Path) -> None:
     """S06: tokens that live seconds, and one that is taken back in the middle."""
     pause = threading.Event()
-    with keystone.forgetful(LIFE) as short, configdb(tmp_path / "x.sqlite", keystone.valid) as (url, seen):
-        with pytest.raises(MissingError, match="no public endpoint of type config in region Outliving"):
+    with (
+        keystone.serve_with_expiration(LIFE) as short,
+        configdb(tmp_path / "x.sqlite", keystone.is_valid) as (url, seen),
+    ):
+        with pytest.raises(NotFoundError, match="no public endpoint of type config in region Outliving"):
             connect("catalog", environ=short.environ, region="Outliving")
         keystone.add_endpoint(url, region="Outliving")
         with connect("catalog", environ=short.environ, region="Outliving") as client:
-            assert client.base == url
+            assert client.base_url == url
             component = client.create_component("c", ["globals"])
             client.create_environment(5, [component.id], ["nodes"])
             number = component.definitions[0].id
@@ -63,10 +66,10 @@ def test_a_run_outlives_its_tokens(keystone: Keystone, tmp_path: Path) -> None:
                 assert count < 60
                 client.put_values(5, NODE, number, {"count": count})
                 pause.wait(LIFE / 4)
-            assert client.values(5, NODE, number) == {"count": count}
+            assert client.get_values(5, NODE, number) == {"count": count}
             keystone.revoke(client_token := seen[-1])
             client.put_values(5, NODE, number, {"count": 0})
-            assert client.effective(5, NODE, number) == {"count": 0}
+            assert client.get_effective(5, NODE, number) == {"count": 0}
             assert seen[-1] != client_token
 
 
@@ -76,7 +79,7 @@ def test_a_token_that_is_refused_for_ever_ends_it(keystone: Keystone, tmp_path: 
         keystone.add_endpoint(url, region="Refusing")
         with connect("catalog", environ=keystone.environ, region="Refusing") as client:
             with pytest.raises(AccessError):
-                client.components()
+                client.list_components()
             assert len(seen) == 2
             assert not any(token in f"{client!r}" for token in seen)
 
@@ -90,8 +93,8 @@ def test_a_wrong_password_is_refused_access(keystone: Keystone) -> None:
 
 def test_v3_is_found_without_a_version_in_the_address(keystone: Keystone, tmp_path: Path) -> None:
     """Fuel's OS_AUTH_URL has none."""
-    with configdb(tmp_path / "x.sqlite", keystone.valid) as (url, _):
+    with configdb(tmp_path / "x.sqlite", keystone.is_valid) as (url, _):
         keystone.add_endpoint(url, region="Bare")
         bare = {**keystone.environ, "OS_AUTH_URL": keystone.url.removesuffix("/v3")}
         with connect("catalog", environ=bare, region="Bare") as client:
-            assert client.components() == []
+            assert client.list_components() == []

@@ -7,11 +7,11 @@ from pathlib import Path
 import pytest
 from werkzeug.wrappers import Request, Response
 
-from configdb_sync.exits import Exit
+from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.nailgun.connect import is_master_web_server
-from tests.lab.certificates import make_authority
-from tests.nailgun.conftest import make_small
-from tests.support.nailgun import Nailgun, at_work
+from tests.lab.certificates import create_authority
+from tests.nailgun.conftest import create_small_nailgun
+from tests.support.nailgun import Nailgun, serve_with_login
 from tests.support.product import Product
 
 
@@ -23,33 +23,33 @@ def mount_configdb(nailgun: Nailgun, challenge: str = "Keystone uri='http://10.2
             return Response("Authentication required", 401, {"WWW-Authenticate": challenge})
         return Response("[]", content_type="application/json")
 
-    nailgun.faults |= {f"/config/{name}": respond for name in ("components", "environments", "resource_definitions")}
+    nailgun.handlers |= {f"/config/{name}": respond for name in ("components", "environments", "resource_definitions")}
 
 
 def test_an_address_that_asks_for_a_keystone_token_gets_one(product: Product) -> None:
-    nailgun = make_small()
+    nailgun = create_small_nailgun()
     mount_configdb(nailgun)
-    with at_work(nailgun) as url:
+    with serve_with_login(nailgun) as url:
         result = product("doctor", "--nailgun", url, "--configdb", f"{url}/api/v1/config")
-    assert result.code == Exit.OK, result.out
+    assert result.code == ExitCode.OK, result.out
 
 
 def test_other_servers_get_no_keystone_token(product: Product) -> None:
-    nailgun = make_small()
+    nailgun = create_small_nailgun()
     mount_configdb(nailgun, 'Bearer realm="configdb"')
-    with at_work(nailgun) as url:
+    with serve_with_login(nailgun) as url:
         result = product("doctor", "--nailgun", url, "--configdb", f"{url}/api/v1/config")
-    assert result.code == Exit.ACCESS
-    assert {token for path, token in nailgun.seen if "/config/" in path} == {None}
+    assert result.code == ExitCode.ACCESS
+    assert {token for path, token in nailgun.requests if "/config/" in path} == {None}
 
 
 def test_configdb_inside_nailgun_is_verified_like_nailgun(product: Product, tmp_path: Path) -> None:
-    nailgun = make_small()
+    nailgun = create_small_nailgun()
     mount_configdb(nailgun)
-    authority = make_authority(tmp_path, "master")
-    with at_work(nailgun, authority.sign("nginx", "IP:127.0.0.1")) as url:
+    authority = create_authority(tmp_path, "master")
+    with serve_with_login(nailgun, authority.sign("nginx", "IP:127.0.0.1")) as url:
         result = product("doctor", "--nailgun", url, "--nailgun-ca", authority.certificate, "--configdb", "catalog")
-    assert result.code == Exit.OK, result.out
+    assert result.code == ExitCode.OK, result.out
 
 
 @pytest.mark.parametrize(

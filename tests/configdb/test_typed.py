@@ -10,9 +10,9 @@ import yaml
 from hypothesis import given
 from hypothesis import strategies as st
 
+from configdb_sync.common.jsonvalues import is_json_equal
 from configdb_sync.configdb import typed
 from configdb_sync.errors import SettingsError
-from configdb_sync.jsonvalues import same
 
 JSON = st.recursive(
     st.none() | st.booleans() | st.integers() | st.floats(allow_nan=False, allow_infinity=False) | st.text(max_size=8),
@@ -39,7 +39,7 @@ JSON = st.recursive(
 )
 def test_types(kind: str, text: str, value: Any) -> None:
     found = typed.parse(text, kind)
-    assert same(found, value)
+    assert is_json_equal(found, value)
 
 
 @pytest.mark.parametrize(
@@ -76,17 +76,17 @@ def test_what_is_not_of_the_type_is_refused_and_not_shown(kind: str, text: str) 
 
 @given(JSON)
 def test_json_and_yaml_are_read_back(value: Any) -> None:
-    assert same(json.loads(typed.text(value, "json")), value)
-    assert typed.text(value, "yaml").encode("utf-8", "strict") is not None
+    assert is_json_equal(json.loads(typed.render(value, "json")), value)
+    assert typed.render(value, "yaml").encode("utf-8", "strict") is not None
     if not isinstance(value, float):
-        assert same(typed.parse(typed.text(value, "json"), "json"), value)
+        assert is_json_equal(typed.parse(typed.render(value, "json"), "json"), value)
 
 
 def test_yaml_is_read_back() -> None:
     value = {"a": [1, 2.5, None, True, "yes", "1", "é\u2028"], "b": {"x": {}}, "c": []}
     shared = [value["a"], value["a"]]
-    assert yaml.safe_load(typed.text(value, "yaml")) == value
-    assert "&" not in typed.text(shared, "yaml")
+    assert yaml.safe_load(typed.render(value, "yaml")) == value
+    assert "&" not in typed.render(shared, "yaml")
 
 
 @pytest.mark.parametrize(
@@ -94,10 +94,10 @@ def test_yaml_is_read_back() -> None:
     [("text", "text"), (1, "1"), (None, "null"), (True, "true"), ({}, "{}"), ("\ud800", '"\\ud800"')],
 )
 def test_plain_is_the_text_itself_and_json_of_all_else(value: Any, plain: str) -> None:
-    assert typed.text(value, "plain") == plain
+    assert typed.render(value, "plain") == plain
 
 
 def test_a_lookup_is_a_line_a_key() -> None:
     found = {"a": ({"x": 1}, "/nodes/46/"), "b": ("é", "/")}
-    assert typed.lookup_text(found, "plain") == '/nodes/46/\ta\t{"x": 1}\n/\tb\t"é"'
-    assert json.loads(typed.lookup_text(found, "json")) == {"a": [{"x": 1}, "/nodes/46/"], "b": ["é", "/"]}
+    assert typed.render_lookup(found, "plain") == '/nodes/46/\ta\t{"x": 1}\n/\tb\t"é"'
+    assert json.loads(typed.render_lookup(found, "json")) == {"a": [{"x": 1}, "/nodes/46/"], "b": ["é", "/"]}

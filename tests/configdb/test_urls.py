@@ -24,7 +24,7 @@ from configdb_sync.http import urls
     ],
 )
 def test_base(text: str, base: str) -> None:
-    assert CONFIGDB.base_url(text) == base
+    assert CONFIGDB.parse_base_url(text) == base
 
 
 @pytest.mark.parametrize(
@@ -45,30 +45,30 @@ def test_base(text: str, base: str) -> None:
 )
 def test_what_is_no_base(text: str) -> None:
     with pytest.raises(SettingsError) as caught:
-        CONFIGDB.base_url(text)
+        CONFIGDB.parse_base_url(text)
     assert "CANARY" not in str(caught.value)
 
 
 def test_credentials_in_an_address_are_refused_and_not_shown() -> None:
     """U3: they would show in every log."""
     with pytest.raises(SettingsError, match="h holds credentials") as caught:
-        CONFIGDB.base_url("http://user:CANARY@h/")
+        CONFIGDB.parse_base_url("http://user:CANARY@h/")
     assert "CANARY" not in str(caught.value)
 
 
 @given(st.text(max_size=200))
 def test_nothing_makes_it_fail_otherwise(text: str) -> None:
     try:
-        base = CONFIGDB.base_url(text)
+        base = CONFIGDB.parse_base_url(text)
     except SettingsError:
         return
     assert urlsplit(base).scheme in {"http", "https"}
 
 
 def test_what_is_shown() -> None:
-    assert urls.shown("http://u:p@h/a?effective&key=CANARY") == "http://h/a?effective&key"
-    assert "CANARY" not in urls.shown("u:CANARY@h/a")
-    assert "CANARY" not in urls.shown("http:/u:CANARY@h/a")
+    assert urls.redact_url("http://u:p@h/a?effective&key=CANARY") == "http://h/a?effective&key"
+    assert "CANARY" not in urls.redact_url("u:CANARY@h/a")
+    assert "CANARY" not in urls.redact_url("http:/u:CANARY@h/a")
 
 
 def test_loopback() -> None:
@@ -79,7 +79,7 @@ def test_loopback() -> None:
 @given(st.text(max_size=130))
 def test_a_segment_is_read_back_or_refused(text: str) -> None:
     try:
-        found = api_paths.segment(text, "x")
+        found = api_paths.quote_segment(text, "x")
     except SettingsError:
         return
     assert unquote(found, errors="strict") == text
@@ -89,13 +89,13 @@ def test_a_segment_is_read_back_or_refused(text: str) -> None:
 
 
 def test_paths() -> None:
-    assert api_paths.document_path(5, (), 3, "values") == "/environments/5/resources/3/values"
+    assert api_paths.build_document_path(5, (), 3, "values") == "/environments/5/resources/3/values"
     levels = (("cluster", "c 1"), ("nodes", "n/1".replace("/", "-")))
-    assert api_paths.document_path(5, levels, 3, "overrides") == (
+    assert api_paths.build_document_path(5, levels, 3, "overrides") == (
         "/environments/5/cluster/c%201/nodes/n-1/resources/3/overrides"
     )
     with pytest.raises(SettingsError):
-        api_paths.environment_path(-1)
+        api_paths.build_environment_path(-1)
 
 
 HERE = "/environments/5/nodes/a%20b/resources/astute/values?effective"
@@ -110,7 +110,7 @@ HERE = "/environments/5/nodes/a%20b/resources/astute/values?effective"
     ],
 )
 def test_the_redirect_of_a_name_to_its_id(location: str) -> None:
-    found = api_paths.redirected(HERE, location)
+    found = api_paths.resolve_redirect(HERE, location)
     assert found is not None
     assert found.endswith("/resources/30/values?effective")
     assert found.startswith("/environments/5/nodes/a")
@@ -131,12 +131,12 @@ def test_the_redirect_of_a_name_to_its_id(location: str) -> None:
     ],
 )
 def test_other_redirects_lead_nowhere(location: str) -> None:
-    assert api_paths.redirected(HERE, location) is None
+    assert api_paths.resolve_redirect(HERE, location) is None
 
 
 @given(st.text(max_size=60), st.text(max_size=60))
 def test_who_writes_stands_in_headers_that_carry_anything(author: str, comment: str) -> None:
-    for name, value in api_paths.author_headers(ChangeAuthor("req-1", author, comment)).items():
+    for name, value in api_paths.build_author_headers(ChangeAuthor("req-1", author, comment)).items():
         assert value.isascii()
         assert value.isprintable()
         if name == "X-Configdb-Comment":

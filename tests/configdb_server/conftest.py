@@ -17,7 +17,7 @@ from configdb_sync.store.database import Database
 from configdb_sync.store.engine import with_key_file
 from configdb_sync.web.access import OpenAccess
 from tests.peers import postgresql
-from tests.support.configdb_server import Api, Clock
+from tests.support.configdb_server import Api, TickingClock
 
 BACKENDS = ("sqlite", "postgresql")
 MakeServer = Callable[..., Api]
@@ -32,7 +32,7 @@ def postgresql_url(cluster: postgresql.Cluster) -> str:
 
 
 def _empty(url: str) -> None:
-    database = Database(url, what="the database")
+    database = Database(url, description="the database")
     try:
         with database.transaction() as connection:
             names = ", ".join(schema.metadata.tables)
@@ -52,7 +52,7 @@ def sqlite_template(tmp_path_factory: pytest.TempPathFactory) -> Path:
 def database_url(backend: str, request: pytest.FixtureRequest, tmp_path: Path) -> str:
     """A database with the tables and nothing in them; that of ``sealed`` is SQLite's, and encrypted."""
     if backend == "sealed":
-        keyring.make(tmp_path / "keys")
+        keyring.create_key_file(tmp_path / "keys")
         return with_key_file(f"sqlite:///{tmp_path / 'configdb.sqlite'}", tmp_path / "keys")
     if backend == "postgresql":
         url: str = request.getfixturevalue("postgresql_url")
@@ -74,7 +74,7 @@ def make(database_url: str) -> Iterator[MakeServer]:
     made = []
 
     def server(**options: Any) -> Api:
-        options = {"access": OpenAccess(), "limits": ServerLimits(), "clock": Clock(), **options}
+        options = {"access": OpenAccess(), "limits": ServerLimits(), "clock": TickingClock(), **options}
         made.append(create_app(database_url, **options))
         return Api(made[-1])
 
@@ -92,6 +92,6 @@ def api(make: MakeServer) -> Api:
 def fuel(api: Api) -> Api:
     """A server with environment 5: levels cluster and nodes, component ``fuel`` with definitions 1 and 2."""
     definitions = [{"name": "globals"}, {"name": "override/plugins"}]
-    api.good("POST", "/components", {"name": "fuel", "resource_definitions": definitions})
-    api.good("POST", "/environments", {"id": 5, "components": ["fuel"], "hierarchy_levels": ["cluster", "nodes"]})
+    api.request_ok("POST", "/components", {"name": "fuel", "resource_definitions": definitions})
+    api.request_ok("POST", "/environments", {"id": 5, "components": ["fuel"], "hierarchy_levels": ["cluster", "nodes"]})
     return api

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from configdb_sync.web.access import LimitedAccess, TokenAccess, TokenBuckets
-from configdb_sync.web.refusals import RefusalError
+from configdb_sync.web.access import RateLimitedAccess, TokenAccess, TokenBuckets
+from configdb_sync.web.errors import HTTPError
 from tests.configdb_server.conftest import MakeServer
 from tests.support.clocks import ManualClock
 from tests.support.configdb_server import ROOT, Api
@@ -16,7 +16,7 @@ TOKEN = "correct-horse-battery"
 def token_of(headers: dict[str, str]) -> str:
     return (
         TokenAccess(TOKEN)
-        .caller({f"HTTP_{name.upper().replace('-', '_')}": text for name, text in headers.items()})
+        .authenticate({f"HTTP_{name.upper().replace('-', '_')}": text for name, text in headers.items()})
         .name
     )
 
@@ -36,7 +36,7 @@ def token_of(headers: dict[str, str]) -> str:
     ],
 )
 def test_without_the_token_it_is_401(headers: dict[str, str]) -> None:
-    with pytest.raises(RefusalError) as caught:
+    with pytest.raises(HTTPError) as caught:
         token_of(headers)
     assert caught.value.status == 401
     assert TOKEN not in str(caught.value)
@@ -45,7 +45,7 @@ def test_without_the_token_it_is_401(headers: dict[str, str]) -> None:
 def author(api: Api, headers: dict[str, str]) -> str:
     """Return under which name a change goes into the history."""
     assert api.put(ROOT + "/values", {"a": str(headers)}, headers=headers).status_code == 204
-    found: str = api.good("GET", ROOT + "/values/history", headers=headers)[0]["author"]
+    found: str = api.request_ok("GET", ROOT + "/values/history", headers=headers)[0]["author"]
     return found
 
 
@@ -63,7 +63,7 @@ def test_open_access_takes_the_name_given(fuel: Api) -> None:
 
 def test_bad_tokens_are_limited_by_address(fuel: Api, make: MakeServer) -> None:
     clock = ManualClock()
-    few = LimitedAccess(TokenAccess(TOKEN), TokenBuckets(clock, 1.0, 2.0))
+    few = RateLimitedAccess(TokenAccess(TOKEN), TokenBuckets(clock, 1.0, 2.0))
     api, proxied = make(access=few), make(access=few, behind_proxy=True)
     good = {"X-Auth-Token": TOKEN}
     bad = {"X-Auth-Token": "wrong", "X-Forwarded-For": "192.0.2.1"}

@@ -24,9 +24,9 @@ def test_a_component_comes_with_its_definitions(api: Api) -> None:
     assert (made.status_code, made.json) == (201, expected)
     assert made.text.endswith("\n")
     assert made.content_type == "application/json"
-    assert api.good("GET", "/components/1") == expected
-    api.good("POST", "/components", {"name": "empty", "other": 1})
-    assert [item["name"] for item in api.good("GET", "/components")] == ["fuel9.0", "empty"]
+    assert api.request_ok("GET", "/components/1") == expected
+    api.request_ok("POST", "/components", {"name": "empty", "other": 1})
+    assert [item["name"] for item in api.request_ok("GET", "/components")] == ["fuel9.0", "empty"]
 
 
 def test_names_are_unique_and_texts(fuel: Api) -> None:
@@ -50,25 +50,28 @@ def test_names_are_unique_and_texts(fuel: Api) -> None:
 
 def test_a_name_of_128_wide_characters_is_held(api: Api) -> None:
     name = "\U0001f600" * 128
-    assert api.good("POST", "/components", {"name": name})["name"] == name
+    assert api.request_ok("POST", "/components", {"name": name})["name"] == name
 
 
 def test_a_change_renames_and_replaces_the_set_of_definitions(fuel: Api) -> None:
-    fuel.good("PUT", NODE + "/values", {"a": 1})
-    fuel.good("POST", "/components", {"name": "other", "resource_definitions": [{"name": "moved"}]})
+    fuel.request_ok("PUT", NODE + "/values", {"a": 1})
+    fuel.request_ok("POST", "/components", {"name": "other", "resource_definitions": [{"name": "moved"}]})
     for method in ("PATCH", "PUT"):
         assert fuel(method, "/components/1", {"name": f"by {method}"}).status_code == 204
-        assert fuel.good("GET", "/components/1")["name"] == f"by {method}"
+        assert fuel.request_ok("GET", "/components/1")["name"] == f"by {method}"
     assert fuel.patch("/components/1", {"resource_definitions": [{"id": 3}, {"id": 1}]}).status_code == 204
-    assert [item["name"] for item in fuel.good("GET", "/components/1")["resource_definitions"]] == ["globals", "moved"]
-    assert fuel.good("GET", "/components/2")["resource_definitions"] == []
+    assert [item["name"] for item in fuel.request_ok("GET", "/components/1")["resource_definitions"]] == [
+        "globals",
+        "moved",
+    ]
+    assert fuel.request_ok("GET", "/components/2")["resource_definitions"] == []
     assert fuel.get("/resource_definitions/2").status_code == 404
-    assert fuel.good("GET", NODE + "/values") == {"a": 1}
+    assert fuel.request_ok("GET", NODE + "/values") == {"a": 1}
 
 
 def test_a_change_that_cannot_be_made_changes_nothing(fuel: Api) -> None:
-    before = fuel.good("GET", "/components")
-    fuel.good("POST", "/components", {"name": "other", "resource_definitions": [{"name": "globals"}]})
+    before = fuel.request_ok("GET", "/components")
+    fuel.request_ok("POST", "/components", {"name": "other", "resource_definitions": [{"name": "globals"}]})
     for body, status in (
         ({"name": "other"}, 409),
         ({"name": "n", "resource_definitions": [{"id": 1}, {"id": 3}]}, 409),
@@ -79,17 +82,17 @@ def test_a_change_that_cannot_be_made_changes_nothing(fuel: Api) -> None:
         ([], 422),
     ):
         assert fuel.patch("/components/1", body).status_code == status, body
-    assert fuel.good("GET", "/components")[:1] == before
+    assert fuel.request_ok("GET", "/components")[:1] == before
 
 
 def test_deleting_a_component_takes_values_with_it(fuel: Api) -> None:
-    fuel.good("PUT", NODE + "/values", {"a": 1})
+    fuel.request_ok("PUT", NODE + "/values", {"a": 1})
     assert fuel.delete("/components/1").status_code == 204
     assert fuel.get(NODE + "/values").status_code == 404
-    assert fuel.good("GET", "/environments/5")["components"] == []
+    assert fuel.request_ok("GET", "/environments/5")["components"] == []
     assert fuel.delete("/components/1").status_code == 404
     # No id is given twice: values hang on them.
-    assert fuel.good("POST", "/components", {"name": "fuel"})["id"] == 2
+    assert fuel.request_ok("POST", "/components", {"name": "fuel"})["id"] == 2
 
 
 def test_ids_that_no_database_holds_are_not_there(api: Api) -> None:
@@ -105,11 +108,11 @@ def test_ids_that_no_database_holds_are_not_there(api: Api) -> None:
 
 def test_only_an_empty_component_is_deleted_as_such(fuel: Api) -> None:
     """So that no definition that another adds meanwhile goes with it."""
-    empty = fuel.good("POST", "/components", {"name": "empty"})["id"]
-    environment = fuel.good("GET", "/environments/5")
-    fuel.good("PATCH", "/environments/5", {"components": [*environment["components"], empty]})
+    empty = fuel.request_ok("POST", "/components", {"name": "empty"})["id"]
+    environment = fuel.request_ok("GET", "/environments/5")
+    fuel.request_ok("PATCH", "/environments/5", {"components": [*environment["components"], empty]})
     full = environment["components"][0]
     assert fuel.delete(f"/components/{full}/empty").status_code == 409
     assert fuel.delete(f"/components/{empty}/empty").status_code == 204
     assert fuel.delete(f"/components/{empty}/empty").status_code == 404
-    assert fuel.good("GET", "/environments/5") == environment
+    assert fuel.request_ok("GET", "/environments/5") == environment

@@ -33,11 +33,11 @@ def at_once(work: Callable[[int], int], count: int = WRITERS) -> Counter[int]:
 def test_first_writers_of_one_document(fuel: Api, place: str, kind: str) -> None:
     url = f"{place}/{kind}"
     assert at_once(lambda number: fuel.put(url, {"a": number}).status_code) == {204: WRITERS}
-    history = fuel.good("GET", url + "/history")
+    history = fuel.request_ok("GET", url + "/history")
     assert [item["version"] for item in history] == list(range(WRITERS, 0, -1))
-    versions = {fuel.good("GET", f"{url}?version={item['version']}")["a"] for item in history}
+    versions = {fuel.request_ok("GET", f"{url}?version={item['version']}")["a"] for item in history}
     assert versions == set(range(WRITERS))
-    assert fuel.good("GET", url) == fuel.good("GET", f"{url}?version={WRITERS}")
+    assert fuel.request_ok("GET", url) == fuel.request_ok("GET", f"{url}?version={WRITERS}")
 
 
 def test_only_one_of_many_conditional_writers_wins(fuel: Api) -> None:
@@ -49,19 +49,19 @@ def test_only_one_of_many_conditional_writers_wins(fuel: Api) -> None:
 def test_values_and_overrides_of_one_document_at_once(fuel: Api) -> None:
     kinds = ("values", "overrides")
     assert at_once(lambda number: fuel.put(f"{NODE}/{kinds[number % 2]}", {"a": 1}).status_code) == {204: WRITERS}
-    assert fuel.good("GET", NODE + "/values") == fuel.good("GET", NODE + "/overrides") == {"a": 1}
+    assert fuel.request_ok("GET", NODE + "/values") == fuel.request_ok("GET", NODE + "/overrides") == {"a": 1}
 
 
 def test_every_acknowledged_key_is_kept(fuel: Api) -> None:
-    fuel.good("PUT", NODE + "/values", {})
+    fuel.request_ok("PUT", NODE + "/values", {})
     url = NODE + "/values/keys/set"
     assert at_once(lambda number: fuel.put(url, [[f"k{number}", number]]).status_code) == {204: WRITERS}
-    assert fuel.good("GET", NODE + "/values") == {f"k{number}": number for number in range(WRITERS)}
+    assert fuel.request_ok("GET", NODE + "/values") == {f"k{number}": number for number in range(WRITERS)}
 
 
 def test_one_node_many_sources_and_many_nodes(fuel: Api) -> None:
     for number in range(WRITERS):
-        fuel.good("POST", "/resource_definitions", {"name": f"s{number}", "component_id": 1})
+        fuel.request_ok("POST", "/resource_definitions", {"name": f"s{number}", "component_id": 1})
     url = "/environments/5/cluster/c1/nodes/{}/resources/{}/values"
     assert at_once(lambda number: fuel.put(url.format("new", f"s{number}"), {"a": number}).status_code) == {
         204: WRITERS
@@ -69,7 +69,7 @@ def test_one_node_many_sources_and_many_nodes(fuel: Api) -> None:
     assert at_once(lambda number: fuel.put(url.format(number, "s0"), {"a": 1}).status_code) == {204: WRITERS}
     assert at_once(lambda number: fuel.get(url.format(number, "s1") + "?effective").status_code) == {200: WRITERS}
     for number in range(WRITERS):
-        assert fuel.good("GET", url.format("new", f"s{number}")) == {"a": number}
+        assert fuel.request_ok("GET", url.format("new", f"s{number}")) == {"a": number}
 
 
 def test_creations_of_one_name_or_id(fuel: Api) -> None:
@@ -84,9 +84,9 @@ def test_creations_of_one_name_or_id(fuel: Api) -> None:
 
 def test_the_same_content_comes_and_goes_everywhere(make: Callable[..., Api]) -> None:
     # Contents are shared and swept: a writer must never be left with one that another just took away.
-    api = make(limits=ServerLimits(versions=1))
-    api.good("POST", "/components", {"name": "c", "resource_definitions": [{"name": "globals"}]})
-    api.good("POST", "/environments", {"id": 5, "components": ["c"], "hierarchy_levels": ["nodes"]})
+    api = make(limits=ServerLimits(max_versions=1))
+    api.request_ok("POST", "/components", {"name": "c", "resource_definitions": [{"name": "globals"}]})
+    api.request_ok("POST", "/environments", {"id": 5, "components": ["c"], "hierarchy_levels": ["nodes"]})
 
     def work(number: int) -> int:
         url = f"/environments/5/nodes/{number % 4}/resources/globals/values"
@@ -96,8 +96,8 @@ def test_the_same_content_comes_and_goes_everywhere(make: Callable[..., Api]) ->
     assert at_once(work, 8) == {204: 8}
     for node in range(4):
         url = f"/environments/5/nodes/{node}/resources/globals/values"
-        assert api.good("GET", url)["a"] in range(3)
-        assert len(api.good("GET", url + "/history")) == 1
+        assert api.request_ok("GET", url)["a"] in range(3)
+        assert len(api.request_ok("GET", url + "/history")) == 1
 
 
 def test_writers_while_their_environment_is_deleted(fuel: Api) -> None:

@@ -10,9 +10,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from configdb_sync.common.jsonvalues import dumps, hash_document, hash_value, is_json_equal
 from configdb_sync.configdb_server import contents
-from configdb_sync.jsonvalues import document_digest, dumps, same, value_digest
-from configdb_sync.web.refusals import RefusalError
+from configdb_sync.web.errors import HTTPError
 
 VALUES = st.recursive(
     st.none() | st.booleans() | st.integers() | st.floats(allow_nan=False, allow_infinity=False) | st.text(max_size=4),
@@ -33,18 +33,18 @@ def holds_nul(value: Any) -> bool:
 def test_a_content_is_the_document(document: dict[str, Any], indent: int | None, only_ascii: bool) -> None:
     text = json.dumps(document, indent=indent, ensure_ascii=only_ascii)
     if holds_nul(document):
-        with pytest.raises(RefusalError):
+        with pytest.raises(HTTPError):
             read(text)
-        with pytest.raises(RefusalError):
+        with pytest.raises(HTTPError):
             contents.content_of(document)
         return
     # A second time everything is known.
     for content in (contents.content_of(document), read(text), read(text)):
         assert content.text == dumps(document)
-        assert content.digest == document_digest(document)
-        assert dict(content.key_digests) == {key: value_digest(value) for key, value in document.items()}
+        assert content.digest == hash_document(document)
+        assert dict(content.key_digests) == {key: hash_value(value) for key, value in document.items()}
         row = contents.columns_of(content)
-        assert same(contents.document_of(row["body"]), document)
+        assert is_json_equal(contents.document_of(row["body"]), document)
         assert contents.digests_of(row["key_digests"]) == content.key_digests
 
 
@@ -53,7 +53,7 @@ def test_of_a_key_given_twice_the_last_value_holds_at_the_first_place() -> None:
     for _ in range(2):
         content = read(text)
         assert content.text == '{"a":3,"b":{"c":2}}'
-        assert content.digest == document_digest({"a": 3, "b": {"c": 2}})
+        assert content.digest == hash_document({"a": 3, "b": {"c": 2}})
 
 
 @given(st.lists(st.dictionaries(st.sampled_from("ab"), st.sampled_from([1, 12, 1.0, 1.25, "1", [1], [1, 2], True]))))

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from typing import Any
 
-from configdb_sync.configdb_server.overrides import LevelDigests, key_effects
+from configdb_sync.configdb_server.overrides import LevelDigests, compute_key_effects
 
 NODE = {"n": "1"}
 
 
 def effect(layer: LevelDigests, *others: LevelDigests) -> tuple[Any, ...]:
-    return tuple(key_effects(layer, others)["k"].values())
+    return tuple(compute_key_effects(layer, others)["k"].values())
 
 
 def layer(depth: int, values: dict[str, str] | None = None, **overrides: str) -> LevelDigests:

@@ -99,9 +99,9 @@ def backend() -> str:
 
 @pytest.fixture
 def small(make: Callable[..., Api]) -> Api:
-    api = make(limits=ServerLimits(body=2000))
-    api.good("POST", "/components", {"name": "fuel", "resource_definitions": [{"name": "globals"}]})
-    api.good("POST", "/environments", {"id": 5, "components": ["fuel"], "hierarchy_levels": ["cluster", "nodes"]})
+    api = make(limits=ServerLimits(max_body_bytes=2000))
+    api.request_ok("POST", "/components", {"name": "fuel", "resource_definitions": [{"name": "globals"}]})
+    api.request_ok("POST", "/environments", {"id": 5, "components": ["fuel"], "hierarchy_levels": ["cluster", "nodes"]})
     return api
 
 

@@ -11,14 +11,14 @@ from typing import Any
 import pytest
 import requests
 
-from configdb_sync.clock import SystemClock
+from configdb_sync.common.clock import SystemClock
 from configdb_sync.configdb_server.app import KeystoneRoles
 from configdb_sync.keystone.clouds import Cloud
 from configdb_sync.web import access
-from configdb_sync.web.refusals import RefusalError
+from configdb_sync.web.errors import HTTPError
 from tests.peers import keystone as peer
 from tests.support.configdb_server import NODE
-from tests.support.service import fill, serving
+from tests.support.service import create_sample_environment, run_configdb_server
 
 
 def without_login() -> dict[str, str]:
@@ -36,9 +36,9 @@ def author(monkeypatch: pytest.MonkeyPatch, environ: dict[str, str], roles: Keys
 
         return confirm
 
-    monkeypatch.setattr(access, "_middleware", middleware)
+    monkeypatch.setattr(access, "_create_middleware", middleware)
     made = access.KeystoneAccess(Cloud("password", {"auth_url": "http://keystone/v3"}), None, SystemClock(), name="x")
-    caller = made.caller({"HTTP_X_AUTH_TOKEN": "t", "HTTP_X_USER_NAME": "forged"})
+    caller = made.authenticate({"HTTP_X_AUTH_TOKEN": "t", "HTTP_X_USER_NAME": "forged"})
     roles.check(caller, writing=method == "PUT")
     return caller.name
 
@@ -56,16 +56,16 @@ def test_the_user_is_the_author(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def test_without_a_token_it_is_401(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(access, "_middleware", lambda _login, _name: None)
+    monkeypatch.setattr(access, "_create_middleware", lambda _login, _name: None)
     made = access.KeystoneAccess(Cloud("password", {"auth_url": "http://keystone/v3"}), None, SystemClock(), name="x")
-    with pytest.raises(RefusalError) as caught:
-        made.caller(user("admin"))
+    with pytest.raises(HTTPError) as caught:
+        made.authenticate(user("admin"))
     assert caught.value.status == 401
     assert caught.value.headers == (("WWW-Authenticate", 'Keystone uri="http://keystone/v3"'),)
 
 
 def test_a_token_that_is_not_confirmed_lets_nobody_in(monkeypatch: pytest.MonkeyPatch) -> None:
-    with pytest.raises(RefusalError) as caught:
+    with pytest.raises(HTTPError) as caught:
         author(monkeypatch, {**user("admin"), "HTTP_X_IDENTITY_STATUS": "Invalid"}, ADMIN)
     assert caught.value.status == 503
 
@@ -73,7 +73,7 @@ def test_a_token_that_is_not_confirmed_lets_nobody_in(monkeypatch: pytest.Monkey
 @pytest.mark.parametrize("roles", ["", "member", "administrator", "admin2,not-admin"])
 def test_without_the_role_it_is_403_for_reading_too(roles: str, monkeypatch: pytest.MonkeyPatch) -> None:
     for method in ("PUT", "GET"):
-        with pytest.raises(RefusalError) as caught:
+        with pytest.raises(HTTPError) as caught:
             author(monkeypatch, user(roles), ADMIN, method)
         assert caught.value.status == 403
 
@@ -83,7 +83,7 @@ def test_a_role_may_read_alone(monkeypatch: pytest.MonkeyPatch) -> None:
     assert author(monkeypatch, user("auditor"), roles, "GET")
     assert author(monkeypatch, user("operator"), roles, "GET")
     assert author(monkeypatch, user("operator"), roles)
-    with pytest.raises(RefusalError):
+    with pytest.raises(HTTPError):
         author(monkeypatch, user("auditor"), roles)
 
 
@@ -101,10 +101,10 @@ def test_a_real_keystone_decides(keystone: peer.Keystone, tmp_path: Path) -> Non
     keystone.add_user("nobody", "nobody-password", "member")
     # Its own login is in the settings file, as for every command.
     arguments = ["--auth", "keystone", "--read-role", "auditor", "--state", str(tmp_path / "state")]
-    arguments += ["--settings", str(keystone.settings(tmp_path / "settings.yaml"))]
-    with serving(*arguments, environ=without_login()) as (url, _):
-        admin = {"X-Auth-Token": keystone.token(), "X-Configdb-Author": "someone%20else"}
-        fill(url, admin)
+    arguments += ["--settings", str(keystone.write_settings(tmp_path / "settings.yaml"))]
+    with run_configdb_server(*arguments, environ=without_login()) as (url, _):
+        admin = {"X-Auth-Token": keystone.issue_token(), "X-Configdb-Author": "someone%20else"}
+        create_sample_environment(url, admin)
         assert requests.put(f"{url}{NODE}/values", json={"a": 1}, headers=admin, timeout=60).status_code == 204
         history = requests.get(f"{url}{NODE}/values/history", headers=admin, timeout=60).json()
         assert [item["author"] for item in history] == ["admin"]
@@ -119,9 +119,9 @@ def test_a_real_keystone_decides(keystone: peer.Keystone, tmp_path: Path) -> Non
         forged = {"X-Identity-Status": "Confirmed", "X-Roles": "admin", "X-User-Name": "admin"}
         for headers in ({}, {"X-Auth-Token": "gAAAA"}, forged, {"X-Auth-Token": "gAAAA", **forged}):
             assert status("GET", headers) == 401
-        reader = {"X-Auth-Token": keystone.token("reader", "reader-password")}
+        reader = {"X-Auth-Token": keystone.issue_token("reader", "reader-password")}
         assert (status("GET", reader), status("PUT", reader)) == (200, 403)
-        nobody = {"X-Auth-Token": keystone.token("nobody", "nobody-password"), **forged}
+        nobody = {"X-Auth-Token": keystone.issue_token("nobody", "nobody-password"), **forged}
         assert (status("GET", nobody), status("PUT", nobody)) == (403, 403)
         # A token that is revoked in the middle is refused once what each worker remembers of it has run out.
         keystone.revoke(reader["X-Auth-Token"])
@@ -131,7 +131,7 @@ def test_a_real_keystone_decides(keystone: peer.Keystone, tmp_path: Path) -> Non
 
 def test_keystone_away_is_503_in_our_shape(tmp_path: Path) -> None:
     environ = without_login() | peer.Keystone("http://127.0.0.1:1/v3", tmp_path).environ
-    with serving("--auth", "keystone", "--state", str(tmp_path / "state"), environ=environ) as (url, _):
+    with run_configdb_server("--auth", "keystone", "--state", str(tmp_path / "state"), environ=environ) as (url, _):
         answer = requests.get(url + "/components", headers={"X-Auth-Token": "x" * 32}, timeout=60)
         assert answer.status_code == 503
         assert answer.json()["status"] == 503

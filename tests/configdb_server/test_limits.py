@@ -31,7 +31,7 @@ def test_a_document_of_millions_of_values_is_refused_before_it_is_read(
 ) -> None:
     """16 MiB of empty lists took 22 seconds."""
     read: list[str] = []
-    monkeypatch.setattr(contents, "members", read.append)
+    monkeypatch.setattr(contents, "iter_members", read.append)
     for item in ("[]", "{}", "1", '""', '"\\""', "[[[]]]"):
         text = f'{{"a":[{",".join([item] * (MAX_VALUES + 1))}]}}'
         assert f"more than {MAX_VALUES} values" in check(put(fuel, text), 413)["message"]
@@ -54,7 +54,7 @@ def test_a_document_has_so_many_keys(fuel: Api) -> None:
 
 
 def test_keys_operations_make_no_larger_documents(fuel: Api, monkeypatch: pytest.MonkeyPatch) -> None:
-    fuel.good("PUT", VALUES, {"a": []})
+    fuel.request_ok("PUT", VALUES, {"a": []})
     monkeypatch.setattr(contents, "MAX_VALUES", 6)
     assert fuel.put(f"{VALUES}/keys/set", [["a", [1, 2, 3]]]).status_code == 204
     assert "the result" in check(fuel.put(f"{VALUES}/keys/set", [["b", [1, 2]]]), 413)["message"]
@@ -111,29 +111,31 @@ def test_all_others_are_reached(fuel: Api, name: str) -> None:
     """A digit of another script is a name."""
     from urllib.parse import quote
 
-    number = fuel.good("POST", "/resource_definitions", {"name": name, "component_id": 1})["id"]
-    fuel.good("PUT", f"/environments/5/resources/{quote(name)}/values", {"mine": name})
-    assert fuel.good("GET", f"/environments/5/resources/{number}/values") == {"mine": name}
+    number = fuel.request_ok("POST", "/resource_definitions", {"name": name, "component_id": 1})["id"]
+    fuel.request_ok("PUT", f"/environments/5/resources/{quote(name)}/values", {"mine": name})
+    assert fuel.request_ok("GET", f"/environments/5/resources/{number}/values") == {"mine": name}
 
 
 def test_components_names_stand_in_no_url(fuel: Api) -> None:
     """A tenant's component is named after the tenant, and its ID may be anything."""
     for name in ("/configdb-sync/5", "../5", "a\n/5"):
-        assert fuel.good("POST", "/components", {"name": name})["name"] == name
+        assert fuel.request_ok("POST", "/components", {"name": name})["name"] == name
 
 
 @pytest.mark.parametrize("what", ["component", "definition"])
 def test_a_numeric_name_is_a_name(fuel: Api, what: str) -> None:
     """As tuning-box takes it; where components are listed, a number is an id and a text a name."""
     if what == "definition":
-        assert fuel.good("POST", "/resource_definitions", {"name": 123, "component_id": 1})["name"] == "123"
+        assert fuel.request_ok("POST", "/resource_definitions", {"name": 123, "component_id": 1})["name"] == "123"
         return
-    made = fuel.good("POST", "/components", {"name": 7})
+    made = fuel.request_ok("POST", "/components", {"name": 7})
     assert made["name"] == "7"
     assert made["id"] != 7
     listed: dict[str, Any] = {"hierarchy_levels": []}
-    assert fuel.good("POST", "/environments", {"components": ["7"], **listed})["components"] == [made["id"]]
-    assert fuel.good("POST", "/environments", {"components": [made["id"]], **listed})["components"] == [made["id"]]
+    assert fuel.request_ok("POST", "/environments", {"components": ["7"], **listed})["components"] == [made["id"]]
+    assert fuel.request_ok("POST", "/environments", {"components": [made["id"]], **listed})["components"] == [
+        made["id"]
+    ]
     check(fuel.post("/environments", {"components": [7], **listed}), 404)
     check(fuel.post("/components", {"name": True}), 422)
     check(fuel.post("/components", {"name": 10**200}), 422)

@@ -23,9 +23,9 @@ def ours(name: str | None, kind: str, _parents: object) -> bool:
 
 
 def test_migrations_make_the_schema(database_url: str) -> None:
-    database = Database(database_url, what="the database")
+    database = Database(database_url, description="the database")
     try:
-        with database.reading() as connection:
+        with database.connect() as connection:
             context = MigrationContext.configure(
                 connection, opts={"version_table": "configdb_schema", "include_name": ours}
             )

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from configdb_sync.configdb_server.app import Gauges
+from configdb_sync.configdb_server.app import MetricsSource
 from configdb_sync.configdb_server.schema import DatabaseOutageError
 from configdb_sync.errors import StateError
 from configdb_sync.web.access import TokenAccess
@@ -37,7 +37,7 @@ def test_health_needs_no_token_and_tells_nothing_else(make: MakeServer, monkeypa
 
 
 def test_metrics_are_for_the_token_and_for_one_of_their_own(make: MakeServer) -> None:
-    api = make(access=TokenAccess(TOKEN), gauges=Gauges(lambda: b"configdb_sync_nodes 3\n", METRICS))
+    api = make(access=TokenAccess(TOKEN), gauges=MetricsSource(lambda: b"configdb_sync_nodes 3\n", METRICS))
     for token in (TOKEN, METRICS):
         answer = api.get("/metrics", headers={"Authorization": f"Bearer {token}"})
         assert (answer.status_code, answer.text) == (200, "configdb_sync_nodes 3\n")
@@ -48,7 +48,7 @@ def test_metrics_are_for_the_token_and_for_one_of_their_own(make: MakeServer) ->
 
 
 def test_without_a_token_of_their_own_an_empty_one_is_none(make: MakeServer) -> None:
-    api = make(access=TokenAccess(TOKEN), gauges=Gauges(lambda: b""))
+    api = make(access=TokenAccess(TOKEN), gauges=MetricsSource(lambda: b""))
     assert api.get("/metrics", headers={"X-Auth-Token": ""}).status_code == 401
     assert make(access=TokenAccess(TOKEN)).get("/metrics").status_code == 404
 
@@ -57,6 +57,6 @@ def test_a_database_of_runs_that_is_away_is_no_fault_of_the_server(make: MakeSer
     def away() -> bytes:
         raise StateError("CANARY: /var/lib can't be used", "way out")
 
-    answer = make(gauges=Gauges(away)).get("/metrics")
+    answer = make(gauges=MetricsSource(away)).get("/metrics")
     assert answer.status_code == 503
     assert "CANARY" not in answer.text

@@ -7,8 +7,8 @@ from typing import Any
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
+from configdb_sync.common.jsonvalues import EMPTY_DIGEST, hash_document
 from configdb_sync.configdb import level_merge
-from configdb_sync.jsonvalues import EMPTY_DIGEST, document_digest
 from tests.support.configdb_server import CLUSTER, NODE, ROOT, Api
 
 ETAGS = "/environments/5/cluster/c1/nodes/n1/etags"
@@ -25,34 +25,34 @@ def test_lists_are_answered_conditionally(fuel: Api) -> None:
         again = fuel.get(path, **known)
         assert (again.status_code, again.text, again.headers["ETag"]) == (304, "", tag)
         assert fuel("HEAD", path).headers["ETag"] == tag
-        fuel.good(*change)
+        fuel.request_ok(*change)
         assert fuel.get(path, **known).status_code == 200
         assert fuel.get(path, headers={"If-None-Match": "broken"}).status_code == 400
 
 
 def test_digests_of_a_node(fuel: Api) -> None:
     empty = {"values": EMPTY_DIGEST, "overrides": EMPTY_DIGEST, "effective": EMPTY_DIGEST}
-    assert fuel.good("GET", ETAGS) == {"1": empty, "2": empty}
-    fuel.good("PUT", NODE + "/values", {"a": 1})
-    one = document_digest({"a": 1})
-    assert fuel.good("GET", ETAGS)["1"] == {"values": one, "overrides": EMPTY_DIGEST, "effective": one}
-    fuel.good("PUT", NODE + "/overrides", {"b": 2})
-    fuel.good("PUT", ROOT + "/values", {"a": 0, "c": 3})
-    assert fuel.good("GET", ETAGS)["1"] == {
+    assert fuel.request_ok("GET", ETAGS) == {"1": empty, "2": empty}
+    fuel.request_ok("PUT", NODE + "/values", {"a": 1})
+    one = hash_document({"a": 1})
+    assert fuel.request_ok("GET", ETAGS)["1"] == {"values": one, "overrides": EMPTY_DIGEST, "effective": one}
+    fuel.request_ok("PUT", NODE + "/overrides", {"b": 2})
+    fuel.request_ok("PUT", ROOT + "/values", {"a": 0, "c": 3})
+    assert fuel.request_ok("GET", ETAGS)["1"] == {
         "values": one,
-        "overrides": document_digest({"b": 2}),
-        "effective": document_digest({"a": 1, "b": 2, "c": 3}),
+        "overrides": hash_document({"b": 2}),
+        "effective": hash_document({"a": 1, "b": 2, "c": 3}),
     }
-    root = document_digest({"a": 0, "c": 3})
-    assert fuel.good("GET", "/environments/5/etags")["1"] == {
+    root = hash_document({"a": 0, "c": 3})
+    assert fuel.request_ok("GET", "/environments/5/etags")["1"] == {
         "values": root,
         "overrides": EMPTY_DIGEST,
         "effective": root,
     }
-    assert fuel.good("GET", ETAGS)["2"] == empty
+    assert fuel.request_ok("GET", ETAGS)["2"] == empty
     assert fuel.get("/environments/9/etags").status_code == 404
-    fuel.good("PATCH", "/environments/5", {"components": []})
-    assert fuel.good("GET", ETAGS) == {}
+    fuel.request_ok("PATCH", "/environments/5", {"components": []})
+    assert fuel.request_ok("GET", ETAGS) == {}
 
 
 DOCUMENTS = st.dictionaries(
@@ -66,25 +66,25 @@ def test_effective_digests_are_those_of_the_merge(
     fuel: Api, levels: list[tuple[dict[str, Any], dict[str, Any]]]
 ) -> None:
     for place, (values, overrides) in zip((ROOT, CLUSTER, NODE), levels, strict=True):
-        fuel.good("PUT", place + "/values", values)
-        fuel.good("PUT", place + "/overrides", overrides)
-    expected = level_merge.effective(levels)
+        fuel.request_ok("PUT", place + "/values", values)
+        fuel.request_ok("PUT", place + "/overrides", overrides)
+    expected = level_merge.merge_levels(levels)
     answer = fuel.get(NODE + "/values?effective")
     assert answer.json == expected
     assert list(answer.json) == list(expected) or len([pair for pair in levels if any(pair)]) < 2
-    assert answer.headers["ETag"] == f'"{document_digest(expected)}"'
-    assert fuel.good("GET", ETAGS)["1"]["effective"] == document_digest(expected)
+    assert answer.headers["ETag"] == f'"{hash_document(expected)}"'
+    assert fuel.request_ok("GET", ETAGS)["1"]["effective"] == hash_document(expected)
     assert fuel.get(NODE + "/values?effective", headers={"If-None-Match": answer.headers["ETag"]}).status_code == 304
 
 
 def test_all_overrides_of_an_environment(fuel: Api) -> None:
-    fuel.good("PUT", NODE + "/values", {"a": 1, "b": 2})
-    fuel.good("PUT", NODE.replace("n1", "n2") + "/values", {"a": 1})
-    fuel.good("PUT", NODE + "/overrides", {"a": 5, "b": 2}, headers={"X-Configdb-Run": "req-2"})
-    fuel.good("PUT", ROOT + "/overrides", {"a": 7, "b": 7, "c": 7})
-    fuel.good("PUT", NODE.replace("globals", "override/plugins") + "/overrides", {"x": 1})
-    fuel.good("PUT", NODE.replace("globals", "override/plugins") + "/overrides", {})
-    root, node = fuel.good("GET", "/environments/5/overrides")
+    fuel.request_ok("PUT", NODE + "/values", {"a": 1, "b": 2})
+    fuel.request_ok("PUT", NODE.replace("n1", "n2") + "/values", {"a": 1})
+    fuel.request_ok("PUT", NODE + "/overrides", {"a": 5, "b": 2}, headers={"X-Configdb-Run": "req-2"})
+    fuel.request_ok("PUT", ROOT + "/overrides", {"a": 7, "b": 7, "c": 7})
+    fuel.request_ok("PUT", NODE.replace("globals", "override/plugins") + "/overrides", {"x": 1})
+    fuel.request_ok("PUT", NODE.replace("globals", "override/plugins") + "/overrides", {})
+    root, node = fuel.request_ok("GET", "/environments/5/overrides")
     assert root["resource_definition"] == {"id": 1, "name": "globals"}
     assert (root["level"], root["level_value"], root["place"]) == (None, None, "/")
     assert root["keys"] == {
@@ -99,7 +99,7 @@ def test_all_overrides_of_an_environment(fuel: Api) -> None:
         "level_value": "n1",
         "place": "/nodes/n1/",
         "version": 1,
-        "digest": document_digest({"a": 5, "b": 2}),
+        "digest": hash_document({"a": 5, "b": 2}),
         "author": "anonymous",
         "run": "req-2",
         "comment": None,

@@ -10,11 +10,11 @@ from configdb_sync.configdb_server.document_paths import (
     DocumentPath,
     EtagsPath,
     OverridesPath,
-    id_or_name,
     is_id,
-    read_path,
+    parse_id_or_name,
+    parse_path,
 )
-from configdb_sync.web.refusals import RefusalError
+from configdb_sync.web.errors import HTTPError
 
 
 @pytest.mark.parametrize(
@@ -45,23 +45,23 @@ from configdb_sync.web.refusals import RefusalError
     ],
 )
 def test_paths(path: str, expected: object) -> None:
-    assert read_path(path) == expected
+    assert parse_path(path) == expected
 
 
 def test_a_level_value_beyond_128_characters_is_refused() -> None:
-    assert read_path("nodes/" + "\u2603" * 128 + "/etags")
-    with pytest.raises(RefusalError) as caught:
-        read_path(f"nodes/{'x' * 129}/resources/x/values")
+    assert parse_path("nodes/" + "\u2603" * 128 + "/etags")
+    with pytest.raises(HTTPError) as caught:
+        parse_path(f"nodes/{'x' * 129}/resources/x/values")
     assert caught.value.status == 400
 
 
 def test_digits_are_an_id() -> None:
-    assert [id_or_name(text) for text in ("2", "-1", "+3", "1_0", "007")] == [2, -1, 3, 10, 7]
+    assert [parse_id_or_name(text) for text in ("2", "-1", "+3", "1_0", "007")] == [2, -1, 3, 10, 7]
 
 
 @pytest.mark.parametrize("text", ["9" * 5000, "2x", "\u00b2", "\u0663", "\uff11", "\u2167", "\U0001d7d9", ""])
 def test_digits_of_other_scripts_are_a_name(text: str) -> None:
-    assert id_or_name(text) == text
+    assert parse_id_or_name(text) == text
 
 
 def test_ids_that_a_database_holds() -> None:
@@ -74,4 +74,4 @@ def test_ids_that_a_database_holds() -> None:
     )
 )
 def test_any_path_is_something_or_nothing(path: str) -> None:
-    read_path(path)
+    parse_path(path)

@@ -46,10 +46,10 @@ class Structure:
         raise NotImplementedError
 
     def component(self, name: str) -> int:
-        return int(next(one["id"] for one in self.api.good("GET", "/components") if one["name"] == name))
+        return int(next(one["id"] for one in self.api.request_ok("GET", "/components") if one["name"] == name))
 
     def definition(self, name: str) -> int:
-        listed = self.api.good("GET", "/resource_definitions")
+        listed = self.api.request_ok("GET", "/resource_definitions")
         return int(next(one["id"] for one in listed if one["name"] == name))
 
 
@@ -60,35 +60,35 @@ class LevelRenamed(Structure):
         return ("nodes", "racks")
 
     def turn(self) -> None:
-        self.api.good("PATCH", "/environments/5/hierarchy_levels/nodes", {"name": "racks"})
-        self.api.good("PATCH", "/environments/5/hierarchy_levels/racks", {"name": "nodes"})
+        self.api.request_ok("PATCH", "/environments/5/hierarchy_levels/nodes", {"name": "racks"})
+        self.api.request_ok("PATCH", "/environments/5/hierarchy_levels/racks", {"name": "nodes"})
 
 
 class LevelTakenOff(Structure):
     refusals = frozenset({404})
 
     def turn(self) -> None:
-        self.api.good("PATCH", "/environments/5", {"hierarchy_levels": ["cluster"]})
+        self.api.request_ok("PATCH", "/environments/5", {"hierarchy_levels": ["cluster"]})
         self.epoch += 1
-        self.api.good("PATCH", "/environments/5", {"hierarchy_levels": LEVELS})
+        self.api.request_ok("PATCH", "/environments/5", {"hierarchy_levels": LEVELS})
 
 
 class EnvironmentMadeAnew(Structure):
     refusals = frozenset({404})
 
     def turn(self) -> None:
-        self.api.good("DELETE", "/environments/5")
+        self.api.request_ok("DELETE", "/environments/5")
         self.epoch += 1
         body = {"id": 5, "components": ["fuel", "other"], "hierarchy_levels": LEVELS}
-        self.api.good("POST", "/environments", body)
+        self.api.request_ok("POST", "/environments", body)
 
 
 class ComponentsTakenOff(Structure):
     refusals = frozenset({404})
 
     def turn(self) -> None:
-        self.api.good("PATCH", "/environments/5", {"components": []})
-        self.api.good("PATCH", "/environments/5", {"components": ["other", "fuel"]})
+        self.api.request_ok("PATCH", "/environments/5", {"components": []})
+        self.api.request_ok("PATCH", "/environments/5", {"components": ["other", "fuel"]})
 
 
 class DefinitionsMoved(Structure):
@@ -96,7 +96,7 @@ class DefinitionsMoved(Structure):
         ids = [self.definition(one["name"]) for one in DEFINITIONS]
         for name in ("other", "fuel"):
             for number in ids:
-                self.api.good("PATCH", f"/resource_definitions/{number}", {"component_id": self.component(name)})
+                self.api.request_ok("PATCH", f"/resource_definitions/{number}", {"component_id": self.component(name)})
 
 
 class DefinitionsRenamed(Structure):
@@ -105,8 +105,8 @@ class DefinitionsRenamed(Structure):
     def turn(self) -> None:
         for one in DEFINITIONS:
             path = f"/resource_definitions/{self.definition(one['name'])}"
-            self.api.good("PATCH", path, {"name": "hidden"})
-            self.api.good("PATCH", path, one)
+            self.api.request_ok("PATCH", path, {"name": "hidden"})
+            self.api.request_ok("PATCH", path, one)
 
 
 class DefinitionsMadeAnew(Structure):
@@ -114,10 +114,10 @@ class DefinitionsMadeAnew(Structure):
 
     def turn(self) -> None:
         for one in DEFINITIONS:
-            self.api.good("DELETE", f"/resource_definitions/{self.definition(one['name'])}")
+            self.api.request_ok("DELETE", f"/resource_definitions/{self.definition(one['name'])}")
         self.epoch += 1
         for one in DEFINITIONS:
-            self.api.good("POST", "/resource_definitions", {**one, "component_id": self.component("fuel")})
+            self.api.request_ok("POST", "/resource_definitions", {**one, "component_id": self.component("fuel")})
 
 
 class DefinitionsReplaced(Structure):
@@ -127,20 +127,20 @@ class DefinitionsReplaced(Structure):
 
     def turn(self) -> None:
         fuel = self.component("fuel")
-        self.api.good("PATCH", f"/components/{fuel}", {"resource_definitions": []})
+        self.api.request_ok("PATCH", f"/components/{fuel}", {"resource_definitions": []})
         self.epoch += 1
         for one in DEFINITIONS:
-            self.api.good("POST", "/resource_definitions", {**one, "component_id": fuel})
+            self.api.request_ok("POST", "/resource_definitions", {**one, "component_id": fuel})
 
 
 class ComponentMadeAnew(Structure):
     refusals = frozenset({404})
 
     def turn(self) -> None:
-        self.api.good("DELETE", f"/components/{self.component('fuel')}")
+        self.api.request_ok("DELETE", f"/components/{self.component('fuel')}")
         self.epoch += 1
-        self.api.good("POST", "/components", {"name": "fuel", "resource_definitions": DEFINITIONS})
-        self.api.good("PATCH", "/environments/5", {"components": ["fuel", "other"]})
+        self.api.request_ok("POST", "/components", {"name": "fuel", "resource_definitions": DEFINITIONS})
+        self.api.request_ok("PATCH", "/environments/5", {"components": ["fuel", "other"]})
 
 
 STRUCTURES = [
@@ -218,7 +218,7 @@ class Document(Writer):
                 self.wrong.append(f"{self.kept} was written, {answer.json} read{query}")
 
     def check(self) -> None:
-        found = self.api.good("GET", self.path("nodes"))
+        found = self.api.request_ok("GET", self.path("nodes"))
         assert not self.lost(found, {}), (self, found)
 
 
@@ -256,7 +256,7 @@ class Definitions(Writer):
 
     def step(self, turn: int) -> None:
         epoch = self.structure.epoch
-        listed = self.api.good("GET", "/components")
+        listed = self.api.request_ok("GET", "/components")
         component = next((one["id"] for one in listed if one["name"] == "other"), None)
         name = f"made-{self.number}-{turn}"
         made = self.api.post("/resource_definitions", {"name": name, "component_id": component})
@@ -271,7 +271,7 @@ class Definitions(Writer):
 
     def check(self) -> None:
         if self.kept is not None:
-            self.api.good("GET", f"/resource_definitions/{self.kept[1]}")
+            self.api.request_ok("GET", f"/resource_definitions/{self.kept[1]}")
 
 
 class Environments(Writer):
@@ -289,7 +289,7 @@ class Environments(Writer):
 
     def check(self) -> None:
         if self.kept is not None:
-            assert self.api.good("GET", f"/environments/{self.kept[1]}")["hierarchy_levels"] == ["nodes"]
+            assert self.api.request_ok("GET", f"/environments/{self.kept[1]}")["hierarchy_levels"] == ["nodes"]
 
 
 WRITERS: list[type[Writer]] = [Document, Document, Overrides, Overrides, Keys, Keys, Definitions, Environments]
@@ -299,11 +299,11 @@ WRITERS: list[type[Writer]] = [Document, Document, Overrides, Overrides, Keys, K
 def servers(make: Callable[..., Api]) -> list[Api]:
     """Two servers on one database with environment 5."""
     found = [make(), make()]
-    found[0].good("POST", "/components", {"name": "fuel", "resource_definitions": DEFINITIONS})
-    found[0].good("POST", "/components", {"name": "other"})
-    found[0].good("POST", "/environments", {"id": 5, "components": ["fuel", "other"], "hierarchy_levels": LEVELS})
+    found[0].request_ok("POST", "/components", {"name": "fuel", "resource_definitions": DEFINITIONS})
+    found[0].request_ok("POST", "/components", {"name": "other"})
+    found[0].request_ok("POST", "/environments", {"id": 5, "components": ["fuel", "other"], "hierarchy_levels": LEVELS})
     # Ids that the server gives are above it: none is the 5 that is deleted and made again.
-    found[0].good("POST", "/environments", {"id": 1000, "components": [], "hierarchy_levels": []})
+    found[0].request_ok("POST", "/environments", {"id": 1000, "components": [], "hierarchy_levels": []})
     return found
 
 
@@ -345,13 +345,13 @@ def check_races(kind: type[Structure], servers: list[Api], database_url: str, ro
     if structure.epoch > taken:
         for writer in writers:
             if isinstance(writer, Document):
-                assert servers[1].good("GET", writer.path("nodes")) == {}
+                assert servers[1].request_ok("GET", writer.path("nodes")) == {}
     assert orphans(database_url) == 0
 
 
 def orphans(url: str) -> int:
     """Return how many documents lie at levels that their environments don't have."""
-    database = Database(url, what="the database")
+    database = Database(url, description="the database")
     documents, levels = schema.documents.name, schema.hierarchy_levels.name
     query = (
         f"SELECT count(*) FROM {documents} d WHERE level <> '' AND NOT EXISTS "
@@ -397,14 +397,14 @@ def at_once(work: Callable[[int], Any], count: int) -> list[Any]:
 
 def test_environments_without_an_id_never_meet(servers: list[Api]) -> None:
     body: dict[str, Any] = {"components": ["fuel"], "hierarchy_levels": ["nodes"]}
-    ids = at_once(lambda number: servers[number % 2].good("POST", "/environments", body)["id"], 20)
+    ids = at_once(lambda number: servers[number % 2].request_ok("POST", "/environments", body)["id"], 20)
     assert sorted(ids) == list(range(1001, 1021))
 
 
 def test_an_environment_against_the_deletion_of_its_component(servers: list[Api]) -> None:
     body: dict[str, Any] = {"components": ["brief"], "hierarchy_levels": ["nodes"]}
     for _ in range(2 * SHORT):
-        number = servers[0].good("POST", "/components", {"name": "brief"})["id"]
+        number = servers[0].request_ok("POST", "/components", {"name": "brief"})["id"]
 
         def work(place: int, path: str = f"/components/{number}") -> int:
             if place == 0:

@@ -12,7 +12,7 @@ from tests.configdb_server.conftest import MakeServer
 from tests.configdb_server.test_documents import *
 from tests.configdb_server.test_history import *
 from tests.configdb_server.test_overview import *
-from tests.support.configdb_server import NODE, Api, Clock
+from tests.support.configdb_server import NODE, Api, TickingClock
 
 
 @pytest.fixture(params=["sealed"])
@@ -23,9 +23,9 @@ def backend(request: pytest.FixtureRequest) -> str:
 @pytest.fixture
 def plain(tmp_path_factory: pytest.TempPathFactory) -> Api:
     url = f"sqlite:///{tmp_path_factory.mktemp('plain') / 'configdb.sqlite'}"
-    api = Api(create_app(url, clock=Clock()))
-    api.good("POST", "/components", {"name": "fuel", "resource_definitions": [{"name": "globals"}]})
-    api.good("POST", "/environments", {"id": 5, "components": ["fuel"], "hierarchy_levels": ["cluster", "nodes"]})
+    api = Api(create_app(url, clock=TickingClock()))
+    api.request_ok("POST", "/components", {"name": "fuel", "resource_definitions": [{"name": "globals"}]})
+    api.request_ok("POST", "/environments", {"id": 5, "components": ["fuel"], "hierarchy_levels": ["cluster", "nodes"]})
     return api
 
 
@@ -44,10 +44,10 @@ def test_without_the_key_the_answer_says_which_one_is_missing(make: MakeServer, 
     fuel.put(f"{NODE}/values", {"a": 1})
     late = make()
     # As a process that was started before anything was encrypted.
-    late.application.database.sealing.keyring = None
-    late.application.database.sealing.on = False
+    late.application.database.cipher.keyring = None
+    late.application.database.cipher.enabled = False
     read, written = late.get(f"{NODE}/values"), late.put(f"{NODE}/values", {"a": 2})
-    key = fuel.application.database.sealing.keyring
+    key = fuel.application.database.cipher.keyring
     assert key is not None
     for answer in (read, written):
         assert answer.status_code == 503

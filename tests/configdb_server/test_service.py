@@ -19,10 +19,10 @@ from click.testing import CliRunner
 
 from configdb_sync.cli.serve import configdb
 from configdb_sync.configdb_server.app import create_app
-from configdb_sync.errors import ProductError, SettingsError
-from configdb_sync.web.service import GunicornOptions, Listen, check_reach, read_listen
+from configdb_sync.errors import ConfigDBSyncError, SettingsError
+from configdb_sync.web.service import GunicornOptions, ListenAddress, check_exposure, parse_listen_address
 from tests.support.configdb_server import NODE, Api
-from tests.support.service import fill, serving
+from tests.support.service import create_sample_environment, run_configdb_server
 
 
 @pytest.fixture
@@ -33,13 +33,13 @@ def backend() -> str:
 def test_it_makes_its_token_serves_and_stops_clean(tmp_path: Path) -> None:
     state = tmp_path / "state"
     environ = {name: value for name, value in os.environ.items() if name != "HOME"}
-    with serving("--state", str(state), environ=environ) as (url, process):
+    with run_configdb_server("--state", str(state), environ=environ) as (url, process):
         assert process.stdout is not None
         token = (state / "configdb.token").read_text()
         assert process.stdout.readline() == f"its token is in {state / 'configdb.token'}\n"
         assert requests.get(url + "/components", timeout=20).status_code == 401
         headers = {"X-Auth-Token": token, "X-Configdb-Author": "Zo%C3%AB"}
-        fill(url, headers)
+        create_sample_environment(url, headers)
         with requests.Session() as session:
             session.headers.update(headers)
             for number in range(3):
@@ -61,8 +61,8 @@ def test_it_makes_its_token_serves_and_stops_clean(tmp_path: Path) -> None:
 
 
 def test_an_encoded_slash_and_a_long_line_arrive(tmp_path: Path) -> None:
-    with serving("--state", str(tmp_path / "state"), "--auth", "none") as (url, _):
-        fill(url)
+    with run_configdb_server("--state", str(tmp_path / "state"), "--auth", "none") as (url, _):
+        create_sample_environment(url)
         assert requests.get(f"{url}/environments/5/resources/override%2Fplugins/values", timeout=20).status_code == 404
         value = "%F0%9F%98%80" * 128
         target = f"{url}/environments/5/cluster/{value}/nodes/{value}/resources/globals/values"
@@ -71,8 +71,8 @@ def test_an_encoded_slash_and_a_long_line_arrive(tmp_path: Path) -> None:
 
 
 def test_a_body_that_is_cut_changes_nothing(tmp_path: Path) -> None:
-    with serving("--state", str(tmp_path / "state"), "--auth", "none") as (url, _):
-        fill(url)
+    with run_configdb_server("--state", str(tmp_path / "state"), "--auth", "none") as (url, _):
+        create_sample_environment(url)
         host, port = url.removeprefix("http://").split(":")
         with socket.create_connection((host, int(port)), timeout=20) as connection:
             head = (
@@ -109,13 +109,15 @@ def test_tls(tmp_path: Path) -> None:
         capture_output=True,
         timeout=60,
     )
-    with serving(
+    with run_configdb_server(
         "--state", str(tmp_path / "state"), "--tls-cert", str(certificate), "--tls-key", str(key), "--workers", "1"
     ) as (url, _):
         assert url.startswith("https://127.0.0.1:")
         assert requests.get(url + "/components", verify=str(certificate), timeout=20).status_code == 401
     with pytest.raises(SettingsError, match=r"key\.pem|can't be used"):
-        check_reach(Listen("127.0.0.1", 0), GunicornOptions(certificate, tmp_path / "nothing.pem"), unguarded=True)
+        check_exposure(
+            ListenAddress("127.0.0.1", 0), GunicornOptions(certificate, tmp_path / "nothing.pem"), unauthenticated=True
+        )
     assert ssl.OPENSSL_VERSION
 
 
@@ -132,28 +134,28 @@ def test_tls(tmp_path: Path) -> None:
 )
 def test_it_is_never_open_to_others(host: str, transport: GunicornOptions, unguarded: bool, words: str) -> None:
     with pytest.raises(SettingsError) as caught:
-        check_reach(Listen(host, 0), transport, unguarded=unguarded)
+        check_exposure(ListenAddress(host, 0), transport, unauthenticated=unguarded)
     assert words in str(caught.value)
 
 
 @pytest.mark.parametrize("host", ["127.0.0.1", "127.9.9.9", "::1", "localhost"])
 def test_loopback_may_be_open(host: str) -> None:
-    check_reach(Listen(host, 0), GunicornOptions(), unguarded=True)
-    check_reach(Listen(host, 0), GunicornOptions(behind_proxy=True), unguarded=False)
+    check_exposure(ListenAddress(host, 0), GunicornOptions(), unauthenticated=True)
+    check_exposure(ListenAddress(host, 0), GunicornOptions(behind_proxy=True), unauthenticated=False)
 
 
 def test_what_to_listen_on() -> None:
-    assert read_listen("127.0.0.1:0") == Listen("127.0.0.1", 0)
-    assert read_listen("[::1]:8082").address() == "[::1]:8082"
+    assert parse_listen_address("127.0.0.1:0") == ListenAddress("127.0.0.1", 0)
+    assert parse_listen_address("[::1]:8082").format() == "[::1]:8082"
     for wrong in ("", "127.0.0.1", ":80", "::1:80", "a:b", "a:65536", "a:-1", "a: 1", "[]:1"):
         with pytest.raises(SettingsError):
-            read_listen(wrong)
+            parse_listen_address(wrong)
 
 
 def test_a_taken_address_and_bad_token_files_are_errors_that_name_them(tmp_path: Path) -> None:
     def fault(*arguments: str) -> str:
         found = CliRunner().invoke(configdb, ["serve", "--state", str(tmp_path / "state"), *arguments])
-        assert isinstance(found.exception, ProductError), found.output
+        assert isinstance(found.exception, ConfigDBSyncError), found.output
         return str(found.exception)
 
     with socket.socket() as taken:
@@ -190,8 +192,8 @@ application.close()
 
 def test_processes_of_all_kinds_share_one_file(tmp_path: Path) -> None:
     state = tmp_path / "state"
-    with serving("--state", str(state), "--auth", "none") as (url, _):
-        fill(url)
+    with run_configdb_server("--state", str(state), "--auth", "none") as (url, _):
+        create_sample_environment(url)
         assert requests.put(f"{url}{NODE}/values", json={}, timeout=20).status_code == 204
         database = f"sqlite:///{state / 'configdb.sqlite'}"
         command = [sys.executable, "-W", "error", "-c", WRITER, database]
@@ -213,15 +215,15 @@ def test_processes_of_all_kinds_share_one_file(tmp_path: Path) -> None:
         assert requests.get(f"{url}{NODE}/values", timeout=20).json() == expected
         application = create_app(database)
         try:
-            assert Api(application).good("GET", NODE + "/values") == expected
+            assert Api(application).request_ok("GET", NODE + "/values") == expected
         finally:
             application.close()
 
 
 def test_two_workers_on_postgresql(cluster: Any) -> None:
     url = cluster.create("served")
-    with serving("--auth", "none", "--configdb-database", url) as (address, _):
-        fill(address)
+    with run_configdb_server("--auth", "none", "--configdb-database", url) as (address, _):
+        create_sample_environment(address)
         assert requests.put(f"{address}{NODE}/values", json={}, timeout=20).status_code == 204
 
         def put(number: int) -> int:

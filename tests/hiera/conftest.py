@@ -6,10 +6,10 @@ from collections.abc import Iterator
 
 import pytest
 
-from tests.hiera.ruby_oracle import RubyOracle, ruby_oracle
+from tests.hiera.ruby_oracle import RubyOracle, start_ruby_oracle
 
 
 @pytest.fixture(scope="session")
 def ruby() -> Iterator[RubyOracle]:
-    with ruby_oracle() as oracle:
+    with start_ruby_oracle() as oracle:
         yield oracle

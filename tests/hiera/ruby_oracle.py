@@ -17,14 +17,14 @@ from typing import Any
 
 import pytest
 
+from configdb_sync.common.jsonvalues import Json
 from configdb_sync.errors import DocumentError
-from configdb_sync.hiera.documents import HieraDocument, Reader
-from configdb_sync.hiera.marks import typed, typed_key
-from configdb_sync.hiera.scalars import Special
-from configdb_sync.jsonvalues import Json
+from configdb_sync.hiera.documents import HieraDocument, HieraReader
+from configdb_sync.hiera.scalars import RubyScalar
+from configdb_sync.hiera.type_marks import restore_key_type, restore_types
 
 _SCRIPT = Path(__file__).with_name("ruby_oracle.rb")
-_BATCH = 40
+_BATCH_SIZE = 40
 
 
 class RubyOracle:
@@ -36,8 +36,8 @@ class RubyOracle:
     def read(self, texts: Sequence[bytes]) -> list[Any]:
         """Return for each text ``{"ok": told}`` or ``{"error": class}``."""
         answers: list[Any] = []
-        for start in range(0, len(texts), _BATCH):
-            asked = [base64.b64encode(text).decode("ascii") for text in texts[start : start + _BATCH]]
+        for start in range(0, len(texts), _BATCH_SIZE):
+            asked = [base64.b64encode(text).decode("ascii") for text in texts[start : start + _BATCH_SIZE]]
             assert self._process.stdin is not None
             assert self._process.stdout is not None
             self._process.stdin.write(json.dumps(asked) + "\n")
@@ -52,7 +52,7 @@ class RubyOracle:
 
 
 @contextmanager
-def ruby_oracle() -> Iterator[RubyOracle]:
+def start_ruby_oracle() -> Iterator[RubyOracle]:
     """Give a running oracle; skips where there is no Ruby."""
     ruby = shutil.which("ruby")
     if ruby is None:
@@ -67,7 +67,7 @@ def ruby_oracle() -> Iterator[RubyOracle]:
         process.stdin.close()
 
 
-def outcome(reader: Reader, raw: bytes) -> HieraDocument | DocumentError:
+def read_or_error(reader: HieraReader, raw: bytes) -> HieraDocument | DocumentError:
     """Return what our reader makes of a file: the document, or the error that refuses it."""
     try:
         return reader.read(raw)
@@ -75,21 +75,26 @@ def outcome(reader: Reader, raw: bytes) -> HieraDocument | DocumentError:
         return error
 
 
-def told_document(document: HieraDocument) -> Any:
+def encode_document(document: HieraDocument) -> Any:
     """Return a document as the oracle tells it."""
-    return told_typed(document.values, document.type_marks())
+    return encode_typed_values(document.values, document.get_type_marks())
 
 
-def told_typed(values: Mapping[str, Json], marks: Mapping[str, Json]) -> Any:
+def encode_typed_values(values: Mapping[str, Json], marks: Mapping[str, Json]) -> Any:
     """Return values with their type marks as the oracle tells them."""
     pairs = []
     for key, value in values.items():
         found = marks.get(key, {})
-        pairs.append([told(typed_key(key, found.get("key"))), told(typed(value, found.get("value")))])
+        pairs.append(
+            [
+                encode_ruby_value(restore_key_type(key, found.get("key"))),
+                encode_ruby_value(restore_types(value, found.get("value"))),
+            ]
+        )
     return {"h": pairs}
 
 
-def told(value: Any) -> Any:
+def encode_ruby_value(value: Any) -> Any:
     """Return a value, ``Special`` included, as the oracle tells it."""
     if value is None or isinstance(value, bool):
         return value
@@ -100,14 +105,14 @@ def told(value: Any) -> Any:
     if isinstance(value, str):
         return {"s": value}
     if isinstance(value, list):
-        return {"a": [told(item) for item in value]}
+        return {"a": [encode_ruby_value(item) for item in value]}
     if isinstance(value, dict):
-        return {"h": [[told(key), told(item)] for key, item in value.items()]}
-    assert isinstance(value, Special)
-    return _told_special(value)
+        return {"h": [[encode_ruby_value(key), encode_ruby_value(item)] for key, item in value.items()]}
+    assert isinstance(value, RubyScalar)
+    return _encode_ruby_scalar(value)
 
 
-def _told_special(value: Special) -> Any:
+def _encode_ruby_scalar(value: RubyScalar) -> Any:
     if value.kind == "symbol":
         return {"y": value.text[1:]}
     if value.kind == "integer":

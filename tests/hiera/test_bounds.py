@@ -10,14 +10,14 @@ import pytest
 from hypothesis import HealthCheck, example, given, settings
 from hypothesis import strategies as st
 
+from configdb_sync.common.jsonvalues import Json, dumps, hash_document, is_json_equal, loads
 from configdb_sync.errors import DocumentError
-from configdb_sync.hiera.blocks import MAX_BYTES, split, split_body
-from configdb_sync.hiera.documents import Reader, created
-from configdb_sync.hiera.entries import BlockCache
-from configdb_sync.hiera.events import PlainScalars
-from configdb_sync.jsonvalues import Json, document_digest, dumps, loads, same
-from tests.hiera.ruby_oracle import outcome
-from tests.hiera.yaml_generation import document
+from configdb_sync.hiera.block_parser import BlockCache
+from configdb_sync.hiera.documents import HieraReader, render_new_file
+from configdb_sync.hiera.events import ScalarCache
+from configdb_sync.hiera.splitter import MAX_DOCUMENT_BYTES, split_body, split_document
+from tests.hiera.ruby_oracle import read_or_error
+from tests.hiera.yaml_generation import generate_yaml_document
 from tests.support import fixtures
 
 BOMB = "a: &a [x, x, x, x, x, x, x, x]\n" + "".join(
@@ -65,44 +65,44 @@ MERGES = "a: &a {k: v}\n" + "".join(
 )
 def test_hostile_texts_are_refused(text: str, reason: str | None) -> None:
     with pytest.raises(DocumentError, match=reason):
-        Reader().read(text.encode() + (b"" if reason else b"\n: :"))
+        HieraReader().read(text.encode() + (b"" if reason else b"\n: :"))
 
 
 def test_aliases_within_the_bounds_are_read() -> None:
     text = "a: &a [x, x, x, x]\n" + "".join(f"{name}: [*a, *a]\n" for name in "bcdefgh")
-    assert Reader().read(text.encode()).values["h"] == [["x"] * 4] * 2
+    assert HieraReader().read(text.encode()).values["h"] == [["x"] * 4] * 2
     deep = "a: &a " + "[" * 100 + "]" * 100 + "\nb: " + "[" * 90 + "*a" + "]" * 90
-    assert len(Reader().read(deep.encode()).values) == 2
+    assert len(HieraReader().read(deep.encode()).values) == 2
 
 
 def test_depth_is_that_of_json() -> None:
     text = "a: " + "[" * 199 + "1" + "]" * 199
-    found = Reader().read(text.encode())
-    assert loads(found.json_bytes()) == found.values
+    found = HieraReader().read(text.encode())
+    assert loads(found.to_json_bytes()) == found.values
 
 
 def test_too_large_a_file_is_refused_by_its_size() -> None:
     with pytest.raises(DocumentError, match="bytes"):
-        Reader().read(b"#" * (MAX_BYTES + 1))
+        HieraReader().read(b"#" * (MAX_DOCUMENT_BYTES + 1))
 
 
 def test_many_keys_and_repeats_take_no_squares() -> None:
     text = "".join(f"k{number % 8_000}: {number}\n" for number in range(10_000))
-    found = Reader().read(text.encode())
+    found = HieraReader().read(text.encode())
     assert len(found.values) == 8_000
     assert len(found.warnings) == 2_000
 
 
-def _sound(raw: bytes, reader: Reader) -> None:
+def _sound(raw: bytes, reader: HieraReader) -> None:
     """Read any bytes: a value that JSON and we ourselves carry on, or our own error."""
-    found = outcome(reader, raw)
+    found = read_or_error(reader, raw)
     if isinstance(found, DocumentError):
         str(found)
         return
-    assert found.json_bytes() == dumps(found.values).encode()
-    assert same(loads(found.json_bytes()), dict(found.values))
-    assert found.digest == document_digest(found.values)
-    assert found.rewritten(found.values).raw == raw
+    assert found.to_json_bytes() == dumps(found.values).encode()
+    assert is_json_equal(loads(found.to_json_bytes()), dict(found.values))
+    assert found.digest == hash_document(found.values)
+    assert found.rewrite(found.values).raw == raw
 
 
 ALPHABET = "ab01 \n\n:-?[]{},#&*!|>'\"%@`\\\t\r~<=._\u00e9\u2028\ufeff\0"
@@ -113,38 +113,38 @@ ALPHABET = "ab01 \n\n:-?[]{},#&*!|>'\"%@`\\\t\r~<=._\u00e9\u2028\ufeff\0"
 @example("? a\nb: 1\n: 2\n")
 @settings(max_examples=1500, deadline=None)
 def test_any_text_is_read_or_refused(text: str) -> None:
-    _sound(text.encode(), Reader())
+    _sound(text.encode(), HieraReader())
 
 
 @given(st.binary(max_size=60))
 @settings(max_examples=500, deadline=None)
 def test_any_bytes_are_read_or_refused(raw: bytes) -> None:
-    _sound(raw, Reader())
+    _sound(raw, HieraReader())
 
 
 @given(st.text(alphabet="ab:- \n#'\"?|", max_size=80))
 @settings(max_examples=1000, deadline=None)
 def test_pieces_are_the_text(text: str) -> None:
-    pieces = split(text)
+    pieces = split_document(text)
     if pieces is not None:
         assert text.endswith("".join(pieces))
         assert all(pieces)
     body = split_body(text)
     if body is not None:
-        assert text.endswith("".join(body.pieces))
+        assert text.endswith("".join(body.chunks))
 
 
 @given(st.randoms(use_true_random=False))
 @settings(max_examples=300, deadline=None, suppress_health_check=[HealthCheck.too_slow])
 def test_spoiled_documents_are_read_or_refused(draw: random.Random) -> None:
-    _sound(document(draw).encode(), Reader())
+    _sound(generate_yaml_document(draw).encode(), HieraReader())
 
 
 def _refused(values: dict[str, Json]) -> bool:
     if "\\u0000" not in dumps(values) and "\\ud" not in dumps(values):
         return False
     try:
-        created(values)
+        render_new_file(values)
     except DocumentError:
         return True
     return False
@@ -162,22 +162,22 @@ JSON = st.recursive(
 def test_any_json_is_written_and_read_or_refused(one: dict[str, Json], other: dict[str, Json]) -> None:
     if _refused(one):
         return
-    raw = created(one)
-    document = Reader().read(raw)
-    assert same(dict(document.values), one)
+    raw = render_new_file(one)
+    document = HieraReader().read(raw)
+    assert is_json_equal(dict(document.values), one)
     if _refused(other):
         return
-    result = document.rewritten(other)
-    again = Reader().read(result.raw)
-    assert same(dict(again.values), other)
-    assert again.rewritten(one, result.kept).raw == raw
+    result = document.rewrite(other)
+    again = HieraReader().read(result.raw)
+    assert is_json_equal(dict(again.values), other)
+    assert again.rewrite(one, result.original_texts).raw == raw
 
 
 @pytest.mark.long
 def test_real_files_spoiled_at_any_byte_are_read_or_refused() -> None:
     draw = random.Random(1)
     files = [path.read_bytes() for path in sorted((fixtures.require_data() / "clusters").rglob("*.yaml"))]
-    reader = Reader()
+    reader = HieraReader()
     for _ in range(3000):
         raw = bytearray(draw.choice(files))
         for _ in range(draw.randint(1, 4)):
@@ -190,9 +190,9 @@ def test_real_files_spoiled_at_any_byte_are_read_or_refused() -> None:
 @pytest.mark.parametrize("seed", range(1000, 1020))
 def test_very_many_spoiled_documents_are_read_or_refused(seed: int) -> None:
     draw = random.Random(seed)
-    reader = Reader()
+    reader = HieraReader()
     for _ in range(3000):
-        text = document(draw)
+        text = generate_yaml_document(draw)
         for _ in range(draw.randint(1, 5)):
             place = draw.randrange(len(text) + 1)
             text = text[:place] + draw.choice(ALPHABET) + text[place + draw.randint(0, 2) :]
@@ -200,14 +200,14 @@ def test_very_many_spoiled_documents_are_read_or_refused(seed: int) -> None:
 
 
 def test_threads_share_a_reader() -> None:
-    reader = Reader()
+    reader = HieraReader()
     faults: list[BaseException] = []
 
     def work(number: int) -> None:
         draw = random.Random(number % 2)
         try:
             for _ in range(150):
-                _sound(document(draw).encode(), reader)
+                _sound(generate_yaml_document(draw).encode(), reader)
         except BaseException as error:
             faults.append(error)
 
@@ -234,16 +234,16 @@ def test_memory_is_bounded_and_forgets_the_least_recently_used() -> None:
 
 
 def test_a_reader_s_memory_stays_bounded(tmp_path: Path) -> None:
-    reader = Reader()
+    reader = HieraReader()
     for number in range(300):
         reader.read(f"a: {'x' * 30_000}{number}\nb:\n  c: {'y' * 30_000}{number}\n".encode())
-    assert reader._memory.cost <= reader._memory._budget
-    assert reader._blocks.parts.cost <= reader._blocks.parts._budget
-    assert reader._memory._budget < 5_000_000
+    assert reader._block_cache.cost <= reader._block_cache._budget
+    assert reader._parser.part_cache.cost <= reader._parser.part_cache._budget
+    assert reader._block_cache._budget < 5_000_000
 
 
 def test_known_plain_scalars_stay_bounded() -> None:
-    plain = PlainScalars()
+    plain = ScalarCache()
     for number in range(60_000):
         plain.resolve(f"text {number}")
-    assert len(plain.known) <= 20_000
+    assert len(plain.values) <= 20_000

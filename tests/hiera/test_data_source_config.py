@@ -8,11 +8,11 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from configdb_sync.common.jsonvalues import Json
 from configdb_sync.errors import SettingsError
-from configdb_sync.hiera.data_source_config import DEFAULT, parse_entries
-from configdb_sync.hiera.data_sources import DataSource, problem_of_name, problem_of_path
+from configdb_sync.hiera.data_source_config import DEFAULT_DATA_SOURCES, parse_entries
+from configdb_sync.hiera.data_sources import DataSource, find_name_problem, find_path_problem
 from configdb_sync.hiera.layouts import Layout
-from configdb_sync.jsonvalues import Json
 
 BASE = (
     DataSource("plugins/*", "plugins/*"),
@@ -57,8 +57,8 @@ def test_a_minus_takes_one_out_a_family_too() -> None:
 
 
 def test_one_setting_serves_both_layouts() -> None:
-    assert parse_entries(["-cluster"], DEFAULT[Layout.FUEL9]) == DEFAULT[Layout.FUEL9]
-    assert "cluster" not in names(parse_entries(["-cluster"], DEFAULT[Layout.FUEL10]))
+    assert parse_entries(["-cluster"], DEFAULT_DATA_SOURCES[Layout.FUEL9]) == DEFAULT_DATA_SOURCES[Layout.FUEL9]
+    assert "cluster" not in names(parse_entries(["-cluster"], DEFAULT_DATA_SOURCES[Layout.FUEL10]))
 
 
 def test_a_known_name_keeps_its_place_and_takes_the_new_path() -> None:
@@ -148,8 +148,8 @@ def test_any_entries_give_sound_data_sources_or_a_settings_error(entries: list[J
     assert len(set(names(found))) == len(found)
     assert len({str(source.template) for source in found}) == len(found)
     for source in found:
-        assert problem_of_path(source.path) is None
-        assert source.is_family or problem_of_name(source.name) is None
+        assert find_path_problem(source.path) is None
+        assert source.is_family or find_name_problem(source.name) is None
 
 
 RUBY = Path(__file__).resolve().parents[2] / "deployment_scripts/puppet/configdb/lib/configdb_hiera"
@@ -164,7 +164,10 @@ def ruby_words(file: str, constant: str) -> list[str]:
 
 def test_the_hiera_backend_has_the_same_names() -> None:
     """``names.rb`` holds the paths with placeholders, and every name that these would give to another data source."""
-    sources = {source.name: source.path for source in (*DEFAULT[Layout.FUEL9], *DEFAULT[Layout.FUEL10])}
+    sources = {
+        source.name: source.path
+        for source in (*DEFAULT_DATA_SOURCES[Layout.FUEL9], *DEFAULT_DATA_SOURCES[Layout.FUEL10])
+    }
     ruby = re.findall(r"^ +'(.+)' => '(.+)',?$", (RUBY / "names.rb").read_text(encoding="utf-8"), re.MULTILINE)
     patterns = {re.sub(r"%\{[^}]*\}", "*", path): name for name, path in sources.items() if "%{" in path}
     assert dict(ruby) == patterns
@@ -187,5 +190,5 @@ def test_the_hiera_backend_knows_the_same_base_files() -> None:
     files = [words.split() for words in re.findall(r"%w\[([^\]]*)\]", layouts[1])]
     assert files == [[path.removesuffix(".yaml") for path in reversed(layout.base_files)] for layout in Layout]
     for layout in Layout:
-        names = {source.name for source in DEFAULT[layout]}
+        names = {source.name for source in DEFAULT_DATA_SOURCES[layout]}
         assert set(ruby_words("setup/node.rb", "FILES")) < names

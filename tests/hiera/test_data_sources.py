@@ -6,14 +6,14 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from configdb_sync.common.jsonvalues import Json
 from configdb_sync.errors import SettingsError
-from configdb_sync.hiera.data_source_config import DEFAULT, parse_entries
-from configdb_sync.hiera.data_sources import DataSource, NodeMap, map_node, problem_of_name
+from configdb_sync.hiera.data_source_config import DEFAULT_DATA_SOURCES, parse_entries
+from configdb_sync.hiera.data_sources import DataSource, NodeMap, find_name_problem, map_node
 from configdb_sync.hiera.layouts import Layout
-from configdb_sync.jsonvalues import Json
 
 FACTS = {"uid": "46", "fqdn": "node-1.example.com", "hostname": "node-1", "deployment_id": 16}
-NINE = DEFAULT[Layout.FUEL9]
+NINE = DEFAULT_DATA_SOURCES[Layout.FUEL9]
 
 
 def test_real_files_get_the_names_of_their_data_sources() -> None:
@@ -31,24 +31,24 @@ def test_real_files_get_the_names_of_their_data_sources() -> None:
             "override/class/apache.yaml",
         ],
     )
-    assert found.source_of("override/node/node-1.example.com.yaml") == "override/node"
-    assert found.source_of("override/configuration/node-1.example.com.yaml") == "override/configuration/node"
-    assert found.source_of("override/node-1.yaml") == "override/hostname"
-    assert found.source_of("plugins/ldap.yaml") == "plugins/ldap"
-    assert found.path_of("override/class/apache") == "override/class/apache.yaml"
-    assert (found.undeclared, found.faults, found.notes) == ((), {}, {})
+    assert found.get_data_source("override/node/node-1.example.com.yaml") == "override/node"
+    assert found.get_data_source("override/configuration/node-1.example.com.yaml") == "override/configuration/node"
+    assert found.get_data_source("override/node-1.yaml") == "override/hostname"
+    assert found.get_data_source("plugins/ldap.yaml") == "plugins/ldap"
+    assert found.get_path("override/class/apache") == "override/class/apache.yaml"
+    assert (found.undeclared, found.errors, found.notes) == ((), {}, {})
 
 
 def test_a_declared_file_that_the_node_lacks_has_its_path_all_the_same() -> None:
     found = map_node(NINE, FACTS, ["astute.yaml"])
-    assert found.path_of("deleted_nodes") == "deleted_nodes.yaml"
-    assert found.path_of("override/configuration") == "override/configuration.yaml"
+    assert found.get_path("deleted_nodes") == "deleted_nodes.yaml"
+    assert found.get_path("override/configuration") == "override/configuration.yaml"
 
 
 def test_a_family_member_that_the_node_lacks_can_be_created() -> None:
     found = map_node(NINE, FACTS, [])
-    assert found.path_of("plugins/ldap") == "plugins/ldap.yaml"
-    assert found.source_of("plugins/ldap.yaml") == "plugins/ldap"
+    assert found.get_path("plugins/ldap") == "plugins/ldap.yaml"
+    assert found.get_data_source("plugins/ldap.yaml") == "plugins/ldap"
     assert "plugins/ldap" not in found.sources
     for name in (
         "plugins/a/b",
@@ -60,7 +60,7 @@ def test_a_family_member_that_the_node_lacks_can_be_created() -> None:
         "plugins/a\\b",
         "x",
     ):
-        assert found.path_of(name) is None, name
+        assert found.get_path(name) is None, name
 
 
 def test_what_no_data_source_declares_is_reported() -> None:
@@ -82,12 +82,12 @@ def test_what_no_data_source_declares_is_reported() -> None:
         "plugins/.yaml",
         "plugins/deep/x.yaml",
     )
-    assert found.source_of("extra.yaml") is None
+    assert found.get_data_source("extra.yaml") is None
 
 
 def test_an_unknown_placeholder_means_no_file_with_a_note() -> None:
     found = map_node(NINE, {"uid": "46"}, ["override/node/x.yaml"])
-    assert found.path_of("override/node") is None
+    assert found.get_path("override/node") is None
     assert found.notes["override/node"] == "the node has no fact fqdn"
     assert found.undeclared == ("override/node/x.yaml",)
 
@@ -95,7 +95,7 @@ def test_an_unknown_placeholder_means_no_file_with_a_note() -> None:
 @pytest.mark.parametrize("fqdn", ["../../../etc/shadow", "..", "a/b", "x\ny", "", "\0"])
 def test_a_hostile_fact_gives_no_file(fqdn: str) -> None:
     found = map_node(NINE, {**FACTS, "fqdn": fqdn}, [])
-    assert found.path_of("override/node") is None
+    assert found.get_path("override/node") is None
     assert "override/node" in found.notes
 
 
@@ -116,17 +116,17 @@ def test_the_most_literal_of_two_has_the_file() -> None:
 
 def test_a_declared_data_source_goes_before_a_family() -> None:
     found = map_node(parse_entries(["ldap=plugins/ldap"], NINE), FACTS, ["plugins/ldap.yaml", "plugins/lma.yaml"])
-    assert found.source_of("plugins/ldap.yaml") == "ldap"
-    assert found.source_of("plugins/lma.yaml") == "plugins/lma"
-    assert found.path_of("plugins/ldap") is None
+    assert found.get_data_source("plugins/ldap.yaml") == "ldap"
+    assert found.get_data_source("plugins/lma.yaml") == "plugins/lma"
+    assert found.get_path("plugins/ldap") is None
 
 
 def test_a_family_member_whose_name_is_taken_is_a_fault() -> None:
     found = map_node(parse_entries(["override/*"], NINE), FACTS, ["override/node.yaml", "override/more.yaml"])
-    assert found.source_of("override/more.yaml") == "override/more"
-    assert found.source_of("override/node.yaml") is None
-    assert found.path_of("override/node") == "override/node/node-1.example.com.yaml"
-    assert str(found.faults["override/node.yaml"]) == (
+    assert found.get_data_source("override/more.yaml") == "override/more"
+    assert found.get_data_source("override/node.yaml") is None
+    assert found.get_path("override/node") == "override/node/node-1.example.com.yaml"
+    assert str(found.errors["override/node.yaml"]) == (
         "file override/node.yaml: can't be a data source: the name is that of a data source with another file"
     )
     assert found.undeclared == ()
@@ -144,14 +144,14 @@ def test_a_family_member_whose_name_is_taken_is_a_fault() -> None:
 )
 def test_a_name_that_configdb_cant_take_is_a_fault(path: str) -> None:
     found = map_node(parse_entries(["*", "x/action/*"], NINE), FACTS, [path])
-    assert path in found.faults
+    assert path in found.errors
     assert path not in found.files
-    assert found.source_of(path) is None
+    assert found.get_data_source(path) is None
 
 
 def test_a_name_of_128_characters_is_taken() -> None:
     path = "plugins/" + "é" * 120 + ".yaml"
-    assert map_node(NINE, FACTS, [path]).source_of(path) == path.removesuffix(".yaml")
+    assert map_node(NINE, FACTS, [path]).get_data_source(path) == path.removesuffix(".yaml")
 
 
 def test_the_order_is_hieras() -> None:
@@ -206,9 +206,9 @@ def declared(entries: list[str]) -> tuple[DataSource, ...]:
 def check_reversible(found: NodeMap) -> None:
     assert len(set(found.sources.values())) == len(found.sources)
     for name, path in found.sources.items():
-        assert problem_of_name(name) is None
-        assert found.path_of(name) == path
-        assert found.source_of(path) == name
+        assert find_name_problem(name) is None
+        assert found.get_path(name) == path
+        assert found.get_data_source(path) == name
         assert not path.startswith("/")
         assert ".." not in path.split("/")
 
@@ -232,14 +232,14 @@ def test_the_map_is_one_to_one_and_reversible_for_anything(
     found = map_node(sources, facts, files)
     check_reversible(found)
     placed = [path for path in files if path in found.files]
-    assert set(placed) | set(found.undeclared) | set(found.faults) == set(files)
+    assert set(placed) | set(found.undeclared) | set(found.errors) == set(files)
     assert not set(placed) & set(found.undeclared)
-    assert not set(found.faults) & (set(found.undeclared) | set(placed))
+    assert not set(found.errors) & (set(found.undeclared) | set(placed))
     singles = {source.name for source in sources if not source.is_family}
     assert singles == (found.sources.keys() & singles) | found.notes.keys()
-    for path in found.undeclared + tuple(found.faults):
-        assert found.source_of(path) is None
+    for path in found.undeclared + tuple(found.errors):
+        assert found.get_data_source(path) is None
     for path in files:
         name = path.removesuffix(".yaml")
-        where = found.path_of(name)
-        assert where is None or found.source_of(where) == name
+        where = found.get_path(name)
+        assert where is None or found.get_data_source(where) == name

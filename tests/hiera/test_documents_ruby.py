@@ -8,11 +8,11 @@ from typing import Any
 
 import pytest
 
+from configdb_sync.common.jsonvalues import dumps, hash_document, is_json_equal
 from configdb_sync.errors import DocumentError
-from configdb_sync.hiera.documents import Reader, created
-from configdb_sync.jsonvalues import document_digest, dumps, same
-from tests.hiera.ruby_oracle import RubyOracle, outcome, told, told_document
-from tests.hiera.yaml_generation import document, json_document
+from configdb_sync.hiera.documents import HieraReader, render_new_file
+from tests.hiera.ruby_oracle import RubyOracle, encode_document, encode_ruby_value, read_or_error
+from tests.hiera.yaml_generation import generate_json_document, generate_yaml_document
 from tests.support import fixtures
 
 # Where we refuse what Ruby would take: documented limits of what is carried.
@@ -34,22 +34,22 @@ _REFUSALS = (
 
 def _read_as_ruby(ruby: RubyOracle, texts: list[str]) -> int:
     """Compare both readings of each text; return how many held a mapping with keys."""
-    reader = Reader()
+    reader = HieraReader()
     raw = [text.encode() for text in texts]
     mappings = 0
     for text, source, answer in zip(texts, raw, ruby.read(raw), strict=True):
-        found = outcome(reader, source)
+        found = read_or_error(reader, source)
         if isinstance(found, DocumentError):
-            refused = any(reason in found.what for reason in _REFUSALS)
-            assert refused or "h" not in _mapping(answer), (text, answer, found.what)
+            refused = any(reason in found.message for reason in _REFUSALS)
+            assert refused or "h" not in _mapping(answer), (text, answer, found.message)
             continue
         if not found.values:
             assert answer.get("ok") in (None, False, {"h": []}), (text, answer)
             continue
         mappings += 1
-        assert answer.get("ok") == told_document(found), text
-        assert found.json_bytes() == dumps(found.values).encode()
-        assert found.digest == document_digest(found.values)
+        assert answer.get("ok") == encode_document(found), text
+        assert found.to_json_bytes() == dumps(found.values).encode()
+        assert found.digest == hash_document(found.values)
     return mappings
 
 
@@ -61,44 +61,44 @@ def _mapping(answer: Any) -> dict[str, Any]:
 @pytest.mark.parametrize("seed", range(4))
 def test_odd_documents_as_ruby(ruby: RubyOracle, seed: int) -> None:
     draw = random.Random(seed)
-    assert _read_as_ruby(ruby, [document(draw) for _ in range(1000)]) > 200
+    assert _read_as_ruby(ruby, [generate_yaml_document(draw) for _ in range(1000)]) > 200
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("seed", range(1000, 1040))
 def test_very_many_odd_documents_as_ruby(ruby: RubyOracle, seed: int) -> None:
     draw = random.Random(seed)
-    assert _read_as_ruby(ruby, [document(draw) for _ in range(5000)])
+    assert _read_as_ruby(ruby, [generate_yaml_document(draw) for _ in range(5000)])
 
 
 def _written_as_meant(ruby: RubyOracle, documents: list[dict[str, Any]]) -> None:
-    raw = [created(values) for values in documents]
+    raw = [render_new_file(values) for values in documents]
     for values, source, answer in zip(documents, raw, ruby.read(raw), strict=True):
-        assert answer.get("ok") == told(values), source
+        assert answer.get("ok") == encode_ruby_value(values), source
 
 
 @pytest.mark.parametrize("seed", range(2))
 def test_created_documents_as_ruby(ruby: RubyOracle, seed: int) -> None:
     """Y12: strings that the rules would take for something else, numbers, keys, nesting: type for type, in order."""
     draw = random.Random(seed)
-    _written_as_meant(ruby, [json_document(draw) for _ in range(1000)])
+    _written_as_meant(ruby, [generate_json_document(draw) for _ in range(1000)])
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("seed", range(1000, 1020))
 def test_very_many_created_documents_as_ruby(ruby: RubyOracle, seed: int) -> None:
     draw = random.Random(seed)
-    _written_as_meant(ruby, [json_document(draw) for _ in range(3000)])
+    _written_as_meant(ruby, [generate_json_document(draw) for _ in range(3000)])
 
 
 def _rewritten_as_meant(ruby: RubyOracle, seed: int, count: int) -> int:
     """Change, add or take out keys of odd documents: Ruby reads the target, and going back gives the bytes."""
     draw = random.Random(seed)
-    reader = Reader()
+    reader = HieraReader()
     written: list[tuple[str, bytes, Any]] = []
     while len(written) < count:
-        source = document(draw)
-        found = outcome(reader, source.encode())
+        source = generate_yaml_document(draw)
+        found = read_or_error(reader, source.encode())
         if isinstance(found, DocumentError):
             continue
         target = dict(found.values)
@@ -109,13 +109,13 @@ def _rewritten_as_meant(ruby: RubyOracle, seed: int, count: int) -> int:
                 target.pop(key, None)
             else:
                 target[key] = value
-        result = found.rewritten(target)
+        result = found.rewrite(target)
         again = reader.read(result.raw)
-        assert same(dict(again.values), target), source
-        assert again.rewritten(target, result.kept) == result, source
-        back = again.rewritten(found.values, result.kept)
-        assert (back.raw, dict(back.kept)) == (source.encode(), {}), source
-        written.append((source, result.raw, told_document(again)))
+        assert is_json_equal(dict(again.values), target), source
+        assert again.rewrite(target, result.original_texts) == result, source
+        back = again.rewrite(found.values, result.original_texts)
+        assert (back.raw, dict(back.original_texts)) == (source.encode(), {}), source
+        written.append((source, result.raw, encode_document(again)))
     for (source, raw, meant), answer in zip(written, ruby.read([raw for _, raw, _ in written]), strict=True):
         assert answer.get("ok") in ([meant] if meant["h"] else [meant, None, False]), (source, raw)
     return len(written)
@@ -149,18 +149,20 @@ def test_real_files_as_ruby(ruby: RubyOracle) -> None:
 def _each_key_rewritten(ruby: RubyOracle, path: Path) -> int:
     """Give each top-level key another value: Ruby reads just that, in order; going back is to the byte."""
     raw = path.read_bytes()
-    reader = Reader()
+    reader = HieraReader()
     found = reader.read(raw)
-    parts = told(dict(found.values))["h"]
+    parts = encode_ruby_value(dict(found.values))["h"]
     results = []
     for index, (key, value) in enumerate(found.values.items()):
         new = {"was": value, "list": ["10,20", {":sym": 1.0}], "0:0": None}
-        result = found.rewritten({**found.values, key: new})
-        results.append((result, [*parts[:index], [told(key), told(new)], *parts[index + 1 :]]))
+        result = found.rewrite({**found.values, key: new})
+        results.append(
+            (result, [*parts[:index], [encode_ruby_value(key), encode_ruby_value(new)], *parts[index + 1 :]])
+        )
     for (result, pairs), answer in zip(results, ruby.read([result.raw for result, _ in results]), strict=True):
         assert answer["ok"] == {"h": pairs}, path
-        back = reader.read(result.raw).rewritten(found.values, result.kept)
-        assert (back.raw, back.kept) == (raw, {}), path
+        back = reader.read(result.raw).rewrite(found.values, result.original_texts)
+        assert (back.raw, back.original_texts) == (raw, {}), path
     return len(results)
 
 

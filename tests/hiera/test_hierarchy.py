@@ -35,9 +35,9 @@ FUEL = """---
 def test_fuels_own_file() -> None:
     hierarchy = parse(FUEL.encode())
     expected = ["plugins/ldap", "override/node/node-1.x", "override/plugins", "nodes", "globals", "astute"]
-    assert hierarchy.paths({"fqdn": "node-1.x"}) == expected
+    assert hierarchy.resolve_paths({"fqdn": "node-1.x"}) == expected
     assert hierarchy.notes == ()
-    asked = hierarchy.paths({"fqdn": "n", "calling_class": "nova", "calling_module": "nova"})
+    asked = hierarchy.resolve_paths({"fqdn": "n", "calling_class": "nova", "calling_module": "nova"})
     assert asked[2:4] == ["override/class/nova", "override/module/nova"]
 
 
@@ -56,7 +56,7 @@ def test_any_hierarchy_is_followed_as_hiera_3_does(tmp_path: Path) -> None:
         path = tmp_path / f"{seed}.yaml"
         path.write_text(yaml.safe_dump(whole))
         asked.append({"config": str(path), "scope": scope | {"::fqdn": "node-1.x"}})
-        expected.append(parse(path.read_bytes()).paths(scope))
+        expected.append(parse(path.read_bytes()).resolve_paths(scope))
     found = run_ruby(Path(__file__).with_name("hierarchies.rb"), asked)
     assert expected == [list(dict.fromkeys(one)) for one in found]
 
@@ -75,7 +75,7 @@ hierarchy:
 """
     hierarchy = parse(text.encode())
     expected = ["override/node/n", "globals", "astute", "nodes", "plugins/x"]
-    assert hierarchy.paths({"facts": {"fqdn": "n"}}) == expected
+    assert hierarchy.resolve_paths({"facts": {"fqdn": "n"}}) == expected
     assert len(hierarchy.notes) == 3
     assert all(name in " ".join(hierarchy.notes) for name in ("other", "secrets", "many"))
 

@@ -2,11 +2,11 @@
 
 import pytest
 
+from configdb_sync.common.jsonvalues import Json
 from configdb_sync.errors import NodeError
-from configdb_sync.hiera.data_source_config import DEFAULT
-from configdb_sync.hiera.data_sources import problem_of_name, problem_of_path
-from configdb_sync.hiera.layouts import Layout, facts_of, is_foreign, layout_of
-from configdb_sync.jsonvalues import Json
+from configdb_sync.hiera.data_source_config import DEFAULT_DATA_SOURCES
+from configdb_sync.hiera.data_sources import find_name_problem, find_path_problem
+from configdb_sync.hiera.layouts import Layout, detect_layout, extract_facts, would_change_layout
 
 
 @pytest.mark.parametrize(
@@ -19,7 +19,7 @@ from configdb_sync.jsonvalues import Json
     ],
 )
 def test_the_base_files_decide(paths: list[str], layout: Layout) -> None:
-    assert layout_of(paths) is layout
+    assert detect_layout(paths) is layout
 
 
 @pytest.mark.parametrize(
@@ -33,30 +33,30 @@ def test_the_base_files_decide(paths: list[str], layout: Layout) -> None:
 )
 def test_a_node_without_its_base_files_is_an_error_for_that_node(paths: list[str], message: str) -> None:
     with pytest.raises(NodeError, match=message):
-        layout_of(paths)
+        detect_layout(paths)
 
 
 def test_a_file_that_would_turn_the_layout_is_foreign() -> None:
-    assert is_foreign("astute.yaml", Layout.FUEL10)
-    assert not is_foreign("globals.yaml", Layout.FUEL10)
-    assert not any(is_foreign(path, Layout.FUEL9) for path in ("astute.yaml", "node.yaml", "cluster.yaml"))
+    assert would_change_layout("astute.yaml", Layout.FUEL10)
+    assert not would_change_layout("globals.yaml", Layout.FUEL10)
+    assert not any(would_change_layout(path, Layout.FUEL9) for path in ("astute.yaml", "node.yaml", "cluster.yaml"))
 
 
 @pytest.mark.parametrize("layout", Layout)
 def test_the_default_data_sources_are_sound_and_cover_the_base_files(layout: Layout) -> None:
-    sources = DEFAULT[layout]
+    sources = DEFAULT_DATA_SOURCES[layout]
     names = [source.name for source in sources]
     assert len(set(names)) == len(names)
     assert len({str(source.template) for source in sources}) == len(names)
     for source in sources:
-        assert problem_of_path(source.path) is None
-        assert source.is_family or problem_of_name(source.name) is None
+        assert find_path_problem(source.path) is None
+        assert source.is_family or find_name_problem(source.name) is None
         assert not source.is_family or source.name == source.path
     assert {path.removesuffix(".yaml") for path in layout.base_files} <= set(names)
 
 
 def test_the_defaults_of_both_layouts_differ_in_the_base_files_alone() -> None:
-    nine, ten = (set(DEFAULT[layout]) for layout in Layout)
+    nine, ten = (set(DEFAULT_DATA_SOURCES[layout]) for layout in Layout)
     assert {source.name for source in nine - ten} == {"astute"}
     assert {source.name for source in ten - nine} == {"node", "cluster"}
 
@@ -70,7 +70,7 @@ GOOD: dict[str, Json] = {
 
 
 def test_fuel_9_has_all_in_astute() -> None:
-    facts = facts_of(Layout.FUEL9, {"astute.yaml": GOOD})
+    facts = extract_facts(Layout.FUEL9, {"astute.yaml": GOOD})
     assert (facts.uid, facts.environment, facts.fqdn, facts.hostname) == (
         "46",
         16,
@@ -83,7 +83,7 @@ def test_fuel_9_has_all_in_astute() -> None:
 
 
 def test_fuel_10_has_them_in_two_files_and_the_nodes_own_wins() -> None:
-    facts = facts_of(
+    facts = extract_facts(
         Layout.FUEL10,
         {
             "cluster.yaml": {"deployment_id": 7, "uid": "wrong", "openstack_version": "newton-10.0"},
@@ -95,13 +95,13 @@ def test_fuel_10_has_them_in_two_files_and_the_nodes_own_wins() -> None:
 
 
 def test_numbers_may_be_written_as_text_and_the_other_way_round() -> None:
-    facts = facts_of(Layout.FUEL9, {"astute.yaml": {"deployment_id": "16", "uid": 46}})
+    facts = extract_facts(Layout.FUEL9, {"astute.yaml": {"deployment_id": "16", "uid": 46}})
     assert (facts.uid, facts.environment, facts.fqdn, facts.hostname) == ("46", 16, None, None)
     assert facts.scope["uid"] == "46"
 
 
 def test_a_hostname_of_its_own_goes_before_the_fqdns() -> None:
-    assert facts_of(Layout.FUEL9, {"astute.yaml": {**GOOD, "hostname": "box"}}).hostname == "box"
+    assert extract_facts(Layout.FUEL9, {"astute.yaml": {**GOOD, "hostname": "box"}}).hostname == "box"
 
 
 @pytest.mark.parametrize(
@@ -128,10 +128,10 @@ def test_a_hostname_of_its_own_goes_before_the_fqdns() -> None:
 )
 def test_missing_or_mistyped_facts_are_errors_that_show_no_value(changes: dict[str, Json], message: str) -> None:
     with pytest.raises(NodeError, match=message) as caught:
-        facts_of(Layout.FUEL9, {"astute.yaml": {**GOOD, **changes}})
+        extract_facts(Layout.FUEL9, {"astute.yaml": {**GOOD, **changes}})
     assert "SECRET" not in str(caught.value)
 
 
 def test_a_base_document_that_is_missing_is_named() -> None:
     with pytest.raises(NodeError, match=r"base file cluster\.yaml can't be used"):
-        facts_of(Layout.FUEL10, {"node.yaml": GOOD})
+        extract_facts(Layout.FUEL10, {"node.yaml": GOOD})

@@ -11,31 +11,31 @@ from typing import Any
 import pytest
 import yaml
 
-from configdb_sync.hiera.documents import Reader
+from configdb_sync.common.jsonvalues import dumps_canonical
+from configdb_sync.hiera.documents import HieraReader
 from configdb_sync.hiera.hierarchy import Hierarchy
-from configdb_sync.hiera.lookup import HieraLookupError, Layer, Merge, lookup, parse_key
-from configdb_sync.jsonvalues import canonical
+from configdb_sync.hiera.lookup import HieraLookupError, Layer, MergeStrategy, lookup, parse_key
 from tests.hiera_backend.backend import HERE, MODULES, require, run_ruby
 from tests.hiera_backend.real import RealNode, nodes_of
 from tests.support import fixtures
 
-MERGES = tuple(Merge)
+MERGES = tuple(MergeStrategy)
 TEXTS = ("a", "b", "", "%{fqdn}", "x-%{::fqdn}-%{none}", "%{nested.a.1}", "%{literal('%')}{x}", "%{lookup('t')}")
 SCOPE = {"fqdn": "node-1.example.com", "empty": "", "nested": {"a": ["x", "y"]}}
 
 
-def ours(documents: Sequence[Mapping[str, Any]], key: str, merge: Merge) -> dict[str, Any]:
+def ours(documents: Sequence[Mapping[str, Any]], key: str, merge: MergeStrategy) -> dict[str, Any]:
     """Return the answer in the oracle's form; what an error says is our own."""
     return ours_of([Layer(str(place), document) for place, document in enumerate(documents)], key, merge)
 
 
-def ours_of(layers: Sequence[Layer], key: str, merge: Merge) -> dict[str, Any]:
+def ours_of(layers: Sequence[Layer], key: str, merge: MergeStrategy) -> dict[str, Any]:
     """Return the answer from layers."""
     try:
         answer = lookup(parse_key(key), layers, merge, SCOPE)
     except HieraLookupError:
         return {"raised": ""}
-    return {"value": answer.value} if answer.found else {}
+    return {"value": answer.value} if answer.exists else {}
 
 
 def puppets(
@@ -65,7 +65,7 @@ def compare(work: Path, cases: Sequence[tuple[Sequence[Mapping[str, Any]], Seque
         asked = [(merge, key) for merge in MERGES for key in keys]
         for (merge, key), theirs in zip(asked, found, strict=True):
             mine = ours(documents, key, merge)
-            assert canonical(mine) == canonical(theirs), (merge, key, documents)
+            assert dumps_canonical(mine) == dumps_canonical(theirs), (merge, key, documents)
             count += 1
     return count
 
@@ -98,11 +98,11 @@ def test_any_layers_are_looked_up_as_puppet_does(tmp_path: Path) -> None:
 def real(tmp_path_factory: pytest.TempPathFactory) -> list[tuple[RealNode, list[Layer]]]:
     """The nodes of the real environments with their layers in Hiera's order."""
     top = tmp_path_factory.mktemp("real")
-    reader = Reader()
+    reader = HieraReader()
     found = []
     for number in (37, 13, 16, 7):
         for node in nodes_of(number, fixtures.copy_environment(number, top / f"env-{number}")):
-            paths = Hierarchy(tuple(node.levels("%{::fqdn}"))).paths({"fqdn": node.facts["fqdn"]})
+            paths = Hierarchy(tuple(node.levels("%{::fqdn}"))).resolve_paths({"fqdn": node.facts["fqdn"]})
             files = [node.hiera / f"{path}.yaml" for path in paths]
             layers = [Layer(file.stem, reader.read(file.read_bytes()).values) for file in files if file.is_file()]
             found.append((node, layers))
@@ -126,7 +126,7 @@ def test_every_key_of_the_real_environments_is_answered_as_puppet_does(
         asked = [(merge, key) for merge in MERGES for key in node.keys]
         for (merge, key), answer in zip(asked, theirs, strict=True):
             expected = {"raised": ""} if "raised" in answer else answer
-            assert canonical(ours_of(layers, key, merge)) == canonical(expected), (node.uid, merge, key)
+            assert dumps_canonical(ours_of(layers, key, merge)) == dumps_canonical(expected), (node.uid, merge, key)
             count += 1
     assert count > 5000
 
@@ -138,12 +138,12 @@ def test_every_key_of_the_real_environments_is_answered_as_hiera_3_does(
     require("ruby", "hiera")
     cases = [node.hiera3(tmp_path / f"{node.environment}-{node.uid}", url="http://none") for node, _ in real]
     found = run_ruby(HERE / "lookups3.rb", {"answers": cases})
-    merges = {"priority": Merge.FIRST, "hash": Merge.DEEP, "array": Merge.UNIQUE}
+    merges = {"priority": MergeStrategy.FIRST, "hash": MergeStrategy.DEEP, "array": MergeStrategy.UNIQUE}
     count = 0
     for (node, layers), theirs in zip(real, found, strict=True):
         for key, kind, answer in theirs:
             if kind != "array" and answer != "raised":
                 mine = ours_of(layers, key, merges[kind])["value"]
-                assert canonical(mine) == canonical(answer), (node.uid, kind, key)
+                assert dumps_canonical(mine) == dumps_canonical(answer), (node.uid, kind, key)
                 count += 1
     assert count > 2000

@@ -9,12 +9,12 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from configdb_sync.hiera.marks import CollisionError, to_json, typed, typed_key
-from configdb_sync.hiera.scalars import Special
+from configdb_sync.hiera.scalars import RubyScalar
+from configdb_sync.hiera.type_marks import KeyCollisionError, restore_key_type, restore_types, to_json
 
-SYMBOL = Special("symbol", ":s")
-DATE = Special("date", "2016-01-31")
-TIME = Special("time", "2016-01-31T10:00:00.5+02:00")
+SYMBOL = RubyScalar("symbol", ":s")
+DATE = RubyScalar("date", "2016-01-31")
+TIME = RubyScalar("time", "2016-01-31T10:00:00.5+02:00")
 
 
 @pytest.mark.parametrize(
@@ -28,7 +28,7 @@ TIME = Special("time", "2016-01-31T10:00:00.5+02:00")
         ([SYMBOL, 1], [":s", 1], {"items": {"0": "symbol"}}),
         ([], [], None),
         (
-            {Special("integer", "1"): 1, Special("integer", "2"): TIME},
+            {RubyScalar("integer", "1"): 1, RubyScalar("integer", "2"): TIME},
             {"1": 1, "2": TIME.text},
             {"keys": "integer", "values": {"2": "time"}},
         ),
@@ -42,7 +42,7 @@ TIME = Special("time", "2016-01-31T10:00:00.5+02:00")
 )
 def test_tells_form_and_marks(value: Any, form: Any, marks: Any) -> None:
     assert to_json(value) == (form, marks)
-    assert typed(form, marks) == value
+    assert restore_types(form, marks) == value
     assert json.loads(json.dumps(marks)) == marks
 
 
@@ -72,24 +72,29 @@ def test_tells_form_and_marks(value: Any, form: Any, marks: Any) -> None:
     ],
 )
 def test_a_text_gets_its_type_if_it_is_that_type_s_own(kind: Any, text: str, special: bool) -> None:
-    expected: object = Special(kind, text) if special else text
-    assert typed_key(text, kind) == expected
+    expected: object = RubyScalar(kind, text) if special else text
+    assert restore_key_type(text, kind) == expected
     if kind != "integer":
-        assert typed([text], {"each": kind}) == [expected]
+        assert restore_types([text], {"each": kind}) == [expected]
 
 
 def test_new_keys_and_items_take_the_type_that_all_siblings_share() -> None:
     _, marks = to_json([SYMBOL])
-    assert typed([":a", ":b", "c", 1], marks) == [Special("symbol", ":a"), Special("symbol", ":b"), "c", 1]
-    _, marks = to_json({Special("integer", "1"): "a"})
-    assert typed({"2": "b", "x": "c"}, marks) == {Special("integer", "2"): "b", "x": "c"}
+    assert restore_types([":a", ":b", "c", 1], marks) == [
+        RubyScalar("symbol", ":a"),
+        RubyScalar("symbol", ":b"),
+        "c",
+        1,
+    ]
+    _, marks = to_json({RubyScalar("integer", "1"): "a"})
+    assert restore_types({"2": "b", "x": "c"}, marks) == {RubyScalar("integer", "2"): "b", "x": "c"}
     _, marks = to_json({SYMBOL: 1, "b": 2})
-    assert typed({":t": 1}, marks) == {":t": 1}
+    assert restore_types({":t": 1}, marks) == {":t": 1}
 
 
-@pytest.mark.parametrize("keys", [("1", Special("integer", "1")), (":s", SYMBOL), (DATE, "2016-01-31")])
+@pytest.mark.parametrize("keys", [("1", RubyScalar("integer", "1")), (":s", SYMBOL), (DATE, "2016-01-31")])
 def test_two_keys_with_one_text_are_a_collision(keys: tuple[Any, Any]) -> None:
-    with pytest.raises(CollisionError):
+    with pytest.raises(KeyCollisionError):
         to_json({"a": [dict.fromkeys(keys, 0)]})
 
 
@@ -104,7 +109,7 @@ def test_marks_that_do_not_fit_change_nothing(value: Any) -> None:
         ["x"],
         {"keys": 1},
     ):
-        back, _ = to_json(typed(value, marks))
+        back, _ = to_json(restore_types(value, marks))
         assert back == value
 
 
@@ -113,7 +118,9 @@ TREES = st.recursive(
     lambda inner: (
         st.lists(inner, max_size=4)
         | st.dictionaries(
-            st.text(alphabet="ab", min_size=1) | st.sampled_from([SYMBOL, Special("integer", "7")]), inner, max_size=4
+            st.text(alphabet="ab", min_size=1) | st.sampled_from([SYMBOL, RubyScalar("integer", "7")]),
+            inner,
+            max_size=4,
         )
     ),
 )
@@ -122,4 +129,4 @@ TREES = st.recursive(
 @given(TREES)
 def test_every_tree_comes_back(tree: Any) -> None:
     form, marks = to_json(tree)
-    assert typed(json.loads(json.dumps(form)), json.loads(json.dumps(marks))) == tree
+    assert restore_types(json.loads(json.dumps(form)), json.loads(json.dumps(marks))) == tree

@@ -3,11 +3,11 @@
 import pytest
 import yaml
 
-from configdb_sync.hiera.data_source_config import DEFAULT
+from configdb_sync.hiera.data_source_config import DEFAULT_DATA_SOURCES
 from configdb_sync.hiera.data_sources import map_node
-from configdb_sync.hiera.layouts import Layout, facts_of, layout_of
+from configdb_sync.hiera.layouts import Layout, detect_layout, extract_facts
 from configdb_sync.nodes.directory import DirectoryNodes
-from configdb_sync.nodes.node_files import NodeRead
+from configdb_sync.nodes.node_files import NodeSnapshot
 from tests.support.fixtures import require_data
 
 
@@ -23,13 +23,13 @@ from tests.support.fixtures import require_data
 def test_every_file_of_the_real_environments_has_its_data_source(env: int, layout: Layout, expected: set[str]) -> None:
     nodes = DirectoryNodes(require_data() / f"clusters/env-{env}", env=env)
     seen: set[str] = set()
-    for found in nodes.read(nodes.identities()):
-        assert isinstance(found, NodeRead)
-        assert layout_of(found.files) is layout
+    for found in nodes.read(nodes.list_ids()):
+        assert isinstance(found, NodeSnapshot)
+        assert detect_layout(found.files) is layout
         documents = {path: yaml.load(found.files[path].content, yaml.CSafeLoader) for path in layout.base_files}
-        facts = facts_of(layout, documents)
-        assert (facts.uid, facts.environment) == (found.identity, env)
-        placed = map_node(DEFAULT[layout], facts.scope, found.files)
-        assert (placed.undeclared, placed.faults, placed.notes) == ((), {}, {})
+        facts = extract_facts(layout, documents)
+        assert (facts.uid, facts.environment) == (found.node_id, env)
+        placed = map_node(DEFAULT_DATA_SOURCES[layout], facts.scope, found.files)
+        assert (placed.undeclared, placed.errors, placed.notes) == ((), {}, {})
         seen |= {placed.files[path] for path in found.files}
     assert seen == expected

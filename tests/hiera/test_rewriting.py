@@ -10,14 +10,14 @@ from typing import Any
 
 import pytest
 
+from configdb_sync.common.jsonvalues import is_json_equal
 from configdb_sync.errors import DocumentError
-from configdb_sync.hiera.documents import Reader, created
-from configdb_sync.hiera.dumper import Style, block
+from configdb_sync.hiera.documents import HieraReader, render_new_file
+from configdb_sync.hiera.dumper import YamlStyle, dump_block
 from configdb_sync.hiera.file_text import FileText
-from configdb_sync.hiera.rewriting import WHOLE, KeptText, Rewrite, either
-from configdb_sync.jsonvalues import same
-from tests.hiera.ruby_oracle import outcome
-from tests.hiera.yaml_generation import document
+from configdb_sync.hiera.writer import ENTIRE_FILE, OriginalText, Rewrite, merge_original_texts
+from tests.hiera.ruby_oracle import read_or_error
+from tests.hiera.yaml_generation import generate_yaml_document
 
 FILE = b"""# The settings of node 7
 ---
@@ -37,30 +37,30 @@ c: "text"
 
 def texts(result: Rewrite) -> dict[str, str]:
     """Return the texts that a rewriting kept."""
-    return {key: kept.text for key, kept in result.kept.items()}
+    return {key: kept.text for key, kept in result.original_texts.items()}
 
 
 def written(
-    raw: bytes, changes: Mapping[str, Any], kept: Mapping[str, KeptText] | None = None, **options: Any
+    raw: bytes, changes: Mapping[str, Any], kept: Mapping[str, OriginalText] | None = None, **options: Any
 ) -> Rewrite:
     """Return the file with some keys changed (``...``: taken out); it must hold them and go back to the byte."""
-    reader = Reader()
+    reader = HieraReader()
     document = reader.read(raw)
     target = {key: value for key, value in {**document.values, **changes}.items() if value is not ...}
-    result = document.rewritten(target, kept, **options)
+    result = document.rewrite(target, kept, **options)
     again = reader.read(result.raw)
-    assert same(dict(again.values), target)
-    assert again.rewritten(target, result.kept) == result
+    assert is_json_equal(dict(again.values), target)
+    assert again.rewrite(target, result.original_texts) == result
     if kept is None:
-        assert again.rewritten(document.values, result.kept) == Rewrite(raw, {})
+        assert again.rewrite(document.values, result.original_texts) == Rewrite(raw, {})
     return result
 
 
 def test_an_unchanged_target_is_the_file_itself() -> None:
-    document = Reader().read(FILE)
-    assert document.rewritten(dict(document.values)) == Rewrite(FILE, {})
+    document = HieraReader().read(FILE)
+    assert document.rewrite(dict(document.values)) == Rewrite(FILE, {})
     backwards = dict(reversed(list(document.values.items())))
-    assert document.rewritten(backwards) == Rewrite(FILE, {})
+    assert document.rewrite(backwards) == Rewrite(FILE, {})
 
 
 def test_every_other_byte_stays() -> None:
@@ -80,7 +80,11 @@ def test_comments_between_keys_stay_and_those_within_come_back() -> None:
 def test_new_keys_go_to_the_end_and_away_again() -> None:
     result = written(FILE, {"new": 1, "other": {"x": 2}})
     assert (result.raw, texts(result)) == (FILE + b"new: 1\nother:\n    x: 2\n", {"new": "", "other": ""})
-    less = Reader().read(result.raw).rewritten({**Reader().read(FILE).values, "other": {"x": 2}}, result.kept)
+    less = (
+        HieraReader()
+        .read(result.raw)
+        .rewrite({**HieraReader().read(FILE).values, "other": {"x": 2}}, result.original_texts)
+    )
     assert (less.raw, texts(less)) == (FILE + b"other:\n    x: 2\n", {"other": ""})
 
 
@@ -111,10 +115,10 @@ def test_goes_back_to_the_byte_from_any_end_of_a_file(raw: bytes) -> None:
     written(raw, {"a": {"x": 1}})
     written(raw, {"a": {"x": 1}, "n": 1})
     one = written(raw, {"a": [1], "n": 1})
-    values = Reader().read(raw).values
-    two = Reader().read(one.raw).rewritten({**values, "n": 1}, one.kept)
-    assert same(dict(Reader().read(two.raw).values), {**values, "n": 1})
-    assert Reader().read(two.raw).rewritten(values, two.kept) == Rewrite(raw, {})
+    values = HieraReader().read(raw).values
+    two = HieraReader().read(one.raw).rewrite({**values, "n": 1}, one.original_texts)
+    assert is_json_equal(dict(HieraReader().read(two.raw).values), {**values, "n": 1})
+    assert HieraReader().read(two.raw).rewrite(values, two.original_texts) == Rewrite(raw, {})
 
 
 @pytest.mark.parametrize("end", [b"", b"  ", b"\n", b"\n\n    \n", b"\n\n    "])
@@ -122,12 +126,14 @@ def test_goes_back_to_the_byte_from_any_end_of_a_file(raw: bytes) -> None:
 def test_what_follows_a_block_scalar_does_not_change_where_its_key_ends(end: bytes, newline: bytes) -> None:
     """A write may be lost, and the node may add keys: a kept text must fit whatever blank lines there are by then."""
     raw = (b"a: |+\n  x\n" + end).replace(b"\n", newline)
-    reader = Reader()
+    reader = HieraReader()
     one = written(raw, {"a": ["p"]})
     more = newline + b"fresh: 1" + newline
     target = {**reader.read(raw + more).values, "a": ["p"]}
-    lost = reader.read(one.raw + more).rewritten({**target, "fresh": 2}, one.kept)
-    back = reader.read(one.raw + more).rewritten(reader.read(raw + more).values, either(one.kept, lost.kept))
+    lost = reader.read(one.raw + more).rewrite({**target, "fresh": 2}, one.original_texts)
+    back = reader.read(one.raw + more).rewrite(
+        reader.read(raw + more).values, merge_original_texts(one.original_texts, lost.original_texts)
+    )
     assert back == Rewrite(raw + more, {})
 
 
@@ -147,7 +153,7 @@ def test_users_of_an_anchor_in_a_changed_key_are_written_out_and_come_back() -> 
     result = written(raw, {"a": 7})
     assert result.raw == (b"a: 7\nb:\n  k: 1\n  l: 2\nc:\n- k: 1\nd:\n- k: 1\ne: &x 5\nf: *x\n")
     assert texts(result) == {"a": "a: &x\n  k: 1", "b": "b:\n  <<: *x\n  l: 2", "c": "c: &y [*x]", "d": "d: *y"}
-    assert written(raw, {"e": 6}).kept.keys() == {"e", "f"}
+    assert written(raw, {"e": 6}).original_texts.keys() == {"e", "f"}
     assert written(raw, {"f": 6}).raw == raw.replace(b"f: *x", b"f: 6")
 
 
@@ -167,10 +173,10 @@ def test_users_of_an_anchor_in_a_changed_key_are_written_out_and_come_back() -> 
 def test_a_file_whose_keys_cannot_be_told_apart_is_kept_whole(raw: bytes) -> None:
     result = written(raw, {"a": [1]})
     assert texts(result) in ({"": raw.decode()}, {"a": ""})
-    again = Reader().read(result.raw)
-    two = again.rewritten({**again.values, "c": 2}, result.kept)
-    assert texts(two) == {**texts(result), **({} if "" in result.kept else {"c": ""})}
-    assert Reader().read(two.raw).rewritten(Reader().read(raw).values, two.kept) == Rewrite(raw, {})
+    again = HieraReader().read(result.raw)
+    two = again.rewrite({**again.values, "c": 2}, result.original_texts)
+    assert texts(two) == {**texts(result), **({} if "" in result.original_texts else {"c": ""})}
+    assert HieraReader().read(two.raw).rewrite(HieraReader().read(raw).values, two.original_texts) == Rewrite(raw, {})
 
 
 def test_a_key_that_is_taken_out_keeps_its_place_by_the_whole_text() -> None:
@@ -190,22 +196,24 @@ def test_an_empty_key_is_never_taken_for_the_whole_file() -> None:
 
 def test_a_second_override_keeps_the_node_s_own_text() -> None:
     one = written(FILE, {"a": 2})
-    two = Reader().read(one.raw).rewritten({**Reader().read(one.raw).values, "a": 3, "c": 1}, one.kept)
+    two = (
+        HieraReader().read(one.raw).rewrite({**HieraReader().read(one.raw).values, "a": 3, "c": 1}, one.original_texts)
+    )
     assert texts(two) == {"a": "a: 1  # one", "c": 'c: "text"'}
     assert two.raw == FILE.replace(b"a: 1  # one", b"a: 3").replace(b'c: "text"', b"c: 1")
-    target = {**Reader().read(two.raw).values, "a": 1}
-    three = Reader().read(two.raw).rewritten(target, two.kept)
+    target = {**HieraReader().read(two.raw).values, "a": 1}
+    three = HieraReader().read(two.raw).rewrite(target, two.original_texts)
     assert (three.raw, texts(three)) == (FILE.replace(b'c: "text"', b"c: 1"), {"c": 'c: "text"'})
 
 
 def test_what_the_node_wrote_anew_is_its_own_to_the_byte() -> None:
     one = written(FILE, {"a": 2, "c": 3, "new": 4})
     anew = one.raw.replace(b"a: 2", b"a: {z: 5} # anew").replace(b"new: 4", b"new: 4 # mine")
-    document = Reader().read(anew)
+    document = HieraReader().read(anew)
     own = {**document.values, "c": "text"}
-    two = document.rewritten({**own, "a": 6, "c": 4}, one.kept)
+    two = document.rewrite({**own, "a": 6, "c": 4}, one.original_texts)
     assert texts(two) == {"a": "a: {z: 5} # anew", "c": 'c: "text"'}
-    three = Reader().read(two.raw).rewritten(own, two.kept)
+    three = HieraReader().read(two.raw).rewrite(own, two.original_texts)
     assert three == Rewrite(anew.replace(b"c: 3", b'c: "text"'), {})
 
 
@@ -214,22 +222,26 @@ def test_a_file_that_the_node_wrote_anew_is_its_own_to_the_byte() -> None:
         one = written(first, {"a": ...} if first is FILE else {"a": 3})
         assert texts(one) == {"": first.decode()}
         for anew in (b"a: 1 # anew\nb: 2\n", b"{a: 1, b: 2, c: 3}\n", one.raw + b"# anew\n"):
-            document = Reader().read(anew)
-            two = document.rewritten({**document.values, "b": 5}, one.kept)
-            assert Reader().read(two.raw).rewritten(document.values, two.kept) == Rewrite(anew, {})
+            document = HieraReader().read(anew)
+            two = document.rewrite({**document.values, "b": 5}, one.original_texts)
+            assert HieraReader().read(two.raw).rewrite(document.values, two.original_texts) == Rewrite(anew, {})
 
 
 def test_kept_texts_of_before_and_after_a_write_fit_either() -> None:
     """A record of an unconfirmed write holds the kept texts of both states; the file may be in either."""
-    values = Reader().read(FILE).values
+    values = HieraReader().read(FILE).values
     changes: list[dict[str, Any]] = [{}, {"a": 2}, {"c": 4}, {"b": ...}, {"a": 2, "new": 1}]
     for one in changes:
         first = written(FILE, one)
         for two in changes:
             target = {key: value for key, value in {**values, **two}.items() if value is not ...}
-            second = Reader().read(first.raw).rewritten(target, first.kept)
+            second = HieraReader().read(first.raw).rewrite(target, first.original_texts)
             for raw in (first.raw, second.raw):
-                back = Reader().read(raw).rewritten(values, either(first.kept, second.kept))
+                back = (
+                    HieraReader()
+                    .read(raw)
+                    .rewrite(values, merge_original_texts(first.original_texts, second.original_texts))
+                )
                 assert back == Rewrite(FILE, {}), (one, two)
 
 
@@ -237,27 +249,29 @@ def test_kept_texts_of_before_and_after_a_write_fit_either() -> None:
     "kept", [{"a": "]["}, {"a": "zzz: 1"}, {"": "]["}, {"": "- 1"}, {"q": "q: 1"}, {"a": "\ud800"}, {"a": "a: *gone"}]
 )
 def test_kept_texts_that_do_not_fit_cost_no_value(kept: dict[str, str]) -> None:
-    document = Reader().read(FILE)
+    document = HieraReader().read(FILE)
     target = {**document.values, "b": 1}
     shown = tuple(hashlib.sha256(text).hexdigest() for text in (FILE, b"a: 1  # one"))
-    result = document.rewritten(target, {key: KeptText(text, shown) for key, text in kept.items()})
-    assert same(dict(Reader().read(result.raw).values), target)
+    result = document.rewrite(target, {key: OriginalText(text, shown) for key, text in kept.items()})
+    assert is_json_equal(dict(HieraReader().read(result.raw).values), target)
 
 
 def test_types_come_from_the_node_s_own_text_while_an_override_hides_it() -> None:
     raw = b"s: :sym\nt: 2016-01-01\nm:\n  1: :a\n:k: 1\n"
     one = written(raw, {"s": "plain", "m": {"1": "x"}, ":k": 2})
     assert one.raw == b's: "plain"\nt: 2016-01-01\nm:\n  1: "x"\n:k: 2\n'
-    reader = Reader()
-    two = reader.read(one.raw).rewritten({"s": ":other", "t": "x", "m": {"1": ":b", "2": ":c"}, ":k": 3}, one.kept)
+    reader = HieraReader()
+    two = reader.read(one.raw).rewrite(
+        {"s": ":other", "t": "x", "m": {"1": ":b", "2": ":c"}, ":k": 3}, one.original_texts
+    )
     assert two.raw == b's: :other\nt: "x"\nm:\n  1: :b\n  2: ":c"\n:k: 3\n'
 
 
 def test_types_come_from_marks_where_the_node_has_no_such_key() -> None:
-    marks = Reader().read(b"s:\n- :a\n:k: 2016-01-01\n").type_marks()
+    marks = HieraReader().read(b"s:\n- :a\n:k: 2016-01-01\n").get_type_marks()
     result = written(b"a: 1\n", {"s": [":x", ":y"], ":k": "2017-01-01"}, marks=marks)
     assert result.raw == b"a: 1\ns:\n- :x\n- :y\n:k: 2017-01-01\n"
-    assert created({"s": [":x", "z"], ":k": "none"}, marks) == b'---\ns:\n- :x\n- "z"\n:k: "none"\n'
+    assert render_new_file({"s": [":x", "z"], ":k": "none"}, marks) == b'---\ns:\n- :x\n- "z"\n:k: "none"\n'
 
 
 def test_order_within_a_written_key_is_the_target_s() -> None:
@@ -265,14 +279,14 @@ def test_order_within_a_written_key_is_the_target_s() -> None:
 
 
 def test_created_files_hold_at_least_an_empty_mapping() -> None:
-    assert created({}) == b"--- {}\n"
-    assert created({"a": {}, "b": [[], [[1]], {"x": [2]}]}) == b"---\na: {}\nb:\n- []\n- - - 1\n- x:\n  - 2\n"
+    assert render_new_file({}) == b"--- {}\n"
+    assert render_new_file({"a": {}, "b": [[], [[1]], {"x": [2]}]}) == b"---\na: {}\nb:\n- []\n- - - 1\n- x:\n  - 2\n"
 
 
 def test_very_long_keys_are_written_so_that_they_are_read() -> None:
     values = {"k" * 2000: {"é" * 1200: [{"x" * 1030: "y"}]}, "a": 1}
-    assert Reader().read(created(values)).values == values
-    assert Reader().read(created({"a": 1})).rewritten(values).kept[""].text == "---\na: 1\n"
+    assert HieraReader().read(render_new_file(values)).values == values
+    assert HieraReader().read(render_new_file({"a": 1})).rewrite(values).original_texts[""].text == "---\na: 1\n"
 
 
 @pytest.mark.parametrize(
@@ -291,27 +305,27 @@ def test_very_long_keys_are_written_so_that_they_are_read() -> None:
 )
 def test_what_cannot_be_carried_is_refused_before_anything_is_written(value: Any, reason: str) -> None:
     with pytest.raises(DocumentError, match=reason):
-        Reader().read(FILE).rewritten({"a": [value]})
+        HieraReader().read(FILE).rewrite({"a": [value]})
     with pytest.raises(DocumentError, match=reason):
-        created({"a": {"b": value}})
+        render_new_file({"a": {"b": value}})
 
 
 def test_depth_is_bounded_as_in_reading() -> None:
     deep: Any = 1
     for _ in range(199):
         deep = [deep]
-    assert Reader().read(created({"a": deep})).values == {"a": deep}
+    assert HieraReader().read(render_new_file({"a": deep})).values == {"a": deep}
     with pytest.raises(DocumentError, match="200 levels"):
-        created({"a": [deep]})
+        render_new_file({"a": [deep]})
 
 
 def _life_of_a_file(seed: int, steps: int) -> None:
     """Overrides come and go, the node writes anew, writes get lost: at last the file is the node's own to the byte."""
     draw = random.Random(seed)
-    reader = Reader()
+    reader = HieraReader()
     own = raw = _readable(draw, reader)
     overrides: dict[str, Any] = {}
-    kept: dict[str, KeptText] = {}
+    kept: dict[str, OriginalText] = {}
     for _ in range(steps):
         action = draw.random()
         if action < 0.5:
@@ -324,96 +338,100 @@ def _life_of_a_file(seed: int, steps: int) -> None:
         else:
             own, raw = _edited(draw, reader, own, raw, kept)
         target = {**reader.read(own).values, **overrides}
-        result = reader.read(raw).rewritten(target, kept)
-        assert same(dict(reader.read(result.raw).values), target), (seed, own)
+        result = reader.read(raw).rewrite(target, kept)
+        assert is_json_equal(dict(reader.read(result.raw).values), target), (seed, own)
         lost = draw.random() < 0.1
-        kept = either(kept, result.kept) if lost or draw.random() < 0.1 else dict(result.kept)
+        kept = (
+            merge_original_texts(kept, result.original_texts)
+            if lost or draw.random() < 0.1
+            else dict(result.original_texts)
+        )
         raw = raw if lost else result.raw
-    back = reader.read(raw).rewritten(reader.read(own).values, kept)
+    back = reader.read(raw).rewrite(reader.read(own).values, kept)
     assert back.raw == own, (seed, own)
 
 
-def _readable(draw: random.Random, reader: Reader, kept: Mapping[str, KeptText] | None = None) -> bytes:
+def _readable(draw: random.Random, reader: HieraReader, kept: Mapping[str, OriginalText] | None = None) -> bytes:
     """Return a file, none in which a key with a kept text stands just as we would write it: that is taken for ours."""
     while True:
-        raw = document(draw).encode()
-        found = outcome(reader, raw)
+        raw = generate_yaml_document(draw).encode()
+        found = read_or_error(reader, raw)
         if isinstance(found, DocumentError):
             continue
-        layout = reader.file_text(raw)
-        places = {place.key: place.text for place in layout.places} if layout is not None else {}
-        if not any(one.covered_by(places[key]) for key, one in (kept or {}).items() if key in places):
+        layout = reader.parse_file_text(raw)
+        places = {place.key: place.text for place in layout.sections} if layout is not None else {}
+        if not any(one.is_replaced_by(places[key]) for key, one in (kept or {}).items() if key in places):
             return raw
 
 
 def _edited(
-    draw: random.Random, reader: Reader, own: bytes, raw: bytes, kept: Mapping[str, KeptText]
+    draw: random.Random, reader: HieraReader, own: bytes, raw: bytes, kept: Mapping[str, OriginalText]
 ) -> tuple[bytes, bytes]:
     """Return the node's own file and the present one after the node edited both around what we replaced."""
-    before = reader.file_text(own), reader.file_text(raw)
-    if WHOLE in kept or None in before:
+    before = reader.parse_file_text(own), reader.parse_file_text(raw)
+    if ENTIRE_FILE in kept or None in before:
         return own, raw
     action = draw.choice((_restyled, _commented, _reordered, _appended))
     seed = draw.random()
     after = [action(random.Random(seed), layout, kept) for layout in before if layout is not None]
-    texts = [layout.text().encode() for layout in after if layout is not None]
+    texts = [layout.render().encode() for layout in after if layout is not None]
     if len(texts) < 2:
         return own, raw
-    read = [found.values for text in texts if not isinstance(found := outcome(reader, text), DocumentError)]
+    read = [found.values for text in texts if not isinstance(found := read_or_error(reader, text), DocumentError)]
     changed = {key: value for key, value in reader.read(raw).values.items() if key in kept}
-    fits = len(read) > 1 and same(dict(read[1]), {**read[0], **changed})
+    fits = len(read) > 1 and is_json_equal(dict(read[1]), {**read[0], **changed})
     return (texts[0], texts[1]) if fits else (own, raw)
 
 
-def _untouched(layout: FileText, kept: Mapping[str, KeptText]) -> list[int]:
+def _untouched(layout: FileText, kept: Mapping[str, OriginalText]) -> list[int]:
     """Return the places that are the node's own, single, and tied to no other by an anchor."""
     return [
         index
-        for index, place in enumerate(layout.places)
-        if place.key not in kept and place.key and len(layout.indexes(place.key)) == 1
+        for index, place in enumerate(layout.sections)
+        if place.key not in kept and place.key and len(layout.find_key(place.key)) == 1
         if "&" not in place.text and "*" not in place.text
     ]
 
 
-def _restyled(draw: random.Random, layout: FileText, kept: Mapping[str, KeptText]) -> FileText | None:
+def _restyled(draw: random.Random, layout: FileText, kept: Mapping[str, OriginalText]) -> FileText | None:
     indexes = _untouched(layout, kept)
     if not indexes:
         return None
     index = draw.choice(indexes)
-    style = Style(draw.choice((1, 2, 3, 4)), draw.choice((0, 2)), layout.style.newline)
-    text = block(str(layout.places[index].key), {"s": draw.randint(0, 9), "l": [1]}, style, layout.column)
-    return layout.exchanged({index: text})
+    style = YamlStyle(draw.choice((1, 2, 3, 4)), draw.choice((0, 2)), layout.style.newline)
+    text = dump_block(str(layout.sections[index].key), {"s": draw.randint(0, 9), "l": [1]}, style, layout.column)
+    return layout.replace_sections({index: text})
 
 
-def _commented(draw: random.Random, layout: FileText, kept: Mapping[str, KeptText]) -> FileText | None:
+def _commented(draw: random.Random, layout: FileText, kept: Mapping[str, OriginalText]) -> FileText | None:
     indexes = _untouched(layout, kept)
     if not indexes:
         return None
     index = draw.choice(indexes)
-    places = list(layout.places)
+    places = list(layout.sections)
     places[index] = replace(places[index], gap=f"{layout.style.newline}# by the node{places[index].gap}")
-    return replace(layout, places=tuple(places))
+    return replace(layout, sections=tuple(places))
 
 
-def _reordered(draw: random.Random, layout: FileText, kept: Mapping[str, KeptText]) -> FileText | None:
+def _reordered(draw: random.Random, layout: FileText, kept: Mapping[str, OriginalText]) -> FileText | None:
     indexes = _untouched(layout, kept)
     if len(indexes) < 2:
         return None
     one, two = draw.sample(indexes, 2)
-    places = list(layout.places)
+    places = list(layout.sections)
     places[one], places[two] = (
         replace(places[one], text=places[two].text, key=places[two].key),
         replace(places[two], text=places[one].text, key=places[one].key),
     )
-    return replace(layout, places=tuple(places))
+    return replace(layout, sections=tuple(places))
 
 
-def _appended(draw: random.Random, layout: FileText, _kept: Mapping[str, KeptText]) -> FileText | None:
+def _appended(draw: random.Random, layout: FileText, _kept: Mapping[str, OriginalText]) -> FileText | None:
     key = draw.choice(("fresh", "fresher"))
-    if layout.indexes(key) or layout.tail:
+    if layout.find_key(key) or layout.tail:
         return None
-    style = Style(draw.choice((2, 3)), 0, layout.style.newline)
-    return layout.appended(key, block(key, {"s": draw.randint(0, 9)}, style, layout.column))
+    style = YamlStyle(draw.choice((2, 3)), 0, layout.style.newline)
+    return layout.append_section(key, dump_block(key, {"s": draw.randint(0, 9)}, style, layout.column))
 
 
 @pytest.mark.parametrize("seed", [*range(150), 3640])

@@ -8,10 +8,10 @@ from typing import Any
 import pytest
 
 from configdb_sync.errors import DocumentError
-from configdb_sync.hiera.documents import Reader
-from configdb_sync.hiera.scalars import MAX_DIGITS, MERGE, ScalarError, Special, resolve
-from tests.hiera.ruby_oracle import RubyOracle, outcome, told, told_document
-from tests.hiera.yaml_generation import NUMBERS, SIGNS, TIMES, WORDS, plain_scalar
+from configdb_sync.hiera.documents import HieraReader
+from configdb_sync.hiera.scalars import MAX_DIGITS, MERGE, RubyScalar, ScalarError, resolve
+from tests.hiera.ruby_oracle import RubyOracle, encode_document, encode_ruby_value, read_or_error
+from tests.hiera.yaml_generation import NUMBERS, PUNCTUATION, TIMES, WORDS, generate_plain_scalar
 
 
 @pytest.mark.parametrize(
@@ -48,16 +48,16 @@ from tests.hiera.yaml_generation import NUMBERS, SIGNS, TIMES, WORDS, plain_scal
         ("", None),
         ("NULL", None),
         ("2016-13-45", "2016-13-45"),
-        ("2016-1-1", Special("date", "2016-01-01")),
-        ("1500-02-29", Special("date", "1500-02-29")),
+        ("2016-1-1", RubyScalar("date", "2016-01-01")),
+        ("1500-02-29", RubyScalar("date", "1500-02-29")),
         ("1582-10-10", "1582-10-10"),
-        ("2016-01-01 10:00:00", Special("time", "2016-01-01T10:00:00")),
-        ("2016-01-01T10:00:00Z", Special("time", "2016-01-01T10:00:00Z")),
-        ("2001-12-14t21:59:43.10-05:00", Special("time", "2001-12-14T21:59:43.1-05:00")),
-        ("2016-02-31 24:00:00 Z", Special("time", "2016-03-03T00:00:00Z")),
-        (":sym", Special("symbol", ":sym")),
-        (':"quoted sym"', Special("symbol", ":quoted sym")),
-        (":99", Special("symbol", ":99")),
+        ("2016-01-01 10:00:00", RubyScalar("time", "2016-01-01T10:00:00")),
+        ("2016-01-01T10:00:00Z", RubyScalar("time", "2016-01-01T10:00:00Z")),
+        ("2001-12-14t21:59:43.10-05:00", RubyScalar("time", "2001-12-14T21:59:43.1-05:00")),
+        ("2016-02-31 24:00:00 Z", RubyScalar("time", "2016-03-03T00:00:00Z")),
+        (":sym", RubyScalar("symbol", ":sym")),
+        (':"quoted sym"', RubyScalar("symbol", ":quoted sym")),
+        (":99", RubyScalar("symbol", ":99")),
         (":", ":"),
         ("<<", MERGE),
         ("9" * MAX_DIGITS, int("9" * MAX_DIGITS)),
@@ -100,17 +100,17 @@ _LIMITS = ("outside of the years", "a day that its month doesn't have")
 
 def _agree(ruby: RubyOracle, texts: list[str]) -> int:
     """Compare each text as a key's value, read by both; return how many were values."""
-    reader = Reader()
+    reader = HieraReader()
     raw = [f"k: {text}\n".encode() for text in texts]
     values = 0
     for text, source, answer in zip(texts, raw, ruby.read(raw), strict=True):
-        found = outcome(reader, source)
+        found = read_or_error(reader, source)
         if isinstance(found, DocumentError):
             carried = answer.get("ok") not in (None, False) and _scalar_carried(answer["ok"])
-            assert not carried or any(limit in found.what for limit in _LIMITS), (text, answer, found)
+            assert not carried or any(limit in found.message for limit in _LIMITS), (text, answer, found)
             continue
         values += 1
-        assert answer.get("ok") == told_document(found), text
+        assert answer.get("ok") == encode_document(found), text
     return values
 
 
@@ -124,7 +124,7 @@ def _scalar_carried(document: Any) -> bool:
 
 
 def test_every_known_shape_as_ruby(ruby: RubyOracle) -> None:
-    assert _agree(ruby, [*WORDS, *NUMBERS, *TIMES, *SIGNS])
+    assert _agree(ruby, [*WORDS, *NUMBERS, *TIMES, *PUNCTUATION])
 
 
 def test_words_over_several_lines_as_ruby(ruby: RubyOracle) -> None:
@@ -135,15 +135,15 @@ def test_words_over_several_lines_as_ruby(ruby: RubyOracle) -> None:
 @pytest.mark.parametrize("seed", range(3))
 def test_generated_scalars_as_ruby(ruby: RubyOracle, seed: int) -> None:
     draw = random.Random(seed)
-    assert _agree(ruby, [plain_scalar(draw) for _ in range(2000)])
+    assert _agree(ruby, [generate_plain_scalar(draw) for _ in range(2000)])
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("seed", range(100, 120))
 def test_very_many_generated_scalars_as_ruby(ruby: RubyOracle, seed: int) -> None:
     draw = random.Random(seed)
-    assert _agree(ruby, [plain_scalar(draw) for _ in range(5000)])
+    assert _agree(ruby, [generate_plain_scalar(draw) for _ in range(5000)])
 
 
 def test_tells_specials_in_the_oracle_s_words() -> None:
-    assert told(Special("time", "1970-01-01T02:00:00.5+01:00")) == {"t": ["7201/2", 3600, False]}
+    assert encode_ruby_value(RubyScalar("time", "1970-01-01T02:00:00.5+01:00")) == {"t": ["7201/2", 3600, False]}

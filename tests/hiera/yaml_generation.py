@@ -113,29 +113,47 @@ TIMES = (
     "-0001-01-01 00:00:00",
     "2016-01-01 1:0:0",
 )
-SIGNS = (":", ":a", "::a", ":'a'", ':"a b"', ':"a"b', ":99", "=", "<<", "-", "--", "->", "a:b", "a#b", "@a", "`a", "%a")
+PUNCTUATION = (
+    ":",
+    ":a",
+    "::a",
+    ":'a'",
+    ':"a b"',
+    ':"a"b',
+    ":99",
+    "=",
+    "<<",
+    "-",
+    "--",
+    "->",
+    "a:b",
+    "a#b",
+    "@a",
+    "`a",
+    "%a",
+)
 LETTERS = "0123456789,_.:+-eExbTtZ ~ayn<=\"'"
 STRINGS = ("", " ", "a", "a b", " a", "a ", "\n", "a\n", "\ta", "\\", '"', "'", "#", "# a", "a #b", ": ", "a: b", "- a")
-ODD_TEXT = "\x07\x1b\x7f\x85\xa0\u2028\u2029\ufeff\ufffe😀éжß漢\u0301\u200b"
+UNUSUAL_CHARACTERS = "\x07\x1b\x7f\x85\xa0\u2028\u2029\ufeff\ufffe😀éжß漢\u0301\u200b"
 
 
-def plain_scalar(draw: random.Random) -> str:
+def generate_plain_scalar(draw: random.Random) -> str:
     """Return a text that may stand as a plain scalar, likely near a rule."""
     kind = draw.randrange(6)
     if kind == 0:
         return draw.choice(WORDS)
     if kind == 1:
-        return draw.choice(NUMBERS + TIMES + SIGNS)
+        return draw.choice(NUMBERS + TIMES + PUNCTUATION)
     if kind == 2:
-        return _mutated(draw, draw.choice(NUMBERS + TIMES + SIGNS + WORDS))
+        return _mutate(draw, draw.choice(NUMBERS + TIMES + PUNCTUATION + WORDS))
     if kind == 3:
-        return _timestamp(draw)
+        return _generate_timestamp(draw)
     if kind == 4:
-        return _float(draw)
+        return _generate_float(draw)
     return "".join(draw.choice(LETTERS) for _ in range(draw.randint(1, 12)))
 
 
-def _timestamp(draw: random.Random) -> str:
+def _generate_timestamp(draw: random.Random) -> str:
     number = draw.randint
     text = f"{number(0, 2500):04}-{number(0, 13)}-{number(0, 32)}"
     if draw.random() < 0.3:
@@ -147,13 +165,13 @@ def _timestamp(draw: random.Random) -> str:
     return text + draw.choice(("", "", "Z", " Z", "+01:00", "-05", " +530", "-9:45", "+1:", " -0030", "+0530"))
 
 
-def _float(draw: random.Random) -> str:
+def _generate_float(draw: random.Random) -> str:
     digits = "".join(draw.choice("0123456789") for _ in range(draw.randint(0, 25)))
     text = f"{draw.choice(('', '-', '+'))}{draw.randint(0, 99999)}.{digits}"
     return text + draw.choice(("", "", f"e+{draw.randint(0, 320)}", f"e-{draw.randint(0, 330)}", "e5"))
 
 
-def _mutated(draw: random.Random, text: str) -> str:
+def _mutate(draw: random.Random, text: str) -> str:
     letters = list(text)
     for _ in range(draw.randint(1, 3)):
         place = draw.randint(0, len(letters))
@@ -164,73 +182,73 @@ def _mutated(draw: random.Random, text: str) -> str:
     return "".join(letters)
 
 
-def text(draw: random.Random) -> str:
+def generate_string(draw: random.Random) -> str:
     """Return a string of any kind: what the rules would take for something else, control characters, long ones."""
     kind = draw.randrange(6)
     if kind == 0:
         return draw.choice(STRINGS)
     if kind <= 2:
-        return plain_scalar(draw)
+        return generate_plain_scalar(draw)
     if kind == 3:
-        return "".join(draw.choice(ODD_TEXT + "ab \n\t\r") for _ in range(draw.randint(1, 10)))
+        return "".join(draw.choice(UNUSUAL_CHARACTERS + "ab \n\t\r") for _ in range(draw.randint(1, 10)))
     if kind == 4:
         return draw.choice(("w" * 200, "words " * 40, "line\n" * 20, "/dev/vda", "10.20.0.2", "fa:16:3e:00:00:00"))
-    return "".join(chr(_code_point(draw)) for _ in range(draw.randint(1, 8)))
+    return "".join(chr(_generate_code_point(draw)) for _ in range(draw.randint(1, 8)))
 
 
-def _code_point(draw: random.Random) -> int:
+def _generate_code_point(draw: random.Random) -> int:
     while True:
         code = draw.choice((draw.randint(1, 0x7F), draw.randint(1, 0x2FF), draw.randint(1, 0x10FFFF)))
         if not 0xD800 <= code <= 0xDFFF:
             return code
 
 
-def json_value(draw: random.Random, depth: int = 3) -> Any:
+def generate_json_value(draw: random.Random, depth: int = 3) -> Any:
     """Return any JSON value."""
     kind = draw.randrange(9 if depth else 7)
     makers: tuple[Callable[[], Any], ...] = (
-        lambda: text(draw),
-        lambda: text(draw),
-        lambda: plain_scalar(draw),
+        lambda: generate_string(draw),
+        lambda: generate_string(draw),
+        lambda: generate_plain_scalar(draw),
         lambda: draw.choice((None, True, False)),
         lambda: draw.choice((0, 1, -1, 2**63, -(2**64), draw.randint(-(10**6), 10**6), 10**40)),
         lambda: draw.choice((0.0, -0.0, 1.5, 1e16, 1e-7, 1.7e308, 5e-324, draw.random(), draw.uniform(-1e20, 1e20))),
         lambda: draw.choice(({}, [])),
-        lambda: {text(draw): json_value(draw, depth - 1) for _ in range(draw.randint(1, 4))},
-        lambda: [json_value(draw, depth - 1) for _ in range(draw.randint(1, 4))],
+        lambda: {generate_string(draw): generate_json_value(draw, depth - 1) for _ in range(draw.randint(1, 4))},
+        lambda: [generate_json_value(draw, depth - 1) for _ in range(draw.randint(1, 4))],
     )
     return makers[kind]()
 
 
-def json_document(draw: random.Random) -> dict[str, Any]:
+def generate_json_document(draw: random.Random) -> dict[str, Any]:
     """Return a JSON object as a data source may hold."""
-    return {text(draw): json_value(draw) for _ in range(draw.randint(0, 5))}
+    return {generate_string(draw): generate_json_value(draw) for _ in range(draw.randint(0, 5))}
 
 
-class _Draw(random.Random):
+class _DocumentRandom(random.Random):
     """``oddness``: how likely a key or a value is of a kind that often spoils the document."""
 
-    oddness = 0.1
+    edge_case_rate = 0.1
 
 
-def document(seed: random.Random) -> str:
+def generate_yaml_document(seed: random.Random) -> str:
     """Return a text near YAML: a document in one of its many styles, often spoiled."""
-    draw = _Draw(seed.getrandbits(64))
-    draw.oddness = draw.choice((0.02, 0.02, 0.1, 0.4))
+    draw = _DocumentRandom(seed.getrandbits(64))
+    draw.edge_case_rate = draw.choice((0.02, 0.02, 0.1, 0.4))
     column = draw.choice((0, 0, 0, 0, 2, 1))
-    lines = _header(draw)
+    lines = _generate_header(draw)
     for _ in range(draw.randint(1, 5)):
-        lines += _pair(draw, column, 3)
+        lines += _generate_pair(draw, column, 3)
     source = "\n".join(lines) + draw.choice(("\n", "\n", "\n", "", "\n\n", "\n...\n", "\n# end", "\n  # end\n"))
     if draw.random() < 0.05:
         source = source.replace("\n", "\r\n")
     for _ in range(draw.choice((0, 0, 0, 0, 1, 2))):
-        source = _spoiled(draw, source)
+        source = _corrupt(draw, source)
     return source
 
 
-def _header(draw: _Draw) -> list[str]:
-    if draw.random() > draw.oddness * 2:
+def _generate_header(draw: _DocumentRandom) -> list[str]:
+    if draw.random() > draw.edge_case_rate * 2:
         return draw.choice(([], [], ["---"], ["# c", "---", ""]))
     return draw.choice(
         (
@@ -250,7 +268,7 @@ def _header(draw: _Draw) -> list[str]:
     )
 
 
-def _key(draw: _Draw) -> str:
+def _generate_key(draw: _DocumentRandom) -> str:
     simple = ("a", "b", "c", "node-1", "a.b", "k_1", "x/y", "0", "1", "12", "on", "A", "d", "e", "f")
     odd = (
         '"q"',
@@ -271,10 +289,10 @@ def _key(draw: _Draw) -> str:
         "[a]",
         "{a: 1}",
     )
-    return draw.choice(odd if draw.random() < draw.oddness else simple)
+    return draw.choice(odd if draw.random() < draw.edge_case_rate else simple)
 
 
-def _scalar(draw: _Draw, column: int) -> str:
+def _generate_scalar(draw: _DocumentRandom, column: int) -> str:
     inner = " " * (column + draw.choice((0, 1, 2)))
     odd = (
         '"a"',
@@ -341,38 +359,38 @@ def _scalar(draw: _Draw, column: int) -> str:
         "{}",
     )
     kind = draw.random()
-    if kind < draw.oddness:
-        return draw.choice((plain_scalar(draw), *odd))
+    if kind < draw.edge_case_rate:
+        return draw.choice((generate_plain_scalar(draw), *odd))
     return draw.choice(odd[:16] + odd[24:] + ("&z 1", "*z") if kind > 0.8 else tame)
 
 
-def _pair(draw: _Draw, column: int, depth: int) -> list[str]:
+def _generate_pair(draw: _DocumentRandom, column: int, depth: int) -> list[str]:
     lead = " " * column
-    key = _key(draw)
+    key = _generate_key(draw)
     kind = draw.random()
     between = [] if draw.random() < 0.9 else [draw.choice(("", "# c", lead + "# c", "   # c", "\t"))]
     if depth and kind < 0.3:
         inner = column + draw.choice((1, 2, 2, 2, 4))
-        children = [line for _ in range(draw.randint(1, 4)) for line in _pair(draw, inner, depth - 1)]
+        children = [line for _ in range(draw.randint(1, 4)) for line in _generate_pair(draw, inner, depth - 1)]
         anchor = draw.choice(("", "", "", "", " &x", " &y", " !!map", " # c"))
         return [f"{lead}{key}:{anchor}", *between, *children]
     if depth and kind < 0.5:
         inner = column + draw.choice((0, 0, 2))
-        items = [line for _ in range(draw.randint(1, 4)) for line in _item(draw, inner, depth - 1)]
+        items = [line for _ in range(draw.randint(1, 4)) for line in _generate_item(draw, inner, depth - 1)]
         return [f"{lead}{key}:{draw.choice(('', '', '', ' &x'))}", *between, *items]
-    return [*between, *f"{lead}{key}: {_scalar(draw, column)}".split("\n")]
+    return [*between, *f"{lead}{key}: {_generate_scalar(draw, column)}".split("\n")]
 
 
-def _item(draw: _Draw, column: int, depth: int) -> list[str]:
+def _generate_item(draw: _DocumentRandom, column: int, depth: int) -> list[str]:
     lead = " " * column
     if depth and draw.random() < 0.4:
-        lines = [line for _ in range(draw.randint(1, 3)) for line in _pair(draw, column + 2, depth - 1)]
+        lines = [line for _ in range(draw.randint(1, 3)) for line in _generate_pair(draw, column + 2, depth - 1)]
         lines[0] = lead + "- " + lines[0][column + 2 :]
         return lines
-    return f"{lead}- {_scalar(draw, column)}".split("\n")
+    return f"{lead}- {_generate_scalar(draw, column)}".split("\n")
 
 
-def _spoiled(draw: _Draw, source: str) -> str:
+def _corrupt(draw: _DocumentRandom, source: str) -> str:
     place = draw.randint(0, len(source))
     kind = draw.randrange(4)
     if kind == 0:

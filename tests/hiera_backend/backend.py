@@ -75,7 +75,7 @@ def told(value: Any) -> Any:
     """Return JSON as the driver tells it."""
     from tests.hiera import ruby_oracle
 
-    return ruby_oracle.told(value)
+    return ruby_oracle.encode_ruby_value(value)
 
 
 def private(path: Path, text: str) -> Path:

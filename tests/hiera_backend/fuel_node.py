@@ -16,7 +16,7 @@ from tests.hiera_backend.node_ruby import build_node_environ
 from tests.hiera_backend.servers import Server
 from tests.hiera_backend.test_hiera_yaml import FUEL
 from tests.support.deployment_data import serialize_environment, serialize_plugin, write_yaml
-from tests.support.product import contents
+from tests.support.product import snapshot_contents
 from tests.support.trees import GLOBALS
 
 SCRIPT = ROOT / "deployment_scripts/hiera_backend"
@@ -120,7 +120,7 @@ def secrets(root: Path) -> list[str]:
 
 def left(root: Path, before: dict[str, tuple[object, ...]]) -> list[str]:
     """Return what isn't as before, but for folders that hold nothing."""
-    now = contents(root)
+    now = snapshot_contents(root)
     new = [path for path, one in now.items() if before.get(path) != one]
     empty = [
         path for path in new if (root / path).is_dir() and not any(not one.is_dir() for one in _below(root / path))

@@ -12,15 +12,19 @@ import pytest
 from tests.hiera_backend.backend import Driver, private, told
 from tests.hiera_backend.servers import Server
 from tests.hiera_backend.test_lookup import EXPECTED, LEVELS, Node
-from tests.peers import liar
-from tests.peers.liar import Script, answer
+from tests.peers import scripted_http
+from tests.peers.scripted_http import Script, build_response
 
 PRODUCT = {"Server_Product": "configdb-sync/0.1.0"}
 DIGEST = "5" * 64
 GOOD: list[Script] = [
-    answer(200, json.dumps([{"id": 1, "name": "c", "resource_definitions": [{"id": 7, "name": "astute"}]}]), **PRODUCT),
-    answer(200, json.dumps({"7": {"values": DIGEST, "overrides": DIGEST, "effective": DIGEST}}), ETag='"e"', **PRODUCT),
-    answer(200, '{"debug": true}', ETag=f'"{DIGEST}"', **PRODUCT),
+    build_response(
+        200, json.dumps([{"id": 1, "name": "c", "resource_definitions": [{"id": 7, "name": "astute"}]}]), **PRODUCT
+    ),
+    build_response(
+        200, json.dumps({"7": {"values": DIGEST, "overrides": DIGEST, "effective": DIGEST}}), ETag='"e"', **PRODUCT
+    ),
+    build_response(200, '{"debug": true}', ETag=f'"{DIGEST}"', **PRODUCT),
 ]
 
 
@@ -49,32 +53,35 @@ def silent(connection: socket.socket) -> None:
 
 
 HOSTILE: dict[str, tuple[Script, str]] = {
-    "500": (answer(500, "CANARY"), "ConfigDB answers 500"),
-    "503 as HTML": (answer(503, "<html>CANARY</html>", "text/html"), "ConfigDB answers 503"),
-    "HTML": (answer(200, "<html>CANARY</html>", "text/html"), "something else than JSON"),
-    "empty": (answer(200, ""), "something else than JSON"),
-    "204": (answer(204), "ConfigDB answers 204"),
-    "not asked 304": (answer(304), "ConfigDB answers 304"),
-    "401": (answer(401, "{}"), "ConfigDB refuses the login (401)"),
-    "403": (answer(403, "{}"), "ConfigDB refuses the login (403)"),
-    "404": (answer(404, "{}"), "ConfigDB has no /components"),
-    "302": (answer(302, "", Location="http://127.0.0.1:9/CANARY"), "redirects (302)"),
-    "308": (answer(308, "", Location="https://evil.example/CANARY"), "redirects (308)"),
-    "a text": (answer(200, '"CANARY"'), "ConfigDB answers"),
-    "a mapping": (answer(200, '{"CANARY": 1}'), "JSON that is no list"),
-    "no UTF-8": (answer(200, b'["\xff"]'), "no UTF-8"),
-    "NaN": (answer(200, "[NaN]"), "something else than JSON"),
-    "nested": (answer(200, "[" * 300 + "]" * 300), "something else than JSON"),
-    "large": (answer(200, json.dumps(["x" * 2000])), "more than 1000 bytes"),
+    "500": (build_response(500, "CANARY"), "ConfigDB answers 500"),
+    "503 as HTML": (build_response(503, "<html>CANARY</html>", "text/html"), "ConfigDB answers 503"),
+    "HTML": (build_response(200, "<html>CANARY</html>", "text/html"), "something else than JSON"),
+    "empty": (build_response(200, ""), "something else than JSON"),
+    "204": (build_response(204), "ConfigDB answers 204"),
+    "not asked 304": (build_response(304), "ConfigDB answers 304"),
+    "401": (build_response(401, "{}"), "ConfigDB refuses the login (401)"),
+    "403": (build_response(403, "{}"), "ConfigDB refuses the login (403)"),
+    "404": (build_response(404, "{}"), "ConfigDB has no /components"),
+    "302": (build_response(302, "", Location="http://127.0.0.1:9/CANARY"), "redirects (302)"),
+    "308": (build_response(308, "", Location="https://evil.example/CANARY"), "redirects (308)"),
+    "a text": (build_response(200, '"CANARY"'), "ConfigDB answers"),
+    "a mapping": (build_response(200, '{"CANARY": 1}'), "JSON that is no list"),
+    "no UTF-8": (build_response(200, b'["\xff"]'), "no UTF-8"),
+    "NaN": (build_response(200, "[NaN]"), "something else than JSON"),
+    "nested": (build_response(200, "[" * 300 + "]" * 300), "something else than JSON"),
+    "large": (build_response(200, json.dumps(["x" * 2000])), "more than 1000 bytes"),
     "said to be large": (b"HTTP/1.1 200 OK\r\nContent-Length: 99999999999\r\n\r\n" + b"[" * 2000, "more than 1000"),
     "without end": (endless, "more than 1000 bytes"),
     "headers without end": (headers_without_end, "ConfigDB"),
     "cut": (truncated, "the answer of ConfigDB was cut"),
-    "reset": (liar.reset, "ConfigDB can't be asked"),
+    "reset": (scripted_http.reset, "ConfigDB can't be asked"),
     "garbage": (b"\0\1\2\r\n\r\n", "ConfigDB can't be asked"),
     "silence": (silent, "ConfigDB didn't answer in time"),
-    "a drop at a time": (liar.drip(b"HTTP/1.1 200 OK\r\n" + b"X: y\r\n" * 500, 0.02), "ConfigDB didn't answer in time"),
-    "gzip": (answer(200, b"\x1f\x8b" + b"\0" * 20, Content_Encoding="gzip"), "ConfigDB"),
+    "a drop at a time": (
+        scripted_http.drip(b"HTTP/1.1 200 OK\r\n" + b"X: y\r\n" * 500, 0.02),
+        "ConfigDB didn't answer in time",
+    ),
+    "gzip": (build_response(200, b"\x1f\x8b" + b"\0" * 20, Content_Encoding="gzip"), "ConfigDB"),
 }
 
 
@@ -87,7 +94,7 @@ def make(ruby: Driver, folder: Path, url: str, **values: Any) -> Node:
 @pytest.mark.parametrize("kind", HOSTILE)
 def test_a_hostile_answer_is_a_clear_error(ruby: Driver, tmp_path: Path, kind: str) -> None:
     script, reason = HOSTILE[kind]
-    with liar.running(script) as server:
+    with scripted_http.run_server(script) as server:
         found = make(ruby, tmp_path, server.url).asked()
     assert found["error"] == "AwayError", found
     assert reason in found["text"]
@@ -105,14 +112,14 @@ def test_a_hostile_answer_is_a_clear_error(ruby: Driver, tmp_path: Path, kind: s
     ],
 )
 def test_components_that_are_none(ruby: Driver, tmp_path: Path, body: str) -> None:
-    with liar.running(answer(200, body), answer(200, '{"components": [1]}')) as server:
+    with scripted_http.run_server(build_response(200, body), build_response(200, '{"components": [1]}')) as server:
         found = make(ruby, tmp_path, server.url).asked()
     assert (found["error"], found["text"]) == ("AwayError", "ConfigDB answers components that are none")
 
 
 @pytest.mark.parametrize("body", ['{"7": 5}', '{"7": {}}', '{"7": {"effective": 5}}', "[]"])
 def test_digests_that_are_none(ruby: Driver, tmp_path: Path, body: str) -> None:
-    with liar.running(GOOD[0], answer(200, body, **PRODUCT)) as server:
+    with scripted_http.run_server(GOOD[0], build_response(200, body, **PRODUCT)) as server:
         found = make(ruby, tmp_path, server.url).asked()
     assert found["error"] == "AwayError"
     assert "ConfigDB answers" in found["text"]
@@ -121,7 +128,7 @@ def test_digests_that_are_none(ruby: Driver, tmp_path: Path, body: str) -> None:
 @pytest.mark.parametrize("kind", HOSTILE)
 def test_or_what_was_last_known_stands_for_it(ruby: Driver, tmp_path: Path, kind: str) -> None:
     script, reason = HOSTILE[kind]
-    with liar.running(*GOOD, script) as server:
+    with scripted_http.run_server(*GOOD, script) as server:
         node = make(ruby, tmp_path, server.url)
         first = node.data(levels=["astute"])
         assert first == [told({"debug": True})]

@@ -9,10 +9,10 @@ from typing import Any
 import pytest
 
 from configdb_sync.errors import DocumentError
-from configdb_sync.hiera.documents import Reader
-from configdb_sync.hiera.marks import typed
+from configdb_sync.hiera.documents import HieraReader
+from configdb_sync.hiera.type_marks import restore_types
 from tests.hiera import ruby_oracle
-from tests.hiera.yaml_generation import document
+from tests.hiera.yaml_generation import generate_yaml_document
 from tests.hiera_backend.backend import Driver, told
 
 ODD = """\
@@ -38,18 +38,18 @@ old: 1500-02-29
 
 
 def test_every_type_comes_back(ruby: Driver) -> None:
-    found = Reader().read(ODD.encode())
+    found = HieraReader().read(ODD.encode())
     answer = ruby.ok("form", yaml=ODD, json=json.dumps(found.values))
     assert answer["typed"] == answer["file"]
 
 
 def test_generated_files_come_back_type_for_type(ruby: Driver) -> None:
-    reader = Reader()
+    reader = HieraReader()
     compared = special = 0
     # Ruby 1.9 applies a merge key only to aliases.
     merges_inline = ruby.ok("parse", yaml="<<: {a: 1}") == told({"a": 1})
     for seed in range(1200):
-        text = document(random.Random(seed))
+        text = generate_yaml_document(random.Random(seed))
         if "<<" in text and not merges_inline:
             continue
         try:
@@ -64,7 +64,7 @@ def test_generated_files_come_back_type_for_type(ruby: Driver) -> None:
             continue
         answer = answer["ok"]
         compared += 1
-        special += bool(found.type_marks())
+        special += bool(found.get_type_marks())
         assert _sorted(answer["typed"]) == _sorted(answer["file"]), text
     assert compared > 200
     assert special > 20
@@ -97,10 +97,10 @@ def test_a_text_gets_its_type_where_the_product_gives_it(ruby: Driver, kind: str
             assert ruby.ok("typed", json=json.dumps(text), marks=kind) == ruby.ok("parse", yaml=text)
             continue
         ours = ruby.ok("typed", json=json.dumps({text: 1}), marks={"keys": kind})
-        assert ours == told(typed({text: 1}, {"keys": kind})), text
+        assert ours == told(restore_types({text: 1}, {"keys": kind})), text
         ours = ruby.ok("typed", json=json.dumps([text]), marks={"each": kind})
         if kind != "integer":  # a kind of keys alone
-            assert ours == told(typed([text], {"each": kind})), text
+            assert ours == told(restore_types([text], {"each": kind})), text
 
 
 @pytest.mark.parametrize(
@@ -109,20 +109,20 @@ def test_a_text_gets_its_type_where_the_product_gives_it(ruby: Driver, kind: str
 )
 def test_marks_that_do_not_fit_are_passed_over(ruby: Driver, marks: Any) -> None:
     for value in ({"a": ":x"}, [":x", [":y"]], ":x", None, 5):
-        assert ruby.ok("typed", json=json.dumps(value), marks=marks) == told(typed(value, marks))
+        assert ruby.ok("typed", json=json.dumps(value), marks=marks) == told(restore_types(value, marks))
 
 
 def test_the_drivers_words_are_the_oracles() -> None:
-    assert told({"a": [1, 1.0, None, "x"]}) == ruby_oracle.told({"a": [1, 1.0, None, "x"]})
+    assert told({"a": [1, 1.0, None, "x"]}) == ruby_oracle.encode_ruby_value({"a": [1, 1.0, None, "x"]})
 
 
 def test_names_are_the_products(ruby: Driver) -> None:
     """U7: the same files for the same data sources as ``layouts`` has them, whatever the node is called."""
-    from configdb_sync.hiera.data_source_config import DEFAULT
+    from configdb_sync.hiera.data_source_config import DEFAULT_DATA_SOURCES
     from configdb_sync.hiera.data_sources import map_node
 
     facts = {"fqdn": "node-1.domain.tld", "hostname": "node-1"}
-    for layout, sources in DEFAULT.items():
+    for layout, sources in DEFAULT_DATA_SOURCES.items():
         members = ["plugins/ldap.yaml", "class/nova.yaml", "override/class/x::y.yaml", "override/module/z.yaml"]
         mapped = map_node(sources, facts, [*layout.base_files, *members])
         paths = {name: path.removesuffix(".yaml") for name, path in mapped.sources.items()}

@@ -18,7 +18,7 @@ from tests.hiera_backend.fake_keystone import PASSWORD, FakeKeystone
 from tests.hiera_backend.servers import Server
 from tests.hiera_backend.test_lookup import EXPECTED, FIRST, Node
 from tests.peers import keystone as peer
-from tests.support.service import fill, serving
+from tests.support.service import create_sample_environment, run_configdb_server
 
 
 @pytest.fixture
@@ -229,11 +229,11 @@ def test_a_real_keystone(ruby: Driver, real_keystone: peer.Keystone, tmp_path: P
     """A user who may read alone, by the catalog; tokens that last two seconds, of which ConfigDB asks Keystone."""
     real_keystone.add_user("hiera-reader", "CANARY-reader", "hiera-auditor")
     arguments = ["--auth", "keystone", "--read-role", "hiera-auditor", "--state", str(tmp_path / "state")]
-    arguments += ["--settings", str(real_keystone.settings(tmp_path / "settings.yaml"))]
+    arguments += ["--settings", str(real_keystone.write_settings(tmp_path / "settings.yaml"))]
     environ = {name: value for name, value in os.environ.items() if not name.startswith("OS_")}
-    with serving(*arguments, environ=environ) as (url, _), real_keystone.forgetful(2) as short:
-        headers = {"X-Auth-Token": real_keystone.token()}
-        fill(url, headers)
+    with run_configdb_server(*arguments, environ=environ) as (url, _), real_keystone.serve_with_expiration(2) as short:
+        headers = {"X-Auth-Token": real_keystone.issue_token()}
+        create_sample_environment(url, headers)
         path = f"{url}/environments/5/cluster/a/nodes/1/resources/globals/values"
         requests.put(path, json={"debug": True}, headers=headers, timeout=60).raise_for_status()
         real_keystone.add_endpoint(url, "hiera")

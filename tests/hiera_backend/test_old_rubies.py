@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from configdb_sync.hiera import dumper
-from configdb_sync.nodes.hiera_backend import program
+from configdb_sync.nodes.hiera_backend import build_removal_program
 from tests.hiera_backend.backend import HERE, LIBRARY, LIMIT_S, ROOT, Driver, run_ruby, settings
 from tests.hiera_backend.fuel_node import SCRIPT
 from tests.hiera_backend.node_ruby import build_node_environ
@@ -27,7 +27,7 @@ NEWER_NAMES = re.compile(
 @pytest.fixture
 def sources(tmp_path: Path) -> list[Path]:
     """All Ruby that reaches a node: the plugin's files, and the program that ``hiera-backend remove`` sends."""
-    (tmp_path / "sent.rb").write_bytes(program(ROOT))
+    (tmp_path / "sent.rb").write_bytes(build_removal_program(ROOT))
     return [SCRIPT, tmp_path / "sent.rb", *(ROOT / "deployment_scripts").rglob("*.rb")]
 
 
@@ -81,4 +81,4 @@ def test_as_hiera_1_calls_it_inside_puppet_3(server: Server, tmp_path: Path) -> 
 
 
 def test_keys_that_ruby_1_9_reads_as_integers_are_quoted() -> None:
-    assert dumper.block("_1", {"_name": 1}, dumper.Style()) == '"_1":\n  _name: 1'
+    assert dumper.dump_block("_1", {"_name": 1}, dumper.YamlStyle()) == '"_1":\n  _name: 1'

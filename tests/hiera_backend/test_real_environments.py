@@ -14,8 +14,8 @@ import pytest
 from tests.hiera_backend.backend import lookups3, lookups5, require
 from tests.hiera_backend.real import RealNode, nodes_of
 from tests.support import fixtures
-from tests.support.product import make_product
-from tests.support.service import serving
+from tests.support.product import create_product
+from tests.support.service import run_configdb_server
 
 ENVIRONMENTS = (37, 13, 16, 7)
 MERGES = ["first", "deep"]
@@ -34,7 +34,7 @@ def nodes(tmp_path_factory: pytest.TempPathFactory) -> list[RealNode]:
 def upload(nodes: list[RealNode], state: Path, *server: object) -> None:
     """Synchronise all environments with a server."""
     with pytest.MonkeyPatch.context() as patch:
-        product = make_product(state, patch)
+        product = create_product(state, patch)
         for number in ENVIRONMENTS:
             folder = next(node.hiera.parents[2] for node in nodes if node.environment == number)
             done = product("sync", "--env", number, "--from", folder, *server)
@@ -47,7 +47,7 @@ def embedded(nodes: list[RealNode], tmp_path_factory: pytest.TempPathFactory) ->
     """The product's own server with a token, and how it is asked."""
     state = tmp_path_factory.mktemp("embedded") / "state"
     token = state / "configdb.token"
-    with serving("--state", str(state)) as (url, _):
+    with run_configdb_server("--state", str(state)) as (url, _):
         upload(nodes, state, "--configdb", url, "--configdb-token-file", token)
         yield {"url": url, "auth": "token", "token_file": str(token)}
 

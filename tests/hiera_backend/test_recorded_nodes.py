@@ -18,7 +18,7 @@ from tests.hiera_backend.real import nodes_of
 from tests.hiera_backend.servers import Server
 from tests.support import fixtures
 from tests.support.deployment_data import read_recording
-from tests.support.product import Product, contents, make_product
+from tests.support.product import Product, create_product, snapshot_contents
 
 NODES = ("newton/node-1", "newton/node-2", "newton/node-3", "fuel-9.2/node-5", "fuel-9.2/node-7", "fuel-9.2/node-8")
 
@@ -27,7 +27,7 @@ NODES = ("newton/node-1", "newton/node-2", "newton/node-3", "fuel-9.2/node-5", "
 def product(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Product:
     monkeypatch.setenv("PATH", build_node_environ()["PATH"])
     monkeypatch.setenv("LC_ALL", "C")
-    return make_product(tmp_path / "state", monkeypatch)
+    return create_product(tmp_path / "state", monkeypatch)
 
 
 @pytest.fixture
@@ -58,7 +58,7 @@ def node(request: pytest.FixtureRequest, server: Server, product: Product, tmp_p
 @pytest.mark.parametrize("node", NODES, indirect=True)
 def test_on_look_up_and_off(node: FuelNode, tmp_path: Path) -> None:
     (recorded,) = nodes_of(1, node.root.parent)
-    before, original = contents(node.root), node.hiera_yaml
+    before, original = snapshot_contents(node.root), node.hiera_yaml
     path = f"/environments/1/nodes/{recorded.uid}/resources/globals/overrides"
     node.server.send("PUT", path, {"debug": "überschrieben"}).raise_for_status()
     node.server.guard = node.keystone.takes
@@ -67,7 +67,7 @@ def test_on_look_up_and_off(node: FuelNode, tmp_path: Path) -> None:
     assert node.hiera_yaml == original.replace("- yaml\n", "- configdb # configdb-sync: - yaml\n")
     parsed = hierarchy.parse(original.encode())
     assert (hierarchy.parse(node.hiera_yaml.encode()), parsed.notes) == (parsed, ())
-    levels = parsed.paths(recorded.facts)
+    levels = parsed.resolve_paths(recorded.facts)
     assert levels[levels.index("globals") + 1 :] in (["astute"], ["node", "cluster"])
 
     settings_file = settings(tmp_path, **yaml.safe_load(node.settings.read_text()))
@@ -81,7 +81,7 @@ def test_on_look_up_and_off(node: FuelNode, tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("node", ["newton/node-1", "fuel-9.2/node-7"], indirect=True)
 def test_remove_before_and_after_fuel_rewrites_hiera_yaml(node: FuelNode, product: Product) -> None:
-    before, original = contents(node.root), node.hiera_yaml
+    before, original = snapshot_contents(node.root), node.hiera_yaml
     for rewrite in (False, True):
         assert node.last_line("on").startswith("ok:")
         assert "etc/configdb-sync/hiera.yaml" in secrets(node.root)

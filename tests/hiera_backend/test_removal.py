@@ -12,13 +12,13 @@ import yaml
 
 from configdb_sync.errors import NodeError, SettingsError
 from configdb_sync.mcollective.outcomes import Outcome, Reply
-from configdb_sync.nodes.hiera_backend import Removal, RemovalOrder, program, remove_over_bus
-from configdb_sync.nodes.remote.commands import ARGUMENTS_LIMIT, Commands
+from configdb_sync.nodes.hiera_backend import RemovalRequest, RemovalResult, build_removal_program, remove_over_bus
+from configdb_sync.nodes.remote.commands import MAX_ARGUMENT_BYTES, CommandBuilder
 from tests.hiera_backend.backend import ROOT, private, require
 from tests.hiera_backend.fuel_node import FuelNode, left, secrets
 from tests.hiera_backend.test_hiera_yaml import FUEL
 from tests.nodes.shell import ShellRpc
-from tests.support.product import Product, contents, make_product
+from tests.support.product import Product, create_product, snapshot_contents
 
 REMOVE = ("hiera-backend", "remove", "--env", 5)
 SETTINGS, CACHE = "/etc/configdb-sync/hiera.yaml", "/var/cache/configdb-sync-hiera"
@@ -26,17 +26,17 @@ SETTINGS, CACHE = "/etc/configdb-sync/hiera.yaml", "/var/cache/configdb-sync-hie
 
 @pytest.fixture
 def product(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Product:
-    return make_product(tmp_path / "state", monkeypatch)
+    return create_product(tmp_path / "state", monkeypatch)
 
 
 def test_nothing_is_left_in_a_tree(node: FuelNode, product: Product) -> None:
     trees = node.root.parent
-    before = contents(node.root)
+    before = snapshot_contents(node.root)
     node.run("on")
     assert {SETTINGS[1:], CACHE[1:]} <= {name if "cache" not in name else CACHE[1:] for name in secrets(node.root)}
-    there = contents(node.root)
+    there = snapshot_contents(node.root)
     looked = product(*REMOVE, "--from", trees, "--dry-run")
-    assert (looked.code, contents(node.root)) == (0, there)
+    assert (looked.code, snapshot_contents(node.root)) == (0, there)
     assert f"node 1: would be removed: /etc/hiera.yaml, {SETTINGS}, {CACHE}, " in looked.out
     done = product(*REMOVE, "--from", trees)
     assert (done.code, done.out) == (0, looked.out.replace("would be removed", "removed"))
@@ -48,7 +48,7 @@ def test_nothing_is_left_in_a_tree(node: FuelNode, product: Product) -> None:
 
 
 def test_what_killed_processes_and_other_rubies_left_goes_too(node: FuelNode, product: Product) -> None:
-    before = contents(node.root)
+    before = snapshot_contents(node.root)
     node.run("on")
     library = next(path.parent for path in node.root.rglob("configdb_hiera.rb"))
     older = library.parent / "1.9.1"
@@ -73,16 +73,16 @@ def test_links_of_a_tree_lead_nowhere_else(node: FuelNode, product: Product, tmp
     shutil.rmtree(cache)
     cache.symlink_to(outside)
     (node.root / "etc/puppetlabs").symlink_to(f"{'../' * 20}{outside}")
-    kept = contents(outside)
+    kept = snapshot_contents(outside)
     assert product(*REMOVE, "--from", node.root.parent).code == 0
-    assert contents(outside) == kept
+    assert snapshot_contents(outside) == kept
     assert not cache.is_symlink()
     assert node.hiera_yaml == FUEL
 
 
 def test_other_environments_are_left_alone(node: FuelNode, product: Product) -> None:
     node.run("on")
-    there = contents(node.root)
+    there = snapshot_contents(node.root)
     wrong = ("hiera-backend", "remove", "--env", 6, "--from", node.root.parent)
     done = product(*wrong)
     assert (done.code, done.out) == (
@@ -94,17 +94,17 @@ def test_other_environments_are_left_alone(node: FuelNode, product: Product) -> 
         3,
         "node 1: failed: belongs to environment 5 (nothing was changed on it)",
     )
-    assert contents(node.root) == there
+    assert snapshot_contents(node.root) == there
 
 
 def test_a_node_that_does_not_say_its_environment_must_be_named(node: FuelNode, product: Product) -> None:
     node.run("on")
     (node.root / SETTINGS[1:]).unlink()
     (node.root / "etc/fuel/cluster/5/astute.yaml").write_text("{}\n")
-    there = contents(node.root)
+    there = snapshot_contents(node.root)
     trees = node.root.parent
     done = product(*REMOVE, "--from", trees)
-    assert (done.code, contents(node.root)) == (3, there)
+    assert (done.code, snapshot_contents(node.root)) == (3, there)
     assert "doesn't say of which environment it is (name it: --node 1)" in done.out
     assert product(*REMOVE, "--from", trees, "--node", "1").code == 0
     assert secrets(node.root) == []
@@ -114,9 +114,9 @@ def test_a_line_written_by_hand_stops_it(node: FuelNode, product: Product) -> No
     """Hiera finds no data at all if its backend's code is gone, so the code stays with the line."""
     node.run("on")
     (node.root / "etc/hiera.yaml").write_text(FUEL.replace("  - yaml", "  - configdb"))
-    there = contents(node.root)
+    there = snapshot_contents(node.root)
     done = product(*REMOVE, "--from", node.root.parent)
-    assert (done.code, contents(node.root)) == (3, there)
+    assert (done.code, snapshot_contents(node.root)) == (3, there)
     assert "/etc/hiera.yaml lists configdb in a line that was written by hand; take it out first" in done.out
     assert "written by hand" in node.last_line("off", code=1)
 
@@ -158,12 +158,14 @@ def test_the_setting_and_the_pages_say_when(product: Product) -> None:
 
 
 def test_the_whole_program_fits_into_a_command() -> None:
-    assert len(Commands().ruby(program(ROOT), "/", "5", "no", "remove")) < ARGUMENTS_LIMIT // 2
+    assert (
+        len(CommandBuilder().run_ruby(build_removal_program(ROOT), "/", "5", "no", "remove")) < MAX_ARGUMENT_BYTES // 2
+    )
 
 
 def test_without_the_code_it_says_so(tmp_path: Path) -> None:
     with pytest.raises(SettingsError, match="the Hiera backend's code isn't here"):
-        program(tmp_path)
+        build_removal_program(tmp_path)
 
 
 @pytest.mark.parametrize(
@@ -182,18 +184,18 @@ def test_what_nodes_may_answer(stdout: bytes, code: int, what: str) -> None:
     def answer(identity: str, agent: str, data: Any) -> Outcome:
         return Reply(identity, {"stdout": stdout, "stderr": b"", "exit_code": code})
 
-    order = RemovalOrder(5, named=False, look=False)
-    (found,) = remove_over_bus(ShellRpc(fault=answer), b"", ["46"], order, timeout=5)
+    order = RemovalRequest(5, explicit_nodes=False, dry_run=False)
+    (found,) = remove_over_bus(ShellRpc(intercept=answer), b"", ["46"], order, timeout=5)
     assert isinstance(found, NodeError)
-    assert what in found.what
+    assert what in found.message
     assert found.node == "46"
 
 
 def test_a_node_without_ruby_says_so(tmp_path: Path) -> None:
     for name in ("sh", "timeout", "base64", "gzip"):
         (tmp_path / name).symlink_to(os.path.realpath(shutil.which(name) or ""))
-    order = RemovalOrder(5, named=False, look=False)
+    order = RemovalRequest(5, explicit_nodes=False, dry_run=False)
     (found,) = remove_over_bus(ShellRpc(path=str(tmp_path)), b"", ["46"], order, timeout=5)
     assert isinstance(found, NodeError)
-    assert found.what.endswith("it has no ruby")
-    assert not isinstance(found, Removal)
+    assert found.message.endswith("it has no ruby")
+    assert not isinstance(found, RemovalResult)

@@ -11,19 +11,19 @@ from typing import Any
 import pytest
 import yaml
 
-from configdb_sync.hiera.documents import Reader
+from configdb_sync.hiera.documents import HieraReader
 from tests.hiera_backend.backend import LIMIT_S, ROOT, private, require
 from tests.hiera_backend.fake_keystone import PASSWORD
 from tests.hiera_backend.fuel_node import SCRIPT, FuelNode
 from tests.hiera_backend.test_hiera_yaml import FUEL
 from tests.plugin import jail as jails
-from tests.support.product import contents
+from tests.support.product import snapshot_contents
 
 TASKS = {one["id"]: one for one in yaml.safe_load((ROOT / "deployment_tasks.yaml").read_text())}
 
 
 def test_on_and_off_again(node: FuelNode) -> None:
-    before = contents(node.root)
+    before = snapshot_contents(node.root)
     assert node.last_line("on") == "ok: Hiera asks ConfigDB; 2 data sources are known here"
     assert node.hiera_yaml == FUEL.replace("  - yaml\n", "  - configdb # configdb-sync: - yaml\n")
     assert (node.root / "etc/hiera.yaml").stat().st_mode & 0o777 == 0o640
@@ -42,7 +42,7 @@ def test_on_and_off_again(node: FuelNode) -> None:
     assert node.last_line("on").startswith("ok:")
     assert settled(node.root) == once
     assert node.last_line("off") == "ok: Hiera reads this node's files"
-    after = contents(node.root)
+    after = snapshot_contents(node.root)
     # Folders that were made may stay empty; nothing else is left.
     assert {path: one for path, one in after.items() if path in before} == before
     assert [path for path in after if path not in before and not (node.root / path).is_dir()] == []
@@ -51,7 +51,7 @@ def test_on_and_off_again(node: FuelNode) -> None:
 
 def settled(root: Path) -> dict[str, tuple[object, ...]]:
     """Everything but what was last asked for."""
-    return {path: one for path, one in contents(root).items() if not path.startswith("var/cache/")}
+    return {path: one for path, one in snapshot_contents(root).items() if not path.startswith("var/cache/")}
 
 
 def test_what_fuel_wrote_anew_gets_it_again(node: FuelNode) -> None:
@@ -64,7 +64,7 @@ def test_what_fuel_wrote_anew_gets_it_again(node: FuelNode) -> None:
 def test_a_newer_puppet_keeps_yaml_beside_it(node: FuelNode) -> None:
     node.puppet = "4.10.1"
     assert node.last_line("on").startswith("ok:")
-    assert Reader().read(node.hiera_yaml.encode()).values[":backends"] == ["configdb", "yaml"]
+    assert HieraReader().read(node.hiera_yaml.encode()).values[":backends"] == ["configdb", "yaml"]
     node.run("off")
     assert node.hiera_yaml == FUEL
 
@@ -102,9 +102,9 @@ def test_the_plugin_is_enabled_if_it_is_listed(node: FuelNode) -> None:
     """U3: whatever ``metadata.enabled`` says."""
     path = node.root / "etc/astute.yaml"
     path.write_text(yaml.safe_dump(yaml.safe_load(path.read_text()) | {"plugins": [{"name": "ldap"}]}))
-    before = contents(node.root)
+    before = snapshot_contents(node.root)
     assert "doesn't list configdb-sync in plugins" in node.last_line("on", code=1)
-    assert contents(node.root) == before
+    assert snapshot_contents(node.root) == before
     node.configure(metadata={"enabled": False})
     assert node.last_line("on").startswith("ok:")
 

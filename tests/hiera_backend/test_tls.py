@@ -11,7 +11,7 @@ import pytest
 from tests.hiera_backend.backend import Driver
 from tests.hiera_backend.servers import Server, serving_threads
 from tests.hiera_backend.test_lookup import EXPECTED, Node
-from tests.lab.certificates import Authority, make_authority
+from tests.lab.certificates import Authority, create_authority
 from tests.nailgun.test_tls import self_signed
 
 
@@ -19,7 +19,7 @@ from tests.nailgun.test_tls import self_signed
 def authority(tmp_path_factory: pytest.TempPathFactory) -> Authority:
     folder = tmp_path_factory.mktemp("authority")
     self_signed(folder)  # skips where there is no openssl
-    return make_authority(folder, "authority")
+    return create_authority(folder, "authority")
 
 
 @pytest.fixture

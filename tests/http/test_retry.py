@@ -8,9 +8,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from configdb_sync.http.session import RetryPolicy, is_ambiguous, retry_after
+from configdb_sync.http.session import RetryPolicy, is_ambiguous, parse_retry_after
 
-POLICY = RetryPolicy(attempts=5, base=0.2, cap=5.0, patience=60.0, whole=100.0)
+POLICY = RetryPolicy(attempts=5, initial_delay=0.2, max_delay=5.0, max_retry_after=60.0, max_elapsed=100.0)
 NOW = datetime(2026, 1, 1, tzinfo=UTC)
 
 
@@ -23,7 +23,7 @@ def wait(
     draw: float = 0.5,
     conflict: bool = False,
 ) -> float | None:
-    return POLICY.pause(status, asked, tried=tried, elapsed=elapsed, draw=draw, conflict=conflict)
+    return POLICY.compute_delay(status, asked, attempt=tried, elapsed=elapsed, jitter=draw, retry_on_conflict=conflict)
 
 
 @pytest.mark.parametrize("status", [None, 429, 500, 502, 503, 504])
@@ -42,7 +42,7 @@ def test_a_conflict_passes_only_where_another_writer_is_meant() -> None:
 
 def test_the_wait_grows_to_its_cap() -> None:
     policy = RetryPolicy(attempts=99)
-    waits = [policy.pause(500, tried=tried, elapsed=0, draw=0.999) for tried in range(1, 9)]
+    waits = [policy.compute_delay(500, attempt=tried, elapsed=0, jitter=0.999) for tried in range(1, 9)]
     assert waits == sorted(waits, key=lambda seconds: seconds or 0)
     assert all(seconds is not None and seconds <= 5 for seconds in waits)
 
@@ -93,10 +93,10 @@ def test_only_a_lost_answer_leaves_open_what_happened() -> None:
     ],
 )
 def test_retry_after(header: str | None, seconds: float | None) -> None:
-    assert retry_after(header, NOW) == seconds
+    assert parse_retry_after(header, NOW) == seconds
 
 
 @given(st.text(max_size=40))
 def test_any_header_is_read(header: str) -> None:
-    found = retry_after(header, NOW)
+    found = parse_retry_after(header, NOW)
     assert found is None or found >= 0

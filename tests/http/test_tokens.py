@@ -23,12 +23,12 @@ def file(tmp_path: Path) -> Path:
 def test_a_file_is_read_anew_when_its_token_was_refused(file: Path) -> None:
     file.write_text("one\n")
     source = tokens.from_file(file)
-    assert source.token() == "one"
+    assert source.get_token() == "one"
     file.write_text("two")
-    assert source.token() == "one"
-    assert source.renewed("one") == "two"
-    assert source.renewed("one") == "two"
-    assert source.renewed("two") is None
+    assert source.get_token() == "one"
+    assert source.renew("one") == "two"
+    assert source.renew("one") == "two"
+    assert source.renew("two") is None
 
 
 def test_many_threads_renew_once() -> None:
@@ -38,10 +38,10 @@ def test_many_threads_renew_once() -> None:
         fetched.append(1)
         return f"token-{len(fetched)}"
 
-    source = tokens.RenewedToken(fetch)
-    assert source.token() == "token-1"
+    source = tokens.RenewableToken(fetch)
+    assert source.get_token() == "token-1"
     got: list[str | None] = []
-    threads = [threading.Thread(target=lambda: got.append(source.renewed("token-1"))) for _ in range(8)]
+    threads = [threading.Thread(target=lambda: got.append(source.renew("token-1"))) for _ in range(8)]
     for thread in threads:
         thread.start()
     for thread in threads:
@@ -54,7 +54,7 @@ def test_many_threads_renew_once() -> None:
 def test_what_is_no_token_is_refused_and_not_shown(file: Path, content: bytes) -> None:
     file.write_bytes(content)
     with pytest.raises(SettingsError, match="is no token") as caught:
-        tokens.from_file(file).token()
+        tokens.from_file(file).get_token()
     assert "CANARY" not in str(caught.value)
 
 
@@ -63,20 +63,20 @@ def test_a_file_that_is_open_to_others_is_refused_as_the_server_does(file: Path,
     """U12: whoever reads it reads every password of the cloud."""
     file.write_text("CANARY-0123456789")
     file.chmod(mode)
-    for read in (tokens.from_file(file).token, lambda: read_token(file)):
+    for read in (tokens.from_file(file).get_token, lambda: read_token(file)):
         with pytest.raises(SettingsError, match=f"is open to others .mode {mode:04o}.*chmod 0600 {file}") as caught:
             read()
         assert "CANARY" not in str(caught.value)
     file.chmod(0o400)
-    assert tokens.from_file(file).token() == read_token(file) == "CANARY-0123456789"
+    assert tokens.from_file(file).get_token() == read_token(file) == "CANARY-0123456789"
 
 
 def test_a_file_that_is_not_there(tmp_path: Path) -> None:
     with pytest.raises(SettingsError, match="No such file"):
-        tokens.from_file(tmp_path / "none").token()
+        tokens.from_file(tmp_path / "none").get_token()
 
 
 def test_a_fixed_token_has_no_other() -> None:
     source = tokens.FixedToken("CANARY")
-    assert source.renewed("CANARY") is None
+    assert source.renew("CANARY") is None
     assert "CANARY" not in repr(source)

@@ -17,7 +17,7 @@ from configdb_sync.configdb.connect import connect
 from configdb_sync.errors import ConnectionLostError, SettingsError, TLSError
 from configdb_sync.http.session import RetryPolicy
 from configdb_sync.http.transport import TransferLimits
-from tests.configdb.support import timing
+from tests.configdb.support import fake_timing
 
 
 class Handler(BaseHTTPRequestHandler):
@@ -79,16 +79,16 @@ def secure(certificate: tuple[Path, Path]) -> Iterator[tuple[str, list[tuple[int
 def test_an_unknown_authority_stops_it_before_the_token_is_sent(secure: tuple[str, list[tuple[int, str]]]) -> None:
     """S15."""
     url, seen = secure
-    with connect(url, token="CANARY", timing=timing()) as client:
+    with connect(url, token="CANARY", timing=fake_timing()) as client:
         with pytest.raises(TLSError, match="certificate can't be verified"):
-            client.components()
+            client.list_components()
         assert seen == []
 
 
 def test_the_named_authority_is_used(secure: tuple[str, list[tuple[int, str]]], certificate: tuple[Path, Path]) -> None:
     url, seen = secure
     with connect(url, token="CANARY", ca_file=certificate[0]) as client:
-        assert client.components() == []
+        assert client.list_components() == []
     assert [token for _, token in seen] == ["CANARY"]
 
 
@@ -97,13 +97,13 @@ def test_a_name_that_is_not_the_certificates_is_refused(
 ) -> None:
     url = secure[0].replace("127.0.0.1", "localhost")
     with connect(url, ca_file=certificate[0]) as client, pytest.raises(TLSError):
-        client.components()
+        client.list_components()
 
 
 def test_verification_is_turned_off_only_when_asked(secure: tuple[str, list[tuple[int, str]]]) -> None:
     """U12."""
     with connect(secure[0], insecure=True) as client:
-        assert client.components() == []
+        assert client.list_components() == []
 
 
 def test_plain_text_is_refused_where_tls_is_required() -> None:
@@ -123,16 +123,16 @@ def test_https_to_a_server_without_tls_is_a_clear_error() -> None:
             connect(f"https://127.0.0.1:{port}", token="CANARY", policy=policy, limits=limits) as client,
             pytest.raises((TLSError, ConnectionLostError)),
         ):
-            client.components()
+            client.list_components()
         assert seen == []
 
 
 def test_connections_are_kept_and_cookies_are_not() -> None:
     with serving() as (port, seen), connect(f"http://127.0.0.1:{port}", workers=2) as client:
         for _ in range(5):
-            client.components()
+            client.list_components()
         assert len({source for source, _ in seen}) == 1
-        threads = [threading.Thread(target=client.components) for _ in range(8)]
+        threads = [threading.Thread(target=client.list_components) for _ in range(8)]
         for thread in threads:
             thread.start()
         for thread in threads:
@@ -144,4 +144,4 @@ def test_loopback_is_reached_without_a_proxy(monkeypatch: pytest.MonkeyPatch) ->
     monkeypatch.setenv("http_proxy", "http://127.0.0.1:1")
     monkeypatch.delenv("no_proxy", raising=False)
     with serving() as (port, _), connect(f"http://127.0.0.1:{port}") as client:
-        assert client.components() == []
+        assert client.list_components() == []

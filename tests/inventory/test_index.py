@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from configdb_sync.jsonvalues import Document
-from configdb_sync.names import RECORDS
+from configdb_sync.common.jsonvalues import Document
+from configdb_sync.common.names import RECORDS_DATA_SOURCE
 from configdb_sync.overrides.storage import OverrideStorage
 from tests.support.cloud import DEFAULT_SETTINGS, Cloud
 from tests.support.product import Product
@@ -40,9 +40,9 @@ def test_another_master_lists_nodes_without_reading_their_values(cloud: Cloud) -
 def test_nodes_are_found_without_a_usable_index(cloud: Cloud, index: Document) -> None:
     env = cloud.env
     nodes = env.nodes.list()
-    with env.session.client() as client:
-        definition = OverrideStorage.open(client, env.id).definitions[RECORDS]
-        records = client.values(env.id, (), definition)
+    with env.session.open_client() as client:
+        definition = OverrideStorage.open(client, env.id).definitions[RECORDS_DATA_SOURCE]
+        records = client.get_values(env.id, (), definition)
         del records["inventory"]
         client.put_values(env.id, (), definition, {**records, **index})
     assert env.nodes.list() == nodes

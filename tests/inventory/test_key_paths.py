@@ -6,10 +6,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from configdb_sync.common.jsonvalues import ABSENT, find_changed_paths
 from configdb_sync.errors import SettingsError
 from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.inventory import keys
-from configdb_sync.jsonvalues import ABSENT, find_changed_paths
 
 CHARACTERS = st.sampled_from(""".='" 0\n""") | st.characters(codec="utf-8", min_codepoint=1)
 # Puppet's syntax has no escapes, so it cannot express a segment with both kinds of quotes.

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from configdb_sync.addresses import Addresses
+from configdb_sync.configdb.addresses import Addresses
 from configdb_sync.errors import SettingsError
 from configdb_sync.inventory.nodes import AmbiguousNodeError, Inventory, Node, UnknownNodeError
 

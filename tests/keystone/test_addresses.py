@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from configdb_sync.keystone.login import version_url, versions_url
+from configdb_sync.keystone.login import build_discovery_url, choose_version_url
 
 BEHIND = "https://master:8443/keystone/"
 
@@ -23,7 +23,7 @@ BEHIND = "https://master:8443/keystone/"
     ],
 )
 def test_an_address_without_a_version_ends_in_a_slash(url: str, wanted: str) -> None:
-    assert versions_url(url) == wanted
+    assert build_discovery_url(url) == wanted
 
 
 @pytest.mark.parametrize(
@@ -47,9 +47,9 @@ def test_an_address_without_a_version_ends_in_a_slash(url: str, wanted: str) -> 
 def test_it_is_believed_on_its_own_server_or_towards_tls(
     given_address: str, told: str, version: tuple[int, ...], wanted: str
 ) -> None:
-    assert version_url(given_address, told, version) == wanted
+    assert choose_version_url(given_address, told, version) == wanted
 
 
 @given(st.text())
 def test_what_is_told_never_leads_off_tls_or_to_another_host(told: str) -> None:
-    assert version_url(BEHIND, told, (3, 6)).startswith("https://master:8443/keystone/")
+    assert choose_version_url(BEHIND, told, (3, 6)).startswith("https://master:8443/keystone/")

@@ -12,18 +12,18 @@ import pytest
 import responses
 from werkzeug.serving import make_server
 
+from configdb_sync.common.exit_codes import ExitCode, get_exit_code
 from configdb_sync.configdb.connect import connect
 from configdb_sync.errors import (
     AccessError,
     ConfigDBError,
-    MissingError,
+    NotFoundError,
     SettingsError,
     UnavailableError,
-    UnexpectedAnswerError,
+    UnexpectedResponseError,
 )
-from configdb_sync.exits import Exit, exit_of
 from configdb_sync.http.transport import TransferLimits
-from tests.configdb.support import timing
+from tests.configdb.support import fake_timing
 
 KEYSTONE = "http://keystone.example:5000/v3"
 CONFIGDB = "http://configdb.example:8000/api/v1/config"
@@ -85,11 +85,11 @@ def test_the_endpoint_comes_from_the_catalog(peer: responses.RequestsMock) -> No
     Keystone(peer)
     peer.get(f"{CONFIGDB}/components", json=[], headers={"Server-Product": "configdb-sync/1"})
     with connect("catalog", environ=ENVIRON) as client:
-        assert client.components() == []
-        assert client.base == CONFIGDB
+        assert client.list_components() == []
+        assert client.base_url == CONFIGDB
     assert peer.calls[-1].request.headers["X-Auth-Token"] == "CANARY-1"
     with connect("catalog", environ={**ENVIRON, "OS_REGION_NAME": "RegionTwo", "OS_INTERFACE": "internal"}) as client:
-        assert client.base == f"{CONFIGDB}/internal"
+        assert client.base_url == f"{CONFIGDB}/internal"
 
 
 Entry = tuple[str, str, str]
@@ -138,7 +138,7 @@ def test_several_endpoints_of_which_none_is_chosen_are_named(
     catalog_of(peer, *services)
     with pytest.raises(ConfigDBError) as caught:
         connect("catalog", environ=ENVIRON, fallback=lambda: pytest.fail("the fallback is for none"))
-    assert exit_of(caught.value) == Exit.CONFIGDB
+    assert get_exit_code(caught.value) == ExitCode.CONFIGDB
     for word in (ONE, OTHER, named, "several public endpoints", "OS_REGION_NAME", "--configdb URL"):
         assert word in str(caught.value)
 
@@ -151,19 +151,19 @@ def test_a_chosen_region_ends_the_choice(peer: responses.RequestsMock) -> None:
         [("public", "East", f"{ONE}/"), ("admin", "East", OTHER)],
     )
     with connect("catalog", environ={**ENVIRON, "OS_REGION_NAME": "East"}) as client:
-        assert client.base == ONE
+        assert client.base_url == ONE
     with connect("catalog", environ={**ENVIRON, "OS_REGION_NAME": "West"}) as client:
-        assert client.base == OTHER
+        assert client.base_url == OTHER
 
 
 def test_without_an_endpoint_the_fallback_is_asked(peer: responses.RequestsMock) -> None:
     Keystone(peer, endpoint=None)
-    with pytest.raises(MissingError, match=r"no public endpoint of type config.*--configdb URL"):
+    with pytest.raises(NotFoundError, match=r"no public endpoint of type config.*--configdb URL"):
         connect("catalog", environ=ENVIRON)
     peer.get(f"{CONFIGDB}/components", json=[], headers={"Server-Product": "configdb-sync/1"})
     with connect("catalog", environ=ENVIRON, fallback=lambda: f"{CONFIGDB}/") as client:
-        assert client.base == CONFIGDB
-    with pytest.raises(MissingError, match="in region Mars"):
+        assert client.base_url == CONFIGDB
+    with pytest.raises(NotFoundError, match="in region Mars"):
         connect("catalog", environ=ENVIRON, region="Mars", fallback=lambda: None)
 
 
@@ -172,7 +172,7 @@ def test_a_fallback_where_nothing_is_counts_as_no_endpoint(peer: responses.Reque
     Keystone(peer, endpoint=None)
     peer.get("http://other.example/components", **answer)
     with pytest.raises(
-        MissingError, match=r"no public endpoint of type config, and http://other\.example is no ConfigDB"
+        NotFoundError, match=r"no public endpoint of type config, and http://other\.example is no ConfigDB"
     ):
         connect("catalog", environ=ENVIRON, fallback=lambda: "http://other.example")
 
@@ -186,19 +186,24 @@ def test_a_token_that_is_refused_is_renewed_once(peer: responses.RequestsMock) -
         return (200 if token == "CANARY-2" else 401), {}, "[]"
 
     peer.add_callback(responses.GET, f"{CONFIGDB}/components", answer, content_type="application/json")
-    with connect("catalog", environ=ENVIRON, timing=timing()) as client:
-        assert client.components() == []
-        assert client.components() == []
+    with connect("catalog", environ=ENVIRON, timing=fake_timing()) as client:
+        assert client.list_components() == []
+        assert client.list_components() == []
         assert keystone.issued == 2
         peer.add_callback(responses.GET, f"{CONFIGDB}/environments/5", lambda _: (401, {}, "{}"))
         with pytest.raises(AccessError) as caught:
-            client.environment(5)
+            client.get_environment(5)
         assert keystone.issued == 3
         assert "CANARY" not in str(caught.value)
 
 
 def test_what_keystone_says_is_told_apart(peer: responses.RequestsMock) -> None:
-    for status, kind in ((401, AccessError), (403, AccessError), (500, UnavailableError), (418, UnexpectedAnswerError)):
+    for status, kind in (
+        (401, AccessError),
+        (403, AccessError),
+        (500, UnavailableError),
+        (418, UnexpectedResponseError),
+    ):
         peer.reset()
         peer.get(KEYSTONE, json=DISCOVERY)
         peer.post(f"{KEYSTONE}/auth/tokens", json={"error": {"message": "CANARY-pw"}}, status=status)

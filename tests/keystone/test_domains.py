@@ -6,15 +6,15 @@ from pathlib import Path
 
 import pytest
 
-from configdb_sync.clock import SystemClock
+from configdb_sync.common.clock import SystemClock
 from configdb_sync.errors import AccessError
 from configdb_sync.http.transport import TransferLimits
 from configdb_sync.keystone import clouds
 from configdb_sync.keystone.clouds import Domain
 from configdb_sync.keystone.login import read_login
 from configdb_sync.plugin.fuel_settings import Master, add_master_defaults
-from configdb_sync.settings import read_settings
-from configdb_sync.status_page.sessions import KeystoneSessions, log_in
+from configdb_sync.settings.loader import read_settings
+from configdb_sync.tenant_service.status_page.sessions import KeystoneSessions, log_in
 from configdb_sync.web.access import KeystoneAccess
 from tests.peers.keystone import Keystone
 from tests.support.deployment_data import write_master_config, write_yaml
@@ -60,9 +60,9 @@ def test_commands_services_and_page_log_in(keystone: Keystone, tmp_path: Path, e
     login = resolve_login(tmp_path, keystone.create_master_login() | extra)
     cloud = clouds.read(login)
     access = KeystoneAccess(cloud, "admin", SystemClock(), name="test-domains")
-    assert access.caller({"HTTP_X_AUTH_TOKEN": log_in(login)}).admin
+    assert access.authenticate({"HTTP_X_AUTH_TOKEN": log_in(login)}).admin
     form = {"username": "admin", "password": login["OS_PASSWORD"], "project": "admin", "domain": ""}
-    assert keystone.valid(KeystoneSessions(cloud, access, log_in).begin(form, 0))
+    assert keystone.is_valid(KeystoneSessions(cloud, access, log_in).begin(form, 0))
 
 
 @pytest.mark.parametrize(
@@ -75,4 +75,4 @@ def test_commands_services_and_page_log_in(keystone: Keystone, tmp_path: Path, e
 )
 def test_a_refused_login_names_the_domain(keystone: Keystone, extra: dict[str, str], expected: str) -> None:
     with pytest.raises(AccessError, match=expected):
-        read_login(keystone.create_master_login() | extra, limits=TransferLimits()).token()
+        read_login(keystone.create_master_login() | extra, limits=TransferLimits()).get_token()

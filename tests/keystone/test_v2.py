@@ -16,8 +16,8 @@ import pytest
 import responses
 
 from configdb_sync.configdb.connect import connect
-from configdb_sync.errors import AccessError, MissingError, UnavailableError, UnexpectedAnswerError
-from tests.configdb.support import timing
+from configdb_sync.errors import AccessError, NotFoundError, UnavailableError, UnexpectedResponseError
+from tests.configdb.support import fake_timing
 
 ROOT = "http://master.example:5000"
 CONFIGDB = "http://configdb.example:8000/api/v1/config"
@@ -97,8 +97,8 @@ def test_user_password_and_tenant_give_a_token_and_the_endpoint(
     old = OldKeystone(peer)
     seen = taking(peer)
     with connect("catalog", environ=environ) as client:
-        assert client.components() == []
-        assert client.base == CONFIGDB
+        assert client.list_components() == []
+        assert client.base_url == CONFIGDB
     credentials = {"username": "lcm", "password": "CANARY-pw"}
     assert old.bodies == [{"auth": {"passwordCredentials": credentials, "tenantName": "services"}}]
     assert seen == ["CANARY-1"]
@@ -118,18 +118,18 @@ def test_user_password_and_tenant_give_a_token_and_the_endpoint(
 def test_region_and_interface_choose(peer: responses.RequestsMock, more: dict[str, str], base: str) -> None:
     OldKeystone(peer)
     with connect("catalog", environ=V2 | more) as client:
-        assert client.base == base
+        assert client.base_url == base
 
 
 def test_without_an_endpoint_it_is_on_nailgun(peer: responses.RequestsMock) -> None:
     old = OldKeystone(peer)
     old.services = [("compute", "RegionOne", "http://nova.example")]
-    with pytest.raises(MissingError, match="no public endpoint of type config"):
+    with pytest.raises(NotFoundError, match="no public endpoint of type config"):
         connect("catalog", environ=V2)
     there = "http://master.example:8000/api/v1/config"
     peer.get(f"{there}/components", json=[], headers={"Server-Product": "configdb-sync/1"})
     with connect("catalog", environ=V2, fallback=lambda: there) as client:
-        assert client.base == there
+        assert client.base_url == there
 
 
 def test_a_token_about_to_expire_is_renewed_before_it_is_sent(peer: responses.RequestsMock) -> None:
@@ -137,16 +137,16 @@ def test_a_token_about_to_expire_is_renewed_before_it_is_sent(peer: responses.Re
     seen = taking(peer)
     with connect("catalog", environ=V2) as client:
         for _ in range(2):
-            assert client.components() == []
+            assert client.list_components() == []
     assert seen == [f"CANARY-{number}" for number in range(len(old.bodies) - 1, len(old.bodies) + 1)]
 
 
 def test_a_token_that_is_refused_is_renewed(peer: responses.RequestsMock) -> None:
     old = OldKeystone(peer)
     seen = taking(peer, "CANARY-2")
-    with connect("catalog", environ=V2, timing=timing()) as client:
-        assert client.components() == []
-        assert client.components() == []
+    with connect("catalog", environ=V2, timing=fake_timing()) as client:
+        assert client.list_components() == []
+        assert client.list_components() == []
     assert seen == ["CANARY-1", "CANARY-2", "CANARY-2"]
     assert len(old.bodies) == 2
 
@@ -172,12 +172,12 @@ def test_a_version_in_the_address_is_enough_where_none_are_told(peer: responses.
     OldKeystone(peer, versions=())
     peer.get(f"{ROOT}/v2.0", status=404)
     with connect("catalog", environ=V2) as client:
-        assert client.base == CONFIGDB
+        assert client.base_url == CONFIGDB
 
 
 def test_domains_are_nothing_for_v2(peer: responses.RequestsMock) -> None:
     old = OldKeystone(peer)
-    with pytest.raises(UnexpectedAnswerError, match=r"offers no version .*v2\.0 takes no OS_\*_DOMAIN") as caught:
+    with pytest.raises(UnexpectedResponseError, match=r"offers no version .*v2\.0 takes no OS_\*_DOMAIN") as caught:
         connect("catalog", environ={**BARE, "OS_USER_DOMAIN_NAME": "Default"})
     assert old.bodies == []
     assert "CANARY" not in str(caught.value)

@@ -11,13 +11,13 @@ from pathlib import Path
 
 import click
 
-from configdb_sync.api.sources import bus_settings
-from configdb_sync.errors import ProductError
-from configdb_sync.exits import exit_of
-from configdb_sync.settings import read_settings
+from configdb_sync.api.sources import load_bus_settings
+from configdb_sync.common.exit_codes import get_exit_code
+from configdb_sync.errors import ConfigDBSyncError
+from configdb_sync.settings.loader import read_settings
 from tests.lab import laboratory
 from tests.support.simulator.faults import FaultKind
-from tests.support.simulator.rehearsal import node_trees, rehearse
+from tests.support.simulator.runner import build_node_trees, run_simulator
 
 
 @click.command(context_settings={"help_option_names": ["-h", "--help"]})
@@ -65,18 +65,18 @@ def lab(
             raise click.UsageError("--fault and --mco-config need --simulate or --from")
         _run_daemons(nodes, debug=debug)
         return
-    trees = node_trees(count, environment, folder)
+    trees = build_node_trees(count, environment, folder)
     if mco_config is not None:
-        rehearse(bus_settings(read_settings({"mco_config": mco_config}, os.environ)), trees, faults)
+        run_simulator(load_bus_settings(read_settings({"mco_config": mco_config}, os.environ)), trees, faults)
         return
     _check_available()
-    with laboratory.running([]) as found:
+    with laboratory.run_laboratory([]) as found:
         click.echo(f"configdb-sync ping --mco-config {found.config}")
-        rehearse(found.settings(), trees, faults)
+        run_simulator(found.build_settings(), trees, faults)
 
 
 def _check_available() -> None:
-    reason = laboratory.unavailable()
+    reason = laboratory.find_missing_prerequisite()
     if reason is not None:
         raise click.ClickException(reason)
 
@@ -84,10 +84,10 @@ def _check_available() -> None:
 def _run_daemons(count: int, *, debug: bool) -> None:
     _check_available()
     identities = [str(number) for number in range(1, count + 1)]
-    with laboratory.running(identities, level="debug" if debug else "info") as found:
+    with laboratory.run_laboratory(identities, level="debug" if debug else "info") as found:
         click.echo(f"configdb-sync ping --mco-config {found.config}")
         for node in found.nodes.values():
-            click.echo(f"node {node.identity}: /etc is {node.etc}, its log is {node.folder}/mcollective.log")
+            click.echo(f"node {node.identity}: /etc is {node.etc}, its log is {node.directory}/mcollective.log")
         click.echo("Interrupt (Ctrl-C) ends it all.")
         sys.stdout.flush()
         with contextlib.suppress(KeyboardInterrupt):
@@ -98,6 +98,6 @@ if __name__ == "__main__":
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     try:
         lab(prog_name="script/lab")
-    except ProductError as error:
+    except ConfigDBSyncError as error:
         click.echo(f"script/lab: {error}", err=True)
-        sys.exit(exit_of(error))
+        sys.exit(get_exit_code(error))

@@ -8,50 +8,59 @@ import subprocess
 from dataclasses import dataclass
 from pathlib import Path
 
-from tests.lab.certificates import Authority, make_authority
-from tests.lab.processes import PATH, Program, listens
-from tests.support.ports import free_port
+from tests.lab.certificates import Authority, create_authority
+from tests.lab.processes import PATH, Program, is_listening
+from tests.support.ports import find_free_port
 
-PROGRAMS = Path("/usr/lib/rabbitmq/bin")
+RABBITMQ_BIN_DIR = Path("/usr/lib/rabbitmq/bin")
 ACCOUNT = "rabbitmq"
 VHOST = "mcollective"
 USER = "mcollective"
-START = 90
+START_TIMEOUT_SECONDS = 90
 # Fuel's RabbitMQ has no such limit; those of RabbitMQ 4 are below what tests of oversize answers send.
-LARGEST = 128 * 1024 * 1024
+MAX_MESSAGE_BYTES = 128 * 1024 * 1024
 
 
 @dataclass(frozen=True)
 class Broker:
     """A broker in ``folder``. ``password``: of the user ``mcollective``."""
 
-    folder: Path
+    directory: Path
     password: str
-    stomp: int
-    tls: int
+    stomp_port: int
+    tls_port: int
     authority: Authority
-    names: Program
+    epmd: Program
     server: Program
 
     def start(self) -> None:
         """Start it and wait until it takes connections. Raises RuntimeError if something else has its ports."""
-        if listens(self.stomp):
-            raise RuntimeError(f"something listens on port {self.stomp} already")
-        if not self.names.running:
-            self.names.start()
-            self.names.await_(lambda: listens(int(self.names.command[2])), START, "epmd")
+        if is_listening(self.stomp_port):
+            raise RuntimeError(f"something listens on port {self.stomp_port} already")
+        if not self.epmd.is_running:
+            self.epmd.start()
+            self.epmd.wait_until(lambda: is_listening(int(self.epmd.command[2])), START_TIMEOUT_SECONDS, "epmd")
         self.server.start()
-        self.server.await_(lambda: listens(self.stomp) and listens(self.tls), START, "RabbitMQ")
+        self.server.wait_until(
+            lambda: is_listening(self.stomp_port) and is_listening(self.tls_port), START_TIMEOUT_SECONDS, "RabbitMQ"
+        )
 
     def stop(self) -> None:
         """End all of it."""
         self.server.stop(60)
-        self.names.stop()
+        self.epmd.stop()
 
-    def control(self, *words: str) -> str:
+    def run_rabbitmqctl(self, *words: str) -> str:
         """Run ``rabbitmqctl`` and return what it prints."""
         done = subprocess.run(
-            ["setpriv", f"--reuid={ACCOUNT}", f"--regid={ACCOUNT}", "--init-groups", PROGRAMS / "rabbitmqctl", *words],
+            [
+                "setpriv",
+                f"--reuid={ACCOUNT}",
+                f"--regid={ACCOUNT}",
+                "--init-groups",
+                RABBITMQ_BIN_DIR / "rabbitmqctl",
+                *words,
+            ],
             env=dict(self.server.environ),
             capture_output=True,
             text=True,
@@ -62,15 +71,15 @@ class Broker:
         return done.stdout
 
 
-def make_broker(folder: Path, password: str) -> Broker:
+def create_broker(folder: Path, password: str) -> Broker:
     """Make a broker in ``folder`` (which all users can enter); it doesn't run yet."""
     for name in ("data", "log"):
         (folder / name).mkdir(parents=True)
-    amqp, stomp, tls, epmd, distribution = (free_port() for _ in range(5))
-    authority = make_authority(folder, "ca")
+    amqp, stomp, tls, epmd, distribution = (find_free_port() for _ in range(5))
+    authority = create_authority(folder, "ca")
     certificate, key = authority.sign("broker", "DNS:localhost", "IP:127.0.0.1")
     # Older versions refuse this one's name in rabbitmq.conf, and pass it over here.
-    (folder / "advanced.config").write_text(f"[{{rabbitmq_stomp, [{{max_frame_size, {LARGEST}}}]}}].\n")
+    (folder / "advanced.config").write_text(f"[{{rabbitmq_stomp, [{{max_frame_size, {MAX_MESSAGE_BYTES}}}]}}].\n")
     (folder / "rabbitmq.conf").write_text(
         f"listeners.tcp.1 = 127.0.0.1:{amqp}\n"
         f"stomp.listeners.tcp.1 = 127.0.0.1:{stomp}\n"
@@ -81,11 +90,11 @@ def make_broker(folder: Path, password: str) -> Broker:
         "ssl_options.verify = verify_none\n"
         "ssl_options.fail_if_no_peer_cert = false\n"
         f"load_definitions = {folder}/definitions.json\n"
-        f"max_message_size = {LARGEST}\n"
+        f"max_message_size = {MAX_MESSAGE_BYTES}\n"
         "log.file.level = info\n"
     )
     (folder / "enabled_plugins").write_text("[rabbitmq_stomp].\n")
-    (folder / "definitions.json").write_text(json.dumps(_definitions(password)))
+    (folder / "definitions.json").write_text(json.dumps(_build_definitions(password)))
     for path in (folder, *folder.rglob("*")):
         shutil.chown(path, ACCOUNT, ACCOUNT)
     environ = {
@@ -116,16 +125,16 @@ def make_broker(folder: Path, password: str) -> Broker:
         tls,
         authority,
         Program(
-            [_epmd(), "-port", str(epmd), "-address", "127.0.0.1", "-relaxed_command_check"],
+            [_find_epmd(), "-port", str(epmd), "-address", "127.0.0.1", "-relaxed_command_check"],
             {"PATH": PATH},
             folder / "epmd.log",
             ACCOUNT,
         ),
-        Program([str(PROGRAMS / "rabbitmq-server")], environ, folder / "console.log", ACCOUNT),
+        Program([str(RABBITMQ_BIN_DIR / "rabbitmq-server")], environ, folder / "console.log", ACCOUNT),
     )
 
 
-def _definitions(password: str) -> object:
+def _build_definitions(password: str) -> object:
     exchange = {"vhost": VHOST, "durable": True, "auto_delete": False, "internal": False, "arguments": {}}
     return {
         "vhosts": [{"name": "/"}, {"name": VHOST}],
@@ -138,6 +147,6 @@ def _definitions(password: str) -> object:
     }
 
 
-def _epmd() -> str:
+def _find_epmd() -> str:
     found = shutil.which("epmd")
     return found or str(max(Path("/usr/lib/erlang").glob("erts-*/bin/epmd")))

@@ -6,21 +6,21 @@ from collections.abc import Iterator
 
 import pytest
 
-from tests.lab.laboratory import Laboratory, running, unavailable
+from tests.lab.laboratory import Laboratory, find_missing_prerequisite, run_laboratory
 
 
 @pytest.fixture(scope="session")
 def shared_laboratory() -> Iterator[Laboratory]:
     """Give a laboratory of four nodes. Use ``laboratory``, which mends what a test has broken."""
-    reason = unavailable()
+    reason = find_missing_prerequisite()
     if reason is not None:
         pytest.skip(reason)
-    with running() as found:
+    with run_laboratory() as found:
         yield found
 
 
 @pytest.fixture
 def laboratory(shared_laboratory: Laboratory) -> Laboratory:
     """Give the laboratory with broker and nodes up and the nodes' folders empty."""
-    shared_laboratory.mend()
+    shared_laboratory.reset()
     return shared_laboratory

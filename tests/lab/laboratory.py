@@ -14,22 +14,22 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from configdb_sync.errors import BusError
-from configdb_sync.mcollective.bus_settings import Bounds, BusSettings, Host, Tls
+from configdb_sync.mcollective.bus_settings import BrokerHost, BrokerTLS, BusLimits, BusSettings
 from configdb_sync.mcollective.client import BusRpc
 from configdb_sync.mcollective.envelope import Signer
 from tests.lab import broker as brokers
-from tests.lab.broker import Broker, make_broker
-from tests.lab.nodes import Node, daemon, make_node, ruby
+from tests.lab.broker import Broker, create_broker
+from tests.lab.nodes import Node, create_node, find_daemon, find_system_ruby
 
 IDENTITIES = ("1", "2", "3", "4")
-START = 60
+START_TIMEOUT_SECONDS = 60
 
 
 @dataclass(frozen=True)
 class Laboratory:
     """A bus that runs. ``config``: a ``client.cfg`` for it."""
 
-    folder: Path
+    directory: Path
     psk: str
     broker: Broker
     nodes: dict[str, Node]
@@ -37,22 +37,22 @@ class Laboratory:
     @property
     def config(self) -> Path:
         """MCollective's settings for clients."""
-        return self.folder / "client.cfg"
+        return self.directory / "client.cfg"
 
-    def settings(self, *, tls: bool = False, **changes: object) -> BusSettings:
+    def build_settings(self, *, tls: bool = False, **changes: object) -> BusSettings:
         """Return settings for it; ``changes``: other fields of them."""
-        trust = Tls(ca=(str(self.broker.authority.certificate),)) if tls else None
-        port = self.broker.tls if tls else self.broker.stomp
+        trust = BrokerTLS(ca=(str(self.broker.authority.certificate),)) if tls else None
+        port = self.broker.tls_port if tls else self.broker.stomp_port
         settings = BusSettings(
-            hosts=(Host("127.0.0.1", port, brokers.USER, self.broker.password, trust),),
+            hosts=(BrokerHost("127.0.0.1", port, brokers.USER, self.broker.password, trust),),
             signer=Signer("master", self.psk.encode()),
-            bounds=Bounds(connect=5, attempts=2),
+            bounds=BusLimits(connect=5, attempts=2),
         )
         return replace(settings, **changes)  # type: ignore[arg-type]
 
-    def mend(self) -> None:
+    def reset(self) -> None:
         """Start whatever doesn't run, and empty the nodes' folders."""
-        restart = not self.broker.server.running
+        restart = not self.broker.server.is_running
         if restart:
             self.broker.start()
         for node in self.nodes.values():
@@ -60,15 +60,15 @@ class Laboratory:
             if restart:
                 node.process.stop()
             node.clear()
-            if not node.process.running:
+            if not node.process.is_running:
                 node.process.start()
-        self.await_nodes()
+        self.wait_for_nodes()
 
-    def await_nodes(self, identities: Sequence[str] | None = None) -> None:
+    def wait_for_nodes(self, identities: Sequence[str] | None = None) -> None:
         """Return when the nodes (by default all) answer."""
         wanted = list(self.nodes) if identities is None else list(identities)
-        with BusRpc(self.settings()) as rpc:
-            for _ in range(START * 2):
+        with BusRpc(self.build_settings()) as rpc:
+            for _ in range(START_TIMEOUT_SECONDS * 2):
                 try:
                     if set(wanted) <= set(rpc.discover(timeout=0.5, expected=wanted)):
                         return
@@ -78,15 +78,15 @@ class Laboratory:
         raise RuntimeError(f"not all of the nodes {', '.join(wanted)} came up")
 
 
-def unavailable() -> str | None:
+def find_missing_prerequisite() -> str | None:
     """Return why there can be no laboratory here, or None."""
     if os.geteuid() != 0:
         return "the MCollective laboratory needs root"
-    if not (brokers.PROGRAMS / "rabbitmq-server").exists():
+    if not (brokers.RABBITMQ_BIN_DIR / "rabbitmq-server").exists():
         return "RabbitMQ is not installed here"
-    if daemon() is None:
+    if find_daemon() is None:
         return "mcollectived is not installed here"
-    if ruby() is None:
+    if find_system_ruby() is None:
         return "ruby is not installed here"
     for program in ("openssl", "setpriv", "unshare"):
         if shutil.which(program) is None:
@@ -101,31 +101,31 @@ def unavailable() -> str | None:
 
 
 @contextlib.contextmanager
-def running(identities: Sequence[str] = IDENTITIES, *, level: str = "info") -> Iterator[Laboratory]:
+def run_laboratory(identities: Sequence[str] = IDENTITIES, *, level: str = "info") -> Iterator[Laboratory]:
     """Yield a laboratory with these nodes; it is gone afterwards."""
     folder = Path(tempfile.mkdtemp(prefix="lab-", dir="/tmp"))
     with contextlib.ExitStack() as stack:
         stack.callback(shutil.rmtree, folder, ignore_errors=True)
         folder.chmod(0o755)
         password, psk = f"pw-{secrets.token_hex(8)}", f"psk-{secrets.token_hex(8)}"
-        broker = make_broker(folder / "broker", password)
+        broker = create_broker(folder / "broker", password)
         stack.callback(broker.stop)
         broker.start()
         (folder / "facts.yaml").write_text("--- {}\n")
-        common = _common(broker, folder)
+        common = _build_common_config(broker, folder)
         client = [*common, "identity = master", f"plugin.psk = {psk}", f"logfile = {folder}/client.log"]
         (folder / "client.cfg").write_text("\n".join([*client, "loglevel = warn", "libdir = /usr/share/mcollective"]))
         (folder / "client.cfg").chmod(0o600)
-        nodes = {one: make_node(folder / f"nodes/{one}", one, common, level=level, psk=psk) for one in identities}
+        nodes = {one: create_node(folder / f"nodes/{one}", one, common, level=level, psk=psk) for one in identities}
         laboratory = Laboratory(folder, psk, broker, nodes)
         for node in nodes.values():
             stack.callback(node.process.stop)
             node.process.start()
-        laboratory.await_nodes()
+        laboratory.wait_for_nodes()
         yield laboratory
 
 
-def _common(broker: Broker, folder: Path) -> list[str]:
+def _build_common_config(broker: Broker, folder: Path) -> list[str]:
     return [
         "main_collective = mcollective",
         "collectives = mcollective",
@@ -138,7 +138,7 @@ def _common(broker: Broker, folder: Path) -> list[str]:
         f"plugin.rabbitmq.vhost = {brokers.VHOST}",
         "plugin.rabbitmq.pool.size = 1",
         "plugin.rabbitmq.pool.1.host = 127.0.0.1",
-        f"plugin.rabbitmq.pool.1.port = {broker.stomp}",
+        f"plugin.rabbitmq.pool.1.port = {broker.stomp_port}",
         f"plugin.rabbitmq.pool.1.user = {brokers.USER}",
         f"plugin.rabbitmq.pool.1.password = {broker.password}",
         "plugin.rabbitmq.heartbeat_interval = 30",

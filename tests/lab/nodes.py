@@ -10,12 +10,12 @@ from pathlib import Path
 from tests.lab.processes import PATH, Program
 
 ROOT = Path(__file__).resolve().parents[2]
-AGENTS = Path(__file__).with_name("agents")
-UNPACKED = ROOT / ".cache/mcollective"
+AGENTS_DIR = Path(__file__).with_name("agents")
+UNPACKED_DAEMON_DIR = ROOT / ".cache/mcollective"
 # Where things are put on nodes, apart from /etc. Nothing that the daemon needs may be there.
-OWN = ("usr/local", "var/cache")
+PRIVATE_DIRS = ("usr/local", "var/cache")
 # Nothing on a node asks for these.
-_LEFT_OUT = shutil.ignore_patterns("shadow*", "gshadow*", "private", "hiera", "fuel", "astute.yaml", ".git")
+_IGNORED_ETC_FILES = shutil.ignore_patterns("shadow*", "gshadow*", "private", "hiera", "fuel", "astute.yaml", ".git")
 
 
 @dataclass(frozen=True)
@@ -26,16 +26,16 @@ class Daemon:
     library: Path | None = None
 
 
-def daemon() -> Daemon | None:
+def find_daemon() -> Daemon | None:
     """Return the installed or the unpacked daemon, None if there is neither."""
-    for top in (Path("/"), UNPACKED):
+    for top in (Path("/"), UNPACKED_DAEMON_DIR):
         program = top / "usr/sbin/mcollectived"
         if program.exists():
             return Daemon(program, None if top == Path("/") else top / "usr/lib/ruby/vendor_ruby")
     return None
 
 
-def ruby() -> str | None:
+def find_system_ruby() -> str | None:
     """Return the Ruby of nodes: one that isn't in a folder that they have for themselves. None if there is none."""
     return shutil.which("ruby", path="/usr/bin:/bin")
 
@@ -45,13 +45,13 @@ class Node:
     """A node. ``root`` holds what it sees as /etc, /usr/local and /var/cache; all else is the machine's."""
 
     identity: str
-    folder: Path
+    directory: Path
     process: Program
 
     @property
     def root(self) -> Path:
         """The folder with those that are its own."""
-        return self.folder / "root"
+        return self.directory / "root"
 
     @property
     def etc(self) -> Path:
@@ -73,7 +73,7 @@ class Node:
         for name in ("astute.yaml", "hiera.yaml", "puppet/hiera.yaml"):
             (self.etc / name).unlink(missing_ok=True)
         shutil.rmtree(self.etc / "configdb-sync", ignore_errors=True)
-        for place in (self.hiera, self.fuel, *(self.root / name for name in OWN)):
+        for place in (self.hiera, self.fuel, *(self.root / name for name in PRIVATE_DIRS)):
             place.mkdir(parents=True, exist_ok=True)
             for path in place.iterdir():
                 shutil.rmtree(path) if path.is_dir() and not path.is_symlink() else path.unlink()
@@ -81,17 +81,17 @@ class Node:
     @property
     def log(self) -> str:
         """What its daemon has logged."""
-        return "".join(path.read_text(errors="replace") for path in sorted(self.folder.glob("mcollective.log*")))
+        return "".join(path.read_text(errors="replace") for path in sorted(self.directory.glob("mcollective.log*")))
 
 
-def make_node(folder: Path, identity: str, common: Sequence[str], *, level: str = "info", psk: str) -> Node:
+def create_node(folder: Path, identity: str, common: Sequence[str], *, level: str = "info", psk: str) -> Node:
     """Make a node in ``folder``; ``common``: lines that all configurations have. It doesn't run yet."""
-    found = daemon()
+    found = find_daemon()
     assert found is not None
     library = folder.parent / "plugins/mcollective/agent"
     if not library.exists():
         library.mkdir(parents=True)
-        for path in (*AGENTS.glob("*.ddl"), *AGENTS.glob("[!r]*.rb")):
+        for path in (*AGENTS_DIR.glob("*.ddl"), *AGENTS_DIR.glob("[!r]*.rb")):
             shutil.copy(path, library)
     folder.mkdir(parents=True)
     lines = [
@@ -105,9 +105,9 @@ def make_node(folder: Path, identity: str, common: Sequence[str], *, level: str 
     ]
     (folder / "server.cfg").write_text("\n".join(lines) + "\n")
     etc = folder / "root/etc"
-    shutil.copytree("/etc", etc, symlinks=True, ignore=_LEFT_OUT, ignore_dangling_symlinks=True)
-    mounts = [f"mount --bind '{folder}/root/{name}' /{name}" for name in ("etc", *OWN)]
-    run = f"exec '{ruby()}' -r'{AGENTS}/ruby3.rb' '{found.program}' --config '{folder}/server.cfg'"
+    shutil.copytree("/etc", etc, symlinks=True, ignore=_IGNORED_ETC_FILES, ignore_dangling_symlinks=True)
+    mounts = [f"mount --bind '{folder}/root/{name}' /{name}" for name in ("etc", *PRIVATE_DIRS)]
+    run = f"exec '{find_system_ruby()}' -r'{AGENTS_DIR}/ruby3.rb' '{found.program}' --config '{folder}/server.cfg'"
     command = ["unshare", "-m", "--propagation", "private", "sh", "-ec", "\n".join([*mounts, run])]
     environ = {"PATH": PATH, "HOME": "/root", "LANG": "C"}
     if found.library is not None:

@@ -32,7 +32,7 @@ class Program:
         return self._process.pid
 
     @property
-    def running(self) -> bool:
+    def is_running(self) -> bool:
         """Whether it runs."""
         return self._process is not None and self._process.poll() is None
 
@@ -71,24 +71,24 @@ class Program:
         """Keep it from running for now."""
         os.kill(self.pid, signal.SIGSTOP)
 
-    def go_on(self) -> None:
+    def resume(self) -> None:
         """Let it run again."""
         os.kill(self.pid, signal.SIGCONT)
 
-    def await_(self, ready: Callable[[], bool], seconds: float, what: str) -> None:
+    def wait_until(self, ready: Callable[[], bool], seconds: float, what: str) -> None:
         """Return when ``ready``. Raises RuntimeError with the end of the log if it ends or takes too long."""
         deadline = time.monotonic() + seconds
         while time.monotonic() < deadline:
             if ready():
                 return
-            if not self.running:
+            if not self.is_running:
                 break
             time.sleep(0.05)
         tail = self.log.read_bytes()[-2000:].decode(errors="replace")
         raise RuntimeError(f"{what} didn't come up: {tail}")
 
 
-def listens(port: int) -> bool:
+def is_listening(port: int) -> bool:
     """Tell whether something listens on a port of loopback."""
     with socket.socket() as probe:
         probe.settimeout(1)

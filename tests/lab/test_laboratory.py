@@ -16,12 +16,12 @@ from pathlib import Path
 import pytest
 
 from configdb_sync.errors import BusError
-from configdb_sync.mcollective.broker import LoginRefusedError, UnreachableError
-from configdb_sync.mcollective.bus_settings import Tls
+from configdb_sync.mcollective.broker import BrokerUnreachableError, LoginRefusedError
+from configdb_sync.mcollective.bus_settings import BrokerTLS
 from configdb_sync.mcollective.client import BusRpc
-from configdb_sync.mcollective.outcomes import ErrorReply, Missing, Outcome, Reply
+from configdb_sync.mcollective.outcomes import ErrorReply, NoReply, Outcome, Reply
 from configdb_sync.mcollective.transport import BrokerLostError
-from tests.lab.certificates import make_authority
+from tests.lab.certificates import create_authority
 from tests.lab.laboratory import Laboratory
 
 ALL = ("1", "2", "3", "4")
@@ -34,7 +34,7 @@ SOON = 40.0
 
 @pytest.fixture
 def rpc(laboratory: Laboratory) -> Iterator[BusRpc]:
-    with BusRpc(laboratory.settings()) as found:
+    with BusRpc(laboratory.build_settings()) as found:
         yield found
 
 
@@ -133,31 +133,31 @@ def test_an_action_that_is_not_there_is_a_failure_and_an_agent_is_silence(rpc: B
     assert isinstance(one, ErrorReply)
     assert one.code == 4
     (one,) = rpc.call("nobody", "execute", {}, ["1"], timeout=1)
-    assert isinstance(one, Missing)
+    assert isinstance(one, NoReply)
 
 
 def test_a_node_that_is_down_is_missing_and_the_others_answer(laboratory: Laboratory, rpc: BusRpc) -> None:
     laboratory.nodes["3"].process.kill()
     outcomes = by_identity(rpc.call(*SHELL, {"cmd": "true"}, [*ALL, "99"], timeout=8))
-    assert {name for name, one in outcomes.items() if isinstance(one, Missing)} == {"3", "99"}
+    assert {name for name, one in outcomes.items() if isinstance(one, NoReply)} == {"3", "99"}
     assert {name for name, one in outcomes.items() if isinstance(one, Reply)} == {"1", "2", "4"}
 
 
 def test_a_wrong_key_is_silence_on_our_side_and_a_line_on_the_nodes(laboratory: Laboratory) -> None:
-    settings = laboratory.settings()
+    settings = laboratory.build_settings()
     wrong = replace(settings, signer=replace(settings.signer, psk=b"CANARY-wrong"))
     with BusRpc(wrong) as rpc:
         (one,) = rpc.call(*SHELL, {"cmd": "true"}, ["1"], timeout=1)
-    assert isinstance(one, Missing)
-    assert "psk" in one.hint
-    assert "CANARY" not in one.hint
+    assert isinstance(one, NoReply)
+    assert "psk" in one.reason
+    assert "CANARY" not in one.reason
     assert "Received an invalid signature in message" in laboratory.nodes["1"].log
 
 
 def test_a_request_from_the_future_or_without_ttl_as_nodes_see_it(laboratory: Laboratory) -> None:
     """B11: a ttl that is over by the node's clock is silence, with Fuel's ttl no clock matters."""
-    settings = laboratory.settings()
-    for ttl, expected in ((1, Missing), (settings.signer.ttl, Reply)):
+    settings = laboratory.build_settings()
+    for ttl, expected in ((1, NoReply), (settings.signer.ttl, Reply)):
 
         class Old:
             """A clock that is an hour behind the node's."""
@@ -171,14 +171,14 @@ def test_a_request_from_the_future_or_without_ttl_as_nodes_see_it(laboratory: La
             sleep = staticmethod(time.sleep)
 
         with BusRpc(replace(settings, signer=replace(settings.signer, ttl=ttl)), Old()) as rpc:  # type: ignore[arg-type]
-            (one,) = rpc.call(*SHELL, {"cmd": "true"}, ["1"], timeout=2 if expected is Missing else 60)
+            (one,) = rpc.call(*SHELL, {"cmd": "true"}, ["1"], timeout=2 if expected is NoReply else 60)
         assert isinstance(one, expected), ttl
 
 
 @pytest.mark.parametrize("changed", ["password", "user", "vhost"])
 def test_a_refused_login_says_why_without_the_password(laboratory: Laboratory, changed: str) -> None:
     """B03 with a real broker."""
-    settings = laboratory.settings()
+    settings = laboratory.build_settings()
     if changed == "vhost":
         settings = replace(settings, vhost="/mcollective")
     else:
@@ -195,7 +195,7 @@ def test_a_refused_login_says_why_without_the_password(laboratory: Laboratory, c
 
 
 def test_an_exchange_that_is_not_there_is_the_brokers_word(laboratory: Laboratory) -> None:
-    settings = laboratory.settings()
+    settings = laboratory.build_settings()
     other = replace(settings, signer=replace(settings.signer, collective="other"))
     with BusRpc(other) as rpc, pytest.raises(BrokerLostError, match="not_found") as error:
         list(rpc.call(*SHELL, {"cmd": "true"}, ["1"], timeout=5))
@@ -206,7 +206,7 @@ def test_tls_with_the_right_ca(laboratory: Laboratory) -> None:
     """U12."""
     big = bytes(range(256)) * 4000
     (laboratory.nodes["1"].hiera / "x").write_bytes(big)
-    with BusRpc(laboratory.settings(tls=True)) as rpc:
+    with BusRpc(laboratory.build_settings(tls=True)) as rpc:
         assert rpc.discover(timeout=60, expected=ALL) == list(ALL)
         assert run(rpc, "cat /etc/hiera/x")["stdout"] == big
         (one,) = rpc.call(*UPLOAD, upload("/etc/hiera/y", big * 3), ["1"], timeout=60)
@@ -216,43 +216,49 @@ def test_tls_with_the_right_ca(laboratory: Laboratory) -> None:
 
 def test_tls_with_a_wrong_ca_ends_before_the_password_is_sent(laboratory: Laboratory, tmp_path: Path) -> None:
     """U12."""
-    other = make_authority(tmp_path, "other")
-    settings = laboratory.settings(tls=True)
-    host = replace(settings.hosts[0], tls=Tls(ca=(str(other.certificate),)))
+    other = create_authority(tmp_path, "other")
+    settings = laboratory.build_settings(tls=True)
+    host = replace(settings.hosts[0], tls=BrokerTLS(ca=(str(other.certificate),)))
     with (
         BusRpc(replace(settings, hosts=(host,))) as rpc,
-        pytest.raises(UnreachableError, match="can't be verified") as error,
+        pytest.raises(BrokerUnreachableError, match="can't be verified") as error,
     ):
         rpc.discover(timeout=1)
     assert error.value.phase == "handshake"
     assert str(host) in str(error.value)
     # The system's own CAs don't know it either; not to look is explicit, and said.
-    host = replace(host, tls=Tls())
-    with BusRpc(replace(settings, hosts=(host,))) as rpc, pytest.raises(UnreachableError, match="can't be verified"):
+    host = replace(host, tls=BrokerTLS())
+    with (
+        BusRpc(replace(settings, hosts=(host,))) as rpc,
+        pytest.raises(BrokerUnreachableError, match="can't be verified"),
+    ):
         rpc.discover(timeout=1)
-    host = replace(host, tls=Tls(verify=False))
+    host = replace(host, tls=BrokerTLS(verify=False))
     with BusRpc(replace(settings, hosts=(host,))) as rpc:
         assert rpc.discover(timeout=60, expected=ALL) == list(ALL)
 
 
 def test_plain_where_tls_is_spoken_and_the_other_way_round(laboratory: Laboratory) -> None:
-    plain, secure = laboratory.settings(), laboratory.settings(tls=True)
+    plain, secure = laboratory.build_settings(), laboratory.build_settings(tls=True)
     crossed = replace(plain.hosts[0], port=secure.hosts[0].port), replace(secure.hosts[0], port=plain.hosts[0].port)
     for host in crossed:
         bounds = replace(plain.bounds, connect=2, attempts=1)
         start = time.monotonic()
-        with BusRpc(replace(plain, hosts=(host,), bounds=bounds)) as rpc, pytest.raises(UnreachableError) as error:
+        with (
+            BusRpc(replace(plain, hosts=(host,), bounds=bounds)) as rpc,
+            pytest.raises(BrokerUnreachableError) as error,
+        ):
             rpc.discover(timeout=1)
         assert time.monotonic() - start < SOON
         assert error.value.phase == "handshake"
 
 
 def test_a_ca_file_that_is_not_there_is_named(laboratory: Laboratory) -> None:
-    settings = laboratory.settings(tls=True)
-    host = replace(settings.hosts[0], tls=Tls(ca=("/nonexistent/ca.pem",)))
+    settings = laboratory.build_settings(tls=True)
+    host = replace(settings.hosts[0], tls=BrokerTLS(ca=("/nonexistent/ca.pem",)))
     with (
         BusRpc(replace(settings, hosts=(host,))) as rpc,
-        pytest.raises(UnreachableError, match=r"/nonexistent/ca\.pem"),
+        pytest.raises(BrokerUnreachableError, match=r"/nonexistent/ca\.pem"),
     ):
         rpc.discover(timeout=1)
 
@@ -265,7 +271,7 @@ def test_the_broker_is_killed_and_restarted_in_the_middle_of_calls(laboratory: L
 
     def ask(timeout: float) -> None:
         try:
-            with BusRpc(laboratory.settings()) as rpc:
+            with BusRpc(laboratory.build_settings()) as rpc:
                 found.extend(rpc.call(*SHELL, {"cmd": command}, ALL, timeout=timeout))
         except BusError as error:
             errors.append(error)
@@ -286,9 +292,9 @@ def test_the_broker_is_killed_and_restarted_in_the_middle_of_calls(laboratory: L
     laboratory.broker.server.kill()
     hasty.join(60)
     assert not hasty.is_alive()
-    assert [type(error) for error in errors] == [UnreachableError]
+    assert [type(error) for error in errors] == [BrokerUnreachableError]
     assert errors[0].phase == "connect"
-    assert f"127.0.0.1:{laboratory.broker.stomp}" in str(errors[0])
+    assert f"127.0.0.1:{laboratory.broker.stomp_port}" in str(errors[0])
     assert "Connection refused" in str(errors[0])
     laboratory.broker.start()
     patient.join(240)
@@ -319,9 +325,9 @@ def test_no_secret_is_in_logs_errors_or_the_list_of_processes(
         out, err = process.communicate(timeout=60)
     assert process.returncode == 0, err
     assert out.splitlines() == list(ALL)
-    with BusRpc(laboratory.settings()) as rpc:
+    with BusRpc(laboratory.build_settings()) as rpc:
         list(rpc.call(*SHELL, {"cmd": "true"}, ["1", "99"], timeout=1))
-    shown = listed + out + err + caplog.text + repr(laboratory.settings())
+    shown = listed + out + err + caplog.text + repr(laboratory.build_settings())
     assert not any(secret in shown for secret in secrets)
 
 
@@ -340,7 +346,7 @@ def test_ping_names_who_is_missing(laboratory: Laboratory) -> None:
 def test_tls_as_the_masters_settings_say(laboratory: Laboratory, tmp_path: Path) -> None:
     """U12: verified with the CA that they name; without verification only where they say so, and then aloud."""
     plain = laboratory.config.read_text()
-    secure = plain.replace(f".port = {laboratory.broker.stomp}", f".port = {laboratory.broker.tls}")
+    secure = plain.replace(f".port = {laboratory.broker.stomp_port}", f".port = {laboratory.broker.tls_port}")
     secure += "\nplugin.rabbitmq.pool.1.ssl = 1\n"
     told = {
         "ca": (f"plugin.rabbitmq.pool.1.ssl.ca = {laboratory.broker.authority.certificate}\n", 0, "4 nodes answered"),

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
-from configdb_sync.mcollective.marshal import Ruby, String, Symbol
+from configdb_sync.mcollective.marshal import RubyValue, String, Symbol
 
 
 @dataclass(frozen=True)
@@ -18,14 +18,14 @@ class Oracle:
     process: subprocess.Popen[str]
 
     def load(self, raw: bytes) -> tuple[str, bytes] | None:
-        return self._ask(f"load {raw.hex()}")
+        return self._query(f"load {raw.hex()}")
 
-    def make(self, seed: int) -> tuple[str, bytes]:
-        found = self._ask(f"make {seed}")
+    def generate(self, seed: int) -> tuple[str, bytes]:
+        found = self._query(f"make {seed}")
         assert found is not None
         return found
 
-    def _ask(self, line: str) -> tuple[str, bytes] | None:
+    def _query(self, line: str) -> tuple[str, bytes] | None:
         assert self.process.stdin is not None
         assert self.process.stdout is not None
         self.process.stdin.write(f"{line}\n")
@@ -36,7 +36,7 @@ class Oracle:
         return rest[0], bytes.fromhex(rest[1])
 
 
-def told(value: Ruby) -> str:
+def describe(value: RubyValue) -> str:
     """Say what a value is, in the words of ``oracle.rb``."""
     match value:
         case None:
@@ -54,14 +54,14 @@ def told(value: Ruby) -> str:
         case Symbol():
             return f"y{value.name.encode().hex()}"
         case list():
-            return f"[{','.join(map(told, value))}]"
+            return f"[{','.join(map(describe, value))}]"
         case dict():
-            return f"{{{','.join(f'{told(key)}>{told(item)}' for key, item in value.items())}}}"
+            return f"{{{','.join(f'{describe(key)}>{describe(item)}' for key, item in value.items())}}}"
     raise AssertionError(type(value))
 
 
 @contextlib.contextmanager
-def running() -> Iterator[Oracle]:
+def run_oracle() -> Iterator[Oracle]:
     with subprocess.Popen(
         ["ruby", "-W0", str(Path(__file__).with_name("oracle.rb"))],
         stdin=subprocess.PIPE,

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from hypothesis import strategies as st
 
-from configdb_sync.mcollective.marshal import Ruby, String, Symbol
+from configdb_sync.mcollective.marshal import RubyValue, String, Symbol
 
 names = st.one_of(st.sampled_from(["cmd", "stdout", "é", "日本", "E", "encoding", ""]), st.text(max_size=8)).map(Symbol)
 _ENCODINGS = (None, None, "UTF-8", "UTF-8", "US-ASCII", "ISO-8859-1")
@@ -26,7 +26,7 @@ def integers(draw: st.DrawFn) -> int:
 
 
 @st.composite
-def values(draw: st.DrawFn, depth: int = 4) -> Ruby:
+def values(draw: st.DrawFn, depth: int = 4) -> RubyValue:
     kind = draw(st.integers(0, 4 if depth == 0 else 7))
     if kind == 0:
         return draw(st.sampled_from([None, True, False]))
@@ -39,7 +39,7 @@ def values(draw: st.DrawFn, depth: int = 4) -> Ruby:
     count = draw(st.integers(0, 4))
     if kind == 5:
         return [draw(values(depth - 1)) for _ in range(count)]
-    found: dict[object, tuple[Ruby, Ruby]] = {}
+    found: dict[object, tuple[RubyValue, RubyValue]] = {}
     for _ in range(count):
         key = draw(st.one_of(names, strings(), integers()))
         # To Ruby equal characters are one key.

@@ -10,13 +10,18 @@ from collections.abc import Iterator
 
 import pytest
 
+from configdb_sync.common.exit_codes import ExitCode, get_exit_code
 from configdb_sync.errors import BusError
-from configdb_sync.exits import Exit, exit_of
-from configdb_sync.mcollective.broker import BrokerConnection, IncompatibleError, LoginRefusedError, UnreachableError
-from configdb_sync.mcollective.bus_settings import BusSettings, RabbitMQ, Replies
+from configdb_sync.mcollective.broker import (
+    BrokerConnection,
+    BrokerUnreachableError,
+    IncompatibleBrokerError,
+    LoginRefusedError,
+)
+from configdb_sync.mcollective.bus_settings import BusSettings, RabbitMQConnector, ReplyQueue
 from configdb_sync.mcollective.client import BusRpc
 from configdb_sync.mcollective.transport import BrokerLostError
-from tests.mcollective.fake import LIMIT, PASSWORD, PSK, Peer, answering, broker, settings
+from tests.mcollective.fake import PASSWORD, PSK, TIMEOUT_SECONDS, Peer, build_settings, reply_to_all, run_broker
 
 SOON = 20.0
 """Seconds within which what takes one or two ends on a machine with much else to do; what hangs takes longer."""
@@ -39,14 +44,14 @@ def test_b01_bodies_arrive_as_the_bytes_that_they_are() -> None:
     raw = bytes.fromhex("04082206ff")
 
     def send(peer: Peer) -> None:
-        peer.welcome()
+        peer.accept_login()
         peer.send("MESSAGE", {"subscription": "x"}, raw)
         peer.send("MESSAGE", {"subscription": "x"}, bytes(range(256)) * 100)
         peer.read()
 
-    with broker(send) as fake:
-        link = BrokerConnection(fake.settings().hosts[0], fake.settings(), time.monotonic, "x")
-        first, second = link.receive(LIMIT), link.receive(LIMIT)
+    with run_broker(send) as fake:
+        link = BrokerConnection(fake.build_settings().hosts[0], fake.build_settings(), time.monotonic, "x")
+        first, second = link.receive(TIMEOUT_SECONDS), link.receive(TIMEOUT_SECONDS)
         link.close()
     assert first is not None
     assert type(first.body) is bytes
@@ -65,8 +70,8 @@ def test_a_broker_of_another_version_of_stomp_is_told_at_once(version: str | Non
         peer.read()
 
     told = r"speaks STOMP \S{1,20}, not 1\.1 .*use a broker with STOMP 1\.1"
-    with broker(welcome) as fake, pytest.raises(IncompatibleError, match=told):
-        BusRpc(fake.settings()).discover(timeout=1)
+    with run_broker(welcome) as fake, pytest.raises(IncompatibleBrokerError, match=told):
+        BusRpc(fake.build_settings()).discover(timeout=1)
 
 
 def test_b02_a_broker_that_takes_the_connection_and_says_nothing() -> None:
@@ -76,14 +81,14 @@ def test_b02_a_broker_that_takes_the_connection_and_says_nothing() -> None:
         peer.read()
         peer.read()
 
-    with broker(silent) as fake:
+    with run_broker(silent) as fake:
         start = time.monotonic()
-        with pytest.raises(UnreachableError) as error, BusRpc(fake.settings(connect=1)) as rpc:
+        with pytest.raises(BrokerUnreachableError) as error, BusRpc(fake.build_settings(connect=1)) as rpc:
             ask(rpc)
         assert time.monotonic() - start < SOON
     assert error.value.phase == "handshake"
     assert f"127.0.0.1:{fake.port}" in str(error.value)
-    assert exit_of(error.value) is Exit.NODES
+    assert get_exit_code(error.value) is ExitCode.NODES
 
 
 def test_b02_a_broker_that_says_a_little_now_and_then() -> None:
@@ -91,14 +96,14 @@ def test_b02_a_broker_that_says_a_little_now_and_then() -> None:
 
     def drip(peer: Peer) -> None:
         while True:
-            peer.raw(b"\n")
+            peer.send_raw(b"\n")
             time.sleep(0.05)
 
-    with broker(drip) as fake:
+    with run_broker(drip) as fake:
         start = time.monotonic()
         with (
-            pytest.raises(UnreachableError, match="sent nothing for 1 s") as error,
-            BusRpc(fake.settings(connect=1)) as rpc,
+            pytest.raises(BrokerUnreachableError, match="sent nothing for 1 s") as error,
+            BusRpc(fake.build_settings(connect=1)) as rpc,
         ):
             ask(rpc)
         assert time.monotonic() - start < SOON
@@ -114,24 +119,24 @@ def refuse(peer: Peer) -> None:
 
 def test_b03_a_refused_login_says_why_and_is_not_tried_again() -> None:
     """B03: the broker's words, not the password; the socket stays open and nobody waits for it."""
-    with broker(refuse) as fake:
+    with run_broker(refuse) as fake:
         start = time.monotonic()
-        with pytest.raises(LoginRefusedError) as error, BusRpc(fake.settings(attempts=5)) as rpc:
+        with pytest.raises(LoginRefusedError) as error, BusRpc(fake.build_settings(attempts=5)) as rpc:
             ask(rpc)
         assert time.monotonic() - start < SOON
         assert fake.connections == 1
     assert "Bad CONNECT: Access refused for user 'mcollective'" in str(error.value)
     assert error.value.phase == "login"
     assert PASSWORD not in f"{error.value!s} {error.value!r}"
-    assert exit_of(error.value) is Exit.NODES
+    assert get_exit_code(error.value) is ExitCode.NODES
 
 
 def test_a_broker_that_hangs_up_during_the_login() -> None:
     def hang_up(peer: Peer) -> None:
         peer.read()
 
-    with broker(hang_up) as fake, BusRpc(fake.settings(attempts=2)) as rpc:
-        with pytest.raises(UnreachableError, match=r"closed the connection.*tried 2 times") as error:
+    with run_broker(hang_up) as fake, BusRpc(fake.build_settings(attempts=2)) as rpc:
+        with pytest.raises(BrokerUnreachableError, match=r"closed the connection.*tried 2 times") as error:
             ask(rpc)
         assert fake.connections == 2
     assert error.value.phase == "handshake"
@@ -153,9 +158,9 @@ def test_a_broker_that_hangs_up_during_the_login() -> None:
 def test_a_peer_that_is_no_broker(noise: bytes) -> None:
     def send(peer: Peer) -> None:
         peer.read()
-        peer.raw(noise)
+        peer.send_raw(noise)
 
-    with broker(send) as fake, BusRpc(fake.settings(connect=1)) as rpc, pytest.raises(BusError):
+    with run_broker(send) as fake, BusRpc(fake.build_settings(connect=1)) as rpc, pytest.raises(BusError):
         ask(rpc, timeout=0.5)
 
 
@@ -165,8 +170,8 @@ def test_b17_a_port_where_nobody_listens() -> None:
         sock.bind(("127.0.0.1", 0))
         port = sock.getsockname()[1]
         start = time.monotonic()
-        with pytest.raises(UnreachableError) as error, broker(answering) as fake:
-            ask(BusRpc(settings(port, bounds=fake.settings(connect=2, attempts=3).bounds)))
+        with pytest.raises(BrokerUnreachableError) as error, run_broker(reply_to_all) as fake:
+            ask(BusRpc(build_settings(port, bounds=fake.build_settings(connect=2, attempts=3).bounds)))
         assert time.monotonic() - start < SOON
     assert error.value.phase == "connect"
     assert f"127.0.0.1:{port}" in str(error.value)
@@ -183,16 +188,25 @@ def test_b17_a_host_that_drops_what_it_gets() -> None:
             sock.setblocking(False)
             sock.connect_ex(listener.getsockname())
         start = time.monotonic()
-        with broker(answering) as fake, pytest.raises(UnreachableError, match=r"no answer within 0\.5 s") as error:
-            ask(BusRpc(settings(listener.getsockname()[1], bounds=fake.settings(connect=0.5, attempts=2).bounds)))
+        with (
+            run_broker(reply_to_all) as fake,
+            pytest.raises(BrokerUnreachableError, match=r"no answer within 0\.5 s") as error,
+        ):
+            ask(
+                BusRpc(
+                    build_settings(
+                        listener.getsockname()[1], bounds=fake.build_settings(connect=0.5, attempts=2).bounds
+                    )
+                )
+            )
         assert time.monotonic() - start < SOON
     assert error.value.phase == "connect"
 
 
 def test_the_next_host_of_the_pool_is_used_when_one_is_down() -> None:
-    with socket.socket() as sock, broker(answering) as fake:
+    with socket.socket() as sock, run_broker(reply_to_all) as fake:
         sock.bind(("127.0.0.1", 0))
-        pool = settings(sock.getsockname()[1], fake.port, bounds=fake.settings().bounds)
+        pool = build_settings(sock.getsockname()[1], fake.port, bounds=fake.build_settings().bounds)
         with BusRpc(pool) as rpc:
             assert len(ask(rpc, "1", "2")) == 2
 
@@ -203,8 +217,8 @@ def test_when_all_hosts_are_down_all_are_named() -> None:
         for sock in (one, other):
             sock.bind(("127.0.0.1", 0))
             ports.append(sock.getsockname()[1])
-        with pytest.raises(UnreachableError) as error, broker(answering) as fake:
-            ask(BusRpc(settings(*ports, bounds=fake.settings(attempts=2).bounds)))
+        with pytest.raises(BrokerUnreachableError) as error, run_broker(reply_to_all) as fake:
+            ask(BusRpc(build_settings(*ports, bounds=fake.build_settings(attempts=2).bounds)))
     for port in ports:
         assert f"127.0.0.1:{port}" in str(error.value)
 
@@ -213,11 +227,11 @@ def test_what_the_login_says() -> None:
     seen = []
 
     def look(peer: Peer) -> None:
-        seen.append(peer.welcome().headers)
+        seen.append(peer.accept_login().headers)
         peer.read()
 
-    with broker(look) as fake:
-        BrokerConnection(fake.settings().hosts[0], fake.settings(), time.monotonic, "x").close()
+    with run_broker(look) as fake:
+        BrokerConnection(fake.build_settings().hosts[0], fake.build_settings(), time.monotonic, "x").close()
     assert seen == [
         {
             "accept-version": "1.1",
@@ -233,27 +247,27 @@ def test_replies_are_subscribed_to_where_a_connector_wants_it() -> None:
     """Another connector than RabbitMQ's (cut as ActiveMQ's would be); a refusal names the phase."""
     seen = []
 
-    class Other(RabbitMQ):
-        def replies(self, name: str) -> Replies:
-            return Replies(f"/queue/reply.{name}", subscribe=f"/queue/reply.{name}")
+    class Other(RabbitMQConnector):
+        def build_reply_queue(self, name: str) -> ReplyQueue:
+            return ReplyQueue(f"/queue/reply.{name}", subscription=f"/queue/reply.{name}")
 
     class Told(BusSettings):
         @property
-        def connector(self) -> RabbitMQ:
+        def connector(self) -> RabbitMQConnector:
             return Other("master", 60)
 
     def look(peer: Peer) -> None:
-        peer.welcome()
+        peer.accept_login()
         for _ in range(2):
             heard = peer.read()
             assert heard is not None
             seen.append((heard.command, heard.headers["destination"], heard.headers.get("reply-to")))
         peer.read()
 
-    with broker(look) as fake:
-        told = Told(fake.settings().hosts, fake.settings().signer)
+    with run_broker(look) as fake:
+        told = Told(fake.build_settings().hosts, fake.build_settings().signer)
         link = BrokerConnection(told.hosts[0], told, time.monotonic, "x")
-        link.send(told.connector.directed("1", link.replies), b"x")
+        link.send(told.connector.route_to_node("1", link.reply_queue), b"x")
         link.close()
     assert seen == [
         ("SUBSCRIBE", "/queue/reply.x", None),
@@ -263,13 +277,13 @@ def test_replies_are_subscribed_to_where_a_connector_wants_it() -> None:
 
 def test_a_lost_subscription_names_the_phase() -> None:
     def hang_up(peer: Peer) -> None:
-        peer.welcome()
+        peer.accept_login()
         peer.send("ERROR", {"message": "access_refused"})
 
-    with broker(hang_up) as fake:
-        link = BrokerConnection(fake.settings().hosts[0], fake.settings(), time.monotonic, "x")
-        end = time.monotonic() + LIMIT
-        while link.usable and time.monotonic() < end:
+    with run_broker(hang_up) as fake:
+        link = BrokerConnection(fake.build_settings().hosts[0], fake.build_settings(), time.monotonic, "x")
+        end = time.monotonic() + TIMEOUT_SECONDS
+        while link.is_usable and time.monotonic() < end:
             time.sleep(0.01)
         with pytest.raises(BrokerLostError, match="access_refused") as error:
             link.subscribe("/queue/x", "x")
@@ -298,11 +312,11 @@ def test_a_broker_without_heartbeats_is_lost() -> None:
     clock = Clock()
 
     def silent(peer: Peer) -> None:
-        peer.welcome(beat="1000,1000")
+        peer.accept_login(beat="1000,1000")
         peer.read()
 
-    with broker(silent) as fake:
-        link = BrokerConnection(fake.settings().hosts[0], fake.settings(heartbeat=1), clock, "x")
+    with run_broker(silent) as fake:
+        link = BrokerConnection(fake.build_settings().hosts[0], fake.build_settings(heartbeat=1), clock, "x")
         assert link.receive(0.01) is None
         timer = threading.Timer(0.2, lambda: setattr(clock, "ahead", 5.0))
         timer.start()
@@ -316,16 +330,16 @@ def test_a_caller_that_was_busy_takes_nothing_for_silence() -> None:
     clock, over = Clock(), threading.Event()
 
     def late(peer: Peer) -> None:
-        peer.welcome(beat="1000,1000")
-        over.wait(LIMIT)
+        peer.accept_login(beat="1000,1000")
+        over.wait(TIMEOUT_SECONDS)
         peer.send("MESSAGE", {}, b"x")
         peer.read()
 
-    with broker(late) as fake:
-        link = BrokerConnection(fake.settings().hosts[0], fake.settings(heartbeat=1), clock, "x")
+    with run_broker(late) as fake:
+        link = BrokerConnection(fake.build_settings().hosts[0], fake.build_settings(heartbeat=1), clock, "x")
         clock.ahead = 1000.0
         over.set()
-        message = link.receive(LIMIT)
+        message = link.receive(TIMEOUT_SECONDS)
         link.close()
     assert message is not None
 
@@ -336,18 +350,18 @@ def test_b16_heartbeats_due_while_a_reply_is_read() -> None:
     whole = b"MESSAGE\ncontent-length:1000\n\n" + b"\0" * 1000 + b"\0"
 
     def beat(peer: Peer) -> None:
-        peer.welcome(beat="1000,1000")
+        peer.accept_login(beat="1000,1000")
         while peer.read() is not None:
-            peer.raw(whole[:100])
+            peer.send_raw(whole[:100])
             clock.ahead += 2.4995
-            peer.raw(whole[100:600])
-            peer.raw(whole[600:] + b"\n")
+            peer.send_raw(whole[100:600])
+            peer.send_raw(whole[600:] + b"\n")
 
-    with broker(beat) as fake:
-        told = fake.settings(heartbeat=1)
+    with run_broker(beat) as fake:
+        told = fake.build_settings(heartbeat=1)
         link = BrokerConnection(told.hosts[0], told, clock, "x")
         for _ in range(500):
-            link.send(told.connector.directed("1", link.replies), b"x")
+            link.send(told.connector.route_to_node("1", link.reply_queue), b"x")
             message = link.receive(60)
             assert message is not None
             assert message.body == b"\0" * 1000
@@ -359,12 +373,12 @@ def test_a_broker_that_takes_nothing_is_lost() -> None:
     given_up = threading.Event()
 
     def deaf(peer: Peer) -> None:
-        peer.welcome()
-        given_up.wait(LIMIT)
+        peer.accept_login()
+        given_up.wait(TIMEOUT_SECONDS)
 
-    with broker(deaf) as fake:
-        link = BrokerConnection(fake.settings().hosts[0], fake.settings(stall=0.5), time.monotonic, "x")
-        target = fake.settings().connector.directed("1", link.replies)
+    with run_broker(deaf) as fake:
+        link = BrokerConnection(fake.build_settings().hosts[0], fake.build_settings(stall=0.5), time.monotonic, "x")
+        target = fake.build_settings().connector.route_to_node("1", link.reply_queue)
         start = time.monotonic()
         with pytest.raises(BrokerLostError, match=r"accepted no data for 0\.5 s"):
             link.send(target, b"x" * 100_000_000)
@@ -377,7 +391,7 @@ def test_both_sides_send_a_lot_at_once() -> None:
     size = 12 << 20
 
     def flood(peer: Peer) -> None:
-        peer.welcome()
+        peer.accept_login()
         peer.send("MESSAGE", {}, b"y" * (4 << 20))
         heard = peer.read()
         assert heard is not None
@@ -385,10 +399,10 @@ def test_both_sides_send_a_lot_at_once() -> None:
         peer.send("MESSAGE", {}, b"end")
         peer.read()
 
-    with broker(flood) as fake:
-        link = BrokerConnection(fake.settings().hosts[0], fake.settings(), time.monotonic, "x")
-        link.send(fake.settings().connector.directed("1", link.replies), b"x" * size)
-        first, second = link.receive(LIMIT), link.receive(LIMIT)
+    with run_broker(flood) as fake:
+        link = BrokerConnection(fake.build_settings().hosts[0], fake.build_settings(), time.monotonic, "x")
+        link.send(fake.build_settings().connector.route_to_node("1", link.reply_queue), b"x" * size)
+        first, second = link.receive(TIMEOUT_SECONDS), link.receive(TIMEOUT_SECONDS)
         link.close()
     assert first is not None
     assert first.size == 4 << 20
@@ -398,11 +412,15 @@ def test_both_sides_send_a_lot_at_once() -> None:
 
 def test_an_error_of_the_broker_ends_the_call_with_its_words() -> None:
     def complain(peer: Peer) -> None:
-        peer.welcome()
+        peer.accept_login()
         peer.read()
         peer.send("ERROR", {"message": "internal_error"}, f"no exchange 'x' {PSK}\x1b[0m\n".encode())
 
-    with broker(complain) as fake, BusRpc(fake.settings(losses=1)) as rpc, pytest.raises(BrokerLostError) as error:
+    with (
+        run_broker(complain) as fake,
+        BusRpc(fake.build_settings(losses=1)) as rpc,
+        pytest.raises(BrokerLostError) as error,
+    ):
         ask(rpc, "1", "2")
     assert "internal_error: no exchange 'x' ***\\x1b[0m" in str(error.value)
     assert "given up after losing 2 connections, no answer from 2 nodes: 1, 2" in str(error.value)
@@ -411,22 +429,26 @@ def test_an_error_of_the_broker_ends_the_call_with_its_words() -> None:
 
 def test_a_secret_in_an_error_of_the_broker_is_hidden_where_the_text_is_cut() -> None:
     def complain(peer: Peer) -> None:
-        peer.welcome()
+        peer.accept_login()
         peer.read()
         peer.send("ERROR", {"message": "x"}, b"y" * (300 - len("x: ") - len(PSK) + 2) + PSK.encode())
 
-    with broker(complain) as fake, BusRpc(fake.settings(losses=0)) as rpc, pytest.raises(BrokerLostError) as error:
+    with (
+        run_broker(complain) as fake,
+        BusRpc(fake.build_settings(losses=0)) as rpc,
+        pytest.raises(BrokerLostError) as error,
+    ):
         ask(rpc)
     assert PSK[:-2] not in str(error.value)
 
 
 def test_an_error_that_would_come_again_ends_the_call_at_once() -> None:
     def complain(peer: Peer) -> None:
-        peer.welcome()
+        peer.accept_login()
         peer.read()
         peer.send("ERROR", {"message": "not_found"}, b"NOT_FOUND - no exchange 'x' in vhost '/'\n")
 
-    with broker(complain) as fake, BusRpc(fake.settings()) as rpc:
+    with run_broker(complain) as fake, BusRpc(fake.build_settings()) as rpc:
         with pytest.raises(BrokerLostError, match="after losing the connection"):
             ask(rpc)
         with pytest.raises(BrokerLostError, match="NOT_FOUND"):
@@ -436,7 +458,7 @@ def test_an_error_that_would_come_again_ends_the_call_at_once() -> None:
 
 def test_nothing_of_a_connection_is_logged(caplog: pytest.LogCaptureFixture) -> None:
     caplog.set_level(logging.DEBUG)
-    with broker(answering) as fake, BusRpc(fake.settings()) as rpc:
+    with run_broker(reply_to_all) as fake, BusRpc(fake.build_settings()) as rpc:
         list(rpc.call("a", "b", {"cmd": "CANARY-data"}, ["1"], timeout=60))
-        shown = repr(vars(rpc)) + repr(fake.settings())
+        shown = repr(vars(rpc)) + repr(fake.build_settings())
     assert "CANARY" not in caplog.text + shown

@@ -8,7 +8,14 @@ from pathlib import Path
 import pytest
 
 from configdb_sync.errors import BusError, SettingsError
-from configdb_sync.mcollective.bus_settings import Bounds, BusSettings, Host, RabbitMQ, Tls, read_config
+from configdb_sync.mcollective.bus_settings import (
+    BrokerHost,
+    BrokerTLS,
+    BusLimits,
+    BusSettings,
+    RabbitMQConnector,
+    read_config,
+)
 
 FUEL = """\
 # made by Puppet
@@ -42,12 +49,12 @@ def read(
     for name, content in (plugins or {}).items():
         (folder / "plugin.d").mkdir(exist_ok=True)
         (folder / "plugin.d" / name).write_text(content)
-    return read_config(file, environ or {}, identity="host.example.com", uid=0, bounds=Bounds())
+    return read_config(file, environ or {}, identity="host.example.com", uid=0, bounds=BusLimits())
 
 
 def test_what_fuel_writes_is_read(tmp_path: Path) -> None:
     found = read(tmp_path)
-    assert found.hosts == (Host("10.20.0.2", 61613, "mcollective", "CANARY-password"),)
+    assert found.hosts == (BrokerHost("10.20.0.2", 61613, "mcollective", "CANARY-password"),)
     assert found.signer.psk == b"CANARY-psk=with=signs"
     assert (found.signer.identity, found.signer.caller, found.signer.ttl) == ("master", "uid=0", 4294957)
     assert (found.vhost, found.heartbeat, found.base64, found.multiplex) == ("mcollective", 30, False, False)
@@ -109,7 +116,7 @@ def test_variables_of_the_environment_come_first(tmp_path: Path) -> None:
     )
     assert found.signer.psk == b"other"
     assert (found.hosts[0].user, found.hosts[0].password) == ("me", "secret")
-    assert found.hosts[0].tls == Tls(cert="/c", key="/k")
+    assert found.hosts[0].tls == BrokerTLS(cert="/c", key="/k")
 
 
 def test_a_pool_of_hosts_with_tls_for_each(tmp_path: Path) -> None:
@@ -124,8 +131,8 @@ def test_a_pool_of_hosts_with_tls_for_each(tmp_path: Path) -> None:
     assert [str(host) for host in found.hosts] == ["10.20.0.2:61613", "mq2:61614", "mq3:61614"]
     assert [host.tls for host in found.hosts] == [
         None,
-        Tls(ca=("/ca/one", "/ca/two"), ciphers="HIGH"),
-        Tls(verify=False),
+        BrokerTLS(ca=("/ca/one", "/ca/two"), ciphers="HIGH"),
+        BrokerTLS(verify=False),
     ]
     # U12: no verification is said aloud.
     assert len(found.warnings) == 1
@@ -175,27 +182,29 @@ def test_what_cannot_be_used_is_named_without_secrets(tmp_path: Path, text: str,
 
 def test_a_file_that_is_not_there_is_named(tmp_path: Path) -> None:
     with pytest.raises(SettingsError, match=r"none\.cfg can't be read: No such file or directory .name them with"):
-        read_config(tmp_path / "none.cfg", {}, identity="x", uid=0, bounds=Bounds())
+        read_config(tmp_path / "none.cfg", {}, identity="x", uid=0, bounds=BusLimits())
 
 
 def test_destinations_are_mcollectives() -> None:
-    connector = RabbitMQ("master", 4294957)
-    replies = connector.replies("x")
-    assert (replies.reply_to, replies.subscribe) == ("/temp-queue/mcollective_reply_x", None)
+    connector = RabbitMQConnector("master", 4294957)
+    replies = connector.build_reply_queue("x")
+    assert (replies.reply_to, replies.subscription) == ("/temp-queue/mcollective_reply_x", None)
     headers = {"reply-to": "/temp-queue/mcollective_reply_x", "expiration": "4294967000", "mc_sender": "master"}
-    one = connector.directed("17", replies)
+    one = connector.route_to_node("17", replies)
     assert (one.destination, one.headers) == ("/exchange/mcollective_directed/17", headers)
-    assert connector.broadcast("discovery", replies).destination == "/exchange/mcollective_broadcast/discovery"
+    assert connector.route_to_all("discovery", replies).destination == "/exchange/mcollective_broadcast/discovery"
 
 
 def test_a_collective_and_one_address_for_all_broadcasts() -> None:
-    connector = RabbitMQ("master", 60, collective="other", multiplex=True)
-    assert connector.broadcast("discovery", connector.replies("x")).destination == "/exchange/other_broadcast"
-    assert connector.directed("1", connector.replies("x")).headers["expiration"] == "70000"
+    connector = RabbitMQConnector("master", 60, collective="other", multiplex=True)
+    assert (
+        connector.route_to_all("discovery", connector.build_reply_queue("x")).destination == "/exchange/other_broadcast"
+    )
+    assert connector.route_to_node("1", connector.build_reply_queue("x")).headers["expiration"] == "70000"
 
 
 @pytest.mark.parametrize("identity", ["", "a/b", "a b", "é", "1\n", "*"])
 def test_what_is_no_identity_is_no_address(identity: str) -> None:
-    connector = RabbitMQ("master", 60)
+    connector = RabbitMQConnector("master", 60)
     with pytest.raises(BusError, match="is no identity"):
-        connector.directed(identity, connector.replies("x"))
+        connector.route_to_node(identity, connector.build_reply_queue("x"))

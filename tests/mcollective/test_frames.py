@@ -9,11 +9,11 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from configdb_sync.mcollective.frames import HEAD, FrameError, RawFrame, Splitter
+from configdb_sync.mcollective.frames import MAX_HEAD_BYTES, FrameError, FrameSplitter, RawFrame
 
 
 def split(content: bytes, sizes: list[int], limit: int = 1 << 20) -> list[RawFrame]:
-    splitter = Splitter(limit)
+    splitter = FrameSplitter(limit)
     found = []
     place = 0
     while place < len(content):
@@ -71,7 +71,7 @@ def test_lines_may_end_as_in_stomp_1_2() -> None:
         b"MESSAGE\ncontent-length:-1\n\n",
         b"MESSAGE\ncontent-length:" + b"9" * 5000 + b"\n\n",
         b"MESSAGE\ncontent-length:1\n\nab\0",
-        b"A" * (HEAD + 1),
+        b"A" * (MAX_HEAD_BYTES + 1),
     ],
 )
 def test_what_is_not_stomp_is_a_typed_error(content: bytes) -> None:
@@ -82,7 +82,7 @@ def test_what_is_not_stomp_is_a_typed_error(content: bytes) -> None:
 
 @pytest.mark.parametrize("long", [True, False])
 def test_a_frame_beyond_the_limit_is_passed_over_in_little_memory(long: bool) -> None:
-    splitter = Splitter(1 << 16)
+    splitter = FrameSplitter(1 << 16)
     size = 64 << 20
     head = b"MESSAGE\nmc_sender:2" + (b"\ncontent-length:%d" % size if long else b"")
     piece = b"x" * (1 << 16)
@@ -102,7 +102,7 @@ def test_a_frame_beyond_the_limit_is_passed_over_in_little_memory(long: bool) ->
 
 
 def test_a_length_of_2_gb_alone_takes_no_memory() -> None:
-    splitter = Splitter(16 << 20)
+    splitter = FrameSplitter(16 << 20)
     tracemalloc.start()
     try:
         assert list(splitter.feed(b"MESSAGE\ncontent-length:2147483647\n\nabc")) == []

@@ -11,9 +11,9 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from configdb_sync.mcollective.marshal import MarshalError, MarshalLimits, Ruby, String, Symbol, dumps, loads
+from configdb_sync.mcollective.marshal import MarshalError, MarshalLimits, RubyValue, String, Symbol, dumps, loads
 from tests.mcollective import oracle
-from tests.mcollective.oracle import Oracle, told
+from tests.mcollective.oracle import Oracle, describe
 from tests.mcollective.strategies import values
 from tests.mcollective.vectors import REPLY, REPLY_BODY, REQUEST, REQUEST_BODY
 
@@ -24,19 +24,19 @@ shared = settings(max_examples=150, suppress_health_check=[HealthCheck.function_
 def ruby() -> Iterator[Oracle]:
     if shutil.which("ruby") is None:
         pytest.skip("ruby is not installed here")
-    with oracle.running() as found:
+    with oracle.run_oracle() as found:
         yield found
 
 
 @given(value=values())
 @shared
-def test_ruby_reads_what_we_write_and_we_read_what_ruby_writes(ruby: Oracle, value: Ruby) -> None:
+def test_ruby_reads_what_we_write_and_we_read_what_ruby_writes(ruby: Oracle, value: RubyValue) -> None:
     ours = dumps(value)
     assert loads(ours) == value
     answer = ruby.load(ours)
     assert answer is not None
-    assert answer[0] == told(value)
-    assert told(loads(answer[1])) == told(value)
+    assert answer[0] == describe(value)
+    assert describe(loads(answer[1])) == describe(value)
     # Ruby links strings that it shares by itself, such as keys and the names of encodings.
     if b"@" not in answer[1]:
         assert answer[1] == ours
@@ -45,8 +45,8 @@ def test_ruby_reads_what_we_write_and_we_read_what_ruby_writes(ruby: Oracle, val
 @given(seed=st.integers(0, 10**9))
 @shared
 def test_we_read_objects_that_ruby_links(ruby: Oracle, seed: int) -> None:
-    shown, dump = ruby.make(seed)
-    assert told(loads(dump)) == shown
+    shown, dump = ruby.generate(seed)
+    assert describe(loads(dump)) == shown
 
 
 mutations = st.lists(
@@ -71,7 +71,7 @@ def _mutated(raw: bytes, changes: list[tuple[str, int, int]]) -> bytes:
 @given(value=values(), changes=mutations)
 @shared
 def test_what_we_take_of_damaged_data_ruby_takes_for_the_same(
-    ruby: Oracle, value: Ruby, changes: list[tuple[str, int, int]]
+    ruby: Oracle, value: RubyValue, changes: list[tuple[str, int, int]]
 ) -> None:
     raw = _mutated(dumps(value), changes)
     try:
@@ -80,7 +80,7 @@ def test_what_we_take_of_damaged_data_ruby_takes_for_the_same(
         return
     answer = ruby.load(raw)
     if answer is not None and "encoding" not in str(raw):
-        assert answer[0] == told(found)
+        assert answer[0] == describe(found)
 
 
 @given(raw=st.one_of(st.binary(max_size=200), st.binary(max_size=200).map(lambda rest: b"\x04\x08" + rest)))
@@ -175,28 +175,28 @@ def test_limits_are_settings() -> None:
 
 
 def test_a_container_used_twice_is_written_out_twice() -> None:
-    one: list[Ruby] = []
+    one: list[RubyValue] = []
     assert loads(dumps({"fact": one, "cf_class": one})) == {
         String(b"fact", "UTF-8"): [],
         String(b"cf_class", "UTF-8"): [],
     }
 
 
-def _nested(levels: int) -> Ruby:
-    value: Ruby = None
+def _nested(levels: int) -> RubyValue:
+    value: RubyValue = None
     for _ in range(levels):
         value = [value]
     return value
 
 
 @pytest.mark.parametrize("value", [1.5, object(), {1.5: 1}, {None: 1}, {True: 1}, "\udcff", _nested(65), {1, 2}])
-def test_what_cannot_be_sent_is_a_typed_error(value: Ruby) -> None:
+def test_what_cannot_be_sent_is_a_typed_error(value: RubyValue) -> None:
     with pytest.raises(MarshalError):
         dumps(value)
 
 
 def test_an_endless_value_is_a_typed_error() -> None:
-    endless: list[Ruby] = []
+    endless: list[RubyValue] = []
     endless.append(endless)
     with pytest.raises(MarshalError, match="deep"):
         dumps(endless)

@@ -15,11 +15,11 @@ from pathlib import Path
 
 import pytest
 
-from configdb_sync.mcollective.broker import IncompatibleError, UnreachableError
-from configdb_sync.mcollective.bus_settings import BusSettings, Tls
+from configdb_sync.mcollective.broker import BrokerUnreachableError, IncompatibleBrokerError
+from configdb_sync.mcollective.bus_settings import BrokerTLS, BusSettings
 from configdb_sync.mcollective.client import BusRpc
-from tests.lab.certificates import Authority, make_authority
-from tests.mcollective.fake import LIMIT, PASSWORD, Peer, broker, settings
+from tests.lab.certificates import Authority, create_authority
+from tests.mcollective.fake import PASSWORD, TIMEOUT_SECONDS, Peer, build_settings, run_broker
 from tests.mcollective.test_broker import SOON
 
 
@@ -27,12 +27,12 @@ from tests.mcollective.test_broker import SOON
 def authority(tmp_path_factory: pytest.TempPathFactory) -> Authority:
     if shutil.which("openssl") is None:
         pytest.skip("openssl is not installed here")
-    return make_authority(tmp_path_factory.mktemp("ca"), "ca")
+    return create_authority(tmp_path_factory.mktemp("ca"), "ca")
 
 
 def trusting(authority: Authority, port: int, limit: float = 30, name: str = "127.0.0.1") -> BusSettings:
-    told = settings(port)
-    host = replace(told.hosts[0], name=name, tls=Tls(ca=(str(authority.certificate),)))
+    told = build_settings(port)
+    host = replace(told.hosts[0], name=name, tls=BrokerTLS(ca=(str(authority.certificate),)))
     return replace(told, hosts=(host,), bounds=replace(told.bounds, connect=limit, attempts=1))
 
 
@@ -53,7 +53,7 @@ def server(
 
     def serve(listener: socket.socket) -> None:
         sock, _ = listener.accept()
-        sock.settimeout(LIMIT)
+        sock.settimeout(TIMEOUT_SECONDS)
         with sock, contextlib.suppress(OSError), context.wrap_socket(sock, server_side=True) as secured:
             seen.append(secured.recv(1 << 16))
 
@@ -61,7 +61,7 @@ def server(
         thread = threading.Thread(target=serve, args=(listener,))
         thread.start()
         yield listener.getsockname()[1]
-        thread.join(LIMIT)
+        thread.join(TIMEOUT_SECONDS)
 
 
 def test_a_listener_that_stays_silent_where_tls_is_due(authority: Authority) -> None:
@@ -71,9 +71,9 @@ def test_a_listener_that_stays_silent_where_tls_is_due(authority: Authority) -> 
         while peer.sock.recv(1 << 16):
             pass
 
-    with broker(silent) as fake:
+    with run_broker(silent) as fake:
         start = time.monotonic()
-        with pytest.raises(UnreachableError, match="no answer within 1 s") as error:
+        with pytest.raises(BrokerUnreachableError, match="no answer within 1 s") as error:
             BusRpc(trusting(authority, fake.port, limit=1)).discover(timeout=1)
         assert time.monotonic() - start < SOON
     assert error.value.phase == "handshake"
@@ -83,7 +83,7 @@ def test_a_certificate_for_another_name_is_not_trusted(authority: Authority) -> 
     seen: list[bytes] = []
     with (
         server(authority.sign("other", "DNS:other.example.com"), seen) as port,
-        pytest.raises(IncompatibleError, match=r"can't be verified .*mismatch.*reach it by a name") as error,
+        pytest.raises(IncompatibleBrokerError, match=r"can't be verified .*mismatch.*reach it by a name") as error,
     ):
         BusRpc(patient(trusting(authority, port))).discover(timeout=1)
     assert error.value.phase == "handshake"
@@ -92,13 +92,15 @@ def test_a_certificate_for_another_name_is_not_trusted(authority: Authority) -> 
 
 def test_an_authority_that_is_not_ours_is_told_with_the_setting(authority: Authority, tmp_path: Path) -> None:
     seen: list[bytes] = []
-    stranger = make_authority(tmp_path, "stranger")
+    stranger = create_authority(tmp_path, "stranger")
     with (
         server(stranger.sign("broker", "IP:127.0.0.1"), seen) as port,
-        pytest.raises(IncompatibleError, match=r"name the authority that signed it with .*pool\.N\.ssl\.ca") as error,
+        pytest.raises(
+            IncompatibleBrokerError, match=r"name the authority that signed it with .*pool\.N\.ssl\.ca"
+        ) as error,
     ):
         BusRpc(patient(trusting(authority, port))).discover(timeout=1)
-    assert "tried" not in error.value.what
+    assert "tried" not in error.value.message
     assert PASSWORD.encode() not in b"".join(seen)
 
 
@@ -111,10 +113,10 @@ def test_old_tls_is_told(authority: Authority) -> None:
 
     with (
         server(authority.sign("broker", "IP:127.0.0.1"), [], old) as port,
-        pytest.raises(IncompatibleError, match=r"no TLS 1\.2 or later .*switch TLS 1\.2 on") as error,
+        pytest.raises(IncompatibleBrokerError, match=r"no TLS 1\.2 or later .*switch TLS 1\.2 on") as error,
     ):
         BusRpc(patient(trusting(authority, port))).discover(timeout=1)
-    assert "tried" not in error.value.what
+    assert "tried" not in error.value.message
 
 
 def test_a_broker_that_wants_our_certificate(authority: Authority) -> None:
@@ -126,7 +128,7 @@ def test_a_broker_that_wants_our_certificate(authority: Authority) -> None:
 
     with (
         server(authority.sign("broker", "IP:127.0.0.1"), [], wanting) as port,
-        pytest.raises(IncompatibleError, match="certificate"),
+        pytest.raises(IncompatibleBrokerError, match="certificate"),
     ):
         BusRpc(patient(trusting(authority, port))).discover(timeout=1)
 
@@ -136,11 +138,11 @@ def test_a_port_without_tls_is_told_and_tried_once(authority: Authority) -> None
         peer.sock.recv(1 << 16)
         peer.send("ERROR", {"message": "Invalid command"})
 
-    with broker(plain) as fake:
+    with run_broker(plain) as fake:
         told = patient(trusting(authority, fake.port))
-        with pytest.raises(IncompatibleError, match=r"there is no TLS with it .*with TLS or without") as error:
+        with pytest.raises(IncompatibleBrokerError, match=r"there is no TLS with it .*with TLS or without") as error:
             BusRpc(told).discover(timeout=1)
-        assert "tried" not in error.value.what
+        assert "tried" not in error.value.message
 
 
 def test_a_broker_of_the_pool_that_cant_be_used_leaves_the_others(authority: Authority) -> None:
@@ -150,5 +152,5 @@ def test_a_broker_of_the_pool_that_cant_be_used_leaves_the_others(authority: Aut
         with socket.socket() as closed:
             closed.bind(("127.0.0.1", 0))
             away = replace(told.hosts[0], port=closed.getsockname()[1])
-            with pytest.raises(UnreachableError, match=r"reach|can't be verified.*refused.*tried 3 times"):
+            with pytest.raises(BrokerUnreachableError, match=r"reach|can't be verified.*refused.*tried 3 times"):
                 BusRpc(replace(told, hosts=(told.hosts[0], away))).discover(timeout=1)

@@ -10,8 +10,8 @@ import time
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from configdb_sync.mcollective.bus_settings import Bounds
-from configdb_sync.mcollective.transport import BrokerLostError, Inbox, PumpedTransport, StompConnection
+from configdb_sync.mcollective.bus_settings import BusLimits
+from configdb_sync.mcollective.transport import BrokerLostError, Inbox, PollingTransport, StompConnection
 
 pieces = st.one_of(
     st.binary(max_size=60),
@@ -41,7 +41,7 @@ def test_any_bytes_are_frames_or_a_typed_error(sent: list[bytes]) -> None:
     with theirs:
         ours.setblocking(False)
         inbox = Inbox()
-        transport = PumpedTransport(ours, "/", inbox, Bounds(), time.monotonic)
+        transport = PollingTransport(ours, "/", inbox, BusLimits(), time.monotonic)
         StompConnection(transport)
         theirs.sendall(b"".join(sent))
         theirs.close()
@@ -49,8 +49,8 @@ def test_any_bytes_are_frames_or_a_typed_error(sent: list[bytes]) -> None:
         try:
             with contextlib.suppress(BrokerLostError):
                 for _ in range(3):
-                    transport.pump(0)
-            while (frame := inbox.take()) is not None:
+                    transport.poll(0)
+            while (frame := inbox.pop()) is not None:
                 assert frame.body is None or isinstance(frame.body, bytes)
             assert inbox.size == 0
         finally:

@@ -13,30 +13,30 @@ from configdb_sync.http.session import RetryPolicy
 from configdb_sync.http.tokens import FixedToken, TokenSource
 from configdb_sync.http.transport import TransferLimits
 from configdb_sync.nailgun.client import NAILGUN, NailgunClient
-from tests.configdb.support import timing
-from tests.support.keystone import ISSUED
-from tests.support.nailgun import RELEASES, Nailgun, load, serving
+from tests.configdb.support import fake_timing
+from tests.support.keystone import EXISTING_TOKEN
+from tests.support.nailgun import RELEASES, Nailgun, load_nailgun, serve_nailgun
 
-Clients = Callable[..., NailgunClient]
+ClientFactory = Callable[..., NailgunClient]
 
 
 @pytest.fixture(params=RELEASES)
 def nailgun(request: pytest.FixtureRequest) -> Iterator[Nailgun]:
     """A Nailgun of each release, serving."""
-    found = load(request.param)
-    with serving(found):
+    found = load_nailgun(request.param)
+    with serve_nailgun(found):
         yield found
 
 
 @pytest.fixture
 def small() -> Iterator[Nailgun]:
     """A Nailgun of three nodes that needs no data, serving."""
-    found = make_small()
-    with serving(found):
+    found = create_small_nailgun()
+    with serve_nailgun(found):
         yield found
 
 
-def make_small(env: int = 5) -> Nailgun:
+def create_small_nailgun(env: int = 5) -> Nailgun:
     nodes = [
         {
             "id": number,
@@ -56,27 +56,27 @@ def make_small(env: int = 5) -> Nailgun:
         nodes=nodes,
         attributes={"editable": {}},
         deployment=[],
-        first=True,
+        is_9_0=True,
     )
 
 
 @pytest.fixture
-def client() -> Iterator[Clients]:
+def client() -> Iterator[ClientFactory]:
     """Give ``client(url, ...)``: a client that doesn't wait between attempts, with a token that Keystone gave it."""
     with ExitStack() as stack:
 
         def make(
             url: str,
-            tokens: TokenSource | None = FixedToken(ISSUED),  # noqa: B008  # it doesn't change
+            tokens: TokenSource | None = FixedToken(EXISTING_TOKEN),  # noqa: B008  # it doesn't change
             ca_file: Path | None = None,
-            limits: TransferLimits = TransferLimits(answer=1 << 20),  # noqa: B008  # frozen
+            limits: TransferLimits = TransferLimits(max_response_bytes=1 << 20),  # noqa: B008  # frozen
         ) -> NailgunClient:
             made = NailgunClient(
                 url,
-                lambda base: HttpTransport(base, limits=limits, ca_file=ca_file, authority=NAILGUN.authority),
+                lambda base: HttpTransport(base, limits=limits, ca_file=ca_file, ca_option=NAILGUN.ca_option),
                 lambda _: tokens,
                 RetryPolicy(attempts=2),
-                timing(),
+                fake_timing(),
             )
             return stack.enter_context(made)
 

@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from configdb_sync.nailgun.client import base_url, led_to
+from configdb_sync.nailgun.client import normalize_url, resolve_redirect
 
 BASE = "http://master:8000"
 
@@ -34,19 +34,19 @@ BASE = "http://master:8000"
     ],
 )
 def test_only_the_step_to_tls_on_the_same_host_is_followed(location: str, base: str | None) -> None:
-    assert led_to(BASE, "/api/version", location) == base
+    assert resolve_redirect(BASE, "/api/version", location) == base
 
 
 def test_https_leads_nowhere() -> None:
-    assert led_to("https://master:8443", "/api/version", "https://master:9443/api/version") is None
+    assert resolve_redirect("https://master:8443", "/api/version", "https://master:9443/api/version") is None
 
 
 @given(st.text())
 def test_a_base_is_never_another_hosts(location: str) -> None:
-    found = led_to(BASE, "/api/version", location)
+    found = resolve_redirect(BASE, "/api/version", location)
     assert found is None or (found.lower().startswith("https://master"))
 
 
 @pytest.mark.parametrize("end", ["", "/", "/api", "/api/", "/api/v1", "/api/v1/"])
 def test_the_address_may_end_in_the_api(end: str) -> None:
-    assert base_url(f"https://master:8443{end}") == "https://master:8443"
+    assert normalize_url(f"https://master:8443{end}") == "https://master:8443"

@@ -9,14 +9,14 @@ from pathlib import Path
 import pytest
 import responses
 
-from configdb_sync.errors import AccessError, SettingsError, UnavailableError, UnexpectedAnswerError
-from configdb_sync.exits import Exit, exit_of
+from configdb_sync.common.exit_codes import ExitCode, get_exit_code
+from configdb_sync.errors import AccessError, SettingsError, UnavailableError, UnexpectedResponseError
 from configdb_sync.http.session import RetryPolicy
 from configdb_sync.http.tokens import FixedToken
 from configdb_sync.nailgun.connect import connect
-from tests.configdb.support import timing
+from tests.configdb.support import fake_timing
 from tests.keystone.test_catalog import ENVIRON, KEYSTONE, Keystone
-from tests.nailgun.conftest import make_small
+from tests.nailgun.conftest import create_small_nailgun
 from tests.peers import keystone as peer_keystone
 from tests.support.nailgun import Nailgun
 
@@ -37,8 +37,8 @@ def version(request: object) -> tuple[int, dict[str, str], str]:
 
 
 def nodes(environ: dict[str, str]) -> int:
-    with connect(NAILGUN, environ=environ, policy=POLICY, timing=timing()) as client:
-        return len(client.nodes(5))
+    with connect(NAILGUN, environ=environ, policy=POLICY, timing=fake_timing()) as client:
+        return len(client.list_nodes(5))
 
 
 def test_keystones_token_is_used_and_a_revoked_one_renewed(peer: responses.RequestsMock) -> None:
@@ -50,7 +50,7 @@ def test_keystones_token_is_used_and_a_revoked_one_renewed(peer: responses.Reque
         good = tokens[-1] == "CANARY-2"
         return (200, {}, listed) if good else (401, {}, "{}")
 
-    listed = json.dumps(make_small().nodes)
+    listed = json.dumps(create_small_nailgun().nodes)
     peer.add_callback(responses.GET, f"{NAILGUN}/api/nodes", answer, content_type="application/json")
     assert nodes(ENVIRON) == 3
     assert tokens == ["CANARY-1", "CANARY-2"]
@@ -90,9 +90,9 @@ def test_keystone_behind_the_masters_web_server_has_its_certificate(
     for url in ("https://master.example:8443/keystone/v3", "https://elsewhere.example:5000/v3"):
         environ = ENVIRON | {"OS_AUTH_URL": url}
         with connect(NAILGUN, environ=environ, ca_file=authority) as client:
-            client.version()
-        with connect(NAILGUN, environ=environ, own_certificate=authority) as client:
-            client.version()
+            client.get_version()
+        with connect(NAILGUN, environ=environ, master_certificate=authority) as client:
+            client.get_version()
     assert used == [(authority, False), (authority, True), (None, False), (None, False)]
 
 
@@ -105,20 +105,20 @@ def test_keystone_is_asked_where_it_was_said_to_be(nailgun: Nailgun, path: str |
     environ = {**nailgun.login, "OS_AUTH_URL": f"{nailgun.url}{path}"}
     if path is None:
         del environ["OS_AUTH_URL"]
-    with connect(nailgun.url, environ=environ, policy=POLICY, timing=timing()) as client:
-        assert client.version().auth_required
-        assert client.nodes(nailgun.env)
-        client.cluster(nailgun.env)
+    with connect(nailgun.url, environ=environ, policy=POLICY, timing=fake_timing()) as client:
+        assert client.get_version().auth_required
+        assert client.list_nodes(nailgun.env)
+        client.get_cluster(nailgun.env)
     tokens = "/v2.0/tokens" if path and "v2.0" in path else "/v3/auth/tokens"
     assert [asked for asked, _ in nailgun.keystone.logins] == [tokens], "one login for all"
-    assert [token is None for _, token in nailgun.seen] == [True, False, False, False]
+    assert [token is None for _, token in nailgun.requests] == [True, False, False, False]
 
 
 def test_an_old_master_has_v2_alone(nailgun: Nailgun) -> None:
     nailgun.keystone.versions = ("v2.0",)
     environ = {**nailgun.login, "OS_AUTH_URL": f"{nailgun.url}/keystone"}
-    with connect(nailgun.url, environ=environ, policy=POLICY, timing=timing()) as client:
-        assert client.nodes(nailgun.env)
+    with connect(nailgun.url, environ=environ, policy=POLICY, timing=fake_timing()) as client:
+        assert client.list_nodes(nailgun.env)
     assert [asked for asked, _ in nailgun.keystone.logins] == ["/v2.0/tokens"]
 
 
@@ -136,34 +136,34 @@ def test_a_refused_login_says_what_is_wrong_with_it(small: Nailgun, wrong: str, 
     changed, said = WRONG[wrong]
     environ = {**small.login, "OS_AUTH_URL": f"{small.url}/keystone/{version}", **changed}
     with (
-        connect(small.url, environ=environ, policy=POLICY, timing=timing()) as client,
+        connect(small.url, environ=environ, policy=POLICY, timing=fake_timing()) as client,
         pytest.raises(AccessError, match=said) as caught,
     ):
-        client.nodes(5)
+        client.list_nodes(5)
     assert "CANARY" not in str(caught.value)
-    assert [token for _, token in small.seen] == [None]
+    assert [token for _, token in small.requests] == [None]
 
 
 @pytest.mark.parametrize("wrong", WRONG)
 def test_a_real_keystone_refuses_the_same(small: Nailgun, keystone: peer_keystone.Keystone, wrong: str) -> None:
     changed, said = WRONG[wrong]
-    small.takes = keystone.valid
+    small.validate_token = keystone.is_valid
     with (
-        connect(small.url, environ=keystone.environ | changed, policy=POLICY, timing=timing()) as client,
+        connect(small.url, environ=keystone.environ | changed, policy=POLICY, timing=fake_timing()) as client,
         pytest.raises(AccessError, match=said),
     ):
-        client.nodes(5)
+        client.list_nodes(5)
 
 
 @pytest.mark.parametrize("path", ["", "/", "/v3", "/api/v3", "/keystone/v3/auth", "/api/version/v3"])
 def test_an_address_where_another_one_answers_is_no_keystone(small: Nailgun, path: str) -> None:
     environ = {**small.login, "OS_AUTH_URL": small.url + path}
     with (
-        connect(small.url, environ=environ, policy=POLICY, timing=timing()) as client,
-        pytest.raises(UnexpectedAnswerError, match=r"is no Keystone: .*is OS_AUTH_URL right") as caught,
+        connect(small.url, environ=environ, policy=POLICY, timing=fake_timing()) as client,
+        pytest.raises(UnexpectedResponseError, match=r"is no Keystone: .*is OS_AUTH_URL right") as caught,
     ):
-        client.nodes(5)
-    assert exit_of(caught.value) is Exit.CONFIGDB
+        client.list_nodes(5)
+    assert get_exit_code(caught.value) is ExitCode.CONFIGDB
     assert "CANARY" not in str(caught.value)
 
 
@@ -174,11 +174,11 @@ def test_json_of_another_one_is_no_keystone_either(peer: responses.RequestsMock,
     for address in (KEYSTONE, f"{KEYSTONE}/"):
         peer.get(address, body=body, content_type="application/json")
     peer.post(f"{KEYSTONE}/auth/tokens", body=body, content_type="application/json")
-    with pytest.raises(UnexpectedAnswerError, match="Keystone"):
+    with pytest.raises(UnexpectedResponseError, match="Keystone"):
         nodes(ENVIRON)
 
 
 def test_a_login_without_a_password_says_what_it_lacks(small: Nailgun) -> None:
     environ = {name: value for name, value in small.login.items() if name != "OS_PASSWORD"}
     with connect(small.url, environ=environ) as client, pytest.raises(SettingsError, match="lacks password"):
-        client.nodes(5)
+        client.list_nodes(5)

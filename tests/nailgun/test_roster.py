@@ -8,7 +8,7 @@ import pytest
 
 from configdb_sync.errors import NodeError
 from configdb_sync.nailgun.model import NailgunNode
-from configdb_sync.nailgun.roster import Roster, why_not
+from configdb_sync.nailgun.roster import Roster, get_skip_reason
 
 NODE = NailgunNode(46, "node-1.example.com", "ready", online=True, pending_deletion=False, roles=())
 OTHER = replace(NODE, id=47, fqdn="node-47.example.com", status="deploying")
@@ -18,7 +18,7 @@ ROSTER = Roster("http://master:8000", 16, (NODE, OTHER))
 @pytest.mark.parametrize("status", ["provisioned", "deploying", "ready", "error", "stopped"])
 def test_a_node_can_be_worked_on_while_it_is_deployed(status: str) -> None:
     """Facts: while the task runs, nodes are ``deploying``: no filter on ``ready``."""
-    assert why_not(replace(NODE, status=status)) is None
+    assert get_skip_reason(replace(NODE, status=status)) is None
 
 
 @pytest.mark.parametrize(
@@ -32,11 +32,11 @@ def test_a_node_can_be_worked_on_while_it_is_deployed(status: str) -> None:
     ],
 )
 def test_what_keeps_a_node_from_being_worked_on(change: dict[str, object], reason: str) -> None:
-    assert reason in (why_not(replace(NODE, **change)) or "")  # type: ignore[arg-type]
+    assert reason in (get_skip_reason(replace(NODE, **change)) or "")  # type: ignore[arg-type]
 
 
 def test_a_node_is_found_by_its_fqdn_whatever_its_case() -> None:
-    assert ROSTER.identities("NODE-1.Example.com") == ("46",)
+    assert ROSTER.find_ids("NODE-1.Example.com") == ("46",)
     ROSTER.check("46", "node-1.EXAMPLE.com")
 
 

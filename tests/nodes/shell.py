@@ -12,16 +12,16 @@ from typing import Any
 
 from configdb_sync.errors import NodeError
 from configdb_sync.mcollective.outcomes import ErrorReply, Outcome, Reply, ReplyCounts
-from configdb_sync.nodes.node_files import NodeRead, ReadLimits
+from configdb_sync.nodes.node_files import NodeSnapshot, ReadLimits
 from configdb_sync.nodes.remote.command_output import CommandOutput
-from configdb_sync.nodes.remote.commands import Commands
-from configdb_sync.nodes.remote.reading import NodeReading
-from tests.support.rpc import OneByOne
+from configdb_sync.nodes.remote.commands import CommandBuilder
+from configdb_sync.nodes.remote.reading import RemoteNodeReader
+from tests.support.rpc import SequentialRpc
 
 SHELL = os.environ.get("CONFIGDB_SYNC_TEST_SHELL", "/bin/sh")
 PATH = "/usr/sbin:/usr/bin:/sbin:/bin"
-MESSAGE_LIMIT = 2_000_000
-ARGUMENT = 128 << 10
+MAX_MESSAGE_BYTES = 2_000_000
+KERNEL_MAX_ARGUMENT_BYTES = 128 << 10
 """Bytes of one argument that Linux takes: a command is one of ``sh -c``."""
 
 
@@ -41,22 +41,24 @@ def run(
     return CommandOutput(done.stdout, done.stderr, code)
 
 
-def read(root: Path, limits: ReadLimits | None = None, prefix: Sequence[str] = ()) -> tuple[NodeRead | NodeError, int]:
+def read(
+    root: Path, limits: ReadLimits | None = None, prefix: Sequence[str] = ()
+) -> tuple[NodeSnapshot | NodeError, int]:
     """Read the node at ``root``; return what was read and how many commands that took. ``prefix``: who runs them."""
     limits = limits or ReadLimits()
-    reading = NodeReading("46", Commands(root=str(root), file_limit=limits.file), limits)
-    outcome: str | NodeRead | NodeError = reading.first()
+    reading = RemoteNodeReader("46", CommandBuilder(root=str(root), max_file_bytes=limits.file_bytes), limits)
+    outcome: str | NodeSnapshot | NodeError = reading.build_first_command()
     count = 0
     while isinstance(outcome, str):
         count += 1
         output = run(outcome, prefix=prefix)
-        assert len(output.stdout) < MESSAGE_LIMIT
-        outcome = reading.take(output)
+        assert len(output.stdout) < MAX_MESSAGE_BYTES
+        outcome = reading.feed(output)
     return outcome, count
 
 
 @dataclass
-class ShellRpc(OneByOne):
+class ShellRpc(SequentialRpc):
     """A bus of one machine. Commands run here; ``uploadfile`` is done here, its faults included.
 
     ``asked``: what was asked, as agent and inputs. ``fault``: answers a request in the node's place, or
@@ -65,20 +67,20 @@ class ShellRpc(OneByOne):
 
     path: str = PATH
     environ: Mapping[str, str] | None = None
-    fault: Callable[[str, str, Mapping[str, Any]], Outcome | None] | None = None
-    asked: list[tuple[str, Mapping[str, Any]]] = field(default_factory=list)
+    intercept: Callable[[str, str, Mapping[str, Any]], Outcome | None] | None = None
+    requests: list[tuple[str, Mapping[str, Any]]] = field(default_factory=list)
     counts: ReplyCounts = field(default_factory=ReplyCounts)
 
-    def ask(self, identity: str, agent: str, action: str, data: Mapping[str, Any]) -> Outcome:
+    def call_node(self, identity: str, agent: str, action: str, data: Mapping[str, Any]) -> Outcome:
         """Do here what the node's agent does."""
-        self.asked.append((agent, data))
-        given = None if self.fault is None else self.fault(identity, agent, data)
+        self.requests.append((agent, data))
+        given = None if self.intercept is None else self.intercept(identity, agent, data)
         if given is not None:
             return given
         if agent != "execute_shell_command":
             return upload(identity, data)
         output = run(data["cmd"], self.path, environ=self.environ)
-        return Reply(identity, {"stdout": output.stdout, "stderr": output.stderr, "exit_code": output.code})
+        return Reply(identity, {"stdout": output.stdout, "stderr": output.stderr, "exit_code": output.exit_code})
 
     def discover(self, *, timeout: float, expected: Collection[str] = ()) -> list[str]:
         return ["master", "46"]
@@ -87,7 +89,7 @@ class ShellRpc(OneByOne):
 def upload(identity: str, data: Mapping[str, Any]) -> Outcome:
     """Do what the agent ``uploadfile`` does."""
     path = Path(data["path"])
-    assert len(data["content"]) < MESSAGE_LIMIT
+    assert len(data["content"]) < MAX_MESSAGE_BYTES
     if not data["content"].strip(b"\n"):
         return ErrorReply(identity, 4, "Cannot validate input content: value should match ^.+$")
     if path.exists() and not data["overwrite"]:
@@ -104,7 +106,7 @@ def upload(identity: str, data: Mapping[str, Any]) -> Outcome:
     return Reply(identity, {"msg": "File was uploaded!"})
 
 
-def slow(folder: Path, program: str, script: str) -> str:
+def wrap_program(folder: Path, program: str, script: str) -> str:
     """Return a PATH with a ``program`` that first does something else."""
     place = folder / "bin"
     place.mkdir(exist_ok=True)

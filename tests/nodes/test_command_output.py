@@ -17,23 +17,23 @@ from hypothesis import strategies as st
 
 from configdb_sync.errors import NodeError
 from configdb_sync.mcollective.outcomes import Reply
-from configdb_sync.nodes.node_files import NodeRead, ReadLimits
+from configdb_sync.nodes.node_files import NodeSnapshot, ReadLimits
 from configdb_sync.nodes.remote.agents import Agents
 from configdb_sync.nodes.remote.command_output import (
-    Assembly,
+    ChunkedDownload,
     CommandOutput,
     OutputError,
-    fault,
-    last_words,
-    listed,
-    next_pieces,
-    split,
-    system_words,
-    unpacked,
+    decompress_output,
+    describe_command_failure,
+    format_last_line,
+    parse_listing,
+    parse_system_error,
+    plan_next_chunks,
+    split_chunk_output,
 )
-from configdb_sync.nodes.remote.commands import PIECES_LIMIT, Commands
-from configdb_sync.nodes.remote.reading import NodeReading
-from tests.nodes.shell import ARGUMENT, ShellRpc, read
+from configdb_sync.nodes.remote.commands import MAX_CHUNK_BATCH_BYTES, CommandBuilder
+from configdb_sync.nodes.remote.reading import RemoteNodeReader
+from tests.nodes.shell import KERNEL_MAX_ARGUMENT_BYTES, ShellRpc, read
 
 RECORDS = [
     b"configdb-sync 1\0",
@@ -71,7 +71,7 @@ def printed(content: bytes) -> bytes:
 @example(b"".join([*RECORDS[:2], RECORDS[5], RECORDS[13], RECORDS[14], b"end"]), True)
 def test_any_stream_is_a_listing_or_an_error(content: bytes, contents: bool) -> None:
     try:
-        found = listed(content, contents=contents)
+        found = parse_listing(content, contents=contents)
     except OutputError:
         return
     for path, text in found.contents.items():
@@ -79,39 +79,39 @@ def test_any_stream_is_a_listing_or_an_error(content: bytes, contents: bool) -> 
 
 
 def test_a_node_that_makes_up_links_for_ever_is_asked_no_more_than_so_often() -> None:
-    reading = NodeReading("46", Commands(), ReadLimits(requests=10))
-    outcome: object = reading.first()
+    reading = RemoteNodeReader("46", CommandBuilder(), ReadLimits(requests=10))
+    outcome: object = reading.build_first_command()
     for number in range(20):
         link = b"/etc/hiera/l%d" % number
         content = b"".join(RECORDS[:5]) + b"f d 755 0 0 1 1.5 1 9%d %s\0t %s\0/x\n.\0end" % (number, link, link)
-        outcome = reading.take(CommandOutput(printed(content), b"", 0))
+        outcome = reading.feed(CommandOutput(printed(content), b"", 0))
         if not isinstance(outcome, str):
             break
     assert number < 12
-    assert isinstance(outcome, NodeRead)
-    assert list(outcome.faults)[-1].startswith("l")
+    assert isinstance(outcome, NodeSnapshot)
+    assert list(outcome.errors)[-1].startswith("l")
 
 
 def test_an_answer_that_tells_no_folder_is_no_files() -> None:
-    reading = NodeReading("46", Commands())
+    reading = RemoteNodeReader("46", CommandBuilder())
     content = b"".join([RECORDS[0], *RECORDS[4:6], RECORDS[13], b"end"])
-    outcome = reading.take(CommandOutput(printed(content), b"", 0))
-    assert isinstance(outcome, NodeRead)
-    assert (dict(outcome.files), len(outcome.faults)) == ({}, 1)
+    outcome = reading.feed(CommandOutput(printed(content), b"", 0))
+    assert isinstance(outcome, NodeSnapshot)
+    assert (dict(outcome.files), len(outcome.errors)) == ({}, 1)
 
 
 @settings(max_examples=300, deadline=None)
 @given(st.lists(st.one_of(streams, believable), min_size=1, max_size=4), st.binary(max_size=30), st.integers(0, 255))
 def test_a_reading_comes_to_an_end_whatever_is_printed(answers: list[bytes], stderr: bytes, code: int) -> None:
-    reading = NodeReading("46", Commands(), ReadLimits(requests=20))
-    outcome: object = reading.first()
+    reading = RemoteNodeReader("46", CommandBuilder(), ReadLimits(requests=20))
+    outcome: object = reading.build_first_command()
     for place in range(100):
-        outcome = reading.take(CommandOutput(printed(answers[place % len(answers)]), stderr, code if place > 2 else 0))
+        outcome = reading.feed(CommandOutput(printed(answers[place % len(answers)]), stderr, code if place > 2 else 0))
         if not isinstance(outcome, str):
             break
-    assert isinstance(outcome, (NodeRead, NodeError))
-    if isinstance(outcome, NodeRead):
-        assert not set(outcome.files) & set(outcome.faults)
+    assert isinstance(outcome, (NodeSnapshot, NodeError))
+    if isinstance(outcome, NodeSnapshot):
+        assert not set(outcome.files) & set(outcome.errors)
         for path, file in outcome.files.items():
             assert path.endswith(".yaml")
             assert file.target.startswith("/")
@@ -123,7 +123,7 @@ def test_a_reading_comes_to_an_end_whatever_is_printed(answers: list[bytes], std
 @example(printed(b"x") + b"AAAA", 10)
 def test_any_text_is_a_stream_or_an_error(text: bytes, most: int) -> None:
     try:
-        found = unpacked(text, most)
+        found = decompress_output(text, most)
     except OutputError:
         return
     assert len(found.content) <= most
@@ -132,16 +132,16 @@ def test_any_text_is_a_stream_or_an_error(text: bytes, most: int) -> None:
 @given(st.binary(max_size=3000), st.integers(0, 4000))
 def test_a_stream_that_is_cut_gives_its_begin(content: bytes, cut: int) -> None:
     text = printed(content)
-    found = unpacked(text[: cut // 4 * 4], 10_000)
+    found = decompress_output(text[: cut // 4 * 4], 10_000)
     assert content.startswith(found.content)
-    assert found.whole == (cut // 4 * 4 >= len(text))
+    assert found.is_complete == (cut // 4 * 4 >= len(text))
 
 
 def test_a_bomb_is_unpacked_no_further_than_allowed() -> None:
     packer = zlib.compressobj(9, wbits=31)
     text = base64.b64encode(packer.compress(b"\0" * 200_000_000) + packer.flush())
-    found = unpacked(text, 1_000_000)
-    assert (len(found.content), found.whole) == (1_000_000, False)
+    found = decompress_output(text, 1_000_000)
+    assert (len(found.content), found.is_complete) == (1_000_000, False)
 
 
 STATE = b"f 644 0 0 5 1.5 1 3"
@@ -160,13 +160,13 @@ lines = st.lists(
 @settings(max_examples=300, deadline=None)
 @given(st.lists(lines, min_size=1, max_size=20))
 def test_any_pieces_end_in_a_content_a_fault_or_an_error(rounds: list[list[bytes]]) -> None:
-    work = Assembly("/etc/hiera/a.yaml", 100, 3, 5)
+    work = ChunkedDownload("/etc/hiera/a.yaml", 100, 3, 5)
     for found in rounds:
-        if not work.open:
+        if not work.is_pending:
             break
-        (piece,) = next_pieces([work])
+        (piece,) = plan_next_chunks([work])
         try:
-            work.take(piece, found)
+            work.feed(piece, found)
         except OutputError:
             return
     if work.content is not None:
@@ -175,18 +175,18 @@ def test_any_pieces_end_in_a_content_a_fault_or_an_error(rounds: list[list[bytes
 
 @given(st.lists(st.tuples(st.integers(0, 40_000_000), st.integers(1, 4000)), min_size=1, max_size=200))
 def test_what_is_asked_for_fits_in_a_message_and_in_a_command(files: list[tuple[int, int]]) -> None:
-    waiting = [Assembly(f"/etc/hiera/{'n' * length}.yaml", 1 << 25, 3, size) for size, length in files]
-    asked = next_pieces(waiting)
+    waiting = [ChunkedDownload(f"/etc/hiera/{'n' * length}.yaml", 1 << 25, 3, size) for size, length in files]
+    asked = plan_next_chunks(waiting)
     assert asked
     assert all(piece.length > 0 for piece in asked)
-    assert sum(piece.length for piece in asked) <= PIECES_LIMIT
-    assert len(Commands().pieces(asked).encode()) < ARGUMENT
+    assert sum(piece.length for piece in asked) <= MAX_CHUNK_BATCH_BYTES
+    assert len(CommandBuilder().read_chunks(asked).encode()) < KERNEL_MAX_ARGUMENT_BYTES
 
 
 @given(st.binary(max_size=100), st.integers(0, 5))
 def test_lines_are_as_many_as_were_asked_for(stdout: bytes, count: int) -> None:
     try:
-        found = split(stdout, count)
+        found = split_chunk_output(stdout, count)
     except OutputError:
         return
     assert [len(one) for one in found] == [5] * count
@@ -195,7 +195,7 @@ def test_lines_are_as_many_as_were_asked_for(stdout: bytes, count: int) -> None:
 @given(st.binary(max_size=500), st.integers(-1, 255))
 def test_what_a_node_says_is_shown_harmless(stderr: bytes, code: int) -> None:
     output = CommandOutput(b"", stderr, code)
-    for text in (last_words(stderr), system_words(stderr)[0], fault(output) or ""):
+    for text in (format_last_line(stderr), parse_system_error(stderr)[0], describe_command_failure(output) or ""):
         assert text.isprintable() or not text.isascii()
         assert "\n" not in text
         assert len(text) < 300
@@ -207,11 +207,11 @@ VALUES: list[object] = [None, True, 0, -1, 1 << 70, b"", b"\xff", "text", "\udcf
 @given(st.dictionaries(st.sampled_from(["stdout", "stderr", "exit_code", "more"]), st.integers(0, len(VALUES) - 1)))
 def test_any_outputs_of_an_agent_are_an_output_or_an_error(chosen: dict[str, int]) -> None:
     data = {name: VALUES[number] for name, number in chosen.items()}
-    rpc = ShellRpc(fault=lambda identity, *_: Reply(identity, data))
+    rpc = ShellRpc(intercept=lambda identity, *_: Reply(identity, data))
     with suppress(NodeError):
         found = Agents(rpc, 1).run("46", "true")
         assert isinstance(found.stdout, bytes)
-        assert isinstance(found.code, int)
+        assert isinstance(found.exit_code, int)
 
 
 NAMES = st.binary(min_size=1, max_size=12).filter(lambda name: b"/" not in name and b"\0" not in name)
@@ -226,9 +226,9 @@ def test_any_names_and_contents_arrive(files: dict[bytes, bytes]) -> None:
         for name, content in files.items():
             Path(os.fsdecode(os.fsencode(hiera) + b"/" + name + b".yaml")).write_bytes(content)
         found, count = read(Path(folder))
-        assert isinstance(found, NodeRead)
+        assert isinstance(found, NodeSnapshot)
         assert count == 1
-        assert len(found.files) + len(found.faults) == len(files)
+        assert len(found.files) + len(found.errors) == len(files)
         for path, file in found.files.items():
             assert files[path.removesuffix(".yaml").encode()] == file.content
 
@@ -241,6 +241,6 @@ def test_many_files_arrive(number: int, tmp_path: Path) -> None:
     for one in range(number):
         (folder / f"{one:06}.yaml").write_text(f"number: {one}\n")
     found, _ = read(tmp_path)
-    assert isinstance(found, NodeRead)
+    assert isinstance(found, NodeSnapshot)
     assert len(found.files) == number
-    assert not found.faults
+    assert not found.errors

@@ -15,19 +15,27 @@ import pytest
 
 from configdb_sync.errors import FileChangedError, NodeError, NodeFileError, SettingsError
 from configdb_sync.nodes.directory import DirectoryNodes
-from configdb_sync.nodes.node_files import NodeRead, Nodes, ReadLimits
-from configdb_sync.nodes.tree_writing import MARK
-from tests.nodes.trees import ASTUTE, file_of, make_node, nodes_at, open_descriptors, read_one, snapshot
+from configdb_sync.nodes.node_files import Nodes, NodeSnapshot, ReadLimits
+from configdb_sync.nodes.tree_writing import MARKER_FILE
+from tests.nodes.trees import (
+    ASTUTE,
+    count_open_descriptors,
+    create_node,
+    open_nodes,
+    read_node,
+    read_node_file,
+    snapshot,
+)
 from tests.support.fixtures import make_writable, require_data
 
 NEW = b"uid: '46'\ndeployment_id: 16\nmore: 1\n"
 
 
 def test_it_is_a_way_to_reach_nodes(tmp_path: Path) -> None:
-    make_node(tmp_path)
+    create_node(tmp_path)
     nodes: Nodes = DirectoryNodes(tmp_path / "x" / "..", env=16)
-    assert nodes.place == f"directory:{tmp_path}"
-    assert nodes.identities() == ["46"]
+    assert nodes.location == f"directory:{tmp_path}"
+    assert nodes.list_ids() == ["46"]
 
 
 def test_identities_are_the_texts_after_node_in_natural_order(tmp_path: Path) -> None:
@@ -36,8 +44,8 @@ def test_identities_are_the_texts_after_node_in_natural_order(tmp_path: Path) ->
     (tmp_path / "node-5").write_text("a file")
     (tmp_path / "node-9").symlink_to("node-2")
     os.mkdir(os.fsencode(tmp_path) + b"/node-\xff")  # noqa: PTH102  bytes
-    nodes = nodes_at(tmp_path)
-    assert nodes.identities() == ["2", "07", "9", "10", "\\xff", "x"]
+    nodes = open_nodes(tmp_path)
+    assert nodes.list_ids() == ["2", "07", "9", "10", "\\xff", "x"]
     assert all(isinstance(item, NodeError) for item in nodes.read(["9", "\\xff"]))
 
 
@@ -51,15 +59,15 @@ def test_a_place_without_nodes_is_named_with_what_was_expected(tmp_path: Path, c
     elif case == "one tree":
         (place / "etc/hiera").mkdir(parents=True)
     with pytest.raises(SettingsError) as caught:
-        nodes_at(place).identities()
+        open_nodes(place).list_ids()
     assert str(place) in str(caught.value)
     assert "a folder with node-<id>/etc/hiera in it is expected" in str(caught.value)
 
 
 def test_a_place_that_goes_away_is_an_error_for_each_node(tmp_path: Path) -> None:
-    make_node(tmp_path / "trees")
-    nodes = nodes_at(tmp_path / "trees")
-    file = file_of(nodes, "astute.yaml")
+    create_node(tmp_path / "trees")
+    nodes = open_nodes(tmp_path / "trees")
+    file = read_node_file(nodes, "astute.yaml")
     shutil.rmtree(tmp_path / "trees")
     assert isinstance(next(nodes.read(["46"])), NodeError)
     with pytest.raises(NodeError, match="can't be opened"):
@@ -68,7 +76,7 @@ def test_a_place_that_goes_away_is_an_error_for_each_node(tmp_path: Path) -> Non
 
 @pytest.mark.parametrize("form", ["links", "absolute links", "texts"])
 def test_the_target_is_written_and_the_links_stay(tmp_path: Path, form: str) -> None:
-    node = make_node(tmp_path, absolute=form == "absolute links")
+    node = create_node(tmp_path, absolute=form == "absolute links")
     if form == "texts":
         for path, text in (
             ("etc/hiera/astute.yaml", "../astute.yaml"),
@@ -79,24 +87,24 @@ def test_the_target_is_written_and_the_links_stay(tmp_path: Path, form: str) -> 
     target = node / "etc/fuel/cluster/16/astute.yaml"
     target.chmod(0o600)
     before = snapshot(tmp_path)
-    descriptors = open_descriptors()
-    nodes = nodes_at(tmp_path)
-    written = nodes.write("46", "astute.yaml", NEW, file_of(nodes, "astute.yaml"))
-    assert open_descriptors() == descriptors
+    descriptors = count_open_descriptors()
+    nodes = open_nodes(tmp_path)
+    written = nodes.write("46", "astute.yaml", NEW, read_node_file(nodes, "astute.yaml"))
+    assert count_open_descriptors() == descriptors
     after = snapshot(tmp_path)
     changed = {path for path in before | after if before.get(path) != after.get(path)}
     assert changed == {"node-46/etc/fuel/cluster/16/astute.yaml"}
     assert (target.read_bytes(), stat.S_IMODE(target.stat().st_mode)) == (NEW, 0o600)
-    assert written == file_of(nodes, "astute.yaml")
+    assert written == read_node_file(nodes, "astute.yaml")
     again = nodes.write("46", "astute.yaml", ASTUTE, written)
     assert snapshot(tmp_path) == before
     assert again.content == ASTUTE
 
 
 def test_a_file_that_changed_or_went_since_it_was_read_is_left_alone(tmp_path: Path) -> None:
-    node = make_node(tmp_path)
-    nodes = nodes_at(tmp_path)
-    file = file_of(nodes, "astute.yaml")
+    node = create_node(tmp_path)
+    nodes = open_nodes(tmp_path)
+    file = read_node_file(nodes, "astute.yaml")
     target = node / "etc/fuel/cluster/16/astute.yaml"
     target.write_bytes(b"theirs: 1\n")
     with pytest.raises(FileChangedError, match=r"node 46, file astute\.yaml: was changed after it was read"):
@@ -113,9 +121,9 @@ def test_a_file_that_changed_or_went_since_it_was_read_is_left_alone(tmp_path: P
 
 
 def test_a_link_that_leads_elsewhere_by_now_is_a_change(tmp_path: Path) -> None:
-    node = make_node(tmp_path)
-    nodes = nodes_at(tmp_path)
-    file = file_of(nodes, "astute.yaml")
+    node = create_node(tmp_path)
+    nodes = open_nodes(tmp_path)
+    file = read_node_file(nodes, "astute.yaml")
     other = node / "etc/fuel/cluster/16/other.yaml"
     other.write_bytes(ASTUTE)
     (node / "etc/astute.yaml").unlink()
@@ -126,7 +134,7 @@ def test_a_link_that_leads_elsewhere_by_now_is_a_change(tmp_path: Path) -> None:
 
 
 def test_only_the_allowed_places_are_written(tmp_path: Path) -> None:
-    node = make_node(tmp_path)
+    node = create_node(tmp_path)
     (node / "etc/shadow").write_bytes(b"x: 1\n")
     (node / "etc/hiera-more").mkdir()
     (node / "etc/hiera-more/x.yaml").write_bytes(b"x: 1\n")
@@ -134,8 +142,8 @@ def test_only_the_allowed_places_are_written(tmp_path: Path) -> None:
     (hiera / "shadow.yaml").symlink_to("/etc/shadow")
     (hiera / "beside.yaml").symlink_to("../hiera-more/x.yaml")
     (hiera / "folder").symlink_to("../hiera-more")
-    nodes = nodes_at(tmp_path)
-    files = read_one(nodes).files
+    nodes = open_nodes(tmp_path)
+    files = read_node(nodes).files
     before = snapshot(tmp_path)
     for path in ("shadow.yaml", "beside.yaml"):
         with pytest.raises(NodeFileError, match=rf"node 46, file {path}: leads to /etc/.*, which may not be written"):
@@ -180,40 +188,40 @@ def test_an_allowed_place_must_be_an_absolute_path(tmp_path: Path, place: str) -
     ],
 )
 def test_an_odd_path_is_never_written(tmp_path: Path, path: str) -> None:
-    make_node(tmp_path)
+    create_node(tmp_path)
     before = snapshot(tmp_path)
     with pytest.raises(NodeFileError, match="can't be a settings file"):
-        nodes_at(tmp_path).write("46", path, NEW, None)
+        open_nodes(tmp_path).write("46", path, NEW, None)
     assert snapshot(tmp_path) == before
 
 
 def test_content_beyond_the_limit_is_refused(tmp_path: Path) -> None:
-    make_node(tmp_path)
+    create_node(tmp_path)
     with pytest.raises(NodeFileError, match="would be larger than 10 bytes"):
-        DirectoryNodes(tmp_path, env=16, limits=ReadLimits(file=10)).write("46", "x.yaml", NEW, None)
+        DirectoryNodes(tmp_path, env=16, limits=ReadLimits(file_bytes=10)).write("46", "x.yaml", NEW, None)
 
 
 def test_a_file_created_for_an_override_goes_without_a_trace(tmp_path: Path) -> None:
     """U23: with the folders that were made for it."""
-    node = make_node(tmp_path)
+    node = create_node(tmp_path)
     (node / "etc/hiera").chmod(0o750)
     before = snapshot(tmp_path)
-    nodes = nodes_at(tmp_path)
+    nodes = open_nodes(tmp_path)
     one = nodes.write("46", "override/node/a.yaml", NEW, None)
     two = nodes.write("46", "override/b.yaml", NEW, None)
     assert (one.mode, one.target) == (0o640, "/etc/hiera/override/node/a.yaml")
     assert stat.S_IMODE((node / "etc/hiera/override/node").stat().st_mode) == 0o750
-    assert file_of(nodes, "override/node/a.yaml") == one
+    assert read_node_file(nodes, "override/node/a.yaml") == one
     nodes.remove("46", one)
-    assert sorted(item.name for item in (node / "etc/hiera/override").iterdir()) == [MARK, "b.yaml"]
+    assert sorted(item.name for item in (node / "etc/hiera/override").iterdir()) == [MARKER_FILE, "b.yaml"]
     nodes.remove("46", two)
     assert snapshot(tmp_path) == before
 
 
 def test_folders_that_were_there_or_hold_something_stay(tmp_path: Path) -> None:
-    node = make_node(tmp_path)
+    node = create_node(tmp_path)
     (node / "etc/hiera/override").mkdir()
-    nodes = nodes_at(tmp_path)
+    nodes = open_nodes(tmp_path)
     file = nodes.write("46", "override/node/a.yaml", NEW, None)
     (node / "etc/hiera/override/node/theirs.yaml").write_bytes(b"x: 1\n")
     nodes.remove("46", file)
@@ -224,7 +232,7 @@ def test_folders_that_were_there_or_hold_something_stay(tmp_path: Path) -> None:
 
 
 def test_a_creation_that_fails_leaves_no_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    make_node(tmp_path)
+    create_node(tmp_path)
     before = snapshot(tmp_path)
 
     def fail(*_: object, **__: object) -> None:
@@ -232,19 +240,19 @@ def test_a_creation_that_fails_leaves_no_folder(tmp_path: Path, monkeypatch: pyt
 
     monkeypatch.setattr(os, "link", fail)
     with pytest.raises(NodeFileError, match=r"can't be written: No space left on device \(free space"):
-        nodes_at(tmp_path).write("46", "override/node/a.yaml", NEW, None)
+        open_nodes(tmp_path).write("46", "override/node/a.yaml", NEW, None)
     assert snapshot(tmp_path) == before
 
 
 def test_what_is_there_is_never_replaced_by_a_new_file(tmp_path: Path) -> None:
-    node = make_node(tmp_path)
+    node = create_node(tmp_path)
     hiera = node / "etc/hiera"
     (hiera / "dangling.yaml").symlink_to("nothing.yaml")
     (hiera / "folder.yaml").mkdir()
     (hiera / "file").write_text("x")
     (hiera / "nowhere").symlink_to("/var/none")
     before = snapshot(tmp_path)
-    nodes = nodes_at(tmp_path)
+    nodes = open_nodes(tmp_path)
     for path, error, text in (
         ("astute.yaml", FileChangedError, "was created by someone else"),
         ("dangling.yaml", NodeFileError, "is a link to /etc/hiera/nothing"),
@@ -258,8 +266,8 @@ def test_what_is_there_is_never_replaced_by_a_new_file(tmp_path: Path) -> None:
 
 
 def test_of_many_that_create_one_file_one_succeeds(tmp_path: Path) -> None:
-    node = make_node(tmp_path)
-    nodes = nodes_at(tmp_path)
+    node = create_node(tmp_path)
+    nodes = open_nodes(tmp_path)
     for round_number in range(10):
         path = f"override/round{round_number}.yaml"
         outcomes: list[object] = []
@@ -281,30 +289,30 @@ def test_of_many_that_create_one_file_one_succeeds(tmp_path: Path) -> None:
 
 
 def test_a_link_is_never_removed_nor_what_it_leads_to(tmp_path: Path) -> None:
-    make_node(tmp_path)
+    create_node(tmp_path)
     before = snapshot(tmp_path)
-    nodes = nodes_at(tmp_path)
+    nodes = open_nodes(tmp_path)
     with pytest.raises(NodeFileError, match="only a file that was created here can be removed"):
-        nodes.remove("46", file_of(nodes, "astute.yaml"))
+        nodes.remove("46", read_node_file(nodes, "astute.yaml"))
     assert snapshot(tmp_path) == before
 
 
 def test_a_file_with_a_second_name_outside_is_not_written(tmp_path: Path) -> None:
-    node = make_node(tmp_path)
+    node = create_node(tmp_path)
     (tmp_path / "outside.yaml").write_bytes(ASTUTE)
     os.link(tmp_path / "outside.yaml", node / "etc/hiera/globals.yaml")
-    nodes = nodes_at(tmp_path)
+    nodes = open_nodes(tmp_path)
     with pytest.raises(NodeFileError, match=r"has 2 names \(hard links\)"):
-        nodes.write("46", "globals.yaml", NEW, file_of(nodes, "globals.yaml"))
+        nodes.write("46", "globals.yaml", NEW, read_node_file(nodes, "globals.yaml"))
     assert (tmp_path / "outside.yaml").read_bytes() == ASTUTE
 
 
 def test_the_next_write_cleans_up_after_a_killed_one(tmp_path: Path) -> None:
-    node = make_node(tmp_path)
+    node = create_node(tmp_path)
     leftover = node / "etc/fuel/cluster/16/.configdb-sync.0123456789abcdef.tmp"
     leftover.write_bytes(b"half")
-    nodes = nodes_at(tmp_path)
-    file = nodes.write("46", "astute.yaml", NEW, file_of(nodes, "astute.yaml"))
+    nodes = open_nodes(tmp_path)
+    file = nodes.write("46", "astute.yaml", NEW, read_node_file(nodes, "astute.yaml"))
     assert leftover.exists()
     late = DirectoryNodes(tmp_path, env=16, clock=lambda: leftover.stat().st_mtime + 601)
     late.write("46", "astute.yaml", ASTUTE, file)
@@ -332,11 +340,11 @@ def small_disk(tmp_path: Path) -> Iterator[Path]:
 
 def test_a_full_disk_fails_that_file_alone_and_leaves_it_as_it_was(small_disk: Path) -> None:
     """W04."""
-    make_node(small_disk, "46")
-    make_node(small_disk.parent, "47")
+    create_node(small_disk, "46")
+    create_node(small_disk.parent, "47")
     (small_disk.parent / "node-46").mkdir()
-    nodes = nodes_at(small_disk)
-    file = file_of(nodes, "astute.yaml")
+    nodes = open_nodes(small_disk)
+    file = read_node_file(nodes, "astute.yaml")
     before = snapshot(small_disk)
     for path, expected in (("astute.yaml", file), ("override/new.yaml", None)):
         with pytest.raises(
@@ -344,14 +352,14 @@ def test_a_full_disk_fails_that_file_alone_and_leaves_it_as_it_was(small_disk: P
         ):
             nodes.write("46", path, b"#" * 100_000, expected)
         assert snapshot(small_disk) == before
-    other = nodes_at(small_disk.parent)
-    other.write("47", "astute.yaml", NEW, file_of(other, "astute.yaml", "47"))
+    other = open_nodes(small_disk.parent)
+    other.write("47", "astute.yaml", NEW, read_node_file(other, "astute.yaml", "47"))
 
 
 def test_a_read_only_file_system_is_named_with_a_way_out(small_disk: Path) -> None:
-    make_node(small_disk)
-    nodes = nodes_at(small_disk)
-    file = file_of(nodes, "astute.yaml")
+    create_node(small_disk)
+    nodes = open_nodes(small_disk)
+    file = read_node_file(nodes, "astute.yaml")
     subprocess.run(["mount", "-o", "remount,ro", str(small_disk)], check=True)
     for path, expected in (("astute.yaml", file), ("override/new.yaml", None)):
         with pytest.raises(
@@ -392,7 +400,7 @@ def as_nobody(script: str, *arguments: str) -> str:
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="no root")
 def test_without_rights_files_are_faults_and_writes_are_refused(open_folder: Path) -> None:
-    node = make_node(open_folder)
+    node = create_node(open_folder)
     (node / "etc/hiera/closed.yaml").write_bytes(b"x: 1\n")
     (node / "etc/hiera/closed.yaml").chmod(0o600)
     (node / "etc/hiera/plugins").mkdir(mode=0o700)
@@ -403,7 +411,7 @@ def test_without_rights_files_are_faults_and_writes_are_refused(open_folder: Pat
     printed = as_nobody(
         """
         from pathlib import Path
-        from configdb_sync.errors import ProductError
+        from configdb_sync.errors import ConfigDBSyncError
         from configdb_sync.nodes.directory import DirectoryNodes
         drop_rights()
         nodes = DirectoryNodes(Path(sys.argv[1]), env=16)
@@ -413,7 +421,7 @@ def test_without_rights_files_are_faults_and_writes_are_refused(open_folder: Pat
         for path in ("astute.yaml", "new.yaml", "override/roots.yaml"):
             try:
                 nodes.write("46", path, b"x: 2\\n", found.files.get(path))
-            except ProductError as error:
+            except ConfigDBSyncError as error:
                 print(error)
         print(nodes.write("46", "override/mine.yaml", b"x: 2\\n", None).owner)
         """,
@@ -457,17 +465,17 @@ def test_real_trees_are_read_and_written_in_the_right_place(
     make_writable(copy)
     before = snapshot(copy)
     nodes = DirectoryNodes(copy, env=env)
-    assert len(nodes.identities()) == count
-    for found in nodes.read(nodes.identities()):
-        assert isinstance(found, NodeRead)
-        assert found.faults == {}
+    assert len(nodes.list_ids()) == count
+    for found in nodes.read(nodes.list_ids()):
+        assert isinstance(found, NodeSnapshot)
+        assert found.errors == {}
         for path, target in bases.items():
             file = found.files[path]
             assert file.target == target
             assert len(file.content) > 1000
-            changed = nodes.write(found.identity, path, file.content + b"zz_added: 1\n", file)
-            assert (copy / f"node-{found.identity}{target}").read_bytes() == changed.content
-            nodes.write(found.identity, path, file.content, changed)
-        new = nodes.write(found.identity, "override/node/x.yaml", b"a: 1\n", None)
-        nodes.remove(found.identity, new)
+            changed = nodes.write(found.node_id, path, file.content + b"zz_added: 1\n", file)
+            assert (copy / f"node-{found.node_id}{target}").read_bytes() == changed.content
+            nodes.write(found.node_id, path, file.content, changed)
+        new = nodes.write(found.node_id, "override/node/x.yaml", b"a: 1\n", None)
+        nodes.remove(found.node_id, new)
     assert snapshot(copy) == before

@@ -17,9 +17,9 @@ import pytest
 from configdb_sync.errors import NodeFileError
 from configdb_sync.nodes.directory import DirectoryNodes
 from configdb_sync.nodes.mcollective import MCollectiveNodes
-from configdb_sync.nodes.node_files import NodeRead, Nodes
+from configdb_sync.nodes.node_files import Nodes, NodeSnapshot
 from tests.nodes import shell
-from tests.nodes.trees import ASTUTE, make_node, snapshot
+from tests.nodes.trees import ASTUTE, create_node, snapshot
 
 NEW = ASTUTE + b"more: 1\n"
 
@@ -75,11 +75,11 @@ WAYS = pytest.mark.parametrize("way", [by_bus, by_tree])
 
 @WAYS
 def test_replaced_created_removed(disk: Path, way: Callable[[Path], Nodes]) -> None:
-    node = make_node(disk)
+    node = create_node(disk)
     os.sync()
     nodes = way(disk)
     (read,) = nodes.read(["46"])
-    assert isinstance(read, NodeRead)
+    assert isinstance(read, NodeSnapshot)
 
     nodes.write("46", "astute.yaml", NEW, read.files["astute.yaml"])
     assert after_power_cut(disk) == snapshot(node)
@@ -94,7 +94,7 @@ def test_replaced_created_removed(disk: Path, way: Callable[[Path], Nodes]) -> N
 
 def test_a_power_cut_loses_what_was_not_synced(disk: Path) -> None:
     """The test itself can fail: a write without a sync is gone."""
-    node = make_node(disk)
+    node = create_node(disk)
     os.sync()
     (node / "etc/hiera/override.yaml").write_bytes(NEW)
     assert after_power_cut(disk) != snapshot(node)
@@ -102,12 +102,12 @@ def test_a_power_cut_loses_what_was_not_synced(disk: Path) -> None:
 
 def test_a_disk_that_confirms_nothing_is_an_error_of_that_file(tmp_path: Path) -> None:
     """The agent's machine says EIO: dd's words, as it prints them."""
-    node = make_node(tmp_path)
+    node = create_node(tmp_path)
     said = "dd: fsync failed for 'standard output': Input/output error"
-    path = shell.slow(tmp_path, "dd", f'echo "{said}" >&2; exit 1')
+    path = shell.wrap_program(tmp_path, "dd", f'echo "{said}" >&2; exit 1')
     nodes = MCollectiveNodes(shell.ShellRpc(path=path), env=16, root=str(node))
     (read,) = nodes.read(["46"])
-    assert isinstance(read, NodeRead)
+    assert isinstance(read, NodeSnapshot)
     before = snapshot(node)
     with pytest.raises(NodeFileError, match="can't be written: Input/output error"):
         nodes.write("46", "astute.yaml", NEW, read.files["astute.yaml"])
@@ -115,13 +115,13 @@ def test_a_disk_that_confirms_nothing_is_an_error_of_that_file(tmp_path: Path) -
 
 
 def test_a_file_system_that_cant_sync_one_file_syncs_all(tmp_path: Path) -> None:
-    node = make_node(tmp_path)
+    node = create_node(tmp_path)
     synced = tmp_path / "synced"
     said = "dd: fsync failed for 'standard output': Invalid argument"
-    shell.slow(tmp_path, "dd", f'echo "{said}" >&2; exit 1')
-    path = shell.slow(tmp_path, "sync", f"touch '{synced}'; exit 0")
+    shell.wrap_program(tmp_path, "dd", f'echo "{said}" >&2; exit 1')
+    path = shell.wrap_program(tmp_path, "sync", f"touch '{synced}'; exit 0")
     nodes = MCollectiveNodes(shell.ShellRpc(path=path), env=16, root=str(node))
     (read,) = nodes.read(["46"])
-    assert isinstance(read, NodeRead)
+    assert isinstance(read, NodeSnapshot)
     nodes.write("46", "astute.yaml", NEW, read.files["astute.yaml"])
     assert synced.exists()

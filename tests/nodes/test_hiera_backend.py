@@ -11,14 +11,14 @@ from tests.hiera_backend.fuel_node import left, made, secrets
 from tests.hiera_backend.servers import Server, serving_threads
 from tests.hiera_backend.test_hiera_yaml import FUEL
 from tests.lab.laboratory import Laboratory
-from tests.support.product import Product, contents, make_product
+from tests.support.product import Product, create_product, snapshot_contents
 
 REMOVE = ("hiera-backend", "remove", "--env", 5)
 
 
 @pytest.fixture
 def product(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Product:
-    return make_product(tmp_path / "state", monkeypatch)
+    return create_product(tmp_path / "state", monkeypatch)
 
 
 @pytest.fixture
@@ -36,11 +36,11 @@ def test_nothing_is_left_on_nodes(laboratory: Laboratory, server: Server, produc
     with made(server, *nodes) as (whole, half, other):
         other.environment = 7
         other.lay()
-        before = [contents(node.root) for node in (whole, half)]
+        before = [snapshot_contents(node.root) for node in (whole, half)]
         for node in (whole, half, other):
             node.run("on")
         (half.root / "etc/hiera.yaml").write_text(FUEL)
-        theirs = contents(other.root)
+        theirs = snapshot_contents(other.root)
         assert all(secrets(node.root) for node in (whole, half, other))
         bus = ("--mco-config", laboratory.config)
         looked = product(*REMOVE, *bus, "--dry-run", "--format", "json")
@@ -53,7 +53,7 @@ def test_nothing_is_left_on_nodes(laboratory: Laboratory, server: Server, produc
         assert "CANARY" not in done.out + done.err
         for node, there in zip((whole, half), before, strict=True):
             assert (left(node.root, there), secrets(node.root)) == ([], [])
-        assert contents(other.root) == theirs
+        assert snapshot_contents(other.root) == theirs
         again = product(*REMOVE, *bus, "--node", "1,2,9", "--mco-timeout", 2)
         assert again.code == 3
         assert sorted(again.out.splitlines())[:2] == [f"node {name}: has nothing of the backend" for name in (1, 2)]

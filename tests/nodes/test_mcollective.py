@@ -17,11 +17,11 @@ from configdb_sync.errors import FileChangedError, NodeError, NodeFileError
 from configdb_sync.mcollective.client import BusRpc
 from configdb_sync.mcollective.outcomes import Outcome
 from configdb_sync.nodes.mcollective import MCollectiveNodes
-from configdb_sync.nodes.node_files import NodeFile, NodeRead
+from configdb_sync.nodes.node_files import NodeFile, NodeSnapshot
 from tests.lab import laboratory
 from tests.lab.laboratory import Laboratory
 from tests.support import fixtures
-from tests.support.product import MEANT, Product, contents, snapshot
+from tests.support.product import SKIP_TYPO_CHECKS, Product, snapshot, snapshot_contents
 
 ENVIRONMENT = 37
 NODES = ("121", "124", "125", "127")
@@ -31,10 +31,10 @@ CANARY = "CANARY-7f3"
 @pytest.fixture(scope="module")
 def lab() -> Iterator[Laboratory]:
     fixtures.require_data()
-    why = laboratory.unavailable()
+    why = laboratory.find_missing_prerequisite()
     if why is not None:
         pytest.skip(why)
-    with laboratory.running(NODES) as running:
+    with laboratory.run_laboratory(NODES) as running:
         yield running
 
 
@@ -55,13 +55,13 @@ def trees(lab: Laboratory, tmp_path: Path) -> Path:
         (cluster / "astute.yaml").chmod(0o640)
         (node.hiera / "globals.yaml").chmod(0o600)
         os.chown(node.hiera / "globals.yaml", 7, 8)
-    lab.await_nodes()
-    return lab.folder / "nodes"
+    lab.wait_for_nodes()
+    return lab.directory / "nodes"
 
 
 @pytest.fixture
 def nodes(lab: Laboratory, trees: Path) -> Iterator[MCollectiveNodes]:
-    with BusRpc(lab.settings()) as bus:
+    with BusRpc(lab.build_settings()) as bus:
         yield MCollectiveNodes(bus, env=ENVIRONMENT, timeout=20, expected=NODES)
 
 
@@ -82,7 +82,7 @@ def roots(trees: Path) -> dict[str, tuple[object, ...]]:
 
 def one(nodes: MCollectiveNodes, path: str, identity: str = "121") -> NodeFile:
     (found,) = nodes.read([identity])
-    assert isinstance(found, NodeRead), found
+    assert isinstance(found, NodeSnapshot), found
     return found.files[path]
 
 
@@ -93,10 +93,10 @@ def test_the_main_job(lab: Laboratory, trees: Path, run: Callable[..., Any], pro
     assert [node["node"] for node in first.json["nodes"]] == list(NODES)
     assert roots(trees) == before
 
-    override = ("config", "override", *MEANT, "--env", ENVIRONMENT, "-r", "globals", "--level", "nodes=124")
+    override = ("config", "override", *SKIP_TYPO_CHECKS, "--env", ENVIRONMENT, "-r", "globals", "--level", "nodes=124")
     assert product(*override, "--key", "debug", "--value", "true", "--type", "json").code == 0
     assert product(*override, "--key", "use_syslog", "--value", "false", "--type", "json").code == 0
-    more = ("config", "override", *MEANT, "--env", ENVIRONMENT, "-r", "astute", "--level", "nodes=121")
+    more = ("config", "override", *SKIP_TYPO_CHECKS, "--env", ENVIRONMENT, "-r", "astute", "--level", "nodes=121")
     assert product(*more, "--key", "canary_password", "--value-file", "-", "--type", "str", stdin=CANARY).code == 0
     plan = run("plan")
     assert plan.code == 0
@@ -118,17 +118,17 @@ def test_the_main_job(lab: Laboratory, trees: Path, run: Callable[..., Any], pro
 
 
 def test_a_file_that_an_override_makes_comes_and_goes(trees: Path, run: Callable[..., Any], product: Product) -> None:
-    before = {node: contents(trees / node / "root") for node in NODES}
+    before = {node: snapshot_contents(trees / node / "root") for node in NODES}
     assert run("sync").code == 0
     where = ("--env", ENVIRONMENT, "-r", "override/plugins", "--level", "nodes=125")
-    made = product("config", "override", *MEANT, *where, "--key", "lma", "--value", "1", "--type", "json")
+    made = product("config", "override", *SKIP_TYPO_CHECKS, *where, "--key", "lma", "--value", "1", "--type", "json")
     assert made.code == 0, made.err
     assert run("sync").code == 0
     path = trees / "125/root/etc/hiera/override/plugins.yaml"
     assert "lma: 1" in path.read_text()
     assert product("config", "rm-override", *where, "--key", "lma").code == 0
     assert run("sync").code == 0
-    assert {node: contents(trees / node / "root") for node in NODES} == before
+    assert {node: snapshot_contents(trees / node / "root") for node in NODES} == before
 
 
 def test_nothing_of_a_secret_shows_in_processes_or_logs_of_ours(
@@ -138,7 +138,7 @@ def test_nothing_of_a_secret_shows_in_processes_or_logs_of_ours(
     assert run("sync").code == 0
     where = ("--env", ENVIRONMENT, "-r", "globals", "--level", "nodes=121")
     secret = ("--key", "canary_password", "--value-file", "-", "--type", "str")
-    assert product("config", "override", *MEANT, *where, *secret, stdin=CANARY).code == 0
+    assert product("config", "override", *SKIP_TYPO_CHECKS, *where, *secret, stdin=CANARY).code == 0
     seen: list[str] = []
     stop = threading.Event()
 
@@ -170,12 +170,12 @@ def test_nothing_of_a_secret_shows_in_processes_or_logs_of_ours(
 
 
 def test_nodes_read_over_the_bus_as_they_are(trees: Path, nodes: MCollectiveNodes) -> None:
-    assert list(nodes.identities()) == list(NODES)
-    assert nodes.place == "nodes"
-    found = {item.identity: item for item in nodes.read(NODES) if isinstance(item, NodeRead)}
+    assert list(nodes.list_ids()) == list(NODES)
+    assert nodes.location == "nodes"
+    found = {item.node_id: item for item in nodes.read(NODES) if isinstance(item, NodeSnapshot)}
     assert sorted(found) == list(NODES)
     for identity, read in found.items():
-        assert read.faults == {}
+        assert read.errors == {}
         for file in read.files.values():
             place = trees / identity / "root" / file.target[1:]
             state = place.stat()
@@ -255,7 +255,7 @@ def test_a_daemon_killed_between_upload_and_rename_leaves_a_whole_file(
     assert path.read_bytes() == file.content
     assert len(list(path.parent.glob(".configdb-sync.*"))) == 1
     node.process.start()
-    lab.await_nodes(["121"])
+    lab.wait_for_nodes(["121"])
     nodes.write("121", "globals.yaml", b"ours: 1\n", file)
     assert path.read_bytes() == b"ours: 1\n"
     assert not list(path.parent.glob(".configdb-sync.*"))
@@ -271,12 +271,12 @@ def test_a_node_that_is_down_is_named_and_the_others_go_on(
         found = list(short.read(NODES))
         errors = [item for item in found if isinstance(item, NodeError)]
         assert [error.node for error in errors] == ["125"]
-        assert "doesn't answer: no reply within 5 s" in errors[0].what
+        assert "doesn't answer: no reply within 5 s" in errors[0].message
         done = run("sync", "--node", "121,125", "--mco-timeout", 5, "--format", "json")
         assert done.code == 3
         assert {node["node"]: len(node["problems"]) for node in done.json["nodes"]} == {"121": 0, "125": 1}
     finally:
-        lab.nodes["125"].process.go_on()
+        lab.nodes["125"].process.resume()
 
 
 @pytest.mark.long
@@ -286,16 +286,16 @@ def test_a_broker_that_goes_away_fails_what_is_left_and_a_later_run_converges(
     """In the middle of a read and of a write; the daemons come back by themselves."""
     file = one(nodes, "globals.yaml")
     reading = nodes.read(NODES)
-    assert isinstance(next(reading), NodeRead)
+    assert isinstance(next(reading), NodeSnapshot)
     lab.broker.server.kill()
     rest = list(reading)
     assert len(rest) == 3
     for item in rest:
-        assert isinstance(item, NodeRead) or "broker" in item.what
+        assert isinstance(item, NodeSnapshot) or "broker" in item.message
     with pytest.raises(NodeFileError, match=r"node 121, file globals\.yaml: can't be written: the broker"):
         nodes.write("121", "globals.yaml", b"ours: 1\n", file)
     lab.broker.start()
-    lab.await_nodes()
+    lab.wait_for_nodes()
     nodes.write("121", "globals.yaml", b"ours: 1\n", file)
     assert (trees / "121/root/etc/hiera/globals.yaml").read_bytes() == b"ours: 1\n"
 

@@ -14,30 +14,30 @@ import pytest
 
 from configdb_sync.errors import NodeError
 from configdb_sync.nodes.directory import DirectoryNodes
-from configdb_sync.nodes.node_files import NodeRead, ReadLimits
-from configdb_sync.nodes.remote.command_output import CommandOutput, listed, unpacked
-from configdb_sync.nodes.remote.commands import Commands, Piece
-from configdb_sync.nodes.remote.reading import NodeReading
+from configdb_sync.nodes.node_files import NodeSnapshot, ReadLimits
+from configdb_sync.nodes.remote.command_output import CommandOutput, decompress_output, parse_listing
+from configdb_sync.nodes.remote.commands import CommandBuilder, FileChunk
+from configdb_sync.nodes.remote.reading import RemoteNodeReader
 from tests.nodes import shell
-from tests.nodes.trees import ASTUTE, make_node
+from tests.nodes.trees import ASTUTE, create_node
 from tests.support import fixtures
 
 
-def read(node: Path, limits: ReadLimits | None = None, *, commands: int = 1) -> NodeRead:
+def read(node: Path, limits: ReadLimits | None = None, *, commands: int = 1) -> NodeSnapshot:
     found, count = shell.read(node, limits)
-    assert isinstance(found, NodeRead), found
+    assert isinstance(found, NodeSnapshot), found
     assert count == commands
     return found
 
 
-def whats(found: NodeRead) -> dict[str, str]:
-    for path, fault in found.faults.items():
+def whats(found: NodeSnapshot) -> dict[str, str]:
+    for path, fault in found.errors.items():
         assert (fault.node, fault.file) == ("46", path)
-    return {path: fault.what for path, fault in found.faults.items()}
+    return {path: fault.message for path, fault in found.errors.items()}
 
 
 def test_all_files_come_in_one_answer_with_what_must_stay(tmp_path: Path) -> None:
-    node = make_node(tmp_path)
+    node = create_node(tmp_path)
     deep = node / "etc/hiera/override/configuration"
     deep.mkdir(parents=True)
     (deep / "cluster.yaml").write_bytes(b"a: \xff\0\n")
@@ -54,7 +54,7 @@ def test_all_files_come_in_one_answer_with_what_must_stay(tmp_path: Path) -> Non
         "override/configuration/cluster.yaml",
         "override/configuration/empty.yaml",
     ]
-    assert found.faults == {}
+    assert found.errors == {}
     astute = found.files["astute.yaml"]
     assert (astute.content, astute.target) == (ASTUTE, "/etc/fuel/cluster/16/astute.yaml")
     cluster = found.files["override/configuration/cluster.yaml"]
@@ -68,14 +68,14 @@ def test_all_files_come_in_one_answer_with_what_must_stay(tmp_path: Path) -> Non
 def test_real_trees_read_as_from_a_folder(tmp_path: Path, number: int) -> None:
     trees = fixtures.copy_environment(number, tmp_path / "trees")
     folder = DirectoryNodes(trees, env=number)
-    for expected in folder.read(folder.identities()):
-        assert isinstance(expected, NodeRead)
-        found = read(trees / f"node-{expected.identity}")
-        assert (found.files, found.faults) == (expected.files, expected.faults)
+    for expected in folder.read(folder.list_ids()):
+        assert isinstance(expected, NodeSnapshot)
+        found = read(trees / f"node-{expected.node_id}")
+        assert (found.files, found.errors) == (expected.files, expected.errors)
 
 
 def test_each_file_that_cant_be_read_is_a_fault_and_the_others_go_on(tmp_path: Path) -> None:
-    node = make_node(tmp_path)
+    node = create_node(tmp_path)
     hiera = node / "etc/hiera"
     (hiera / "large.yaml").write_bytes(b"#" * 101)
     (hiera / "to-large.yaml").symlink_to("../large")
@@ -94,7 +94,7 @@ def test_each_file_that_cant_be_read_is_a_fault_and_the_others_go_on(tmp_path: P
             listener.bind(f"/proc/self/fd/{here}/socket.yaml")
         finally:
             os.close(here)
-    found = read(node, ReadLimits(file=100))
+    found = read(node, ReadLimits(file_bytes=100))
     assert sorted(found.files) == ["astute.yaml", "full.yaml"]
     assert whats(found) == {
         "dangling.yaml": "is a link to /etc/hiera/nothing.yaml, which isn't there",
@@ -143,7 +143,7 @@ PLAIN = [
 
 
 def test_hostile_names_confuse_nobody(tmp_path: Path) -> None:
-    node = make_node(tmp_path)
+    node = create_node(tmp_path)
     hiera = os.fsencode(node / "etc/hiera")
     for number, name in enumerate((*NAMES, *(name.encode() for name in PLAIN))):
         Path(os.fsdecode(hiera + b"/" + name)).write_bytes(b"number: %d\n" % number)
@@ -173,7 +173,7 @@ def test_hostile_names_confuse_nobody(tmp_path: Path) -> None:
 
 
 def test_links_to_folders_are_followed_by_a_further_command(tmp_path: Path) -> None:
-    node = make_node(tmp_path)
+    node = create_node(tmp_path)
     hiera = node / "etc/hiera"
     (node / "etc/elsewhere/deep").mkdir(parents=True)
     (node / "etc/elsewhere/a.yaml").write_text("a: 1\n")
@@ -199,7 +199,7 @@ def test_links_to_folders_are_followed_by_a_further_command(tmp_path: Path) -> N
 
 
 def test_a_hiera_folder_that_is_a_link_is_followed(tmp_path: Path) -> None:
-    node = make_node(tmp_path)
+    node = create_node(tmp_path)
     (node / "etc/hiera").rename(node / "etc/real")
     (node / "etc/hiera").symlink_to("real")
     (node / "etc/real/a.yaml").write_text("a: 1\n")
@@ -207,7 +207,7 @@ def test_a_hiera_folder_that_is_a_link_is_followed(tmp_path: Path) -> None:
 
 
 def test_a_folder_too_deep_is_a_fault(tmp_path: Path) -> None:
-    node = make_node(tmp_path)
+    node = create_node(tmp_path)
     deep = node / "etc/hiera" / "/".join("abcdefghijklmnop")
     (deep / "q").mkdir(parents=True)
     (deep / "x.yaml").write_text("x: 1\n")
@@ -220,35 +220,35 @@ def test_a_folder_too_deep_is_a_fault(tmp_path: Path) -> None:
 def test_a_node_without_the_folder_is_an_error(tmp_path: Path) -> None:
     found, count = shell.read(tmp_path)
     assert isinstance(found, NodeError)
-    assert (found.what, found.node, count) == ("/etc/hiera does not exist", "46", 1)
+    assert (found.message, found.node, count) == ("/etc/hiera does not exist", "46", 1)
 
 
 def test_files_beyond_one_message_come_in_pieces(tmp_path: Path) -> None:
     """Every answer is below 2 MB (``shell.read`` looks)."""
-    node = make_node(tmp_path)
+    node = create_node(tmp_path)
     noise = random.Random(1)
     sizes = {"a": 3_000_001, "b": 1_300_000, "c": 10, "d": 0, "e": 1_299_999}
     for name, size in sizes.items():
         (node / f"etc/hiera/{name}.yaml").write_bytes(noise.randbytes(size))
     (node / "etc/hiera/z.yaml").write_bytes(b"z: 1\n" * 1_000_000)
     found = read(node, commands=6)
-    assert found.faults == {}
+    assert found.errors == {}
     for name in (*sizes, "z"):
         assert found.files[f"{name}.yaml"].content == (node / f"etc/hiera/{name}.yaml").read_bytes()
 
 
 def test_what_can_be_compressed_comes_at_once(tmp_path: Path) -> None:
-    node = make_node(tmp_path)
+    node = create_node(tmp_path)
     for name in "abcde":
         (node / f"etc/hiera/{name}.yaml").write_bytes(b"".join(b"key%d: value\n" % one for one in range(100_000)))
     assert len(read(node).files) == 6
 
 
 def test_more_than_a_node_may_have_is_a_fault(tmp_path: Path) -> None:
-    node = make_node(tmp_path)
+    node = create_node(tmp_path)
     for name in "abc":
         (node / f"etc/hiera/{name}.yaml").write_bytes(b"#" * 100)
-    found = read(node, ReadLimits(node=240))
+    found = read(node, ReadLimits(node_bytes=240))
     assert len(found.files) == 3
     assert set(whats(found).values()) == {"was not read: the node's files are larger than 240 bytes together"}
 
@@ -258,11 +258,11 @@ class Changing:
 
     def __init__(self, node: Path) -> None:
         self.node = node
-        self.reading = NodeReading("46", Commands(root=str(node)))
-        self.command = self.reading.first()
+        self.reading = RemoteNodeReader("46", CommandBuilder(root=str(node)))
+        self.command = self.reading.build_first_command()
 
-    def step(self) -> NodeRead | NodeError | None:
-        outcome = self.reading.take(shell.run(self.command))
+    def step(self) -> NodeSnapshot | NodeError | None:
+        outcome = self.reading.feed(shell.run(self.command))
         if isinstance(outcome, str):
             self.command = outcome
             return None
@@ -270,7 +270,7 @@ class Changing:
 
 
 def test_a_file_that_changes_between_pieces_is_read_anew(tmp_path: Path) -> None:
-    node = make_node(tmp_path)
+    node = create_node(tmp_path)
     path = node / "etc/hiera/a.yaml"
     path.write_bytes(random.Random(1).randbytes(3_000_000))
     work = Changing(node)
@@ -280,12 +280,12 @@ def test_a_file_that_changes_between_pieces_is_read_anew(tmp_path: Path) -> None
     path.write_bytes(content)
     while (found := work.step()) is None:
         pass
-    assert isinstance(found, NodeRead)
-    assert (found.faults, found.files["a.yaml"].content) == ({}, content)
+    assert isinstance(found, NodeSnapshot)
+    assert (found.errors, found.files["a.yaml"].content) == ({}, content)
 
 
 def test_a_file_that_changes_for_ever_is_a_fault(tmp_path: Path) -> None:
-    node = make_node(tmp_path)
+    node = create_node(tmp_path)
     path = node / "etc/hiera/a.yaml"
     path.write_bytes(random.Random(1).randbytes(3_000_000))
     work = Changing(node)
@@ -294,12 +294,12 @@ def test_a_file_that_changes_for_ever_is_a_fault(tmp_path: Path) -> None:
         if found is not None:
             break
         path.write_bytes(path.read_bytes()[1:])
-    assert isinstance(found, NodeRead)
+    assert isinstance(found, NodeSnapshot)
     assert (list(found.files), whats(found)) == (["astute.yaml"], {"a.yaml": "is being written at this moment"})
 
 
 def test_a_file_that_goes_or_becomes_something_else_between_pieces_is_a_fault(tmp_path: Path) -> None:
-    node = make_node(tmp_path)
+    node = create_node(tmp_path)
     names = ("a", "b", "c", "d")
     for name in names:
         (node / f"etc/hiera/{name}.yaml").write_bytes(random.Random(name).randbytes(2_000_000))
@@ -313,7 +313,7 @@ def test_a_file_that_goes_or_becomes_something_else_between_pieces_is_a_fault(tm
     (node / "etc/hiera/d.yaml").write_bytes(b"#" * 50_000_000)
     while (found := work.step()) is None:
         pass
-    assert isinstance(found, NodeRead)
+    assert isinstance(found, NodeSnapshot)
     assert sorted(found.files) == ["a.yaml", "astute.yaml"]
     assert whats(found) == {
         "b.yaml": "is not there any more",
@@ -324,17 +324,19 @@ def test_a_file_that_goes_or_becomes_something_else_between_pieces_is_a_fault(tm
 
 def test_files_that_change_while_they_are_read_are_read_once_more(tmp_path: Path) -> None:
     """Between digest and content: what comes behind has moved."""
-    node = make_node(tmp_path)
+    node = create_node(tmp_path)
     for name in "abc":
         (node / f"etc/hiera/{name}.yaml").write_bytes(b"%c: 1\n" % ord(name))
-    path = shell.slow(tmp_path, "cat", f"for name in a b c; do echo more: 2 >>'{node}/etc/hiera/'$name.yaml; done")
-    reading = NodeReading("46", Commands(root=str(node)))
-    found = reading.take(shell.run(reading.first(), path))
+    path = shell.wrap_program(
+        tmp_path, "cat", f"for name in a b c; do echo more: 2 >>'{node}/etc/hiera/'$name.yaml; done"
+    )
+    reading = RemoteNodeReader("46", CommandBuilder(root=str(node)))
+    found = reading.feed(shell.run(reading.build_first_command(), path))
     assert isinstance(found, str)
     while isinstance(found, str):
-        found = reading.take(shell.run(found))
-    assert isinstance(found, NodeRead)
-    assert found.faults == {}
+        found = reading.feed(shell.run(found))
+    assert isinstance(found, NodeSnapshot)
+    assert found.errors == {}
     contents = [found.files[f"{name}.yaml"].content for name in "abc"]
     assert contents == [b"a: 1\nmore: 2\n", b"b: 1\nmore: 2\n", b"c: 1\nmore: 2\n"]
     assert found.files["astute.yaml"].content == ASTUTE
@@ -342,24 +344,24 @@ def test_files_that_change_while_they_are_read_are_read_once_more(tmp_path: Path
 
 def test_a_command_ends_by_itself(tmp_path: Path) -> None:
     """With all that it started."""
-    node = make_node(tmp_path)
+    node = create_node(tmp_path)
     mark = tmp_path / "late"
-    path = shell.slow(tmp_path, "cat", f"sleep 3; touch '{mark}'")
-    reading = NodeReading("46", Commands(limit=1, root=str(node)))
-    found = reading.take(shell.run(reading.first(), path))
+    path = shell.wrap_program(tmp_path, "cat", f"sleep 3; touch '{mark}'")
+    reading = RemoteNodeReader("46", CommandBuilder(timeout=1, root=str(node)))
+    found = reading.feed(shell.run(reading.build_first_command(), path))
     assert isinstance(found, NodeError)
     assert "its command took too long and was ended" in str(found)
     assert not mark.exists()
 
 
 def test_what_is_missing_on_a_node_is_said(tmp_path: Path) -> None:
-    node = make_node(tmp_path)
+    node = create_node(tmp_path)
     few = tmp_path / "few"
     few.mkdir()
     for name in ("timeout", "sh", "find", "xargs", "head", "base64"):
         (few / name).symlink_to(f"/usr/bin/{name}")
-    reading = NodeReading("46", Commands(root=str(node)))
-    found = reading.take(shell.run(reading.first(), str(few)))
+    reading = RemoteNodeReader("46", CommandBuilder(root=str(node)))
+    found = reading.feed(shell.run(reading.build_first_command(), str(few)))
     assert isinstance(found, NodeError)
     assert "its settings files can't be read" in str(found)
 
@@ -369,12 +371,12 @@ def test_a_folder_that_cant_be_listed_and_a_file_that_cant_be_read() -> None:
     top = Path(tempfile.mkdtemp(prefix="configdb-sync-"))
     try:
         top.chmod(0o755)
-        node = make_node(top)
+        node = create_node(top)
         (node / "etc/hiera/closed").mkdir(mode=0)
         (node / "etc/hiera/secret.yaml").write_text("x: 1\n")
         (node / "etc/hiera/secret.yaml").chmod(0)
         found, commands = shell.read(node, prefix=prefix)
-        assert isinstance(found, NodeRead)
+        assert isinstance(found, NodeSnapshot)
         assert commands == 2
         assert whats(found) == {
             "closed/": "can't be listed",
@@ -388,50 +390,50 @@ def test_a_folder_that_cant_be_listed_and_a_file_that_cant_be_read() -> None:
 
 def test_no_command_is_too_long_for_a_node_whatever_it_holds(tmp_path: Path) -> None:
     """Hundreds of links to folders with long names full of quotes, each to be named in a further command."""
-    node = make_node(tmp_path)
+    node = create_node(tmp_path)
     (node / "srv/settings").mkdir(parents=True)
     for number in range(400):
         name = str(number) + "'" * 100
         (node / f"srv/settings/{name}").mkdir()
         (node / f"srv/settings/{name}/a.yaml").write_text(f"a: {number}\n")
         (node / f"etc/hiera/{name}").symlink_to(node / f"srv/settings/{name}")
-    reading = NodeReading("46", Commands(root=str(node)))
-    found: object = reading.first()
+    reading = RemoteNodeReader("46", CommandBuilder(root=str(node)))
+    found: object = reading.build_first_command()
     longest = count = 0
     while isinstance(found, str):
         count, longest = count + 1, max(longest, len(found.encode()))
-        found = reading.take(shell.run(found))
-    assert isinstance(found, NodeRead)
-    assert found.faults == {}
+        found = reading.feed(shell.run(found))
+    assert isinstance(found, NodeSnapshot)
+    assert found.errors == {}
     assert len(found.files) == 401
     assert count > 2
-    assert longest < shell.ARGUMENT
+    assert longest < shell.KERNEL_MAX_ARGUMENT_BYTES
 
 
 def test_nobody_else_on_the_node_sees_what_is_printed(tmp_path: Path) -> None:
     """systemu, by which the agent runs commands, makes the file for our output with everybody's rights."""
-    node = make_node(tmp_path)
+    node = create_node(tmp_path)
     folder = tmp_path / "systemu_node_1_2_0_3_1"
     folder.mkdir(mode=0o755)
     output = folder / "stdout"
     output.touch(0o644)
     with output.open("rb") as opened_before:
         with output.open("wb") as stdout:
-            command = Commands(root=str(node)).read([f"{node}/etc/hiera".encode()])
+            command = CommandBuilder(root=str(node)).read([f"{node}/etc/hiera".encode()])
             subprocess.run(["/bin/sh", "-c", command], stdout=stdout, check=True)
         assert opened_before.read() == b""
     assert stat.S_IMODE(folder.stat().st_mode) == 0o700
     assert stat.S_IMODE(output.stat().st_mode) == 0o600
     assert [path.name for path in folder.iterdir()] == ["stdout"]
-    found = listed(unpacked(output.read_bytes(), 1 << 20).content)
+    found = parse_listing(decompress_output(output.read_bytes(), 1 << 20).content)
     assert ASTUTE in found.contents.values()
 
 
 def test_commands_hold_paths_alone_and_fit_in_one_argument(tmp_path: Path) -> None:
-    commands = Commands()
-    pieces = [Piece(f"/etc/hiera/{'x' * 200}{number}.yaml", 0, 10) for number in range(5)]
-    text = commands.pieces(pieces)
-    assert len(text.encode()) < shell.ARGUMENT
+    commands = CommandBuilder()
+    pieces = [FileChunk(f"/etc/hiera/{'x' * 200}{number}.yaml", 0, 10) for number in range(5)]
+    text = commands.read_chunks(pieces)
+    assert len(text.encode()) < shell.KERNEL_MAX_ARGUMENT_BYTES
     assert "#" not in text.split("sh -c", 1)[0]
 
 
@@ -448,9 +450,9 @@ def test_commands_hold_paths_alone_and_fit_in_one_argument(tmp_path: Path) -> No
     ],
 )
 def test_an_answer_that_isnt_ours_is_an_error_of_that_node(output: CommandOutput, text: str) -> None:
-    reading = NodeReading("46", Commands())
-    reading.first()
-    found = reading.take(output)
+    reading = RemoteNodeReader("46", CommandBuilder())
+    reading.build_first_command()
+    found = reading.feed(output)
     assert isinstance(found, NodeError)
     assert text in str(found)
     assert found.node == "46"

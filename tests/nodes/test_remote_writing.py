@@ -17,12 +17,12 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from configdb_sync.errors import FileChangedError, NodeFileError
-from configdb_sync.mcollective.outcomes import ErrorReply, Missing, Outcome, Reply
+from configdb_sync.mcollective.outcomes import ErrorReply, NoReply, Outcome, Reply
 from configdb_sync.nodes.mcollective import MCollectiveNodes
-from configdb_sync.nodes.node_files import NodeFile, NodeRead, ReadLimits
-from configdb_sync.nodes.remote.agents import parts
-from tests.nodes.shell import ShellRpc, slow
-from tests.nodes.trees import ASTUTE, make_node, snapshot
+from configdb_sync.nodes.node_files import NodeFile, NodeSnapshot, ReadLimits
+from configdb_sync.nodes.remote.agents import split_upload
+from tests.nodes.shell import ShellRpc, wrap_program
+from tests.nodes.trees import ASTUTE, create_node, snapshot
 
 NEW = b"uid: '46'\ndeployment_id: 16\npassword: CANARY-7f3\n"
 MARK = ".configdb-sync.folder"
@@ -49,13 +49,13 @@ def nodes_at(node: Path, rpc: ShellRpc | None = None, **more: Any) -> MCollectiv
 
 def file_of(nodes: MCollectiveNodes, path: str) -> NodeFile:
     (found,) = nodes.read(["46"])
-    assert isinstance(found, NodeRead), found
+    assert isinstance(found, NodeSnapshot), found
     return found.files[path]
 
 
 @pytest.fixture
 def node(tmp_path: Path) -> Path:
-    return make_node(tmp_path)
+    return create_node(tmp_path)
 
 
 def test_the_target_is_written_and_all_else_stays(node: Path) -> None:
@@ -105,12 +105,12 @@ def test_no_content_is_in_a_command_nor_readable_on_its_way(node: Path) -> None:
             assert "CANARY" not in data["cmd"]
         return None
 
-    rpc = ShellRpc(fault=look)
+    rpc = ShellRpc(intercept=look)
     nodes = nodes_at(node, rpc)
     nodes.write("46", "astute.yaml", NEW, file_of(nodes, "astute.yaml"))
     nodes.write("46", "override/new.yaml", NEW, None)
     assert seen == [(0o700, 0o600, b"")] * 2
-    assert [agent for agent, _ in rpc.asked].count("uploadfile") == 2
+    assert [agent for agent, _ in rpc.requests].count("uploadfile") == 2
 
 
 @pytest.mark.parametrize("writes", [25, pytest.param(1000, marks=pytest.mark.long)])
@@ -174,7 +174,7 @@ def test_a_file_that_changes_while_the_content_is_on_its_way_is_left_alone(node:
             (node / TARGET).write_bytes(b"theirs: 1\n")
         return None
 
-    nodes = nodes_at(node, ShellRpc(fault=change))
+    nodes = nodes_at(node, ShellRpc(intercept=change))
     with pytest.raises(FileChangedError):
         nodes.write("46", "astute.yaml", NEW, file_of(nodes, "astute.yaml"))
     assert (node / TARGET).read_bytes() == b"theirs: 1\n"
@@ -206,15 +206,15 @@ def test_only_the_allowed_places_are_written(node: Path) -> None:
     rpc = ShellRpc()
     nodes = nodes_at(node, rpc)
     (found,) = nodes.read(["46"])
-    assert isinstance(found, NodeRead)
+    assert isinstance(found, NodeSnapshot)
     before = snapshot(node)
-    rpc.asked.clear()
+    rpc.requests.clear()
     for path in ("shadow.yaml", "beside.yaml"):
         with pytest.raises(NodeFileError, match=rf"node 46, file {path}: leads to /etc/.*, which may not be"):
             nodes.write("46", path, NEW, found.files[path])
         with pytest.raises(NodeFileError, match="which may not be written"):
             nodes.remove("46", found.files[path])
-    assert not rpc.asked
+    assert not rpc.requests
     for path in ("folder/new.yaml", "folder/deep/new.yaml"):
         with pytest.raises(NodeFileError, match=r"leads to /etc/hiera-more/.*, which may not be written .*16"):
             nodes.write("46", path, NEW, None)
@@ -226,7 +226,7 @@ def test_an_odd_path_is_never_written(node: Path, path: str) -> None:
     rpc = ShellRpc()
     with pytest.raises(NodeFileError, match="can't be a settings file"):
         nodes_at(node, rpc).write("46", path, NEW, None)
-    assert not rpc.asked
+    assert not rpc.requests
 
 
 @pytest.mark.parametrize(
@@ -259,7 +259,7 @@ def test_what_the_agent_refuses_is_never_sent(node: Path, path: str) -> None:
     with pytest.raises(NodeFileError, match=r"can't be written: (its path on the node is too long|the agent takes)"):
         nodes.write("46", place, NEW, None)
     assert snapshot(node) == before
-    assert not [agent for agent, _ in rpc.asked if agent == "uploadfile"]
+    assert not [agent for agent, _ in rpc.requests if agent == "uploadfile"]
 
 
 def test_a_file_created_for_an_override_goes_without_a_trace(node: Path) -> None:
@@ -317,7 +317,7 @@ def test_a_new_file_never_replaces_one_that_came_meanwhile(node: Path) -> None:
         return None
 
     with pytest.raises(FileChangedError, match="was created by someone else"):
-        nodes_at(node, ShellRpc(fault=come)).write("46", "override/x.yaml", NEW, None)
+        nodes_at(node, ShellRpc(intercept=come)).write("46", "override/x.yaml", NEW, None)
     assert (node / "etc/hiera/override/x.yaml").read_bytes() == b"theirs: 1\n"
     assert sorted(path.name for path in (node / "etc/hiera/override").iterdir()) == [MARK, "x.yaml"]
 
@@ -365,7 +365,7 @@ def test_any_content_arrives(node: Path, content: bytes) -> None:
 @given(st.lists(st.sampled_from([b"\n", b"a", b"bc\n", b"\n\n\n"])), st.integers(1, 5))
 def test_parts_are_what_the_agent_takes(pieces: list[bytes], limit: int) -> None:
     content = b"".join(pieces)
-    found = parts(content, limit)
+    found = split_upload(content, limit)
     assert all(part.content.strip(b"\n") and len(part.content) <= limit + 1 for part in found)
     back = [part.content[:-1] if part.name.endswith("p") else part.content for part in found]
     assert b"".join(back) == content
@@ -374,7 +374,7 @@ def test_parts_are_what_the_agent_takes(pieces: list[bytes], limit: int) -> None
 
 def test_content_beyond_the_limit_is_refused(node: Path) -> None:
     with pytest.raises(NodeFileError, match="would be larger than 10 bytes"):
-        nodes_at(node, limits=ReadLimits(file=10)).write("46", "x.yaml", NEW, None)
+        nodes_at(node, limits=ReadLimits(file_bytes=10)).write("46", "x.yaml", NEW, None)
 
 
 Fault = Callable[[str, str, Mapping[str, Any]], Outcome | None]
@@ -389,7 +389,7 @@ def test_a_part_that_arrives_cut_is_not_put_in_place(node: Path) -> None:
         path.write_bytes(content[:-1])
         return Reply("46", {"msg": "File was uploaded!"})
 
-    nodes = nodes_at(node, ShellRpc(fault=on_upload(cut)))
+    nodes = nodes_at(node, ShellRpc(intercept=on_upload(cut)))
     before = snapshot(node)
     for path, expected in (("astute.yaml", file_of(nodes, "astute.yaml")), ("override/new.yaml", None)):
         with pytest.raises(NodeFileError, match=rf"node 46, file {path}: what arrived on the node isn't what was sent"):
@@ -400,14 +400,14 @@ def test_a_part_that_arrives_cut_is_not_put_in_place(node: Path) -> None:
 @pytest.mark.parametrize(
     ("outcome", "text"),
     [
-        (Missing("46", "no reply within 60 s"), "the node doesn't answer: no reply within 60 s"),
+        (NoReply("46", "no reply within 60 s"), "the node doesn't answer: no reply within 60 s"),
         (ErrorReply("46", 1, "exists"), "the node its agent failed: exists .code 1"),
         (ErrorReply("46", 4, "Cannot validate input content"), "Cannot validate input content .code 4"),
         (ErrorReply("46", 5, "No space left on device @ io_write"), "No space left on device @ io_write .code 5"),
     ],
 )
 def test_an_upload_that_fails_leaves_all_as_it_was(node: Path, outcome: Outcome, text: str) -> None:
-    nodes = nodes_at(node, ShellRpc(fault=on_upload(lambda *_: outcome)))
+    nodes = nodes_at(node, ShellRpc(intercept=on_upload(lambda *_: outcome)))
     before = snapshot(node)
     for path, expected in (("astute.yaml", file_of(nodes, "astute.yaml")), ("override/new.yaml", None)):
         with pytest.raises(NodeFileError, match=text):
@@ -423,7 +423,7 @@ class Kill:
 
     def __call__(self, identity: str, _agent: str, _data: Mapping[str, Any]) -> Outcome | None:
         self.left -= 1
-        return None if self.left >= 0 else Missing(identity, "killed")
+        return None if self.left >= 0 else NoReply(identity, "killed")
 
 
 @pytest.mark.parametrize("after", [1, 2])
@@ -435,7 +435,7 @@ def test_a_kill_before_the_end_leaves_whole_files_and_the_next_write_cleans_up(
     nodes = nodes_at(node)
     expected = file_of(nodes, path) if path == "astute.yaml" else None
     with pytest.raises(NodeFileError, match="killed"):
-        nodes_at(node, ShellRpc(fault=Kill(after))).write("46", path, NEW, expected)
+        nodes_at(node, ShellRpc(intercept=Kill(after))).write("46", path, NEW, expected)
     assert (node / "etc/hiera/astute.yaml").read_bytes() == ASTUTE
     assert not (node / "etc/hiera/override/node/new.yaml").exists()
     leftovers = list(node.rglob(".configdb-sync.*.tmp"))
@@ -467,7 +467,7 @@ def test_an_upload_that_comes_too_late_leaves_nothing(node: Path) -> None:
     rpc = ShellRpc()
     nodes = nodes_at(node, rpc)
     nodes.write("46", "astute.yaml", NEW, file_of(nodes, "astute.yaml"))
-    (late,) = [data for agent, data in rpc.asked if agent == "uploadfile"]
+    (late,) = [data for agent, data in rpc.requests if agent == "uploadfile"]
     before = snapshot(node)
     (outcome,) = rpc.call("uploadfile", "upload", late, ["46"], timeout=1)
     assert isinstance(outcome, ErrorReply)
@@ -497,7 +497,7 @@ def test_a_node_that_lies_about_what_it_wrote_is_found_out(node: Path) -> None:
         said = b"configdb-sync 1 written 644 0 0 " + b"0" * 64 + b"\n"
         return Reply(identity, {"stdout": said, "stderr": b"", "exit_code": 0})
 
-    nodes = nodes_at(node, ShellRpc(fault=lie))
+    nodes = nodes_at(node, ShellRpc(intercept=lie))
     with pytest.raises(NodeFileError, match="has another content right after it was written"):
         nodes.write("46", "astute.yaml", NEW, file_of(nodes, "astute.yaml"))
 
@@ -519,7 +519,7 @@ def test_an_answer_that_isnt_ours_fails_that_file(node: Path, said: bytes) -> No
             return None
         return Reply(identity, {"stdout": said, "stderr": b"", "exit_code": 0})
 
-    nodes = nodes_at(node, ShellRpc(fault=answer))
+    nodes = nodes_at(node, ShellRpc(intercept=answer))
     with pytest.raises(NodeFileError, match="the node's answer can't be understood"):
         nodes.write("46", "astute.yaml", NEW, file_of(nodes, "astute.yaml"))
     with pytest.raises(NodeFileError, match="the node's answer can't be understood"):
@@ -535,13 +535,13 @@ def test_a_folder_that_a_node_makes_up_is_never_written_to(node: Path, folder: b
         named = os.fsencode(node) + folder if folder.startswith(b"/") else folder
         return Reply(identity, {"stdout": b"configdb-sync 1 ready\n" + named + b"\n", "stderr": b"", "exit_code": 0})
 
-    nodes = nodes_at(node, ShellRpc(fault=answer))
+    nodes = nodes_at(node, ShellRpc(intercept=answer))
     with pytest.raises(NodeFileError, match=r"which may not be written|not plain"):
         nodes.write("46", "x.yaml", NEW, None)
 
 
 def test_a_command_that_takes_too_long_ends_and_the_file_stays(node: Path, tmp_path: Path) -> None:
-    rpc = ShellRpc(path=slow(tmp_path, "cp", "sleep 30"))
+    rpc = ShellRpc(path=wrap_program(tmp_path, "cp", "sleep 30"))
     nodes = nodes_at(node, rpc, timeout=1)
     with pytest.raises(NodeFileError, match="its command took too long and was ended"):
         nodes.write("46", "astute.yaml", NEW, file_of(nodes, "astute.yaml"))
@@ -553,7 +553,7 @@ def test_a_command_that_takes_too_long_ends_and_the_file_stays(node: Path, tmp_p
 
 def labelled(tmp_path: Path, restored: Path) -> str:
     """Return a PATH where SELinux's tools note what they are asked to do."""
-    path = slow(tmp_path, "chcon", f'echo chcon "$@" >>"{restored}"; exit 0')
+    path = wrap_program(tmp_path, "chcon", f'echo chcon "$@" >>"{restored}"; exit 0')
     (tmp_path / "bin/restorecon").write_text(f'#!/bin/sh\necho restorecon "$@" >>"{restored}"\n')
     (tmp_path / "bin/restorecon").chmod(0o755)
     return path
@@ -582,8 +582,8 @@ def test_labels_are_kept_where_selinux_is_at_work(node: Path, tmp_path: Path, mo
     (tmp_path / "bin/stat").chmod(0o755)
     from configdb_sync.nodes.remote import commands
 
-    script = commands.script
-    monkeypatch.setattr(commands, "script", lambda name: script(name).replace("/sys/fs/selinux/enforce", here))
+    script = commands.load_script
+    monkeypatch.setattr(commands, "load_script", lambda name: script(name).replace("/sys/fs/selinux/enforce", here))
     nodes = nodes_at(node, ShellRpc(path=path))
     nodes.write("46", "astute.yaml", NEW, file_of(nodes, "astute.yaml"))
     words = noted.read_text().split()
@@ -624,7 +624,7 @@ def small_disk(tmp_path: Path) -> Iterator[Path]:
 
 def test_a_full_disk_fails_that_file_alone_and_leaves_it_as_it_was(small_disk: Path) -> None:
     """W04: full for the content, and full for anything."""
-    node = make_node(small_disk)
+    node = create_node(small_disk)
     nodes = nodes_at(node)
     file = file_of(nodes, "astute.yaml")
     before = snapshot(small_disk)
@@ -635,7 +635,7 @@ def test_a_full_disk_fails_that_file_alone_and_leaves_it_as_it_was(small_disk: P
 
 
 def test_a_read_only_file_system_is_named(small_disk: Path) -> None:
-    node = make_node(small_disk)
+    node = create_node(small_disk)
     nodes = nodes_at(node)
     file = file_of(nodes, "astute.yaml")
     subprocess.run(["mount", "-o", "remount,ro", str(small_disk)], check=True)

@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from configdb_sync.mcollective.outcomes import ErrorReply, Missing, Outcome, Reply, ReplyCounts
+from configdb_sync.mcollective.outcomes import ErrorReply, NoReply, Outcome, Reply, ReplyCounts
 from configdb_sync.nodes.mcollective import NodeCheck, check_over_bus
 
 SOUND = b"configdb-sync 1\0t /etc/hiera\0/etc/hiera\0end"
@@ -53,21 +53,21 @@ def test_a_sound_node() -> None:
 
 
 def test_a_clock_that_is_ahead_or_behind() -> None:
-    assert tried(shell(sent=1090)).ahead == 90
-    assert tried(shell(sent=10)).ahead == -990
+    assert tried(shell(sent=1090)).clock_offset == 90
+    assert tried(shell(sent=10)).clock_offset == -990
 
 
 @pytest.mark.parametrize(
     ("one", "other", "said"),
     [
-        (Missing("1", "no reply"), THERE, "doesn't answer: no reply"),
+        (NoReply("1", "no reply"), THERE, "doesn't answer: no reply"),
         (ErrorReply("1", 5, "no method"), THERE, "its agent failed: no method"),
         (shell(b"", 42), THERE, "could not be started"),
         (shell(b"", 1, b"sh: gzip: not found"), THERE, "gzip: not found"),
         (shell(b"configdb-sync 1\0t /etc/hiera\0\0end"), THERE, "/etc/hiera does not exist"),
         (shell(b"configdb-sync 1\0t /etc/hiera\0/etc/hiera\0u /etc/hiera/x\0end"), THERE, "1 folders below"),
         (shell(b"nonsense\0"), THERE, "doesn't begin as it should"),
-        (shell(), Missing("1", "no reply"), "its agent uploadfile can't be used: doesn't answer"),
+        (shell(), NoReply("1", "no reply"), "its agent uploadfile can't be used: doesn't answer"),
         (shell(), ErrorReply("1", 4, "no such input"), "its agent uploadfile can't be used: its agent failed"),
         (shell(), Reply("1", {"msg": b"File was uploaded!"}), "overwrote what it must not"),
     ],
@@ -75,7 +75,7 @@ def test_a_clock_that_is_ahead_or_behind() -> None:
 def test_what_is_wrong_is_said(one: Outcome, other: Outcome, said: str) -> None:
     error = tried(one, other).error
     assert error is not None
-    assert said in error.what
+    assert said in error.message
     assert error.node == "1"
 
 

@@ -10,32 +10,32 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from configdb_sync.nodes.tree import ResolvedPath
-from tests.nodes.trees import make_node, open_descriptors, open_tree
+from tests.nodes.trees import count_open_descriptors, create_node, open_tree
 
 
 def test_links_lead_to_the_target_as_the_node_has_it(tmp_path: Path) -> None:
     for absolute in (False, True):
-        node = make_node(tmp_path / str(absolute), absolute=absolute)
-        with open_tree(node) as tree, tree.at("/etc/hiera/astute.yaml") as place:
+        node = create_node(tmp_path / str(absolute), absolute=absolute)
+        with open_tree(node) as tree, tree.resolve("/etc/hiera/astute.yaml") as place:
             assert place.target == "/etc/fuel/cluster/16/astute.yaml"
-            assert (place.name, place.regular, place.linked) == ("astute.yaml", True, True)
+            assert (place.name, place.is_file, place.is_symlink) == ("astute.yaml", True, True)
 
 
 def test_links_as_text_lead_there_too(tmp_path: Path) -> None:
-    node = make_node(tmp_path)
+    node = create_node(tmp_path)
     for path, text in (
         ("etc/hiera/astute.yaml", "../astute.yaml"),
         ("etc/astute.yaml", "fuel/cluster/16/astute.yaml"),
     ):
         (node / path).unlink()
         (node / path).write_text(text)
-    with open_tree(node) as tree, tree.at("/etc/hiera/astute.yaml") as place:
+    with open_tree(node) as tree, tree.resolve("/etc/hiera/astute.yaml") as place:
         assert place.target == "/etc/fuel/cluster/16/astute.yaml"
     (node / "etc/hiera/astute.yaml").write_text("/etc/astute.yaml")
     (node / "etc/hiera/second.yaml").symlink_to("astute.yaml")
     with open_tree(node) as tree:
         for name in ("astute", "second"):
-            with tree.at(f"/etc/hiera/{name}.yaml") as place:
+            with tree.resolve(f"/etc/hiera/{name}.yaml") as place:
                 assert place.target == "/etc/fuel/cluster/16/astute.yaml"
 
 
@@ -55,17 +55,17 @@ def test_links_as_text_lead_there_too(tmp_path: Path) -> None:
     ],
 )
 def test_a_file_that_is_no_links_text_stays_itself(tmp_path: Path, content: bytes) -> None:
-    node = make_node(tmp_path)
+    node = create_node(tmp_path)
     (tmp_path / "outside.yaml").write_bytes(b"secret: 1\n")
     (node / "etc/hiera/{}").write_bytes(b"x: 1\n")
     (node / "etc/hiera/a: b").write_bytes(b"x: 1\n")
     (node / "etc/hiera/globals.yaml").write_bytes(content)
-    with open_tree(node) as tree, tree.at("/etc/hiera/globals.yaml") as place:
+    with open_tree(node) as tree, tree.resolve("/etc/hiera/globals.yaml") as place:
         assert place.target == "/etc/hiera/globals.yaml"
 
 
 def test_no_link_leads_out(tmp_path: Path) -> None:
-    node = make_node(tmp_path)
+    node = create_node(tmp_path)
     outside = tmp_path / "outside"
     outside.mkdir()
     (outside / "x.yaml").write_text("secret: 1\n")
@@ -77,31 +77,31 @@ def test_no_link_leads_out(tmp_path: Path) -> None:
     with open_tree(node) as tree:
         for path in ("up.yaml", "full.yaml", "folder/x.yaml", "far/x.yaml", "../../../outside/x.yaml"):
             try:
-                with tree.at(f"/etc/hiera/{path}") as place:
-                    assert place.found is None
+                with tree.resolve(f"/etc/hiera/{path}") as place:
+                    assert place.file_stat is None
                     assert place.target.startswith("/")
             except FileNotFoundError:
                 pass
 
 
 def test_circles_end(tmp_path: Path) -> None:
-    node = make_node(tmp_path)
+    node = create_node(tmp_path)
     hiera = node / "etc/hiera"
     (hiera / "a.yaml").symlink_to("b.yaml")
     (hiera / "b.yaml").symlink_to("a.yaml")
     (hiera / "text-a.yaml").write_text("text-b.yaml")
     (hiera / "text-b.yaml").write_text("text-a.yaml")
     (hiera / "self.yaml").write_text("self.yaml")
-    before = open_descriptors()
+    before = count_open_descriptors()
     with open_tree(node) as tree:
         for name in ("a", "text-a", "self"):
-            with pytest.raises(OSError, match="symbolic links"), tree.at(f"/etc/hiera/{name}.yaml"):
+            with pytest.raises(OSError, match="symbolic links"), tree.resolve(f"/etc/hiera/{name}.yaml"):
                 pass
-    assert open_descriptors() == before
+    assert count_open_descriptors() == before
 
 
 def test_a_path_may_end_on_a_folder_or_the_top(tmp_path: Path) -> None:
-    node = make_node(tmp_path)
+    node = create_node(tmp_path)
     (node / "etc/hiera/up").symlink_to("..")
     (node / "etc/hiera/top").symlink_to("/")
     with open_tree(node) as tree:
@@ -111,12 +111,12 @@ def test_a_path_may_end_on_a_folder_or_the_top(tmp_path: Path) -> None:
             ("/../..", "etc"),
             ("/etc/hiera/./", "up"),
         ):
-            with tree.inside(path) as folder:
+            with tree.open_directory(path) as folder:
                 assert content in os.listdir(folder.descriptor)  # noqa: PTH208  a descriptor, no path
 
 
 def test_a_name_in_an_open_folder_leads_where_its_path_leads(tmp_path: Path) -> None:
-    node = make_node(tmp_path)
+    node = create_node(tmp_path)
     hiera = node / "etc/hiera"
     (hiera / "deep").mkdir()
     (hiera / "deep/plain.yaml").write_text("a: 1\n")
@@ -127,38 +127,38 @@ def test_a_name_in_an_open_folder_leads_where_its_path_leads(tmp_path: Path) -> 
     (hiera / "deep/circle.yaml").symlink_to("circle.yaml")
     (hiera / "deep/folder").symlink_to("..")
     (hiera / "alias").symlink_to("deep")
-    before = open_descriptors()
+    before = count_open_descriptors()
 
     def led(at: Callable[[str], AbstractContextManager[ResolvedPath]], name: str) -> object:
         try:
             with at(name) as place:
-                return place.target, place.linked, place.found and place.found.st_ino
+                return place.target, place.is_symlink, place.file_stat and place.file_stat.st_ino
         except OSError as error:
             return error.errno
 
     with open_tree(node) as tree:
         for path in ("/etc/hiera/deep", "/etc/hiera/alias", "/etc/hiera/deep/folder/deep"):
-            with tree.inside(path) as folder:
+            with tree.open_directory(path) as folder:
                 for name in (*sorted(os.listdir(folder.descriptor)), "none", "."):  # noqa: PTH208
-                    assert led(folder.at, name) == led(tree.at, f"{path}/{name}"), name
-        with pytest.raises(NotADirectoryError), tree.inside("/etc/hiera/deep/plain.yaml"):
+                    assert led(folder.resolve, name) == led(tree.resolve, f"{path}/{name}"), name
+        with pytest.raises(NotADirectoryError), tree.open_directory("/etc/hiera/deep/plain.yaml"):
             pass
-        with pytest.raises(FileNotFoundError), tree.inside("/etc/hiera/none"):
+        with pytest.raises(FileNotFoundError), tree.open_directory("/etc/hiera/none"):
             pass
-    assert open_descriptors() == before
+    assert count_open_descriptors() == before
 
 
 def test_descriptors_are_closed_whatever_happens(tmp_path: Path) -> None:
-    node = make_node(tmp_path)
-    before = open_descriptors()
+    node = create_node(tmp_path)
+    before = count_open_descriptors()
     with open_tree(node) as tree:
         for path in ("/etc/hiera/astute.yaml", "/etc/none/x", "/etc/astute.yaml/x", "/etc/hiera"):
             try:
-                with tree.at(path):
+                with tree.resolve(path):
                     raise KeyError
             except (KeyError, OSError):
                 pass
-    assert open_descriptors() == before
+    assert count_open_descriptors() == before
 
 
 STEPS = st.lists(
@@ -174,8 +174,8 @@ def test_whatever_the_path_it_is_as_in_a_changed_root(steps: list[str]) -> None:
     path = "/" + "/".join(steps)
     with open_tree(node) as tree:
         try:
-            with tree.at(path) as place:
-                found = place.found
+            with tree.resolve(path) as place:
+                found = place.file_stat
         except OSError:
             return
     if found is not None:
@@ -194,7 +194,7 @@ def _odd_node() -> Path:
 @pytest.fixture(autouse=True, scope="module")
 def _one_odd_node(tmp_path_factory: pytest.TempPathFactory) -> None:
     root = tmp_path_factory.mktemp("odd")
-    node = make_node(root)
+    node = create_node(root)
     (root / "outside").mkdir()
     (node / "etc/loop").symlink_to("../etc/hiera")
     (node / "etc/hiera/out").symlink_to("../../../outside")

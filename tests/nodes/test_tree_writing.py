@@ -33,7 +33,7 @@ class Folder:
 
     def look(self) -> tree_writing.OpenFile:
         self.opened.append(os.open(self.file, os.O_RDONLY))
-        return tree_writing.look(self.opened[-1], "x.yaml", 1000)
+        return tree_writing.inspect_file(self.opened[-1], "x.yaml", 1000)
 
     def close(self) -> None:
         for descriptor in (self.descriptor, *self.opened):
@@ -85,14 +85,14 @@ def test_owner_and_group_stay(folder: Folder) -> None:
 def test_the_temporary_file_is_born_closed_and_beside(folder: Folder, monkeypatch: pytest.MonkeyPatch) -> None:
     """W02: at no moment may others read what is written; and Hiera reads no such name."""
     seen: list[tuple[str, int]] = []
-    real = tree_writing._fill
+    real = tree_writing._write_all
 
     def look(descriptor: int, content: bytes) -> None:
         (name,) = [name for name in folder.names() if name != "x.yaml"]
         seen.append((name, stat.S_IMODE(os.fstat(descriptor).st_mode)))
         real(descriptor, content)
 
-    monkeypatch.setattr(tree_writing, "_fill", look)
+    monkeypatch.setattr(tree_writing, "_write_all", look)
     previous = os.umask(0)
     try:
         tree_writing.replace(folder.descriptor, folder.look(), NEW)
@@ -138,7 +138,9 @@ def test_an_interrupt_leaves_nothing_either(folder: Folder, monkeypatch: pytest.
 
 
 def test_what_reads_back_differently_is_not_taken(folder: Folder, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(tree_writing, "_fill", lambda descriptor, content: os.write(descriptor, content[:-1] + b"?"))
+    monkeypatch.setattr(
+        tree_writing, "_write_all", lambda descriptor, content: os.write(descriptor, content[:-1] + b"?")
+    )
     with pytest.raises(NodeFileError, match="reads back differently"):
         tree_writing.replace(folder.descriptor, folder.look(), NEW)
     assert folder.file.read_bytes() == OLD
@@ -179,13 +181,13 @@ def test_a_change_just_before_the_rename_is_reported_and_never_overwritten(
     folder: Folder, monkeypatch: pytest.MonkeyPatch, change: Callable[[Path], None]
 ) -> None:
     live = folder.look()
-    real = tree_writing._verify
+    real = tree_writing._verify_content
 
     def meanwhile(descriptor: int, content: bytes) -> None:
         real(descriptor, content)
         change(folder.file)
 
-    monkeypatch.setattr(tree_writing, "_verify", meanwhile)
+    monkeypatch.setattr(tree_writing, "_verify_content", meanwhile)
     with pytest.raises(FileChangedError, match="changed after it was read"):
         tree_writing.replace(folder.descriptor, live, NEW)
     assert not folder.file.exists() or folder.file.read_bytes() != NEW
@@ -202,13 +204,13 @@ def test_a_file_with_two_names_is_refused(folder: Folder, tmp_path: Path) -> Non
 
 
 def test_a_new_file_never_replaces_one_that_came_meanwhile(folder: Folder, monkeypatch: pytest.MonkeyPatch) -> None:
-    real = tree_writing._verify
+    real = tree_writing._verify_content
 
     def meanwhile(descriptor: int, content: bytes) -> None:
         real(descriptor, content)
         (folder.path / "y.yaml").write_bytes(b"theirs\n")
 
-    monkeypatch.setattr(tree_writing, "_verify", meanwhile)
+    monkeypatch.setattr(tree_writing, "_verify_content", meanwhile)
     with pytest.raises(FileChangedError, match="was created by someone else"):
         tree_writing.create(folder.descriptor, "y.yaml", NEW, 0o640)
     assert (folder.path / "y.yaml").read_bytes() == b"theirs\n"
@@ -245,7 +247,7 @@ def test_a_label_that_cant_be_kept_keeps_the_old_file(folder: Folder, monkeypatc
     live = folder.look()
     monkeypatch.setattr(
         tree_writing,
-        "_attributes",
+        "_read_xattrs",
         lambda descriptor: {"security.selinux": b"x"} if descriptor == live.descriptor else {},
     )
 
@@ -294,14 +296,14 @@ def test_leftovers_of_killed_runs_go_when_they_are_old(folder: Folder) -> None:
         (folder.path / name).write_bytes(b"half")
         os.utime(folder.path / name, (now - age, now - age))
     (folder.path / ".configdb-sync.00000000000000ff.tmp").symlink_to("x.yaml")
-    tree_writing.clean(folder.descriptor, now, None)
+    tree_writing.remove_stale_temp_files(folder.descriptor, now, None)
     young = [name for name, age in names.items() if age < 600]
     assert folder.names() == sorted([*young, *kept, ".configdb-sync.00000000000000ff.tmp", "x.yaml"])
 
 
 def test_a_second_name_left_by_a_killed_creation_goes_at_once(folder: Folder) -> None:
     os.link(folder.file, folder.path / ".configdb-sync.0123456789abcdef.tmp")
-    tree_writing.clean(folder.descriptor, time.time(), folder.file.stat())
+    tree_writing.remove_stale_temp_files(folder.descriptor, time.time(), folder.file.stat())
     assert folder.names() == ["x.yaml"]
     tree_writing.replace(folder.descriptor, folder.look(), NEW)
 
@@ -357,6 +359,6 @@ def test_a_killed_writer_leaves_a_whole_file_and_a_leftover_that_goes(folder: Fo
         assert writer.stdout is not None
         writer.stdout.close()
         assert whole(folder.file.read_bytes())
-        assert all(name == "x.yaml" or tree_writing._TEMPORARY.fullmatch(name) for name in folder.names())
-    tree_writing.clean(folder.descriptor, time.time() + 700, None)
+        assert all(name == "x.yaml" or tree_writing._TEMP_NAME_PATTERN.fullmatch(name) for name in folder.names())
+    tree_writing.remove_stale_temp_files(folder.descriptor, time.time() + 700, None)
     assert folder.names() == ["x.yaml"]

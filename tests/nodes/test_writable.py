@@ -13,11 +13,11 @@ from hypothesis import strategies as st
 from configdb_sync.errors import FileChangedError, NodeFileError, SettingsError
 from configdb_sync.nodes.directory import DirectoryNodes
 from configdb_sync.nodes.mcollective import MCollectiveNodes
-from configdb_sync.nodes.node_files import NodeFile, NodeRead, Nodes
-from configdb_sync.nodes.writable import writable_files
-from configdb_sync.settings import DEFAULT_WRITABLE
+from configdb_sync.nodes.node_files import NodeFile, Nodes, NodeSnapshot
+from configdb_sync.nodes.writable import parse_writable_setting
+from configdb_sync.settings.loader import DEFAULT_WRITABLE
 from tests.nodes.shell import ShellRpc
-from tests.nodes.trees import ASTUTE, make_node, snapshot
+from tests.nodes.trees import ASTUTE, create_node, snapshot
 
 NEW = b"uid: '46'\ndeployment_id: 16\nmore: 1\n"
 Open = Callable[..., Nodes]
@@ -25,7 +25,7 @@ Open = Callable[..., Nodes]
 
 @pytest.fixture
 def node(tmp_path: Path) -> Path:
-    return make_node(tmp_path)
+    return create_node(tmp_path)
 
 
 @pytest.fixture(params=["directory", "mcollective"])
@@ -40,7 +40,7 @@ def nodes(request: pytest.FixtureRequest, node: Path) -> Open:
 
 def file_of(nodes: Nodes, path: str = "astute.yaml") -> NodeFile:
     (found,) = nodes.read(["46"])
-    assert isinstance(found, NodeRead), found
+    assert isinstance(found, NodeSnapshot), found
     return found.files[path]
 
 
@@ -156,19 +156,19 @@ def test_what_the_setting_names_is_written_and_nothing_else(nodes: Open, node: P
 )
 def test_what_would_open_more_than_it_says_is_refused(place: str) -> None:
     with pytest.raises(SettingsError, match="writable is not valid"):
-        writable_files(["/etc/hiera", place], 16)
+        parse_writable_setting(["/etc/hiera", place], 16)
 
 
 def test_without_an_environment_no_folder_of_one_is_open() -> None:
-    found = writable_files()
-    assert found.places == ("/etc/hiera", "/etc/astute.yaml")
-    assert writable_files(env=16).places == (*found.places, "/etc/fuel/cluster/16")
+    found = parse_writable_setting()
+    assert found.paths == ("/etc/hiera", "/etc/astute.yaml")
+    assert parse_writable_setting(env=16).paths == (*found.paths, "/etc/fuel/cluster/16")
 
 
 @given(st.text(alphabet="/.abc<>\n\0é0", max_size=20), st.integers(1, 99))
 def test_no_target_leaves_its_folder(rest: str, env: int) -> None:
-    found = writable_files(env=env)
-    if found.allows_linked(f"/etc/{rest}.yaml"):
+    found = parse_writable_setting(env=env)
+    if found.allows_via_astute_link(f"/etc/{rest}.yaml"):
         assert rest
         assert not set(rest) & set("/\0\n")
     assert not found.allows(f"/etc/fuel/cluster/{env}0/{rest}")

@@ -7,13 +7,13 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from configdb_sync.nodes.directory import DirectoryNodes
-from configdb_sync.nodes.node_files import NodeFile, NodeRead
+from configdb_sync.nodes.node_files import NodeFile, NodeSnapshot
 from configdb_sync.nodes.tree import NodeTree
 
 ASTUTE = b"uid: '46'\ndeployment_id: 16\n"
 
 
-def make_node(root: Path, identity: str = "46", env: int = 16, *, absolute: bool = False) -> Path:
+def create_node(root: Path, identity: str = "46", env: int = 16, *, absolute: bool = False) -> Path:
     """Make a tree with the links of Fuel 9, relative or absolute."""
     node = root / f"node-{identity}"
     cluster = node / f"etc/fuel/cluster/{env}"
@@ -29,18 +29,18 @@ def make_node(root: Path, identity: str = "46", env: int = 16, *, absolute: bool
     return node
 
 
-def nodes_at(root: Path) -> DirectoryNodes:
+def open_nodes(root: Path) -> DirectoryNodes:
     return DirectoryNodes(root, env=16)
 
 
-def read_one(nodes: DirectoryNodes, identity: str = "46") -> NodeRead:
+def read_node(nodes: DirectoryNodes, identity: str = "46") -> NodeSnapshot:
     (found,) = nodes.read([identity])
-    assert isinstance(found, NodeRead), found
+    assert isinstance(found, NodeSnapshot), found
     return found
 
 
-def file_of(nodes: DirectoryNodes, path: str, identity: str = "46") -> NodeFile:
-    return read_one(nodes, identity).files[path]
+def read_node_file(nodes: DirectoryNodes, path: str, identity: str = "46") -> NodeFile:
+    return read_node(nodes, identity).files[path]
 
 
 def snapshot(top: Path) -> dict[str, tuple[object, ...]]:
@@ -67,5 +67,5 @@ def open_tree(node: Path) -> Iterator[NodeTree]:
         os.close(top)
 
 
-def open_descriptors() -> int:
+def count_open_descriptors() -> int:
     return len(list(Path("/proc/self/fd").iterdir()))

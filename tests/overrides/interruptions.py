@@ -7,9 +7,9 @@ from contextlib import contextmanager, suppress
 
 import pytest
 
-from configdb_sync import failpoints
+from configdb_sync.common import failpoints
 from configdb_sync.http.session import ApiSession
-from configdb_sync.http.transport import HttpAnswer, HttpRequest
+from configdb_sync.http.transport import HttpRequest, HttpResponse
 
 _KILL_POINTS = failpoints.RULES_NAMES | {"after-upload", "before-write", "after-write"}
 
@@ -23,7 +23,7 @@ def before_requests(callback: Callable[[HttpRequest], None]) -> Iterator[None]:
     """Call ``callback`` before each request to any kind of ConfigDB, except those that it causes itself."""
     send, is_in_callback = ApiSession._send, False
 
-    def intercept(session: ApiSession, request: HttpRequest) -> HttpAnswer:
+    def intercept(session: ApiSession, request: HttpRequest) -> HttpResponse:
         nonlocal is_in_callback
         if not is_in_callback:
             is_in_callback = True
@@ -56,7 +56,7 @@ def run_until_killed(operation: Callable[[], object], max_steps: int | None) -> 
             raise _Killed
 
     with pytest.MonkeyPatch.context() as patch, before_requests(lambda request: reach(request.method)):
-        patch.setattr(failpoints, "here", reach)
+        patch.setattr(failpoints, "hit", reach)
         with suppress(_Killed):
             operation()
     return steps

@@ -8,8 +8,8 @@ from typing import Any
 
 import pytest
 
-from configdb_sync import failpoints
 from configdb_sync.api import REMOVE
+from configdb_sync.common import failpoints
 from configdb_sync.errors import PlanChangedError, SettingsError
 from configdb_sync.hiera.keys import format_key
 from configdb_sync.overrides.rules import Rule
@@ -35,7 +35,7 @@ def crash_at(step: str) -> Iterator[None]:
             raise SystemExit
 
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(failpoints, "here", crash)
+        patch.setattr(failpoints, "hit", crash)
         with pytest.raises(SystemExit):
             yield
 
@@ -152,7 +152,7 @@ def test_only_what_was_shown_is_applied(cloud: Cloud) -> None:
 @pytest.mark.parametrize("node_id", [None, 1])
 def test_concurrent_write_is_kept(cloud: Cloud, monkeypatch: pytest.MonkeyPatch, node_id: int | None) -> None:
     cloud.put_overrides(node_id, "astute", {"workers": 8})
-    monkeypatch.setattr(failpoints, "here", lambda _: cloud.put_overrides(node_id, "astute", {"workers": 9}))
+    monkeypatch.setattr(failpoints, "hit", lambda _: cloud.put_overrides(node_id, "astute", {"workers": 9}))
     assert cloud.env.overrides.adopt().rules.errors
     assert cloud.read_overrides(node_id) == {"workers": 9}
 

@@ -15,7 +15,7 @@ import pytest
 import yaml
 
 from configdb_sync.api import REMOVE, Secret
-from configdb_sync.exits import Exit
+from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.overrides.file_edit import TakeoverError
 from configdb_sync.overrides.rules import DamagedRulesError, Rule, RuleSet
 from tests.support.cloud import DEFAULT_SETTINGS, Cloud
@@ -69,7 +69,7 @@ def test_an_entry_that_is_deleted_from_an_export_is_pruned(cloud: Cloud, tmp_pat
 
 
 def test_an_empty_variable_or_a_mask_is_not_a_password(cloud: Cloud, monkeypatch: pytest.MonkeyPatch) -> None:
-    mask = cloud.env.session.masker.token("old")
+    mask = cloud.env.session.masker.format_placeholder("old")
     monkeypatch.setenv("V", "")
     monkeypatch.setenv("PASTED", mask)
     problems = {
@@ -82,7 +82,7 @@ def test_an_empty_variable_or_a_mask_is_not_a_password(cloud: Cloud, monkeypatch
         result = cloud.cli(
             "override", "apply", write_file(cloud, WORKERS, f"key: nova.db_password, value: {value}, all: true")
         )
-        assert (result.code, problem in result.err) == (Exit.USAGE, True), result.err
+        assert (result.code, problem in result.err) == (ExitCode.USAGE, True), result.err
     cloud.sync()
     assert cloud.path(1).read_bytes() == cloud.read_original(1)
 
@@ -91,7 +91,7 @@ def test_a_date_means_the_same_in_every_time_zone(cloud: Cloud) -> None:
     path = write_file(cloud, f"{WORKERS}, until: 2027-03-01")
     try:
         with pytest.MonkeyPatch.context() as patch:
-            for zone, expected in (("EAST-12", Exit.DRIFT), ("WEST+8", Exit.OK)):
+            for zone, expected in (("EAST-12", ExitCode.DRIFT), ("WEST+8", ExitCode.OK)):
                 patch.setenv("TZ", zone)
                 time.tzset()
                 assert cloud.cli("override", "apply", path, "--exit-code").code == expected
@@ -154,20 +154,20 @@ def test_export_writes_a_private_file_and_says_what_it_leaves_out(cloud: Cloud, 
     assert "OVERRIDE_NODE_1_NOVA_DB_PASSWORD" in result.err
     assert "workers in astute" in result.err
     assert cloud.cli("override", "export", "--name", "cloud").out == path.read_text()
-    assert cloud.cli("override", "export", "-o", tmp_path / "missing/file").code == Exit.USAGE
-    assert cloud.cli("override", "export", "--name", "").code == Exit.USAGE
+    assert cloud.cli("override", "export", "-o", tmp_path / "missing/file").code == ExitCode.USAGE
+    assert cloud.cli("override", "export", "--name", "").code == ExitCode.USAGE
 
 
 @sqlite_only
 def test_apply_is_one_change_and_a_dry_run_is_none(cloud: Cloud) -> None:
     path = write_file(cloud, WORKERS, PORT)
-    cloud.product.changing()
+    cloud.product.pop_writes()
     result = cloud.cli("override", "apply", path, "--dry-run", "--exit-code", "--format", "json")
-    assert (result.code, [rule["value"] for rule in result.json["added"]]) == (Exit.DRIFT, [4, 9])
-    assert cloud.cli("override", "apply", path, "--env", 6).code == Exit.USAGE
-    assert cloud.product.changing() == []
+    assert (result.code, [rule["value"] for rule in result.json["added"]]) == (ExitCode.DRIFT, [4, 9])
+    assert cloud.cli("override", "apply", path, "--env", 6).code == ExitCode.USAGE
+    assert cloud.product.pop_writes() == []
     for _ in range(2):
-        assert cloud.cli("override", "apply", "-", "--reason", "commit", stdin=path.read_text()).code == Exit.OK
+        assert cloud.cli("override", "apply", "-", "--reason", "commit", stdin=path.read_text()).code == ExitCode.OK
     (change,) = RuleSet.from_document(cloud.read_overrides(None, "records")).history
     assert (change.action, change.reason, len(change.added)) == ("apply", "commit", 2)
 
@@ -203,7 +203,7 @@ def test_an_expired_entry_is_neither_an_error_nor_drift(cloud: Cloud) -> None:
     cloud.env.overrides.apply(path)
     cloud.clock.advance(31 * DAY)
     result = cloud.cli("override", "apply", path, "--prune", "--exit-code", "--format", "json")
-    assert (result.code, result.json["expired_keys"]) == (Exit.OK, [["workers"], ["a"]])
+    assert (result.code, result.json["expired_keys"]) == (ExitCode.OK, [["workers"], ["a"]])
     assert len(read_rules(cloud)) == 1
 
 
@@ -225,7 +225,7 @@ def test_force_replaces_damaged_rules_and_says_so(cloud: Cloud, document: dict[s
     with pytest.raises(DamagedRulesError):
         cloud.env.overrides.apply(path)
     result = cloud.cli("override", "apply", path, "--force")
-    assert (result.code, "damaged" in result.err) == (Exit.OK, True)
+    assert (result.code, "damaged" in result.err) == (ExitCode.OK, True)
     assert (sync_workers(cloud), cloud.read(1)["nova"]["port"]) == ([4, 4], 1)
 
 
@@ -247,9 +247,9 @@ def test_one_invalid_entry_changes_nothing(cloud: Cloud) -> None:
     for entry, named in problems.items():
         path = write_file(cloud, "key: workers, value: 4, node: 2", entry)
         result = cloud.cli("override", "apply", path)
-        assert (result.code, named in result.err) == (Exit.USAGE, True), result.err
+        assert (result.code, named in result.err) == (ExitCode.USAGE, True), result.err
         if named.startswith("--"):
-            assert cloud.cli("override", "apply", path, named, "--dry-run").code == Exit.OK
+            assert cloud.cli("override", "apply", path, named, "--dry-run").code == ExitCode.OK
     assert read_rules(cloud) == ()
 
 
@@ -265,7 +265,7 @@ def test_referenced_values_are_private_and_masked(cloud: Cloud) -> None:
     write_file(cloud, "key: nova.db_password, value: {file: value}, all: true")
     assert "chmod 0600" in cloud.cli("override", "apply", path).err
     value_file.chmod(0o600)
-    assert cloud.cli("override", "apply", path).code == Exit.OK
+    assert cloud.cli("override", "apply", path).code == ExitCode.OK
 
 
 @sqlite_only

@@ -7,10 +7,10 @@ from typing import Any
 import pytest
 
 from configdb_sync.api import Secret
+from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.edits import NotOverriddenError
 from configdb_sync.errors import SettingsError, UnavailableError
-from configdb_sync.exits import Exit
 from configdb_sync.overrides.rules import DamagedRulesError, Rule
 from configdb_sync.overrides.states import State
 from configdb_sync.overrides.validation import TypeMismatchError
@@ -92,7 +92,7 @@ def test_nested_value_starts_from_the_inherited_block(cloud: Cloud) -> None:
 
 @sqlite_only
 def test_dry_run_and_refusals_write_nothing(cloud: Cloud) -> None:
-    cloud.product.changing()
+    cloud.product.pop_writes()
     (change,) = cloud.env.config.override({"workers": 4}, role="compute", dry_run=True).value_changes
     assert (change.before, change.after, change.node_ids) == (2, 4, ["2"])
     with pytest.raises(TypeMismatchError):
@@ -106,9 +106,9 @@ def test_dry_run_and_refusals_write_nothing(cloud: Cloud) -> None:
         "history undo --to 0",
     ):
         result = cloud.cli(*command.split(), "-r", "records")
-        assert result.code == Exit.USAGE
+        assert result.code == ExitCode.USAGE
         assert "holds the override rules" in result.err
-    assert cloud.product.changing() == []
+    assert cloud.product.pop_writes() == []
 
 
 @sqlite_only

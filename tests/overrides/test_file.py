@@ -13,9 +13,9 @@ from hypothesis import example, given
 from hypothesis import strategies as st
 from jsonschema import Draft202012Validator  # type: ignore[import-untyped]
 
+from configdb_sync.common.jsonvalues import is_json_equal
+from configdb_sync.common.masking import Masker
 from configdb_sync.inventory.keys import parse_key
-from configdb_sync.jsonvalues import same
-from configdb_sync.masking import Masker
 from configdb_sync.overrides.expiry import parse_expiry
 from configdb_sync.overrides.export import assign_variables, build_entry
 from configdb_sync.overrides.file import (
@@ -68,7 +68,7 @@ def test_every_rule_survives_a_round_trip(rule: Rule) -> None:
     SCHEMA.validate(yaml.safe_load(text))
     (entry,) = parse_file(text).content.overrides
     assert parse_key(entry.key) == rule.key
-    assert rule.remove or same(decode_value(entry.value), rule.value)
+    assert rule.remove or is_json_equal(decode_value(entry.value), rule.value)
     assert entry.all if rule.scope == ALL_NODES else getattr(entry, rule.scope.kind) == rule.scope.name
     assert (entry.until and parse_expiry(entry.until)) == rule.expires_at
     for name in ("remove", "data_source", "reason", "sensitive"):

@@ -20,8 +20,8 @@ from hypothesis import HealthCheck, settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, precondition, rule, run_state_machine_as_test
 
-from configdb_sync import failpoints
 from configdb_sync.api import REMOVE, embedded
+from configdb_sync.common import failpoints
 from configdb_sync.configdb_server.app import create_app
 from configdb_sync.errors import AmbiguousError
 from configdb_sync.http.transport import InProcessTransport
@@ -273,11 +273,11 @@ class OverridesMachine(RuleBasedStateMachine):
     def resolve(self, draft: Rule) -> Rule:
         """Turn a generated rule's node index into an ID, and its duration into a time."""
         scope = pick(self.model.fuel, draft.scope) if isinstance(draft.scope, int) else draft.scope
-        return draft._replace(scope=scope, expiry=draft.expiry and self.cloud.clock.passed + draft.expiry)
+        return draft._replace(scope=scope, expiry=draft.expiry and self.cloud.clock.elapsed + draft.expiry)
 
     def format_expiry(self, new: Rule) -> str | None:
         clock = self.cloud.clock
-        return None if new.expiry is None else (clock.now() + timedelta(seconds=new.expiry - clock.passed)).isoformat()
+        return None if new.expiry is None else (clock.now() + timedelta(seconds=new.expiry - clock.elapsed)).isoformat()
 
     def build_entry(self, new: Rule) -> dict[str, Any]:
         target = {"remove": True} if new.value == REMOVED else {"value": new.value}
@@ -312,14 +312,14 @@ class OverridesMachine(RuleBasedStateMachine):
 
     def check_files(self) -> None:
         cloud = self.cloud
-        with cloud.env.session.client() as client:
-            definitions = client.definitions(client.environments()[0])
+        with cloud.env.session.open_client() as client:
+            definitions = client.get_definitions(client.list_environments()[0])
             for node, fuel_files in self.model.fuel.items():
-                for source, expected in self.model.predict(node, cloud.clock.passed).items():
+                for source, expected in self.model.predict(node, cloud.clock.elapsed).items():
                     address = cloud.environment_id, (("nodes", str(node)),), definitions[source].id
                     assert cloud.read(node, source) == expected, (node, source)
-                    assert client.effective(*address) == expected, (node, source)
-                    assert client.values(*address) == fuel_files.get(source, {}), (node, source)
+                    assert client.get_effective(*address) == expected, (node, source)
+                    assert client.get_values(*address) == fuel_files.get(source, {}), (node, source)
                     assert cloud.path(node, source).exists() == bool(expected), (node, source)
                     if expected == fuel_files.get(source) and not self.was_state_ever_lost:
                         assert cloud.path(node, source).read_bytes() == cloud.read_original(node, source)

@@ -10,8 +10,8 @@ from typing import Any
 import pytest
 
 from configdb_sync.api import Secret
+from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.errors import BusyError, SettingsError
-from configdb_sync.exits import Exit
 from configdb_sync.http.transport import HttpRequest
 from configdb_sync.inventory.nodes import AmbiguousNodeError, UnknownNodeError
 from configdb_sync.overrides.edits import NoSuchRuleError
@@ -19,7 +19,7 @@ from configdb_sync.overrides.rules import RuleSet, Scope
 from configdb_sync.overrides.storage import OverrideStorage
 from configdb_sync.overrides.validation import RuleConflictError
 from configdb_sync.queries.results import MissingKeyError
-from configdb_sync.store.lease import Lease, lease_name
+from configdb_sync.store.lease import Lease, format_lease_name
 from tests.support.cloud import Cloud
 
 sqlite_only = pytest.mark.parametrize("server", ["sqlite"])
@@ -27,7 +27,7 @@ NAMES = ("2", "node-2", "DB.example.com", "db", "Server 2")
 
 
 def read_rules(cloud: Cloud) -> RuleSet:
-    with cloud.env.session.client() as client:
+    with cloud.env.session.open_client() as client:
         return OverrideStorage.open(client, cloud.environment_id).read_rules()
 
 
@@ -37,7 +37,7 @@ def list_ids(cloud: Cloud, **selection: Any) -> list[str]:
 
 def run(cloud: Cloud, *arguments: object) -> str:
     result = cloud.cli(*arguments)
-    assert result.code == Exit.OK, (arguments, result)
+    assert result.code == ExitCode.OK, (arguments, result)
     return result.out
 
 
@@ -152,12 +152,12 @@ def test_all_commands_work_with_a_role_level(empty_cloud: Cloud) -> None:
 def test_forget_waits_for_the_lease_of_another_master(cloud: Cloud) -> None:
     cloud.remove_node(2)
     cloud.settings["wait"] = 1
-    with closing(cloud.env.session.records()) as database:
+    with closing(cloud.env.session.open_database()) as database:
         lease = Lease(
-            database, lease_name(cloud.environment_id), "other-run", "other-master", cloud.clock, lambda _: False
+            database, format_lease_name(cloud.environment_id), "other-run", "other-master", cloud.clock, lambda _: False
         )
-        lease.take(0)
-        with lease.kept():
+        lease.acquire(0)
+        with lease.keep_alive():
             assert [gone.node.id for gone in cloud.env.nodes.forget().nodes] == ["2"]
             with pytest.raises(BusyError):
                 cloud.env.nodes.forget(remove=True)
@@ -168,13 +168,13 @@ def test_forget_waits_for_the_lease_of_another_master(cloud: Cloud) -> None:
 @sqlite_only
 def test_forget_spares_a_node_that_appears_while_it_waits(cloud: Cloud, monkeypatch: pytest.MonkeyPatch) -> None:
     cloud.remove_node(2)
-    take = Lease.take
+    take = Lease.acquire
 
     def add_node_and_take(lease: Lease, wait: float) -> None:
         cloud.add_node(2)
         take(lease, wait)
 
-    monkeypatch.setattr(Lease, "take", add_node_and_take)
+    monkeypatch.setattr(Lease, "acquire", add_node_and_take)
     assert cloud.env.nodes.forget(remove=True).forgotten == ()
 
 
@@ -204,7 +204,7 @@ def test_forget_removes_rules_only_when_asked(cloud: Cloud) -> None:
     cloud.remove_node(2)
     assert "rule on workers" in run(cloud, "node", "forget", "--remove")
     for name in ("Server 2", "Server 1", "9", "nobody"):
-        assert cloud.cli("node", "forget", name, "--remove").code == Exit.USAGE
+        assert cloud.cli("node", "forget", name, "--remove").code == ExitCode.USAGE
     assert list_ids(cloud) == ["1", "2"]
     run(cloud, "node", "forget", 2, "--remove", "--remove-overrides")
     rule_set = read_rules(cloud)
@@ -227,10 +227,10 @@ def test_interrupted_forget_is_completed_by_the_next(cloud: Cloud, writes: int) 
         if sum(request.method == "PUT" for request in cloud.product.requests) > writes:
             raise Crash
 
-    cloud.product.fault = crash
+    cloud.product.interceptor = crash
     with pytest.raises(Crash):
         cloud.env.nodes.forget(remove=True)
-    cloud.product.fault = None
+    cloud.product.interceptor = None
     assert cloud.cli("node", "forget", "--remove", "-f", "json").json["forgotten"] == ["2"]
     assert (list_ids(cloud), cloud.env.nodes.forget().nodes) == (["1"], ())
 
@@ -250,7 +250,7 @@ def test_every_name_selects_the_same_node_everywhere(empty_cloud: Cloud) -> None
     for selection in selections:
         assert list_ids(cloud, **selection) == ["2"]
         assert env.lookup("uid", **selection).value == "2"
-        assert [hit.nodes for hit in env.find("workers", **selection).hits] == [("2",)]
+        assert [hit.nodes for hit in env.find("workers", **selection).matches] == [("2",)]
         assert env.compare(key="workers", **selection).keys[0][0].groups[0].nodes == ("2",)
     assert list_ids(cloud, node=1, role="controller") == ["1", "2"]
 
@@ -258,12 +258,12 @@ def test_every_name_selects_the_same_node_everywhere(empty_cloud: Cloud) -> None
 @sqlite_only
 def test_bad_selection_changes_nothing(cloud: Cloud) -> None:
     cloud.add_node(3, user_node_name="Server 2")
-    cloud.product.changing()
+    cloud.product.pop_writes()
     with pytest.raises(AmbiguousNodeError):
         cloud.env.sync(node="Server 2")
     for options in (("--node", "3,9"), ("--node", "3,nobody"), ("--role", "comptue"), ("--role", "")):
-        assert cloud.cli("sync", *options).code == Exit.USAGE
-    assert cloud.product.changing() == []
+        assert cloud.cli("sync", *options).code == ExitCode.USAGE
+    assert cloud.product.pop_writes() == []
 
 
 @sqlite_only
@@ -276,7 +276,7 @@ def test_role_includes_a_node_whose_files_are_broken(cloud: Cloud) -> None:
 def test_lookup_needs_nodes_that_agree(cloud: Cloud) -> None:
     assert cloud.env.lookup("workers", node=[1, 2]).value == 2
     for options in ((), ("--node", "1,2")):
-        assert cloud.cli("lookup", "uid", *options).code == Exit.USAGE
+        assert cloud.cli("lookup", "uid", *options).code == ExitCode.USAGE
     with pytest.raises(MissingKeyError, match="workers"):
         _ = cloud.env.lookup("worker", node=1).value
 
@@ -300,6 +300,6 @@ def test_queries_mask_sensitive_rules(cloud: Cloud) -> None:
         output = run(cloud, *command, "-f", "json")
         assert "motd" in output
         assert "CANARY" not in output
-    assert not cloud.env.find("motd", value="CAN*").hits
-    assert cloud.env.find("motd", value="CANARY").hits
+    assert not cloud.env.find("motd", value="CAN*").matches
+    assert cloud.env.find("motd", value="CANARY").matches
     assert "CANARY" not in repr(cloud.env.lookup("nova", node=2))

@@ -79,7 +79,7 @@ def test_lock_or_lease_is_held_at_every_request(cloud: Cloud, names: tuple[str, 
     rival = cloud
     if shared == "database":
         rival = cloud.add_master()
-        rival.settings["database"] = cloud.env.session.database
+        rival.settings["database"] = cloud.env.session.database_url
     paused, other = (OPERATIONS[name] for name in names)
     requests = []
 

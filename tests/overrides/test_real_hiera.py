@@ -13,7 +13,7 @@ from tests.hiera_backend.backend import HERE, require, run_ruby
 from tests.hiera_backend.real import RealNode, nodes_of
 from tests.support import fixtures
 from tests.support.cloud import Cloud
-from tests.support.product import contents
+from tests.support.product import snapshot_contents
 
 AUTOMATIC_PLACEMENT = {
     "debug": "changed",  # a scalar in `globals` and in a base file
@@ -76,7 +76,7 @@ def test_lookups_change_only_in_the_overridden_keys(empty_cloud: Cloud, release:
     for node in nodes:
         # A sync creates missing directories and leaves them in place.
         (node.hiera / "override/node").mkdir(parents=True)
-    original_files, original_answers = contents(cloud.root), look_up_everything(nodes, tmp_path)
+    original_files, original_answers = snapshot_contents(cloud.root), look_up_everything(nodes, tmp_path)
     cloud.sync()
 
     cloud.env.overrides.set_many(AUTOMATIC_PLACEMENT, all_nodes=True, new_key=True, change_type=True)
@@ -89,4 +89,4 @@ def test_lookups_change_only_in_the_overridden_keys(empty_cloud: Cloud, release:
 
     cloud.env.overrides.unset(*rules, all_nodes=True)
     cloud.sync()
-    assert contents(cloud.root) == original_files
+    assert snapshot_contents(cloud.root) == original_files

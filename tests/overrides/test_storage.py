@@ -93,9 +93,9 @@ def test_rules_add_no_requests_to_an_idle_sync(cloud: Cloud) -> None:
 def test_repeating_a_rule_writes_nothing(cloud: Cloud) -> None:
     cloud.env.overrides.set("workers", 1, all_nodes=True)
     cloud.clock.advance(60)
-    cloud.product.changing()
+    cloud.product.pop_writes()
     assert cloud.env.overrides.set("workers", "1", all_nodes=True).change is None
-    assert cloud.product.changing() == []
+    assert cloud.product.pop_writes() == []
     assert cloud.env.overrides.set("workers", True, all_nodes=True, change_type=True).change is not None
 
 

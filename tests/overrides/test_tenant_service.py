@@ -9,11 +9,11 @@ from pathlib import Path
 import pytest
 
 from configdb_sync.api.override_manager import open_manager
-from configdb_sync.errors import ProductError
+from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.overrides.validation import Secret
 from configdb_sync.tenants.paths import ResourcePath
 from tests.support.cloud import ENVIRONMENT_ID, Cloud
-from tests.tenants.support import ME, Api, serving
+from tests.tenants.support import CHANGE_INFO, Api, run_tenant_service
 
 sqlite_only = pytest.mark.parametrize("server", ["sqlite"])
 ASTUTE = ResourcePath("admin", ENVIRONMENT_ID, "astute").url
@@ -26,7 +26,7 @@ VIEWS = (*API_VIEWS, *(f"/status{url.replace('/v1.0', '/tenants')}" for url in A
 @pytest.fixture
 def api(cloud: Cloud, server_settings: dict[str, str]) -> Iterator[Api]:
     options = [f"--{name.replace('_', '-')}={value}" for name, value in server_settings.items()]
-    with serving(cloud.product.state, "--drivers", "none", *options, CONFIGDB_SYNC_WAIT="0") as (admin, _):
+    with run_tenant_service(cloud.product.state, "--drivers", "none", *options, CONFIGDB_SYNC_WAIT="0") as (admin, _):
         yield admin
 
 
@@ -48,8 +48,8 @@ def share_environment(cloud: Cloud) -> None:
 
 
 def purge(cloud: Cloud, tenant: str) -> None:
-    with closing(cloud.env.session.registry()) as registry:
-        registry.mark(ME, tenant, 0)
+    with closing(cloud.env.session.open_registry()) as registry:
+        registry.mark_deleted(CHANGE_INFO, tenant, 0)
     result = cloud.cli("tenants", "purge", "--clock-is-right")
     assert result.code == 0, result.out + result.err
 
@@ -58,9 +58,9 @@ def read_rule_versions(cloud: Cloud) -> str:
     with open_manager(cloud.env.session, ENVIRONMENT_ID) as manager:
         client, address = manager.storage.client, (ENVIRONMENT_ID, (), manager.storage.definitions["records"])
         if cloud.is_tuning_box:
-            return str(client.overrides(*address))
-        versions = client.history(*address, "overrides")
-        return str([client.version(*address, "overrides", version.number) for version in versions])
+            return str(client.get_overrides(*address))
+        versions = client.list_versions(*address, "overrides")
+        return str([client.get_version(*address, "overrides", version.number) for version in versions])
 
 
 def test_put_resolves_node_names_and_records_the_caller(cloud: Cloud, api: Api) -> None:
@@ -103,8 +103,8 @@ def test_no_view_reveals_a_sensitive_value(cloud: Cloud, api: Api, tmp_path: Pat
         assert (response.status, b"masked" in response.body, b"CANARY" in response.body) == (200, True, False), url
     assert [item["kind"] for item in api.get(OVERRIDES).json["overrides"]] == ["rule", "raw"]
     assert api.get(f"{ResourcePath('admin', ENVIRONMENT_ID, 'records').url}?level=").status == 404
-    with cloud.env.session.client() as client:
-        assert {document.data_source for document in client.overrides_of(ENVIRONMENT_ID)} == {"astute"}
+    with cloud.env.session.open_client() as client:
+        assert {document.data_source for document in client.list_overrides(ENVIRONMENT_ID)} == {"astute"}
     for options in (["--html"], ["--since", "9999w", "--report"]):
         assert cloud.cli("status", *options, tmp_path / "output").code == 0
         text = (tmp_path / "output").read_text()
@@ -138,14 +138,14 @@ def test_tenant_sees_only_the_overrides_of_its_data_sources(cloud: Cloud, api: A
 def test_rules_are_frozen_while_their_tenant_is_marked_for_deletion(cloud: Cloud) -> None:
     share_environment(cloud)
     before = list_overrides(cloud)
-    with closing(cloud.env.session.registry()) as registry:
-        registry.mark(ME, "other", 10**18)
-        with pytest.raises(ProductError, match="marked for deletion"):
+    with closing(cloud.env.session.open_registry()) as registry:
+        registry.mark_deleted(CHANGE_INFO, "other", 10**18)
+        with pytest.raises(ConfigDBSyncError, match="marked for deletion"):
             cloud.env.overrides.set("workers", 5, node=2)
-        with pytest.raises(ProductError, match="marked for deletion"):
+        with pytest.raises(ConfigDBSyncError, match="marked for deletion"):
             cloud.env.overrides.unset("banner", node=2)
         cloud.env.overrides.set("nova.port", 3, node=2)
-        registry.recover(ME, "other")
+        registry.recover(CHANGE_INFO, "other")
     cloud.sync()
     assert list_overrides(cloud) == before
     assert cloud.read(2, "globals") == {"banner": "CANARY-new", "workers": 4, "extra": 1}

@@ -6,8 +6,8 @@ from dataclasses import asdict
 
 import pytest
 
+from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.errors import SettingsError
-from configdb_sync.exits import Exit
 from configdb_sync.history.undo import NoSuchEntryError, UndoConflictError
 from tests.support.cloud import Cloud
 
@@ -20,7 +20,7 @@ def test_undo_restores_reason_author_and_expiry(cloud: Cloud) -> None:
     cloud.clock.sleep(3600)
     cloud.env.overrides.unset("workers", node=2)
     cloud.sync()
-    assert cloud.cli("history", "undo", "last").code == Exit.OK
+    assert cloud.cli("history", "undo", "last").code == ExitCode.OK
     cloud.sync()
     (restored,) = cloud.env.overrides.list()
     assert asdict(restored.override) == asdict(original.override)
@@ -73,11 +73,11 @@ def test_restoring_a_version_does_not_resurrect_a_rendered_block(cloud: Cloud) -
 def test_undo_names_the_later_change_of_a_rule(cloud: Cloud) -> None:
     for key, value in (("workers", 4), ("workers", 5), ("nova.port", 2)):
         cloud.env.overrides.set(key, value, all_nodes=True)
-    cloud.product.changing()
+    cloud.product.pop_writes()
     with pytest.raises(UndoConflictError, match="by change 2"):
         cloud.env.history.undo(1)
     assert cloud.env.history.undo(2, dry_run=True).value_changes[0].after == 4
-    assert cloud.product.changing() == []
+    assert cloud.product.pop_writes() == []
     cloud.env.history.undo(2)
     cloud.env.history.undo(1)
     assert [status.key for status in cloud.env.overrides.list()] == [("nova", "port")]
@@ -87,12 +87,12 @@ def test_undo_names_the_later_change_of_a_rule(cloud: Cloud) -> None:
 def test_undo_keeps_what_another_tool_wrote_since(cloud: Cloud) -> None:
     cloud.env.config.override({"workers": 4}, node=[1, 2])
     cloud.put_overrides(2, "astute", {"workers": 5})
-    cloud.product.changing()
+    cloud.product.pop_writes()
     with pytest.raises(UndoConflictError, match="another tool"):
         cloud.env.history.undo()
     with pytest.raises(UndoConflictError, match="by version 2"):
         cloud.env.history.document("astute", level="nodes=2").undo(1)
-    assert cloud.product.changing() == []
+    assert cloud.product.pop_writes() == []
 
 
 @pytest.mark.parametrize("server", ["tuning-box"])
@@ -117,7 +117,7 @@ def test_undo_says_that_a_restored_rule_has_expired(cloud: Cloud) -> None:
 def test_log_has_one_entry_per_command(cloud: Cloud) -> None:
     for command in ("override set workers=4 nova.port=2 --all", "sync", "config override --node 1,2 --set workers=5"):
         cloud.clock.sleep(3600)
-        assert cloud.cli(*command.split()).code == Exit.OK
+        assert cloud.cli(*command.split()).code == ExitCode.OK
     entries = cloud.cli("history", "list", "-f", "json").json["entries"]
     assert [entry["kind"] for entry in entries] == ["config override", "sync", "set", "sync"]
     for option in (("--since", "90m"), ("--limit", 2)):
@@ -125,7 +125,7 @@ def test_log_has_one_entry_per_command(cloud: Cloud) -> None:
     blocks = cloud.cli("history", "show", "last", "-f", "json").json["blocks"]
     assert [block["changes"][0]["after"] for block in blocks] == ["5", "5"]
     refused = cloud.cli("history", "undo", entries[1]["id"])
-    assert refused.code == Exit.USAGE
+    assert refused.code == ExitCode.USAGE
     assert "a run cannot be undone" in refused.err
 
 

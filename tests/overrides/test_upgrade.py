@@ -23,16 +23,16 @@ from typing import Any
 
 import pytest
 
-from configdb_sync.configdb import changes
-from configdb_sync.jsonvalues import (
-    packed,
-    value_digest,
+from configdb_sync.common.jsonvalues import (
+    compress_json,
+    hash_value,
 )
-from configdb_sync.names import RECORDS
+from configdb_sync.common.names import RECORDS_DATA_SOURCE
+from configdb_sync.configdb import changes
 from configdb_sync.store.schema import OVERRIDE_NOTES
 from tests.overrides.test_adoption import crash_at, list_raw, list_rules
 from tests.support.cloud import DEFAULT_SETTINGS, Cloud
-from tests.support.product import Product, contents
+from tests.support.product import Product, snapshot_contents
 
 OLD_STATE = Path(__file__).with_name("old_state")
 RULES = {
@@ -57,14 +57,14 @@ def old(product: Product, tmp_path: Path) -> Iterator[Cloud]:
 
 
 def read_records(cloud: Cloud) -> dict[str, Any]:
-    with cloud.env.session.client() as client:
-        return client.values(5, (), changes.find(client, 5, (), RECORDS).definition)
+    with cloud.env.session.open_client() as client:
+        return client.get_values(5, (), changes.resolve_address(client, 5, (), RECORDS_DATA_SOURCE).definition)
 
 
 def test_overrides_stay_as_raw_overrides(old: Cloud) -> None:
-    files = contents(old.root)
+    files = snapshot_contents(old.root)
     old.sync()
-    assert contents(old.root) == files
+    assert snapshot_contents(old.root) == files
     assert sorted(list_raw(old)) == ["nova", "rabbit", "rabbit", "verbose", "workers"]
     assert not list_rules(old)
 
@@ -139,11 +139,11 @@ def test_undone_adoption_can_be_repeated_without_the_notes(old: Cloud) -> None:
 @pytest.mark.parametrize("server", ["tuning-box"])
 def test_note_in_our_database_on_a_list_item(cloud: Cloud) -> None:
     cloud.put_overrides(1, "astute", {"nova": {"db_password": "stale", "port": 1, "hosts": ["a", "b"]}})
-    note = {"place": "/nodes/1/", "data_source": "astute", "key": ["nova", "hosts", "1"], "digest": value_digest("b")}
+    note = {"place": "/nodes/1/", "data_source": "astute", "key": ["nova", "hosts", "1"], "digest": hash_value("b")}
     note |= {"author": "olga", "time": "2026-01-01T00:00:00+00:00", "until": "2030-01-01T00:00:00+00:00"}
     session = cloud.env.session
-    with session.client() as client, closing(session.records()) as database:
-        row = {"server": client.base, "environment": 5, "body": packed({"notes": [note]})}
+    with session.open_client() as client, closing(session.open_database()) as database:
+        row = {"server": client.base_url, "environment": 5, "body": compress_json({"notes": [note]})}
         database.write(lambda connection: connection.execute(OVERRIDE_NOTES.insert(), row))
     assert [warning.kind for warning in cloud.sync().warnings] == ["legacy"]
     (status,) = cloud.env.overrides.adopt().rules.statuses

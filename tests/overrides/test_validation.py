@@ -9,9 +9,9 @@ from typing import Any
 import pytest
 
 from configdb_sync.api import REMOVE, Secret
+from configdb_sync.common.jsonvalues import is_json_equal
 from configdb_sync.errors import SettingsError
 from configdb_sync.inventory.nodes import UnknownNodeError
-from configdb_sync.jsonvalues import same
 from configdb_sync.overrides.expiry import parse_expiry
 from configdb_sync.overrides.validation import (
     InvalidRuleError,
@@ -46,7 +46,7 @@ from tests.support.cloud import Cloud
     ],
 )
 def test_conversion(text: str, replaced: list[Any], expected: Any) -> None:
-    assert same(convert_value(("key",), Untyped(text).parse(), replaced, Untyped(text).spelling), expected)
+    assert is_json_equal(convert_value(("key",), Untyped(text).parse(), replaced, Untyped(text).spelling), expected)
 
 
 @pytest.mark.parametrize(("value", "replaced"), [("many", [2]), (1, [True]), ("a", [["a"]]), (True, ["a", 1])])
@@ -87,12 +87,12 @@ def test_bad_input_changes_nothing(cloud: Cloud) -> None:
         ("nova.port", 2, {"until": "2025-01-01"}, SettingsError, "past"),
         ("nova.port", 2, {"until": "2027-01-01", "duration": timedelta(1)}, SettingsError, "both"),
     ]
-    cloud.product.changing()
+    cloud.product.pop_writes()
     for key, value, options, error_type, word in cases:
         with pytest.raises(error_type, match=word) as raised:
             cloud.env.overrides.set_many([("workers", 4), (key, value)], **({"node": 1} | options))
         assert "CANARY" not in str(raised.value)
-    assert cloud.product.changing() == []
+    assert cloud.product.pop_writes() == []
 
 
 @pytest.mark.parametrize("server", ["sqlite"])

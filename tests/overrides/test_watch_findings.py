@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from configdb_sync.clock import SystemClock
+from configdb_sync.common.clock import SystemClock
 from tests.support.cloud import Cloud
 
 sqlite_only = pytest.mark.parametrize("server", ["sqlite"])

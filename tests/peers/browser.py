@@ -15,7 +15,7 @@ from pathlib import Path
 from selenium.webdriver import Chrome, ChromeOptions, ChromeService
 
 CACHE = Path(__file__).resolve().parents[2] / ".cache"
-AXE = "axe-playwright-python==0.1.8"
+AXE_REQUIREMENT = "axe-playwright-python==0.1.8"
 """The package of the index that has axe-core in it; nothing else of it is used."""
 FLAGS = (
     "--headless",
@@ -29,24 +29,24 @@ FLAGS = (
     "--disable-dev-shm-usage",
     "--window-size=1400,1000",
 )
-START = 120.0
+TIMEOUT_SECONDS = 120.0
 
 
 @functools.cache
-def unavailable() -> str | None:
+def get_skip_reason() -> str | None:
     """Return why there is no browser here, or None."""
     for name in ("chromium", "chromedriver"):
         if shutil.which(name) is None:
             return f"{name} is not installed here"
     try:
-        subprocess.run(["chromium", "--version"], check=True, capture_output=True, timeout=START)
+        subprocess.run(["chromium", "--version"], check=True, capture_output=True, timeout=TIMEOUT_SECONDS)
     except (OSError, subprocess.SubprocessError):
         return "chromium can't be started here"
     return None
 
 
 @contextlib.contextmanager
-def running(profile: Path) -> Iterator[Chrome]:
+def run_browser(profile: Path) -> Iterator[Chrome]:
     """Yield a browser with a profile of its own that keeps what its console says."""
     options = ChromeOptions()
     options.binary_location = shutil.which("chromium") or ""
@@ -55,21 +55,31 @@ def running(profile: Path) -> Iterator[Chrome]:
     options.set_capability("goog:loggingPrefs", {"browser": "ALL"})
     driver = Chrome(options=options, service=ChromeService(shutil.which("chromedriver")))
     try:
-        driver.set_page_load_timeout(START)
-        driver.set_script_timeout(START)
+        driver.set_page_load_timeout(TIMEOUT_SECONDS)
+        driver.set_script_timeout(TIMEOUT_SECONDS)
         yield driver
     finally:
         driver.quit()
 
 
-def axe() -> str | None:
+def download_axe() -> str | None:
     """Return axe-core's script, downloaded once; None where no index can be reached."""
     folder = CACHE / "axe"
     folder.mkdir(parents=True, exist_ok=True)
     with (CACHE / "axe.lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         if not list(folder.glob("*.whl")):
-            command = [sys.executable, "-m", "pip", "download", "-qq", "--no-deps", "--dest", str(folder), AXE]
+            command = [
+                sys.executable,
+                "-m",
+                "pip",
+                "download",
+                "-qq",
+                "--no-deps",
+                "--dest",
+                str(folder),
+                AXE_REQUIREMENT,
+            ]
             subprocess.run(command, check=False, capture_output=True, timeout=300)
         for wheel in folder.glob("*.whl"):
             with zipfile.ZipFile(wheel) as packed:

@@ -12,5 +12,5 @@ from tests.peers import keystone as peer
 @pytest.fixture(scope="session")
 def keystone(tmp_path_factory: pytest.TempPathFactory) -> Iterator[peer.Keystone]:
     """A real Keystone. What a test adds stays: it takes names and a region of its own."""
-    with peer.running(tmp_path_factory.mktemp("keystone")) as found:
+    with peer.run_server(tmp_path_factory.mktemp("keystone")) as found:
         yield found

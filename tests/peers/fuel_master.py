@@ -16,10 +16,10 @@ from dataclasses import dataclass
 from pathlib import Path
 from urllib.parse import urlsplit
 
-from tests.peers.proxies import START, nginx_command
-from tests.support.ports import free_port
+from tests.peers.proxies import START_TIMEOUT_SECONDS, configure_nginx
+from tests.support.ports import find_free_port
 
-_SETTINGS = """
+_NGINX_CONFIG = """
 server {{
     listen 127.0.0.1:{plain};
     return 301 https://$host:{secure}$request_uri;
@@ -55,38 +55,40 @@ server {{
 class FuelMaster:
     """Its addresses: ``plain`` leads to ``secure``."""
 
-    plain: str
-    secure: str
+    http_url: str
+    https_url: str
 
 
 @contextlib.contextmanager
-def running(folder: Path, nailgun: str, keystone: str, pair: tuple[Path, Path]) -> Iterator[FuelMaster]:
+def run_server(
+    directory: Path, nailgun_url: str, keystone_url: str, key_pair: tuple[Path, Path]
+) -> Iterator[FuelMaster]:
     """Yield the web server before the Nailgun and the Keystone at these addresses, with this certificate and key."""
-    (folder / "static").mkdir(parents=True)
-    plain, secure = free_port(), free_port()
-    text = _SETTINGS.format(
+    (directory / "static").mkdir(parents=True)
+    plain, secure = find_free_port(), find_free_port()
+    text = _NGINX_CONFIG.format(
         plain=plain,
         secure=secure,
-        certificate=pair[0],
-        key=pair[1],
-        keystone=urlsplit(keystone).netloc,
-        nailgun=urlsplit(nailgun).netloc,
-        folder=folder,
+        certificate=key_pair[0],
+        key=key_pair[1],
+        keystone=urlsplit(keystone_url).netloc,
+        nailgun=urlsplit(nailgun_url).netloc,
+        folder=directory,
     )
-    log = folder / "log"
+    log = directory / "log"
     with log.open("wb") as output:
-        process = subprocess.Popen(nginx_command(folder, text), stdout=output, stderr=output, cwd=folder)
+        process = subprocess.Popen(configure_nginx(directory, text), stdout=output, stderr=output, cwd=directory)
     try:
         for port in (plain, secure):
-            _await(process, port, log)
+            _wait_until_ready(process, port, log)
         yield FuelMaster(f"http://127.0.0.1:{plain}", f"https://127.0.0.1:{secure}")
     finally:
         process.terminate()
-        process.wait(timeout=START)
+        process.wait(timeout=START_TIMEOUT_SECONDS)
 
 
-def _await(process: subprocess.Popen[bytes], port: int, log: Path) -> None:
-    deadline = time.monotonic() + START
+def _wait_until_ready(process: subprocess.Popen[bytes], port: int, log: Path) -> None:
+    deadline = time.monotonic() + START_TIMEOUT_SECONDS
     while True:
         assert process.poll() is None, log.read_text()
         assert time.monotonic() < deadline, log.read_text()

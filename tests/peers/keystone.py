@@ -27,8 +27,8 @@ from typing import Any
 import requests
 import yaml
 
-START = 180.0
-CALL = 30.0
+START_TIMEOUT_SECONDS = 180.0
+REQUEST_TIMEOUT_SECONDS = 30.0
 PASSWORD = "CANARY-admin"
 MASTER_PASSWORD = "CANARY-master"
 
@@ -58,7 +58,7 @@ class Keystone:
     """A running Keystone, kept in ``folder``; its user ``admin`` has the role admin on project ``admin``."""
 
     url: str
-    folder: Path
+    directory: Path
 
     @property
     def environ(self) -> dict[str, str]:
@@ -72,116 +72,126 @@ class Keystone:
             "OS_PROJECT_DOMAIN_ID": "default",
         }
 
-    def settings(self, path: Path, **changed: str) -> Path:
+    def write_settings(self, path: Path, **changed: str) -> Path:
         """Write a settings file (mode 0600) with this login, some of it changed; return its path."""
         login = {name.removeprefix("OS_").lower(): value for name, value in self.environ.items()} | changed
         path.touch(mode=0o600)
         path.write_text(yaml.safe_dump({"login": login}))
         return path
 
-    def token(self, name: str = "admin", password: str = PASSWORD) -> str:
+    def issue_token(self, name: str = "admin", password: str = PASSWORD) -> str:
         """Return a new token of a user, on project ``admin``."""
         scope = {"project": {"name": "admin", "domain": {"id": "default"}}}
         user = {"name": name, "password": password, "domain": {"id": "default"}}
         identity = {"methods": ["password"], "password": {"user": user}}
         body = {"auth": {"identity": identity, "scope": scope}}
-        answer = requests.post(f"{self.url}/auth/tokens", json=body, timeout=CALL)
+        answer = requests.post(f"{self.url}/auth/tokens", json=body, timeout=REQUEST_TIMEOUT_SECONDS)
         answer.raise_for_status()
         return answer.headers["X-Subject-Token"]
 
     @functools.cached_property
-    def _own(self) -> str:
-        return self.token()
+    def _admin_token(self) -> str:
+        return self.issue_token()
 
-    def valid(self, token: str) -> bool:
+    def is_valid(self, token: str) -> bool:
         """Tell whether Keystone takes this token."""
-        headers = {"X-Auth-Token": self._own, "X-Subject-Token": token}
-        return requests.get(f"{self.url}/auth/tokens", headers=headers, timeout=CALL).status_code == 200
+        headers = {"X-Auth-Token": self._admin_token, "X-Subject-Token": token}
+        return (
+            requests.get(f"{self.url}/auth/tokens", headers=headers, timeout=REQUEST_TIMEOUT_SECONDS).status_code == 200
+        )
 
     def revoke(self, token: str) -> None:
         """Take a token back."""
-        headers = {"X-Auth-Token": self._own, "X-Subject-Token": token}
-        requests.delete(f"{self.url}/auth/tokens", headers=headers, timeout=CALL).raise_for_status()
+        headers = {"X-Auth-Token": self._admin_token, "X-Subject-Token": token}
+        requests.delete(f"{self.url}/auth/tokens", headers=headers, timeout=REQUEST_TIMEOUT_SECONDS).raise_for_status()
 
     @contextlib.contextmanager
-    def forgetful(self, expiration: int) -> Iterator[Keystone]:
+    def serve_with_expiration(self, expiration: int) -> Iterator[Keystone]:
         """Yield a second server of this Keystone, whose tokens live ``expiration`` seconds; either knows all tokens."""
         # Without a cache it sees at once what is changed at the first one.
-        with _serving(self.folder, f"{expiration}s", expiration=expiration, cache=False) as found:
+        with _run_process(self.directory, f"{expiration}s", expiration=expiration, cache=False) as found:
             yield found
 
     @contextlib.contextmanager
-    def secure(self, certificate: Path, key: Path) -> Iterator[Keystone]:
+    def serve_tls(self, certificate: Path, key: Path) -> Iterator[Keystone]:
         """Yield a second server of this Keystone, over TLS."""
-        with _serving(self.folder, certificate.stem, expiration=3600, cache=False, tls=(certificate, key)) as found:
+        with _run_process(
+            self.directory, certificate.stem, expiration=3600, cache=False, tls=(certificate, key)
+        ) as found:
             yield found
 
     def add_user(self, name: str, password: str, role: str) -> None:
         """Make a user with one role, made if it isn't there, on project ``admin``."""
-        project = self.ask("GET", "/projects?name=admin&domain_id=default")["projects"][0]["id"]
-        roles = self.ask("GET", f"/roles?name={role}")["roles"]
-        role_id = (roles or [self.ask("POST", "/roles", {"role": {"name": role}})["role"]])[0]["id"]
+        project = self.request("GET", "/projects?name=admin&domain_id=default")["projects"][0]["id"]
+        roles = self.request("GET", f"/roles?name={role}")["roles"]
+        role_id = (roles or [self.request("POST", "/roles", {"role": {"name": role}})["role"]])[0]["id"]
         body = {"user": {"name": name, "password": password, "domain_id": "default"}}
-        user = self.ask("POST", "/users", body)["user"]["id"]
-        self.ask("PUT", f"/projects/{project}/users/{user}/roles/{role_id}")
+        user = self.request("POST", "/users", body)["user"]["id"]
+        self.request("PUT", f"/projects/{project}/users/{user}/roles/{role_id}")
 
     def create_master_login(self) -> dict[str, str]:
         """Create the domain, projects and administrator of a Fuel master, once; return the ``OS_*`` variables.
 
         The variables name no domain. The password is not that of the ``admin`` in the default domain.
         """
-        if not self.ask("GET", "/domains?name=fuel")["domains"]:
-            domain_id = self.ask("POST", "/domains", {"domain": {"name": "fuel"}})["domain"]["id"]
-            role_id = self.ask("GET", "/roles?name=admin")["roles"][0]["id"]
+        if not self.request("GET", "/domains?name=fuel")["domains"]:
+            domain_id = self.request("POST", "/domains", {"domain": {"name": "fuel"}})["domain"]["id"]
+            role_id = self.request("GET", "/roles?name=admin")["roles"][0]["id"]
             user = {"name": "admin", "password": MASTER_PASSWORD, "domain_id": domain_id}
-            user_id = self.ask("POST", "/users", {"user": user})["user"]["id"]
-            self.ask("POST", "/projects", {"project": {"name": "services", "domain_id": domain_id}})
-            project = self.ask("POST", "/projects", {"project": {"name": "admin", "domain_id": domain_id}})["project"]
-            self.ask("PUT", f"/projects/{project['id']}/users/{user_id}/roles/{role_id}")
+            user_id = self.request("POST", "/users", {"user": user})["user"]["id"]
+            self.request("POST", "/projects", {"project": {"name": "services", "domain_id": domain_id}})
+            project = self.request("POST", "/projects", {"project": {"name": "admin", "domain_id": domain_id}})[
+                "project"
+            ]
+            self.request("PUT", f"/projects/{project['id']}/users/{user_id}/roles/{role_id}")
         login = {"OS_USERNAME": "admin", "OS_PASSWORD": MASTER_PASSWORD, "OS_PROJECT_NAME": "admin"}
         return login | {"OS_AUTH_URL": self.url}
 
     def add_endpoint(self, url: str, region: str = "RegionOne") -> None:
         """Put a ConfigDB into the catalog, in a region of its own."""
-        services = self.ask("GET", "/services?type=config")["services"]
+        services = self.request("GET", "/services?type=config")["services"]
         if not services:
-            services = [self.ask("POST", "/services", {"service": {"type": "config", "name": "tuning-box"}})["service"]]
+            services = [
+                self.request("POST", "/services", {"service": {"type": "config", "name": "tuning-box"}})["service"]
+            ]
         endpoint = {"service_id": services[0]["id"], "interface": "public", "region": region, "url": url}
-        self.ask("POST", "/endpoints", {"endpoint": endpoint})
+        self.request("POST", "/endpoints", {"endpoint": endpoint})
 
-    def ask(self, method: str, path: str, body: object = None) -> Any:
+    def request(self, method: str, path: str, body: object = None) -> Any:
         """Ask its API as ``admin``; return the JSON of the answer, None if it is empty."""
-        headers = {"X-Auth-Token": self._own}
-        answer = requests.request(method, f"{self.url}{path}", json=body, headers=headers, timeout=CALL)
+        headers = {"X-Auth-Token": self._admin_token}
+        answer = requests.request(
+            method, f"{self.url}{path}", json=body, headers=headers, timeout=REQUEST_TIMEOUT_SECONDS
+        )
         answer.raise_for_status()
         return answer.json() if answer.content else None
 
 
-def python() -> Path:
+def install() -> Path:
     """Return the Python of the peer's environment, made if it isn't there."""
-    from tests.peers import environments  # which the server itself doesn't find
 
-    return environments.interpreter("keystone", ["keystone"])
+    from tests.peers import virtualenvs
+
+    return virtualenvs.ensure_virtualenv("keystone", ["keystone"])
 
 
 @contextlib.contextmanager
-def running(folder: Path, server: str = __file__) -> Iterator[Keystone]:
+def run_server(directory: Path, script: str = __file__) -> Iterator[Keystone]:
     """Yield a Keystone that keeps its things in ``folder``; its tokens live an hour.
 
     ``server`` is the script that serves it, on the port that is its argument.
     """
-    shutil.copytree(_prepared(), folder, dirs_exist_ok=True)
-    with _serving(folder, "hour", expiration=3600, cache=True, server=server) as found:
-        with contextlib.closing(sqlite3.connect(folder / "keystone.db")) as database, database:
+    shutil.copytree(_prepare_template(), directory, dirs_exist_ok=True)
+    with _run_process(directory, "hour", expiration=3600, cache=True, script=script) as found:
+        with contextlib.closing(sqlite3.connect(directory / "keystone.db")) as database, database:
             database.execute("UPDATE endpoint SET url = ?", (found.url,))
         yield found
 
 
-def _prepared() -> Path:
+def _prepare_template() -> Path:
     """Return a folder with an empty database and keys, made if it isn't there."""
-    from tests.peers import environments  # which the server itself doesn't find
 
-    interpreter = python()
+    interpreter = install()
     folder = interpreter.parents[1] / "prepared"
     with folder.with_suffix(".lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
@@ -191,7 +201,7 @@ def _prepared() -> Path:
         shutil.rmtree(new, ignore_errors=True)
         for name in ("fernet", "credential"):
             (new / name).mkdir(mode=0o700, parents=True)
-        config = _configured(new, "first", expiration=3600, cache=False)
+        config = _write_config(new, "first", expiration=3600, cache=False)
         manage = [str(interpreter.with_name("keystone-manage")), "--config-file", str(config)]
         # It asks only root whose the keys are to be.
         owner = ["--keystone-user", "root", "--keystone-group", "root"] if os.geteuid() == 0 else []
@@ -199,49 +209,49 @@ def _prepared() -> Path:
         for kind in ("public", "internal", "admin"):
             bootstrap += [f"--bootstrap-{kind}-url", "http://127.0.0.1:1/v3"]  # each copy has an address of its own
         for command in (["db_sync"], ["fernet_setup", *owner], ["credential_setup", *owner], bootstrap):
-            environments.run([*manage, *command])
+            virtualenvs.run([*manage, *command])
         new.rename(folder)
     return folder
 
 
-def _configured(folder: Path, name: str, *, expiration: int, cache: bool) -> Path:
+def _write_config(folder: Path, name: str, *, expiration: int, cache: bool) -> Path:
     path = folder / f"{name}.conf"
     path.write_text(_CONFIG.format(folder=folder, expiration=expiration, cache=str(cache).lower()))
     return path
 
 
 @contextlib.contextmanager
-def _serving(
+def _run_process(
     folder: Path,
     name: str,
     *,
     expiration: int,
     cache: bool,
     tls: tuple[Path, Path] | None = None,
-    server: str = __file__,
+    script: str = __file__,
 ) -> Iterator[Keystone]:
-    config = _configured(folder, name, expiration=expiration, cache=cache)
+    config = _write_config(folder, name, expiration=expiration, cache=cache)
     # Late: as a script, by another environment's Python, this module finds none of the project.
-    from tests.support.ports import free_port
+    from tests.support.ports import find_free_port
 
-    port = free_port()
+    port = find_free_port()
     url = f"{'http' if tls is None else 'https'}://127.0.0.1:{port}/v3"
     environ = {name: value for name, value in os.environ.items() if not name.startswith(("PYTHON", "OS_"))}
     environ |= {"OS_KEYSTONE_CONFIG_DIR": str(folder), "OS_KEYSTONE_CONFIG_FILES": str(config)}
     log = folder / f"{name}.log"
     with log.open("wb") as file:
-        command = [str(python()), "-P", "-W", "ignore", server, str(port), *map(str, tls or ())]
+        command = [str(install()), "-P", "-W", "ignore", script, str(port), *map(str, tls or ())]
         process = subprocess.Popen(command, env=environ, stdout=file, stderr=file)
         try:
-            _await(process, url, log)
+            _wait_until_ready(process, url, log)
             yield Keystone(url, folder)
         finally:
             process.terminate()
             process.wait(timeout=10)
 
 
-def _await(server: subprocess.Popen[bytes], url: str, log: Path) -> None:
-    deadline = time.monotonic() + START
+def _wait_until_ready(server: subprocess.Popen[bytes], url: str, log: Path) -> None:
+    deadline = time.monotonic() + START_TIMEOUT_SECONDS
     while time.monotonic() < deadline and server.poll() is None:
         try:
             with urllib.request.urlopen(url, timeout=2, context=_unverified()):

@@ -12,7 +12,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-START = 60
+START_TIMEOUT_SECONDS = 60
 USER = "postgres"
 
 
@@ -20,24 +20,24 @@ USER = "postgres"
 class Cluster:
     """A running cluster. Its only user is ``postgres``, without a password: the socket's folder is closed."""
 
-    folder: Path
-    programs: Path
+    directory: Path
+    bin_directory: Path
 
     def create(self, name: str) -> str:
         """Make an empty database and return its URL, as SQLAlchemy and libpq take it."""
-        run([self.programs / "createdb", "-h", self.folder, "-U", USER, "-T", "template0", "-E", "UTF8", name])
-        return self.url(name)
+        run([self.bin_directory / "createdb", "-h", self.directory, "-U", USER, "-T", "template0", "-E", "UTF8", name])
+        return self.get_url(name)
 
     def drop(self, name: str) -> None:
         """Drop a database, with whoever is connected to it."""
-        run([self.programs / "dropdb", "-h", self.folder, "-U", USER, "--force", name])
+        run([self.bin_directory / "dropdb", "-h", self.directory, "-U", USER, "--force", name])
 
-    def url(self, name: str) -> str:
+    def get_url(self, name: str) -> str:
         """Return the URL of a database."""
-        return f"postgresql://{USER}@/{name}?host={self.folder}"
+        return f"postgresql://{USER}@/{name}?host={self.directory}"
 
 
-def programs() -> Path | None:
+def find_bin_directory() -> Path | None:
     """Return the folder of PostgreSQL's server programs, the newest; None where there are none."""
     found = shutil.which("initdb")
     if found:
@@ -46,9 +46,9 @@ def programs() -> Path | None:
     return versions[-1].parent if versions else None
 
 
-def unavailable() -> str | None:
+def get_skip_reason() -> str | None:
     """Return why there can be no PostgreSQL here, or None."""
-    if programs() is None:
+    if find_bin_directory() is None:
         return "PostgreSQL is not installed here"
     if os.geteuid() == 0:
         try:
@@ -61,22 +61,22 @@ def unavailable() -> str | None:
 
 
 @contextlib.contextmanager
-def running(
-    *, durable: bool = False, below: str = "/tmp", tls: tuple[int, Path, Path] | None = None
+def run_cluster(
+    *, durable: bool = False, parent_directory: str = "/tmp", tls: tuple[int, Path, Path] | None = None
 ) -> Iterator[Cluster]:
     """Yield a cluster of one's own in a folder ``below``, gone afterwards. ``durable`` has it wait for the disk as real
     ones do. ``tls``: port, certificate and key with which it also answers on loopback, where it admits nobody."""
-    binaries = programs()
+    binaries = find_bin_directory()
     assert binaries is not None
     # A socket's path may have 107 characters: pytest's folders are too deep.
-    folder = Path(tempfile.mkdtemp(prefix="pg-", dir=below))
+    folder = Path(tempfile.mkdtemp(prefix="pg-", dir=parent_directory))
     try:
         data = folder / "data"
         if os.geteuid() == 0:
             shutil.chown(folder, USER)
         run(
             [binaries / "initdb", "-D", data, "-U", USER, "-A", "trust", "-E", "UTF8", "--locale=C", "--no-sync"],
-            owner=True,
+            as_postgres=True,
         )
         options = f"-c listen_addresses= -c unix_socket_directories={folder} -c max_connections=200"
         if not durable:
@@ -87,21 +87,23 @@ def running(
             (data / "pg_hba.conf").write_text("local all all trust\n")
             for source, name in ((certificate, "server.crt"), (key, "server.key")):
                 shutil.chown(shutil.copy(source, data / name), data.stat().st_uid)
-        control: list[str | Path] = [binaries / "pg_ctl", "-D", data, "-w", "-t", str(START)]
-        run([*control, "-l", folder / "log", "-o", options, "start"], owner=True)
+        control: list[str | Path] = [binaries / "pg_ctl", "-D", data, "-w", "-t", str(START_TIMEOUT_SECONDS)]
+        run([*control, "-l", folder / "log", "-o", options, "start"], as_postgres=True)
         try:
             yield Cluster(folder, binaries)
         finally:
-            run([*control, "-m", "immediate", "stop"], owner=True)
+            run([*control, "-m", "immediate", "stop"], as_postgres=True)
     finally:
         shutil.rmtree(folder, ignore_errors=True)
 
 
-def run(command: Sequence[str | Path], *, owner: bool = False) -> None:
+def run(command: Sequence[str | Path], *, as_postgres: bool = False) -> None:
     words = [str(word) for word in command]
-    if owner and os.geteuid() == 0:
+    if as_postgres and os.geteuid() == 0:
         words = ["setpriv", f"--reuid={USER}", f"--regid={USER}", "--init-groups", *words]
     environ = {name: value for name, value in os.environ.items() if not name.startswith("PG")}
-    done = subprocess.run(words, capture_output=True, text=True, timeout=2 * START, check=False, env=environ, cwd="/")
+    done = subprocess.run(
+        words, capture_output=True, text=True, timeout=2 * START_TIMEOUT_SECONDS, check=False, env=environ, cwd="/"
+    )
     if done.returncode:
         raise RuntimeError(f"{Path(words[-1]).name}: {' '.join(words)}: {done.stderr[-1000:]}")

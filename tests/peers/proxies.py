@@ -14,11 +14,11 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
-from tests.lab.certificates import make_authority
-from tests.support.ports import free_port
+from tests.lab.certificates import create_authority
+from tests.support.ports import find_free_port
 
 DOCUMENT = Path(__file__).resolve().parents[2] / "docs/tenants.md"
-START = 30.0
+START_TIMEOUT_SECONDS = 30.0
 KINDS = ("nginx", "haproxy")
 
 
@@ -26,11 +26,11 @@ KINDS = ("nginx", "haproxy")
 class Proxy:
     """A running proxy: TLS ports of the admin and the public endpoint."""
 
-    admin: int
-    public: int
+    admin_port: int
+    public_port: int
 
 
-def unavailable(kind: str) -> str | None:
+def get_skip_reason(kind: str) -> str | None:
     """Return why there can be no such proxy here, or None."""
     for program in (kind, "openssl"):
         if shutil.which(program) is None:
@@ -38,7 +38,7 @@ def unavailable(kind: str) -> str | None:
     return None
 
 
-def settings(kind: str) -> str:
+def read_documented_config(kind: str) -> str:
     """Return the settings that the document gives."""
     found = re.search(rf"```{kind}\n(.*?)```", DOCUMENT.read_text(encoding="utf-8"), re.DOTALL)
     assert found, f"the document has no settings for {kind}"
@@ -46,37 +46,37 @@ def settings(kind: str) -> str:
 
 
 @contextlib.contextmanager
-def running(
-    kind: str, folder: Path, admin: int, public: int, changed: Mapping[str, str] | None = None
+def run_proxy(
+    kind: str, directory: Path, admin_port: int, public_port: int, replacements: Mapping[str, str] | None = None
 ) -> Iterator[Proxy]:
     """Yield a proxy in front of these ports of loopback, with the document's settings; ``changed`` spoils them."""
-    folder.mkdir(parents=True, exist_ok=True)
-    ports = {"8083": admin, "8084": public, "8443": free_port(), "8444": free_port()}
-    text = settings(kind)
-    for old, new in (changed or {}).items():
+    directory.mkdir(parents=True, exist_ok=True)
+    ports = {"8083": admin_port, "8084": public_port, "8443": find_free_port(), "8444": find_free_port()}
+    text = read_documented_config(kind)
+    for old, new in (replacements or {}).items():
         assert old in text, old
         text = text.replace(old, new)
     for old, port in ports.items():
         assert len(re.findall(rf"\b{old}\b", text)) == 1, f"{old} in {kind}'s settings"
         text = re.sub(rf"\b{old}\b", str(port), text)
-    certificate, key = make_authority(folder, "ca").sign("proxy", "IP:127.0.0.1")
-    both = folder / "both.pem"
+    certificate, key = create_authority(directory, "ca").sign("proxy", "IP:127.0.0.1")
+    both = directory / "both.pem"
     both.write_text(certificate.read_text() + key.read_text())
     for old, path in (("/etc/ssl/tenants.key", key), ("/etc/ssl/tenants.pem", both)):
         text = text.replace(old, str(path))
-    command = nginx_command(folder, text) if kind == "nginx" else _haproxy(folder, text)
-    log = folder / "log"
+    command = configure_nginx(directory, text) if kind == "nginx" else _configure_haproxy(directory, text)
+    log = directory / "log"
     with log.open("wb") as output:
-        process = subprocess.Popen(command, stdout=output, stderr=output, cwd=folder)
+        process = subprocess.Popen(command, stdout=output, stderr=output, cwd=directory)
     try:
-        _await(process, (ports["8443"], ports["8444"]), log)
+        _wait_until_ready(process, (ports["8443"], ports["8444"]), log)
         yield Proxy(ports["8443"], ports["8444"])
     finally:
         process.terminate()
-        process.wait(timeout=START)
+        process.wait(timeout=START_TIMEOUT_SECONDS)
 
 
-def nginx_command(folder: Path, text: str) -> list[str]:
+def configure_nginx(folder: Path, text: str) -> list[str]:
     """Return the command of an nginx that keeps its things in ``folder``; ``text`` stands for what is in conf.d."""
     paths = "".join(
         f"{name}_temp_path {folder}/{name};\n" for name in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi")
@@ -91,16 +91,16 @@ def nginx_command(folder: Path, text: str) -> list[str]:
     return ["nginx", "-p", str(folder), "-c", str(file), "-e", "stderr"]
 
 
-def _haproxy(folder: Path, text: str) -> list[str]:
+def _configure_haproxy(folder: Path, text: str) -> list[str]:
     file = folder / "haproxy.cfg"
     file.write_text(text)
     return ["haproxy", "-db", "-f", str(file)]
 
 
-def _await(process: subprocess.Popen[bytes], ports: tuple[int, int], log: Path) -> None:
+def _wait_until_ready(process: subprocess.Popen[bytes], ports: tuple[int, int], log: Path) -> None:
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
-    deadline = time.monotonic() + START
+    deadline = time.monotonic() + START_TIMEOUT_SECONDS
     for port in ports:
         while True:
             assert process.poll() is None, log.read_text()

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from tests.peers import environments
+from tests.peers import virtualenvs
 
 # Its checks and its settings file are of this generation.
-WANTED = "schemathesis>=4,<5"
+REQUIREMENT = "schemathesis>=4,<5"
 
 
-def program() -> Path:
+def install() -> Path:
     """Return its command, installed if it isn't there."""
-    return environments.interpreter("schemathesis", [WANTED]).with_name("schemathesis")
+    return virtualenvs.ensure_virtualenv("schemathesis", [REQUIREMENT]).with_name("schemathesis")

@@ -32,38 +32,39 @@ REQUIREMENTS = (
     "setuptools<70",
     "psycopg2-binary",
 )
-START = 60.0
+START_TIMEOUT_SECONDS = 60.0
 
 
-def unavailable() -> str | None:
+def get_skip_reason() -> str | None:
     """Return why the peer can't run here, or None."""
     if sys.version_info >= (3, 13):
         return "tuning-box 0.1.0 and its libraries don't run on Python 3.13"
     return None
 
 
-def python() -> Path:
+def install() -> Path:
     """Return the Python of the peer's environment, made if it isn't there."""
-    from tests.peers import environments  # which the server itself doesn't find
 
-    return environments.interpreter("tuning-box", REQUIREMENTS)
+    from tests.peers import virtualenvs
+
+    return virtualenvs.ensure_virtualenv("tuning-box", REQUIREMENTS)
 
 
 @contextlib.contextmanager
-def running(database_url: str, prefix: str = "") -> Iterator[str]:
+def run_server(database_url: str, prefix: str = "") -> Iterator[str]:
     """Yield the address of a running server on this database (SQLAlchemy 1.3 URL), below ``prefix``."""
     # Late: as a script, by another environment's Python, this module finds none of the project.
-    from tests.support.ports import free_port
+    from tests.support.ports import find_free_port
 
-    port = free_port()
-    command = [str(python()), "-P", "-W", "ignore", __file__, database_url, str(port), prefix]
+    port = find_free_port()
+    command = [str(install()), "-P", "-W", "ignore", __file__, database_url, str(port), prefix]
     environ = {name: value for name, value in os.environ.items() if not name.startswith("PYTHON")}
     with tempfile.TemporaryFile() as log:  # a pipe that nobody reads would stop it when full
         server = subprocess.Popen(command, env=environ, stderr=log, stdout=subprocess.DEVNULL)
         try:
             address = f"http://127.0.0.1:{port}{prefix}"
             try:
-                _await(server, f"{address}/components")
+                _wait_until_ready(server, f"{address}/components")
             except RuntimeError as error:
                 log.seek(0)
                 raise RuntimeError(f"{error}: {log.read().decode()[-2000:]}") from None
@@ -73,8 +74,8 @@ def running(database_url: str, prefix: str = "") -> Iterator[str]:
             server.wait(timeout=10)
 
 
-def _await(server: subprocess.Popen[bytes], url: str) -> None:
-    deadline = time.monotonic() + START
+def _wait_until_ready(server: subprocess.Popen[bytes], url: str) -> None:
+    deadline = time.monotonic() + START_TIMEOUT_SECONDS
     while time.monotonic() < deadline:
         if server.poll() is not None:
             raise RuntimeError("tuning-box ended")

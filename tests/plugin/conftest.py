@@ -12,13 +12,13 @@ from pathlib import Path
 
 import pytest
 
-from configdb_sync.clock import SystemClock
+from configdb_sync.common.clock import SystemClock
 from tests.lab import laboratory
 from tests.lab.laboratory import Laboratory
 from tests.nailgun.test_tls import self_signed
 from tests.plugin import jail as jails
 from tests.plugin.jail import Jail
-from tests.support.nailgun import Nailgun, serving
+from tests.support.nailgun import Nailgun, serve_nailgun
 from tests.support.simulator.bus import Simulator
 from tests.support.simulator.nodes import SimulatedNodes
 from tests.support.simulator.tree import Tree
@@ -69,10 +69,10 @@ def master(installed: Jail) -> Jail:
 @pytest.fixture(scope="package")
 def broker() -> Iterator[Laboratory]:
     """A broker without nodes."""
-    why = laboratory.unavailable()
+    why = laboratory.find_missing_prerequisite()
     if why is not None:
         pytest.skip(why)
-    with laboratory.running([]) as running:
+    with laboratory.run_laboratory([]) as running:
         yield running
 
 
@@ -84,8 +84,8 @@ def bus(broker: Laboratory, master: Jail) -> Bus:
     def nodes(trees: Mapping[str, Tree]) -> Iterator[None]:
         meet(master, broker)
         stop, ready = threading.Event(), threading.Event()
-        simulated = SimulatedNodes(trees, broker.settings().signer, {})
-        simulator = Simulator(broker.settings(), simulated, SystemClock())
+        simulated = SimulatedNodes(trees, broker.build_settings().signer, {})
+        simulator = Simulator(broker.build_settings(), simulated, SystemClock())
         thread = threading.Thread(target=simulator.run, args=(stop.is_set, ready.set))
         thread.start()
         try:
@@ -114,7 +114,7 @@ def nailguns(master: Jail, tmp_path: Path) -> Nailguns:
         kept = master.root / "var/lib/fuel/keys/master/nginx"
         kept.mkdir(parents=True, exist_ok=True)
         shutil.copy(certificate, kept / "nginx.crt")
-        with serving(nailgun, (certificate, key)):
+        with serve_nailgun(nailgun, (certificate, key)):
             yield
 
     return served

@@ -13,9 +13,9 @@ import conda_packages
 import cpython
 import pytest
 
-from tests.lab.certificates import Authority, make_authority
+from tests.lab.certificates import Authority, create_authority
 from tests.lab.laboratory import Laboratory
-from tests.nailgun.conftest import make_small
+from tests.nailgun.conftest import create_small_nailgun
 from tests.peers import postgresql
 from tests.plugin import jail as jails
 from tests.plugin.calling import astute, enable
@@ -24,9 +24,9 @@ from tests.plugin.jail import Jail
 from tests.plugin.test_package import FOLDER
 from tests.plugin.test_whole import ENVIRONMENT, FILE, constants, deploy, override_reaches_its_node, trees_of
 from tests.support.keystone import PASSWORD, PROJECT, USER
-from tests.support.nailgun import serving
-from tests.support.ports import free_port
-from tests.support.trees import make_trees
+from tests.support.nailgun import serve_nailgun
+from tests.support.ports import find_free_port
+from tests.support.trees import create_node_trees
 
 # What update-ca-trust writes; /etc/pki/tls/certs/ca-bundle.crt links to it.
 CA_STORE = "etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem"
@@ -69,8 +69,8 @@ def installed(rpm: Path, tmp_path_factory: pytest.TempPathFactory) -> Jail:
 @pytest.fixture
 def authority(master: Jail, tmp_path: Path) -> Authority:
     """A CA that the master does not trust yet: its store holds another one."""
-    shutil.copy(make_authority(tmp_path, "unrelated").certificate, master.root / CA_STORE)
-    return make_authority(tmp_path, "private")
+    shutil.copy(create_authority(tmp_path, "unrelated").certificate, master.root / CA_STORE)
+    return create_authority(tmp_path, "private")
 
 
 def trust(master: Jail, authority: Authority) -> None:
@@ -117,15 +117,17 @@ def test_the_stages_trust_the_systems_ca_store_only(
     master: Jail, authority: Authority, configdb_url: str, bus: Bus, broker: Laboratory, tmp_path: Path
 ) -> None:
     """Keystone, Nailgun, ConfigDB and the broker all use TLS, and no setting names a CA file."""
-    trees = trees_of(make_trees(tmp_path / "trees", "1", "2", "3"))
-    nailgun = make_small(ENVIRONMENT).all_are("deploying")
-    with bus(trees), serving(nailgun, authority.sign("nailgun", "IP:127.0.0.1")):
+    trees = trees_of(create_node_trees(tmp_path / "trees", "1", "2", "3"))
+    nailgun = create_small_nailgun(ENVIRONMENT).set_all_statuses("deploying")
+    with bus(trees), serve_nailgun(nailgun, authority.sign("nailgun", "IP:127.0.0.1")):
         client_cfg = master.root / "etc/mcollective/client.cfg"
-        options = client_cfg.read_text().replace(f"port = {broker.broker.stomp}", f"port = {broker.broker.tls}")
+        options = client_cfg.read_text().replace(
+            f"port = {broker.broker.stomp_port}", f"port = {broker.broker.tls_port}"
+        )
         client_cfg.write_text(f"{options}\nplugin.rabbitmq.pool.1.ssl = 1\n")
         login = {"auth_url": f"{nailgun.url}/keystone/v3", "username": USER, "password": PASSWORD, "project": PROJECT}
         enable(master, FILE, ENVIRONMENT, None, constants(nailgun), configdb="url", configdb_url=configdb_url, **login)
-        for missing, peer in ((authority, nailgun.url), (broker.broker.authority, f":{broker.broker.tls}")):
+        for missing, peer in ((authority, nailgun.url), (broker.broker.authority, f":{broker.broker.tls_port}")):
             result = astute(master, "pre", ENVIRONMENT)
             assert result.returncode != 0
             assert UNTRUSTED in result.stdout
@@ -138,7 +140,7 @@ def test_the_stages_trust_the_systems_ca_store_only(
 def test_settings_and_variables_win_over_the_systems_ca_store(
     master: Jail, authority: Authority, configdb_url: str
 ) -> None:
-    make_trees(master.root / "trees", "1")
+    create_node_trees(master.root / "trees", "1")
     shutil.copy(authority.certificate, master.root / "tmp/private.pem")
     shutil.copy(master.root / CA_STORE, master.root / "tmp/unrelated.pem")
     plan = f"configdb-sync plan --env {ENVIRONMENT} --from /trees --configdb {configdb_url}"
@@ -156,11 +158,11 @@ def test_settings_and_variables_win_over_the_systems_ca_store(
 
 def test_postgresql_is_verified_against_the_systems_ca_store(master: Jail, authority: Authority) -> None:
     """psycopg's wheel has its own OpenSSL, with its own default paths."""
-    if reason := postgresql.unavailable():
+    if reason := postgresql.get_skip_reason():
         pytest.skip(reason)
-    port = free_port()
+    port = find_free_port()
     command = f"configdb-sync history list --database 'postgresql://nobody@localhost:{port}/none?sslrootcert=system'"
-    with postgresql.running(tls=(port, *authority.sign("postgresql", "DNS:localhost"))):
+    with postgresql.run_cluster(tls=(port, *authority.sign("postgresql", "DNS:localhost"))):
         assert "certificate verify failed" in master.run(command).stderr
         trust(master, authority)
         # The server says this only after the handshake.

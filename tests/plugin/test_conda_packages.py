@@ -21,7 +21,7 @@ from conda_packages import MIRROR_VARIABLE, CondaError
 from werkzeug.exceptions import Forbidden
 
 from tests.plugin.conftest import ROOT
-from tests.support.nailgun import serving
+from tests.support.nailgun import serve_nailgun
 
 
 def write_package(directory: Path, version: str, glibc: str) -> dict[str, Any]:
@@ -113,7 +113,7 @@ def test_a_failed_download_ends_the_build_with_one_message(
     (cache / "fpb").symlink_to(pip_folder.obtain(fpb.PINS, ROOT / ".cache/fpb", "--no-build-isolation"))
     monkeypatch.setenv("CONFIGDB_SYNC_CACHE", str(cache))
     monkeypatch.delenv("CONFIGDB_SYNC_RUNTIME", raising=False)
-    with serving(Forbidden()) as url:
+    with serve_nailgun(Forbidden()) as url:
         monkeypatch.setenv(MIRROR_VARIABLE, url.replace("://", "://user:CANARY@") + "/t/CANARY/mirror")
         assert subprocess.call([sys.executable, build_plugin.__file__, tmp_path / "dist"]) == 1
     (message,) = capfd.readouterr().err.splitlines()

@@ -11,7 +11,7 @@ import pytest
 from tests.hiera_backend.fuel_node import left, made, secrets
 from tests.hiera_backend.servers import serving_threads
 from tests.plugin.jail import Jail
-from tests.support.product import contents
+from tests.support.product import snapshot_contents
 
 REMOVE = "configdb-sync hiera-backend remove --env 5 --from /trees"
 
@@ -25,7 +25,7 @@ def test_from_the_package(master: Jail, tmp_path: Path) -> None:
     with serving_threads(tmp_path / "configdb.sqlite") as server:
         server.fill()
         with made(server, root) as (node,):
-            before = contents(root)
+            before = snapshot_contents(root)
             assert node.last_line("on").startswith("ok:")
     done = master.run(REMOVE)
     assert (done.returncode, "there is no ruby on this machine" in done.stderr) == (2, True), done

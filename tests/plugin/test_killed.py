@@ -11,12 +11,12 @@ from pathlib import Path
 
 import pytest
 
-from configdb_sync.failpoints import VARIABLE
+from configdb_sync.common.failpoints import VARIABLE
 from tests.plugin.calling import astute, command, enable
 from tests.plugin.conftest import Bus
 from tests.plugin.jail import Jail
 from tests.support.deployment_data import serialize_environment
-from tests.support.simulator.tree import Tree, load, made
+from tests.support.simulator.tree import Tree, build_sample_tree, load_tree
 
 ENVIRONMENT = 5
 FILE = f"etc/fuel/cluster/{ENVIRONMENT}/astute.yaml"
@@ -58,7 +58,7 @@ def uploaded(master: Jail) -> int:
 
 @pytest.fixture
 def trees() -> dict[str, Tree]:
-    return {str(number): Tree(made(str(number), ENVIRONMENT)) for number in range(1, 21)}
+    return {str(number): Tree(build_sample_tree(str(number), ENVIRONMENT)) for number in range(1, 21)}
 
 
 def test_what_was_uploaded_is_not_uploaded_again(master: Jail, bus: Bus, trees: dict[str, Tree]) -> None:
@@ -73,7 +73,7 @@ def test_what_was_uploaded_is_not_uploaded_again(master: Jail, bus: Bus, trees: 
         assert uploaded(master) == 0
         listed = master.run(f"configdb-sync history list --env {ENVIRONMENT}").stdout
         assert listed.count("DIED") == 4
-        assert not any(tree.touched for tree in trees.values())
+        assert not any(tree.is_modified for tree in trees.values())
 
 
 @pytest.mark.parametrize(
@@ -114,7 +114,7 @@ def test_two_hundred_nodes_in_one_try(master: Jail, bus: Bus, tmp_path: Path) ->
     from benchmarks.trees import write_environment
 
     write_environment(tmp_path / "t", 200, ENVIRONMENT)
-    trees = {path.name.removeprefix("node-"): Tree(load(path)) for path in (tmp_path / "t").iterdir()}
+    trees = {path.name.removeprefix("node-"): Tree(load_tree(path)) for path in (tmp_path / "t").iterdir()}
     enable(master, FILE, ENVIRONMENT, serialize_environment(ENVIRONMENT, trees), configdb="embedded")
     with bus(trees):
         for stage in ("pre", "main", "post"):

@@ -9,8 +9,14 @@ from pathlib import Path
 import pytest
 
 from configdb_sync.errors import SettingsError
-from configdb_sync.plugin.fuel_settings import Master, Section, _blocks, plugin_layers, without_login
-from configdb_sync.settings import Settings, SettingsLayer, read_settings
+from configdb_sync.plugin.fuel_settings import (
+    Master,
+    PluginSection,
+    _extract_blocks,
+    drop_nailgun_without_login,
+    load_plugin_layers,
+)
+from configdb_sync.settings.loader import Settings, SettingsLayer, read_settings
 from tests.support.fixtures import require_data
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -43,13 +49,13 @@ def write(master: Master, path: str, text: str) -> None:
     (master.root / path).write_text(text)
 
 
-def read(master: Master, *, staged: bool, nailgun: Section | None = None) -> Settings:
-    def ask(layers: Sequence[SettingsLayer]) -> Section | None:
+def read(master: Master, *, staged: bool, nailgun: PluginSection | None = None) -> Settings:
+    def ask(layers: Sequence[SettingsLayer]) -> PluginSection | None:
         return nailgun
 
     package = master.root / "elsewhere/configdb_sync"
-    layers = plugin_layers(master, package, 5, staged=staged, ask_nailgun=ask)
-    return without_login(read_settings({}, {}, None, layers), layers)
+    layers = load_plugin_layers(master, package, 5, staged=staged, fetch_from_nailgun=ask)
+    return drop_nailgun_without_login(read_settings({}, {}, None, layers), layers)
 
 
 @pytest.mark.parametrize(
@@ -71,7 +77,7 @@ def test_what_the_file_lacks_is_the_plugins_default(master: Master) -> None:
 
 
 def test_nailgun_goes_first_in_a_shell_and_last_in_a_deployment(master: Master) -> None:
-    changed = Section("Nailgun", {"tenant": "since", "username": "lcm", "password": "new"}, {})
+    changed = PluginSection("Nailgun", {"tenant": "since", "username": "lcm", "password": "new"}, {})
     write(master, "etc/fuel/cluster/5/astute.yaml", SECTION.format(tenant="deployed"))
     assert read(master, staged=True, nailgun=changed).tenant == "deployed"
     shell = read(master, staged=False, nailgun=changed)
@@ -87,7 +93,7 @@ def test_without_the_plugin_in_the_environment_a_shell_has_no_layers(master: Mas
 
 
 def test_a_machine_that_is_no_master_has_none(tmp_path: Path) -> None:
-    assert plugin_layers(Master(tmp_path), tmp_path / "configdb_sync", 5, staged=True) == ()
+    assert load_plugin_layers(Master(tmp_path), tmp_path / "configdb_sync", 5, staged=True) == ()
 
 
 def test_without_a_user_nailgun_is_left_out(master: Master) -> None:
@@ -115,8 +121,8 @@ def test_the_folder_is_the_products_own_else_the_newest(master: Master) -> None:
     plugins = master.root / "var/www/nailgun/plugins"
     for name in ("configdb-sync-0.9", "configdb-sync-0.10"):
         (plugins / name).mkdir()
-    assert master.plugin_folder(Path("/usr/lib/configdb_sync")) == plugins / "configdb-sync-0.10"
-    assert master.plugin_folder(plugins / "configdb-sync-0.9/configdb_sync") == plugins / "configdb-sync-0.9"
+    assert master.find_plugin_directory(Path("/usr/lib/configdb_sync")) == plugins / "configdb-sync-0.10"
+    assert master.find_plugin_directory(plugins / "configdb-sync-0.9/configdb_sync") == plugins / "configdb-sync-0.9"
 
 
 @pytest.mark.parametrize(("release", "file"), [("9.0.1", "astute-master.yaml"), ("newton", "cluster.yaml")])
@@ -124,7 +130,7 @@ def test_what_real_nailguns_wrote_is_read(master: Master, release: str, file: st
     name = file.replace("-master", "")
     data = require_data() / "nailgun" / release / file
     write(master, f"etc/fuel/cluster/5/{name}", data.read_text())
-    section, address = master.environment(5)
+    section, address = master.read_environment(5)
     assert section is not None
     assert address == "127.0.0.1"
     assert section.attributes["username"] == "lcm-plugin"
@@ -136,5 +142,5 @@ def test_of_a_large_file_only_the_few_lines_are_parsed(master: Master) -> None:
     text = f"nodes:\n{rows}{SECTION.format(tenant='x')}"
     write(master, "etc/fuel/cluster/5/astute.yaml", text)
     assert read(master, staged=True).tenant == "x"
-    taken = "".join(_blocks(text, ("configdb-sync", "master_ip", "plugins")))
+    taken = "".join(_extract_blocks(text, ("configdb-sync", "master_ip", "plugins")))
     assert taken == SECTION.format(tenant="x").removeprefix("nodes:\n- uid: '1'\n")

@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from tests.plugin.conftest import ROOT
-from tests.tenants.support import serving
+from tests.tenants.support import run_tenant_service
 
 
 def records(folder: Path) -> list[str]:
@@ -35,7 +35,7 @@ def test_no_line_is_lost_and_nothing_restarted(tmp_path: Path) -> None:
     config.chmod(0o644)
     rotate = [program, "--force", "--state", str(tmp_path / "rotated"), str(config)]
     arguments = ("--drivers", "none", "--workers", "2", "--usage-log", str(folder / "usage.log"))
-    with serving(tmp_path / "state", *arguments) as (api, process):
+    with run_tenant_service(tmp_path / "state", *arguments) as (api, process):
         stop, sent = threading.Event(), [0, 0]
 
         def ask(which: int) -> None:

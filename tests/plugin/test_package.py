@@ -19,8 +19,8 @@ from tests.plugin import jail as jails
 from tests.plugin.calling import astute, enable
 from tests.plugin.conftest import ROOT, VERSION
 from tests.plugin.jail import Jail
-from tests.support.product import contents
-from tests.support.trees import make_trees
+from tests.support.product import snapshot_contents
+from tests.support.trees import create_node_trees
 
 FOLDER = "var/www/nailgun/plugins/configdb-sync-0.1"
 TASKS = {each["id"]: each["parameters"] for each in yaml.safe_load((ROOT / "deployment_tasks.yaml").read_text())}
@@ -147,16 +147,16 @@ def test_nothing_is_written_beside_the_packages_files(master: Jail) -> None:
 
 def test_a_deployment_then_an_override_then_another(master: Jail) -> None:
     """The three tasks of two deployments, on nodes as Fuel 9 has them; the password of the settings shows nowhere."""
-    trees = make_trees(master.root / "trees", "1", "2")
+    trees = create_node_trees(master.root / "trees", "1", "2")
     enable(master, "etc/fuel/cluster/5/astute.yaml", 5, configdb="embedded", password="CANARY", parallel="2")
-    start = contents(trees)
+    start = snapshot_contents(trees)
     printed = ""
     for stage in ("pre", "main", "post"):
         done = astute(master, stage, 5, "--from", "/trees")
         assert done.returncode == 0, done.stdout + done.stderr
         assert done.stdout.splitlines()[-1].startswith("ok:"), done.stdout
         printed += done.stdout + done.stderr
-    assert contents(trees) == start
+    assert snapshot_contents(trees) == start
     state = master.root / "var/lib/configdb-sync"
     assert state.stat().st_mode & 0o777 == 0o700
     assert (state / "configdb.sqlite").exists()
@@ -186,13 +186,13 @@ def test_real_environments_of_fuel_9_and_10(
     shutil.copytree(environment(number), master.root / "trees", symlinks=True)
     source = yaml.safe_load((Path(_data()) / release / data).read_text())
     enable(master, path, number, source, configdb="embedded")
-    start = contents(master.root / "trees")
+    start = snapshot_contents(master.root / "trees")
     for stage in ("pre", "main"):
         done = astute(master, stage, number, "--from", "/trees")
         assert done.returncode == 0, done.stdout + done.stderr
     assert "3 nodes" in done.stdout
     assert "0 documents uploaded, 0 files written" in done.stdout
-    assert contents(master.root / "trees") == start
+    assert snapshot_contents(master.root / "trees") == start
 
 
 def _data() -> Path:
@@ -202,7 +202,7 @@ def _data() -> Path:
 
 
 def test_what_goes_wrong_is_the_last_line_and_the_exit_code(master: Jail) -> None:
-    make_trees(master.root / "trees", "1")
+    create_node_trees(master.root / "trees", "1")
     enable(master, "etc/fuel/cluster/5/astute.yaml", 5, configdb="url", configdb_url="http://127.0.0.1:9")
     done = astute(master, "main", 5, "--from", "/trees", "--time-limit", "20")
     assert done.returncode in {7, 11}
@@ -214,7 +214,7 @@ def test_what_goes_wrong_is_the_last_line_and_the_exit_code(master: Jail) -> Non
 
 
 def test_what_is_withheld_as_unsafe_is_let_through_by_a_word_on_the_master(master: Jail) -> None:
-    trees = make_trees(master.root / "trees", "1")
+    trees = create_node_trees(master.root / "trees", "1")
     enable(master, "etc/fuel/cluster/5/astute.yaml", 5, configdb="embedded")
     assert astute(master, "main", 5, "--from", "/trees").returncode == 0
     (trees / "node-1/etc/hiera/globals.yaml").write_text("{}\n")

@@ -11,8 +11,8 @@ import pytest
 import yaml
 
 from configdb_sync.errors import SettingsError
-from configdb_sync.plugin.fuel_settings import layer
-from configdb_sync.settings import read_settings
+from configdb_sync.plugin.fuel_settings import build_layer
+from configdb_sync.settings.loader import read_settings
 from tests.peers import browser
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -65,7 +65,7 @@ def test_only_whole_values_pass_in_nailgun(name: str) -> None:
     assert passed == GOOD[name]
     for text in passed:
         more = {"configdb": "url", "configdb_url": "https://x"}
-        read_settings({}, {}, None, [layer("here", more | {name: text}, {}, None)] if text else [])
+        read_settings({}, {}, None, [build_layer("here", more | {name: text}, {}, None)] if text else [])
 
 
 @pytest.mark.parametrize("name", sorted(GOOD.keys() - {"hiera_username", "hiera_password"}))
@@ -74,7 +74,7 @@ def test_what_passes_by_the_api_is_trimmed_or_refused(name: str) -> None:
     for text in SAMPLES[name]:
         more = {"configdb": "url", "configdb_url": "https://x"}
         try:
-            found = read_settings({}, {}, None, [layer("here", more | {name: text}, {}, None)])
+            found = read_settings({}, {}, None, [build_layer("here", more | {name: text}, {}, None)])
         except SettingsError as error:
             assert f"here: {name} is" in str(error) or (name, text.strip()) == ("configdb_url", "")  # noqa: PT017
         else:
@@ -84,10 +84,10 @@ def test_what_passes_by_the_api_is_trimmed_or_refused(name: str) -> None:
 
 @pytest.fixture(scope="module")
 def driver(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Any]:
-    reason = browser.unavailable()
+    reason = browser.get_skip_reason()
     if reason:
         pytest.skip(reason)
-    with browser.running(tmp_path_factory.mktemp("profile")) as found:
+    with browser.run_browser(tmp_path_factory.mktemp("profile")) as found:
         yield found
 
 

@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 import yaml
 
-from configdb_sync.plugin.fuel_settings import NAME, Master, plugin_layers
-from configdb_sync.settings import read_settings
+from configdb_sync.plugin.fuel_settings import PLUGIN_NAME, Master, load_plugin_layers
+from configdb_sync.settings.loader import read_settings
 from tests.support.deployment_data import (
     RECORDINGS,
     read_recording,
@@ -30,8 +30,8 @@ def data_file(tmp_path: Path, release: str) -> Path:
 
 @pytest.mark.parametrize("staged", [True, False])
 def test_an_enabled_plugin_is_recognised(tmp_path: Path, data_file: Path, staged: bool) -> None:
-    settings = read_settings({}, {}, None, plugin_layers(Master(tmp_path), tmp_path, 1, staged=staged))
-    assert (settings.configdb, settings.origins["configdb"]) == ("embedded", f"{data_file} ({NAME})")
+    settings = read_settings({}, {}, None, load_plugin_layers(Master(tmp_path), tmp_path, 1, staged=staged))
+    assert (settings.configdb, settings.origins["configdb"]) == ("embedded", f"{data_file} ({PLUGIN_NAME})")
     assert settings.nailgun == "https://10.20.0.2:8443"
 
 
@@ -40,17 +40,17 @@ def test_an_enabled_plugin_is_recognised(tmp_path: Path, data_file: Path, staged
 def test_a_disabled_plugin_is_recognised(tmp_path: Path, data_file: Path, plugins: object, keep_section: bool) -> None:
     data = yaml.safe_load(data_file.read_text()) | {"plugins": plugins}
     if not keep_section:
-        del data[NAME]
+        del data[PLUGIN_NAME]
     write_yaml(data_file, data)
-    assert plugin_layers(Master(tmp_path), tmp_path, 1, staged=False) == ()
+    assert load_plugin_layers(Master(tmp_path), tmp_path, 1, staged=False) == ()
 
 
 def test_the_double_generates_what_nailgun_generated(release: str) -> None:
     recorded = yaml.safe_load(read_recording(release))
-    values = {name: value for name, value in recorded[NAME].items() if name != "metadata"}
+    values = {name: value for name, value in recorded[PLUGIN_NAME].items() if name != "metadata"}
     # The plugin declared these two keys when the data was recorded.
     generated = serialize_plugin(values, {"enabled": False, "default_domain": "Default"})
-    assert {name: generated[name] for name in recorded[NAME]} == recorded[NAME]
+    assert {name: generated[name] for name in recorded[PLUGIN_NAME]} == recorded[PLUGIN_NAME]
     environment = serialize_environment(1)
     assert environment["plugins"][0].items() <= recorded["plugins"][0].items()
     assert all(type(recorded["nodes"][0][key]) is type(value) for key, value in environment["nodes"][0].items())

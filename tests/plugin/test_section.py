@@ -7,12 +7,12 @@ from typing import Any
 import pytest
 
 from configdb_sync.errors import SettingsError
-from configdb_sync.plugin.fuel_settings import layer
-from configdb_sync.settings import read_settings
+from configdb_sync.plugin.fuel_settings import build_layer
+from configdb_sync.settings.loader import read_settings
 
 
 def read(attributes: dict[str, Any], metadata: dict[str, Any] | None = None, master_ip: str | None = None) -> Any:
-    return read_settings({}, {}, None, [layer("here", attributes, metadata or {}, master_ip)])
+    return read_settings({}, {}, None, [build_layer("here", attributes, metadata or {}, master_ip)])
 
 
 def test_what_is_set_becomes_settings_with_its_place() -> None:

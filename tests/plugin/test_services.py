@@ -18,7 +18,7 @@ import requests
 from tests.plugin.calling import astute, enable
 from tests.plugin.jail import Jail
 from tests.plugin.snapshot import taken
-from tests.support.trees import make_trees
+from tests.support.trees import create_node_trees
 
 STATE = "var/lib/configdb-sync"
 UNITS = "etc/systemd/system"
@@ -84,7 +84,7 @@ def test_both_at_work_while_the_task_runs(master: Jail) -> None:
     What all of them print, and what Fuel's snapshot takes of the master, holds no secret.
     """
     said = ""
-    make_trees(master.root / "trees", "1", "2")
+    create_node_trees(master.root / "trees", "1", "2")
     enable(master, "etc/fuel/cluster/5/astute.yaml", 5, configdb="embedded")
     settings(
         master,

@@ -13,14 +13,14 @@ import pytest
 from configdb_sync.plugin.units import (
     TIMERS,
     UNITS,
-    WRITABLE,
-    UnitGoal,
+    WRITABLE_DIRECTORIES,
+    DesiredUnitState,
     UnitState,
     UnitStep,
-    drop_in,
-    fingerprint,
-    steps,
-    timer_drop_in,
+    compute_fingerprint,
+    plan_steps,
+    render_service_drop_in,
+    render_timer_drop_in,
 )
 from tests.plugin.conftest import ROOT
 
@@ -57,7 +57,7 @@ def test_a_unit_holds_what_centos_7_knows_and_what_it_may_leave_out(service: str
     assert told["ExecStart"] == f"/usr/bin/configdb-sync {command}"
     assert (told["NoNewPrivileges"], told["CapabilityBoundingSet"], told["UMask"]) == ("yes", "", "0077")
     assert {Path(path.removeprefix("-")) for path in told["ReadWritePaths"].split()} == {
-        *WRITABLE[service],
+        *WRITABLE_DIRECTORIES[service],
         Path("/var/cache/configdb-sync"),
     }
     assert "User" not in told  # root, as the task
@@ -70,7 +70,7 @@ def test_systemd_finds_no_fault_in_it(service: str, tmp_path: Path) -> None:
     text = (ROOT / "services" / UNITS[service]).read_text()
     unit = tmp_path / UNITS[service]
     unit.write_text(text.replace("/usr/bin/configdb-sync", str(shutil.which("true"))))
-    more = drop_in(service, [Path("/srv/a folder"), Path("/srv/100%")])
+    more = render_service_drop_in(service, [Path("/srv/a folder"), Path("/srv/100%")])
     assert more is not None
     (tmp_path / f"{UNITS[service]}.d").mkdir()
     (tmp_path / f"{UNITS[service]}.d/configdb-sync.conf").write_text(more)
@@ -104,7 +104,7 @@ def test_a_timer_holds_what_centos_7_knows_and_systemd_finds_no_fault_in_it(time
         service.replace("/usr/bin/configdb-sync", str(shutil.which("true")))
     )
     (tmp_path / f"{timer}.d").mkdir()
-    (tmp_path / f"{timer}.d/configdb-sync.conf").write_text(timer_drop_in(3600.0))
+    (tmp_path / f"{timer}.d/configdb-sync.conf").write_text(render_timer_drop_in(3600.0))
     environ = {"SYSTEMD_UNIT_PATH": f"{tmp_path}:", "PATH": "/usr/bin:/bin"}
     command = ["systemd-analyze", "verify", "--man=no", str(tmp_path / timer)]
     done = subprocess.run(command, env=environ, capture_output=True, text=True, check=False)
@@ -113,19 +113,21 @@ def test_a_timer_holds_what_centos_7_knows_and_systemd_finds_no_fault_in_it(time
 
 
 def test_what_lies_elsewhere_is_opened_and_nothing_else() -> None:
-    assert drop_in("configdb", [Path("/var/lib/configdb-sync"), Path("/var/lib/configdb-sync/x")]) is None
-    assert drop_in("tenants", [Path("/var/log/configdb-sync")]) is None
-    assert "/var/log/configdb-sync" in (drop_in("configdb", [Path("/var/log/configdb-sync")]) or "")
-    assert drop_in("configdb", [Path("/srv/b"), Path("/srv/a"), Path("/srv/b")]) == (
+    assert (
+        render_service_drop_in("configdb", [Path("/var/lib/configdb-sync"), Path("/var/lib/configdb-sync/x")]) is None
+    )
+    assert render_service_drop_in("tenants", [Path("/var/log/configdb-sync")]) is None
+    assert "/var/log/configdb-sync" in (render_service_drop_in("configdb", [Path("/var/log/configdb-sync")]) or "")
+    assert render_service_drop_in("configdb", [Path("/srv/b"), Path("/srv/a"), Path("/srv/b")]) == (
         '# Written by `configdb-sync services apply`.\n[Service]\nReadWritePaths="/srv/a" "/srv/b"\n'
     )
     for bad in ("/srv/a\nExecStart=/bin/sh", '/srv/"', "/srv/\\x"):
         with pytest.raises(ValueError, match="a control character"):
-            drop_in("configdb", [Path(bad)])
+            render_service_drop_in("configdb", [Path(bad)])
 
 
 EVERY = [
-    (UnitState(True, enabled, active, failed, file, known), UnitGoal(wanted, *told))
+    (UnitState(True, enabled, active, failed, file, known), DesiredUnitState(wanted, *told))
     for enabled, active, failed, file, known, wanted, told in itertools.product(
         (True, False),
         (True, False),
@@ -139,9 +141,9 @@ EVERY = [
 ]
 
 
-def carried_out(found: UnitState, wanted: UnitGoal) -> UnitState:
+def carried_out(found: UnitState, wanted: DesiredUnitState) -> UnitState:
     enabled, active, failed, file, known = found.enabled, found.active, found.failed, found.drop_in, found.fingerprint
-    for step in steps(found, wanted):
+    for step in plan_steps(found, wanted):
         if step in {UnitStep.WRITE, UnitStep.REMOVE}:
             file = wanted.drop_in
         elif step in {UnitStep.ENABLE, UnitStep.DISABLE}:
@@ -154,31 +156,33 @@ def carried_out(found: UnitState, wanted: UnitGoal) -> UnitState:
 
 
 @pytest.mark.parametrize(("found", "wanted"), EVERY)
-def test_whatever_is_found_becomes_what_is_wanted_and_is_left_alone_then(found: UnitState, wanted: UnitGoal) -> None:
+def test_whatever_is_found_becomes_what_is_wanted_and_is_left_alone_then(
+    found: UnitState, wanted: DesiredUnitState
+) -> None:
     after = carried_out(found, wanted)
     assert (after.enabled, after.active, after.drop_in) == (wanted.enabled, wanted.enabled, wanted.drop_in)
     assert not after.failed
-    assert steps(after, wanted) == ()
+    assert plan_steps(after, wanted) == ()
     # What runs as it should is never touched.
     if wanted.enabled and found == UnitState(True, True, True, False, wanted.drop_in, wanted.fingerprint):
-        assert steps(found, wanted) == ()
+        assert plan_steps(found, wanted) == ()
     if found.active and wanted.enabled:
-        assert (UnitStep.RESTART in steps(found, wanted)) is (
+        assert (UnitStep.RESTART in plan_steps(found, wanted)) is (
             found.fingerprint != wanted.fingerprint or found.drop_in != wanted.drop_in
         )
 
 
 def test_a_fingerprint_changes_with_settings_and_files_and_shows_neither() -> None:
-    one = fingerprint(b"k" * 32, {"login": {"OS_PASSWORD": "CANARY"}}, {"/x": b"CANARY"})
+    one = compute_fingerprint(b"k" * 32, {"login": {"OS_PASSWORD": "CANARY"}}, {"/x": b"CANARY"})
     assert re.fullmatch("[0-9a-f]{64}", one)
-    assert fingerprint(b"k" * 32, {"login": {"OS_PASSWORD": "CANARY"}}, {"/x": b"CANARY"}) == one
+    assert compute_fingerprint(b"k" * 32, {"login": {"OS_PASSWORD": "CANARY"}}, {"/x": b"CANARY"}) == one
     assert (
         len(
             {
                 one,
-                fingerprint(b"l" * 32, {"login": {"OS_PASSWORD": "CANARY"}}, {"/x": b"CANARY"}),
-                fingerprint(b"k" * 32, {"login": {"OS_PASSWORD": "CANARy"}}, {"/x": b"CANARY"}),
-                fingerprint(b"k" * 32, {"login": {"OS_PASSWORD": "CANARY"}}, {"/x": b"CANARy"}),
+                compute_fingerprint(b"l" * 32, {"login": {"OS_PASSWORD": "CANARY"}}, {"/x": b"CANARY"}),
+                compute_fingerprint(b"k" * 32, {"login": {"OS_PASSWORD": "CANARy"}}, {"/x": b"CANARY"}),
+                compute_fingerprint(b"k" * 32, {"login": {"OS_PASSWORD": "CANARY"}}, {"/x": b"CANARy"}),
             }
         )
         == 4

@@ -18,7 +18,7 @@ import pytest
 import yaml
 
 from tests.lab import laboratory
-from tests.nailgun.conftest import make_small
+from tests.nailgun.conftest import create_small_nailgun
 from tests.peers import keystone as peer
 from tests.plugin.calling import astute, enable
 from tests.plugin.conftest import Bus, Nailguns, meet
@@ -26,10 +26,9 @@ from tests.plugin.jail import Jail
 from tests.support.deployment_data import RECORDINGS, read_recording, write_master_config, write_yaml
 from tests.support.fixtures import copy_nodes, require_data
 from tests.support.keystone import PASSWORD, PROJECT, USER
-from tests.support.nailgun import Nailgun
-from tests.support.nailgun import load as load_nailgun
-from tests.support.simulator.tree import Tree, load
-from tests.support.trees import make_trees
+from tests.support.nailgun import Nailgun, load_nailgun
+from tests.support.simulator.tree import Tree, load_tree
+from tests.support.trees import create_node_trees
 
 ENVIRONMENT = 5
 FILE = f"etc/fuel/cluster/{ENVIRONMENT}/astute.yaml"
@@ -37,7 +36,7 @@ LISTENS = re.compile(r"ConfigDB listens on (http://\S+)\n")
 
 
 def trees_of(folder: Path) -> dict[str, Tree]:
-    return {path.name.removeprefix("node-"): Tree(load(path)) for path in sorted(folder.iterdir())}
+    return {path.name.removeprefix("node-"): Tree(load_tree(path)) for path in sorted(folder.iterdir())}
 
 
 def constants(nailgun: Nailgun) -> dict[str, str]:
@@ -71,12 +70,12 @@ def override_reaches_its_node(
     done = astute(master, "main", env)
     assert done.returncode == 0, done.stdout + done.stderr
     assert "1 file written" in done.stdout
-    assert {name for name, tree in trees.items() if tree.touched} == {chosen}
+    assert {name for name, tree in trees.items() if tree.is_modified} == {chosen}
 
 
 def test_the_plugins_own_configdb(master: Jail, bus: Bus, nailguns: Nailguns, tmp_path: Path) -> None:
-    trees = trees_of(make_trees(tmp_path / "t", "1", "2", "3"))
-    nailgun = make_small(ENVIRONMENT).all_are("deploying")
+    trees = trees_of(create_node_trees(tmp_path / "t", "1", "2", "3"))
+    nailgun = create_small_nailgun(ENVIRONMENT).set_all_statuses("deploying")
     with bus(trees), nailguns(nailgun):
         login = {"auth_url": f"{nailgun.url}/keystone/v3", "username": USER, "password": PASSWORD, "project": PROJECT}
         page = {"page_url": "https://10.20.0.2:8083"}
@@ -102,7 +101,7 @@ def test_a_recorded_deployment_passes_unchanged(master: Jail, bus: Bus, tmp_path
     trees = trees_of(copy_nodes("recorded/newton", tmp_path / "nodes")) | {"9": Tree({})}
     with bus(trees):
         assert "note: node 9: skipped" in deploy(master, 1)
-        assert not any(tree.touched for tree in trees.values())
+        assert not any(tree.is_modified for tree in trees.values())
         override_reaches_its_node(master, trees, 1, "globals")
 
 
@@ -113,7 +112,7 @@ def test_recorded_fuel_9_data_deploys_with_a_login(
     """F6: only the addresses and the login in the master's file are changed, to those of this test's peers."""
     directory = copy_nodes("recorded/fuel-9.2", tmp_path / "nodes")
     trees = trees_of(directory)
-    nailgun = make_small(1).all_are("deploying")
+    nailgun = create_small_nailgun(1).set_all_statuses("deploying")
     for node, node_id in zip(nailgun.nodes, trees, strict=True):
         facts = yaml.safe_load((directory / f"node-{node_id}/etc/astute.yaml").read_text())
         node.update(id=int(node_id), fqdn=facts["fqdn"])
@@ -151,13 +150,13 @@ class Cloud:
 @contextlib.contextmanager
 def cloud(master: Jail, keystone: peer.Keystone, region: str) -> Iterator[Cloud]:
     """Run ConfigDB in the plugin's runtime behind keystonemiddleware, and register it, with a user for the task."""
-    keystone.ask("POST", "/regions", {"region": {"id": region}})
+    keystone.request("POST", "/regions", {"region": {"id": region}})
     (master.root / "etc/configdb-sync").mkdir(mode=0o700, exist_ok=True)
     write_master_config(master.root)
     # No domain is configured anywhere: on a master, the service and the commands must find it themselves (F6).
     no_domain = {"user_domain_id": "", "project_domain_id": ""}
     password = keystone.create_master_login()["OS_PASSWORD"]
-    keystone.settings(master.root / "etc/configdb-sync/service.yaml", password=password, **no_domain)
+    keystone.write_settings(master.root / "etc/configdb-sync/service.yaml", password=password, **no_domain)
     told = "--settings /etc/configdb-sync/service.yaml"
     service = master.start(f"exec configdb-sync configdb serve --listen 127.0.0.1:0 --auth keystone {told}")
     try:
@@ -183,9 +182,9 @@ def test_a_configdb_that_keystones_catalog_tells_of(
 
     The user is in the environment's settings, the password in a file on the master alone.
     """
-    trees = trees_of(make_trees(tmp_path / "t", "1", "2", "3"))
-    nailgun = make_small(ENVIRONMENT).all_are("deploying")
-    nailgun.takes = keystone.valid
+    trees = trees_of(create_node_trees(tmp_path / "t", "1", "2", "3"))
+    nailgun = create_small_nailgun(ENVIRONMENT).set_all_statuses("deploying")
+    nailgun.validate_token = keystone.is_valid
     with cloud(master, keystone, "whole") as own, bus(trees), nailguns(nailgun):
         enable(master, FILE, ENVIRONMENT, None, constants(nailgun), **own.login())
         done = astute(master, "main", ENVIRONMENT)
@@ -195,11 +194,11 @@ def test_a_configdb_that_keystones_catalog_tells_of(
         done = astute(master, "main", ENVIRONMENT)
         assert done.returncode == 6
         assert "refused the login of user whole in domain 'fuel'" in done.stdout.splitlines()[-1]
-        assert not any(tree.touched for tree in trees.values())
+        assert not any(tree.is_modified for tree in trees.values())
         own.password("CANARY-task")
         assert "CANARY" not in done.stdout + done.stderr + deploy(master)
         override_reaches_its_node(master, trees)
-        asked = {path: token for path, token in nailgun.seen if not path.endswith("/version")}
+        asked = {path: token for path, token in nailgun.requests if not path.endswith("/version")}
         assert asked
         assert all(asked.values())
 
@@ -228,7 +227,7 @@ def real(environment: Callable[[int], Path], number: int, release: str) -> Real:
         if release == "9.0.1"
         else f"var/lib/fuel/configs/{number}/cluster.yaml"
     )
-    return Real(number, environment(number), load_nailgun(release).all_are("deploying"), path, data / name)
+    return Real(number, environment(number), load_nailgun(release).set_all_statuses("deploying"), path, data / name)
 
 
 @pytest.mark.parametrize(("number", "release"), [(16, "9.0.1"), pytest.param(7, "newton", marks=pytest.mark.long)])
@@ -243,13 +242,13 @@ def test_real_environments_with_all_peers(
 ) -> None:
     """F4: Nailgun's and the nodes' own data; Keystone's token is taken by both Nailgun and ConfigDB."""
     found = real(environment, number, release)
-    found.nailgun.takes = keystone.valid
+    found.nailgun.validate_token = keystone.is_valid
     trees = trees_of(found.folder)
     with cloud(master, keystone, f"whole-{number}") as own, bus(trees), nailguns(found.nailgun):
         found.enable(own)
         own.password("CANARY-task")
         assert "CANARY" not in deploy(master, number)
-        assert not any(tree.touched for tree in trees.values())
+        assert not any(tree.is_modified for tree in trees.values())
         override_reaches_its_node(master, trees, number, "astute" if number == 16 else "node")
 
 
@@ -258,14 +257,14 @@ def test_real_nodes(
     master: Jail, nailguns: Nailguns, keystone: peer.Keystone, environment: Callable[[int], Path]
 ) -> None:
     """U8, U10: nothing is simulated but Nailgun, whose answers are real."""
-    why = laboratory.unavailable()
+    why = laboratory.find_missing_prerequisite()
     if why is not None:
         pytest.skip(why)
     found = real(environment, 16, "9.0.1")
-    found.nailgun.takes = keystone.valid
+    found.nailgun.validate_token = keystone.is_valid
     identities = sorted(path.name.removeprefix("node-") for path in found.folder.iterdir())
     with (
-        laboratory.running(identities) as lab,
+        laboratory.run_laboratory(identities) as lab,
         cloud(master, keystone, "whole-real") as own,
         nailguns(found.nailgun),
     ):

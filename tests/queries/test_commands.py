@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from configdb_sync.exits import Exit
+from configdb_sync.common.exit_codes import ExitCode
 from tests.hiera_backend.real import nodes_of
 from tests.support import fixtures
 from tests.support.product import Product
@@ -39,7 +39,7 @@ def trees(tmp_path: Path) -> Path:
 @pytest.fixture
 def filled(product: Product, trees: Path) -> Product:
     done = product("sync", "--env", 5, "--from", trees)
-    assert done.code == Exit.OK, done.err
+    assert done.code == ExitCode.OK, done.err
     return product
 
 
@@ -57,8 +57,8 @@ def test_a_key_is_read_from_the_data_source_that_puppet_asks_first(filled: Produ
 
 def test_an_explanation_shows_all_that_have_the_key(filled: Product) -> None:
     place = ("--env", 5, "--level", "nodes=1", "--key", "debug", "--type", "bool", "--value", "true")
-    assert filled("config", "override", "--data-source", "globals", *place).code == Exit.OK
-    assert filled("config", "override", "--data-source", "astute", *place).code == Exit.OK
+    assert filled("config", "override", "--data-source", "globals", *place).code == ExitCode.OK
+    assert filled("config", "override", "--data-source", "astute", *place).code == ExitCode.OK
     found = filled("lookup", "debug", "--env", 5, "--node", "node-1.example.com", "--explain", "--format", "json").json
     assert (found["value"], found["data_source"]) == (True, "globals")
     assert [
@@ -79,7 +79,7 @@ def test_a_node_is_named_as_fuel_prints_it(filled: Product) -> None:
     for name in ("3", "node-3", "NODE-3.example.com"):
         assert filled("lookup", "nova.debug", "--env", 5, "--node", name).out == "true\n"
     place = ("--env", 5, "--level", "nodes=node-3", "--key", "nova.workers", "--type", "int", "--value", "9")
-    assert filled("config", "override", *place).code == Exit.OK
+    assert filled("config", "override", *place).code == ExitCode.OK
     assert filled("lookup", "nova.workers", "--env", 5, "--node", 3).out == "9\n"
 
 
@@ -92,14 +92,14 @@ def test_an_explanation_masks_secrets(filled: Product) -> None:
 
 def test_what_is_not_there_is_named(filled: Product, trees: Path) -> None:
     done = filled("lookup", "none", "--env", 5, "--node", 1)
-    assert (done.code, done.out) == (Exit.USAGE, "")
+    assert (done.code, done.out) == (ExitCode.USAGE, "")
     assert "no key none" in done.err
     for more in ((), ("--from", trees)):
         done = filled("lookup", "debug", "--env", 5, "--node", "nodee", *more)
-        assert done.code == Exit.USAGE
+        assert done.code == ExitCode.USAGE
         assert "there is no node 'nodee'" in done.err
         assert "--new-node" not in done.err
-    assert filled("lookup", "a..b", "--env", 5, "--node", 1).code == Exit.USAGE
+    assert filled("lookup", "a..b", "--env", 5, "--node", 1).code == ExitCode.USAGE
     assert "it has environments: 5)" in filled("lookup", "debug", "--env", 6, "--node", 1).err
     assert "no key in environment 5 matches none" in filled("find", "none", "--env", 5).err
     assert "'five' is not a valid whole number" in filled("find", "none", "--env", "five").err
@@ -112,7 +112,7 @@ def test_the_nodes_own_hiera_yaml_orders_the_data_sources(filled: Product, tmp_p
     assert filled("lookup", "debug", "--env", 5, "--node", 1, "--hiera-yaml", path).out == "true\n"
     path.write_text("[]")
     done = filled("lookup", "debug", "--env", 5, "--node", 1, "--hiera-yaml", path)
-    assert done.code == Exit.USAGE
+    assert done.code == ExitCode.USAGE
     assert str(path) in done.err
 
 
@@ -132,7 +132,7 @@ def test_find_shows_where_which_value_and_how_many(filled: Product, tmp_path: Pa
     assert filled("find", "roles.*", "--env", 5, "--value", "comp*").out
     assert not filled("find", "roles.*", "--env", 5, "--value-file", "-", stdin="comp*").out
     both = filled("find", "*", "--env", 5, "--value-file", secret, "--value", "x")
-    assert (both.code, "exclude each other" in both.err) == (Exit.USAGE, True)
+    assert (both.code, "exclude each other" in both.err) == (ExitCode.USAGE, True)
     assert not filled("find", "*", "--env", 5, "--value", "s3c*").out
     assert "s3c" not in filled("find", "*", "--env", 5, "--value", "s3c*").err
     assert filled("find", "nova.debug", "--env", 5, "--node", "1", "--format", "json").json["keys"][0]["nodes"] == ["1"]
@@ -140,34 +140,34 @@ def test_find_shows_where_which_value_and_how_many(filled: Product, tmp_path: Pa
 
 def test_compare_shows_the_odd_one_out_first(filled: Product) -> None:
     done = filled("compare", "--env", 5, "--key", "nova.debug", "--exit-code")
-    assert done.code == Exit.DRIFT
+    assert done.code == ExitCode.DRIFT
     assert done.out.splitlines()[:3] == ["globals  nova.debug", "  true  (1 node: 3)", "  false  (2 nodes: 1, 2)"]
-    assert filled("compare", "--env", 5, "--key", "nova.workers", "--exit-code").code == Exit.OK
+    assert filled("compare", "--env", 5, "--key", "nova.workers", "--exit-code").code == ExitCode.OK
     found = filled("compare", "--env", 5, "--node", "1,3", "--format", "json").json["differences"]
     keys = {tuple(one["key"]) for one in found}
     assert keys == {("nova", "debug"), ("uid",), ("fqdn",)}
-    assert filled("compare", "--env", 5, "--key", "nope").code == Exit.USAGE
+    assert filled("compare", "--env", 5, "--key", "nope").code == ExitCode.USAGE
     done = filled("compare", "--env", 5, "--node", 1)
-    assert (done.code, "name several: --node 1,2" in done.err) == (Exit.USAGE, True)
+    assert (done.code, "name several: --node 1,2" in done.err) == (ExitCode.USAGE, True)
 
 
 def test_environments_are_compared_by_their_values(filled: Product, tmp_path: Path) -> None:
     facts = {"uid": "9", "deployment_id": 6, "fqdn": "node-9.example.com"}
     write(tmp_path / "six", "9", {"astute.yaml": {**ASTUTE, **facts}, "globals.yaml": {**GLOBALS, "debug": True}})
-    assert filled("sync", "--env", 6, "--from", tmp_path / "six").code == Exit.OK
+    assert filled("sync", "--env", 6, "--from", tmp_path / "six").code == ExitCode.OK
     done = filled("compare", "--env", "5,6", "--key", "debug")
-    assert done.code == Exit.OK
+    assert done.code == ExitCode.OK
     assert done.out.splitlines() == [
         "globals  debug",
         "  environment 5: false  (3 nodes: 1, 2, 3)",
         "  environment 6: true  (1 node: 9)",
     ]
-    assert filled("compare", "--env", "5,6,7").code == Exit.USAGE
+    assert filled("compare", "--env", "5,6,7").code == ExitCode.USAGE
 
 
 def test_a_real_environment_is_answered_alike_from_configdb_and_from_files(product: Product, tmp_path: Path) -> None:
     top = fixtures.copy_environment(16, tmp_path / "env-16")
-    assert product("sync", "--env", 16, "--from", top).code == Exit.OK
+    assert product("sync", "--env", 16, "--from", top).code == ExitCode.OK
     for node in nodes_of(16, top):
         for key in node.keys[::25]:
             quoted = json.dumps(key) if "." in key else key
@@ -179,15 +179,15 @@ def test_an_override_goes_to_the_data_source_that_puppet_reads(filled: Product, 
     """U25."""
     ask = ("config", "override", "--env", 5, "--level", "nodes=1", "--type", "bool", "--value", "true")
     done = filled(*ask, "--key", "debug")
-    assert done.code == Exit.OK, done.err
+    assert done.code == ExitCode.OK, done.err
     assert "globals" in done.out
     assert filled("lookup", "debug", "--env", 5, "--node", 1).out == "true\n"
-    assert filled("sync", "--env", 5, "--from", trees).code == Exit.OK
+    assert filled("sync", "--env", 5, "--from", trees).code == ExitCode.OK
     assert filled("lookup", "debug", "--env", 5, "--node", 1, "--from", trees).out == "true\n"
     done = filled(*ask, "--key", "debgu")
-    assert done.code == Exit.USAGE
+    assert done.code == ExitCode.USAGE
     assert "did you mean debug" in done.err
-    assert filled(*ask).code == Exit.USAGE
+    assert filled(*ask).code == ExitCode.USAGE
     done = filled(
         "config", "override", "--env", 5, "--level", "nodes=9", "--type", "bool", "--value", "true", "--key", "debug"
     )
@@ -204,7 +204,7 @@ def test_an_override_that_another_data_source_hides_says_so(filled: Product) -> 
 
 def test_an_override_of_all_nodes_is_read_by_all(filled: Product) -> None:
     """U25."""
-    assert filled("override", "set", "nova.workers=8", "--all").code == Exit.OK
+    assert filled("override", "set", "nova.workers=8", "--all").code == ExitCode.OK
     assert filled("lookup", "nova.workers", "--node", "1,2,3").out == "8\n"
 
 
@@ -212,7 +212,7 @@ def test_what_nodes_have_in_common_is_asked_once(filled: Product) -> None:
     """U26: finding something on many nodes takes as long as they differ."""
     filled.requests.clear()
     found = filled("find", "ldap", "--env", 5, "--parallel", 1, "--format", "json")
-    assert found.code == Exit.OK
+    assert found.code == ExitCode.OK
     kinds = [request.path.rpartition("/")[2] for request in filled.requests if "/nodes/" in request.path]
     assert kinds.count("etags") == 3
     # astute on each node, globals on two that are equal and one that isn't, ldap once; the records once, too.

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 import yaml
 
-from configdb_sync.exits import Exit
+from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.hiera.hierarchy import Hierarchy, from_json, to_json
 from tests.configdb.legacy import legacy_url
 from tests.hiera_backend.backend import HERE, require, run_ruby
@@ -45,13 +45,13 @@ def order(trees: Path, whole: object, node: str = "2") -> Path:
 
 def sync(product: Product, trees: Path, *more: object) -> Any:
     done = product("sync", "--env", 5, "--from", trees, "--format", "json", *more)
-    assert done.code == Exit.OK, done.err
+    assert done.code == ExitCode.OK, done.err
     return done.json
 
 
 def debug(product: Product, node: int, *more: object) -> str:
     done = product("lookup", "debug", "--env", 5, "--node", node, *more)
-    assert done.code == Exit.OK, done.err
+    assert done.code == ExitCode.OK, done.err
     return done.out.strip()
 
 
@@ -78,11 +78,11 @@ def test_each_node_is_answered_for_by_its_own(product: Product, trees: Path, tmp
 def test_what_hiera_does_not_read_is_found_all_the_same(product: Product, trees: Path) -> None:
     order(trees, {**REVERSED, ":hierarchy": ["astute"]})
     sync(product, trees)
-    assert product("lookup", "more", "--env", 5, "--node", 2).code == Exit.USAGE
+    assert product("lookup", "more", "--env", 5, "--node", 2).code == ExitCode.USAGE
     assert product("lookup", "more", "--env", 5, "--node", 1).out == "g\n"
     (found,) = product("find", "more", "--env", 5, "--format", "json").json["keys"]
     assert (found["data_source"], found["nodes"]) == ("globals", ["1", "2"])
-    assert product("compare", "--env", 5, "--key", "more", "--exit-code").code == Exit.OK
+    assert product("compare", "--env", 5, "--key", "more", "--exit-code").code == ExitCode.OK
     differences = product("compare", "--env", 5, "--node", "1,2", "--format", "json").json["differences"]
     keys = {tuple(one["key"]) for one in differences}
     assert keys == {("uid",), ("fqdn",)}
@@ -109,7 +109,7 @@ def test_an_override_takes_the_data_source_that_the_node_reads(product: Product,
     for node, data_source in ((1, "globals"), (2, "astute")):
         place = ("--env", 5, "--level", f"nodes={node}", "--key", "debug", "--type", "bool", "--value", "false")
         done = product("config", "override", *place)
-        assert done.code == Exit.OK, done.err
+        assert done.code == ExitCode.OK, done.err
         kept = product(
             "config", "get", "--env", 5, "--level", f"nodes={node}", "-r", data_source, "--overrides", "-f", "json"
         )
@@ -120,22 +120,22 @@ def test_an_override_takes_the_data_source_that_the_node_reads(product: Product,
 def test_a_run_without_changes_stores_nothing_and_a_changed_order_is_stored_once(
     product: Product, trees: Path, *, plain: bool
 ) -> None:
-    product.plain = plain
+    product.mimics_tuning_box = plain
     sync(product, trees)
-    assert [one for one in product.changing() if one.method == "PUT"]
+    assert [one for one in product.pop_writes() if one.method == "PUT"]
     for _ in range(2):
         assert sync(product, trees)["uploads"] == 0
-        assert product.changing() == []
+        assert product.pop_writes() == []
     order(trees, {**REVERSED, ":hierarchy": ["globals", "astute"]})
-    assert product("plan", "--env", 5, "--from", trees).code == Exit.OK
-    assert product.changing() == []
+    assert product("plan", "--env", 5, "--from", trees).code == ExitCode.OK
+    assert product.pop_writes() == []
     sync(product, trees)
-    assert [one.method for one in product.changing()] == ["PUT"]
+    assert [one.method for one in product.pop_writes()] == ["PUT"]
     assert debug(product, 2) == "false"
     for _ in range(2):
         product.requests.clear()
         sync(product, trees)
-        assert product.changing() == []
+        assert product.pop_writes() == []
 
 
 def test_a_node_that_was_uploaded_before_gets_its_order_with_the_next_run(product: Product, trees: Path) -> None:
@@ -157,7 +157,7 @@ def test_records_and_order_do_not_disturb_each_other(product: Product, trees: Pa
     file = trees / "node-2/etc/hiera/astute.yaml"
     own = yaml.safe_load(file.read_bytes())
     place = ("--env", 5, "--level", "nodes=2", "-r", "astute", "--key", "debug")
-    assert product("config", "override", *place, "--type", "bool", "--value", "false").code == Exit.OK
+    assert product("config", "override", *place, "--type", "bool", "--value", "false").code == ExitCode.OK
     sync(product, trees)
     assert debug(product, 2) == "false"
     assert yaml.safe_load(file.read_bytes())["debug"] is False
@@ -167,7 +167,7 @@ def test_records_and_order_do_not_disturb_each_other(product: Product, trees: Pa
     # Another master knows only what ConfigDB keeps.
     (product.state / "configdb-sync.sqlite").unlink()
     sync(product, trees)
-    assert product("config", "rm-override", *place).code == Exit.OK
+    assert product("config", "rm-override", *place).code == ExitCode.OK
     sync(product, trees)
     assert yaml.safe_load(file.read_bytes()) == own
     assert debug(product, 2) == "true"
@@ -193,11 +193,11 @@ def test_one_that_is_no_use_is_noted_and_harms_nothing(product: Product, trees: 
     assert notes(report, "1") == ""
     assert (debug(product, 1), debug(product, 2)) == ("false", "false")
     done = product("lookup", "debug", "--env", 5, "--node", 2, "--from", trees)
-    assert (done.code, done.out) == (Exit.OK, "false\n")
+    assert (done.code, done.out) == (ExitCode.OK, "false\n")
     assert "hiera.yaml of node 2" in done.err
     product.requests.clear()
     assert "lookups" in notes(sync(product, trees), "2")
-    assert product.changing() == []
+    assert product.pop_writes() == []
 
 
 @pytest.mark.parametrize("kind", ["huge", "fifo", "link"])
@@ -242,6 +242,6 @@ def test_a_server_that_keeps_no_records_does_without(product: Product, trees: Pa
     where = ("--env", 7501, "--configdb", legacy_url)
     for _ in range(2):
         done = product("sync", *where, "--from", trees)
-        assert done.code == Exit.OK, done.err
+        assert done.code == ExitCode.OK, done.err
     assert notes(product("sync", *where, "--from", trees, "--format", "json").json, "2") == ""
     assert product("lookup", "debug", "--env", 7501, "--node", 2, "--from", trees).out == "true\n"

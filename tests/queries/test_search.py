@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import pytest
 
+from configdb_sync.common.jsonvalues import ABSENT
+from configdb_sync.common.masking import Masker
 from configdb_sync.errors import SettingsError
-from configdb_sync.jsonvalues import ABSENT
-from configdb_sync.masking import Masker
-from configdb_sync.queries.comparison import Settings, compare_environments, compare_key, compare_nodes
-from configdb_sync.queries.search import Search, grouped, parse_pattern
+from configdb_sync.queries.comparison import NodeDocuments, compare_environments, compare_key, compare_nodes
+from configdb_sync.queries.search import Search, group_matches, parse_pattern
 
 MASKER = Masker(b"k" * 32)
 DOCUMENT = {
@@ -21,7 +21,7 @@ DOCUMENT = {
 
 def keys(pattern: str, value: str | None = None) -> list[str]:
     search = Search(parse_pattern(pattern, value), MASKER)
-    found = [list(search.matches("g", document)) for document in (DOCUMENT, dict(DOCUMENT))]
+    found = [list(search.find_matches("g", document)) for document in (DOCUMENT, dict(DOCUMENT))]
     assert found[0] == found[1]  # what is known of the same values
     return [".".join(path) for path, _ in found[0]]
 
@@ -55,14 +55,14 @@ def test_an_empty_part_is_refused(text: str) -> None:
 
 def test_hits_are_grouped_by_value_the_rarest_first() -> None:
     found = [("1", "g", ("a",), 1), ("2", "g", ("a",), 1), ("3", "g", ("a",), True), ("3", "g", ("b",), 1)]
-    assert [(hit.path, hit.value, hit.nodes) for hit in grouped(found)] == [
+    assert [(hit.path, hit.value, hit.nodes) for hit in group_matches(found)] == [
         (("a",), True, ("3",)),
         (("a",), 1, ("1", "2")),
         (("b",), 1, ("3",)),
     ]
 
 
-NODES: dict[str, Settings] = {
+NODES: dict[str, NodeDocuments] = {
     "1": {"g": {"nova": {"debug": False}, "x": 1}},
     "2": {"g": {"nova": {"debug": False}, "x": 1}},
     "3": {"g": {"nova": {"debug": True}}, "h": {"y": 1}},

@@ -16,22 +16,22 @@ from pathlib import Path
 
 import pytest
 
-from configdb_sync.clock import SystemClock
+from configdb_sync.common.clock import SystemClock
+from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.errors import NodeError, NodeFileError, SettingsError
-from configdb_sync.exits import Exit
 from configdb_sync.mcollective.client import BusRpc
 from configdb_sync.nodes.mcollective import MCollectiveNodes
-from configdb_sync.nodes.node_files import NodeRead
+from configdb_sync.nodes.node_files import NodeSnapshot
 from tests.lab import laboratory
 from tests.lab.laboratory import Laboratory
-from tests.nailgun.conftest import make_small
-from tests.nodes.trees import ASTUTE, make_node
-from tests.support.nailgun import at_work
+from tests.nailgun.conftest import create_small_nailgun
+from tests.nodes.trees import ASTUTE, create_node
+from tests.support.nailgun import serve_with_login
 from tests.support.product import Product
 from tests.support.simulator.bus import Simulator
-from tests.support.simulator.faults import Fault, FaultKind, one, parse
+from tests.support.simulator.faults import Fault, FaultKind, parse_fault, parse_faults
 from tests.support.simulator.nodes import SimulatedNodes
-from tests.support.simulator.tree import File, Tree, made
+from tests.support.simulator.tree import File, Tree, build_sample_tree
 
 ENVIRONMENT = 5
 SLOW = 10.0
@@ -43,19 +43,19 @@ SOON = 6 * SLOW
 @pytest.fixture(scope="module")
 def lab() -> Iterator[Laboratory]:
     """Give a broker without daemons."""
-    why = laboratory.unavailable()
+    why = laboratory.find_missing_prerequisite()
     if why is not None:
         pytest.skip(why)
-    with laboratory.running([]) as running:
+    with laboratory.run_laboratory([]) as running:
         yield running
 
 
 @contextmanager
 def simulated(lab: Laboratory, count: int, *faults: str) -> Iterator[SimulatedNodes]:
     """Be nodes 1 to ``count`` meanwhile."""
-    trees = {str(number): Tree(made(str(number), ENVIRONMENT)) for number in range(1, count + 1)}
-    settings = lab.settings()
-    nodes = SimulatedNodes(trees, settings.signer, parse(faults))
+    trees = {str(number): Tree(build_sample_tree(str(number), ENVIRONMENT)) for number in range(1, count + 1)}
+    settings = lab.build_settings()
+    nodes = SimulatedNodes(trees, settings.signer, parse_faults(faults))
     stop, ready = threading.Event(), threading.Event()
     thread = threading.Thread(target=Simulator(settings, nodes, SystemClock()).run, args=(stop.is_set, ready.set))
     thread.start()
@@ -69,12 +69,12 @@ def simulated(lab: Laboratory, count: int, *faults: str) -> Iterator[SimulatedNo
 
 @contextmanager
 def asked(lab: Laboratory, *, timeout: float = SLOW) -> Iterator[MCollectiveNodes]:
-    with BusRpc(lab.settings()) as bus:
+    with BusRpc(lab.build_settings()) as bus:
         yield MCollectiveNodes(bus, env=ENVIRONMENT, timeout=timeout, patience=1.0)
 
 
-def errors(items: Sequence[NodeRead | NodeError]) -> dict[str, str]:
-    return {item.node or "": item.what for item in items if isinstance(item, NodeError)}
+def errors(items: Sequence[NodeSnapshot | NodeError]) -> dict[str, str]:
+    return {item.node or "": item.message for item in items if isinstance(item, NodeError)}
 
 
 WRONG = {
@@ -113,9 +113,9 @@ def test_each_fault_is_that_nodes_alone_and_within_the_time(lab: Laboratory) -> 
 
 def test_second_answers_and_small_delays_do_no_harm(lab: Laboratory) -> None:
     faults = ("1=duplicate", "2=delay:0.3")
-    with simulated(lab, 3, *faults), BusRpc(lab.settings()) as bus:
+    with simulated(lab, 3, *faults), BusRpc(lab.build_settings()) as bus:
         nodes = MCollectiveNodes(bus, env=ENVIRONMENT, timeout=20, patience=1.0)
-        assert list(nodes.identities()) == ["1", "2", "3"]
+        assert list(nodes.list_ids()) == ["1", "2", "3"]
         found = list(nodes.read(["1", "2", "3"]))
         assert errors(found) == {}
         assert bus.counts.duplicates >= 1
@@ -123,7 +123,7 @@ def test_second_answers_and_small_delays_do_no_harm(lab: Laboratory) -> None:
 
 def test_a_silent_node_is_not_discovered_and_a_mute_one_is(lab: Laboratory) -> None:
     with simulated(lab, 3, "1=silent", "2=mute"), asked(lab) as nodes:
-        assert list(nodes.identities()) == ["2", "3"]
+        assert list(nodes.list_ids()) == ["2", "3"]
 
 
 @pytest.mark.parametrize(
@@ -140,14 +140,14 @@ def test_a_silent_node_is_not_discovered_and_a_mute_one_is(lab: Laboratory) -> N
 def test_a_write_that_goes_wrong_leaves_the_file(lab: Laboratory, fault: str, text: str) -> None:
     with simulated(lab, 1) as there, asked(lab, timeout=20) as nodes, asked(lab, timeout=2) as hasty:
         (read,) = nodes.read(["1"])
-        assert isinstance(read, NodeRead)
-        there.faults = {"1": one(fault)}
-        before = dict(there.trees["1"].files())
+        assert isinstance(read, NodeSnapshot)
+        there.faults = {"1": parse_fault(fault)}
+        before = dict(there.trees["1"].iter_entries())
         for path, expected in (("globals.yaml", read.files["globals.yaml"]), ("override/new.yaml", None)):
             with pytest.raises(NodeFileError, match=f"node 1, file {path}: .*{text}"):
                 # Only who answers needs the time.
                 (hasty if fault == "mute" else nodes).write("1", path, b"new: 1\n", expected)
-        assert dict(there.trees["1"].files()) == before
+        assert dict(there.trees["1"].iter_entries()) == before
 
 
 def test_many_nodes_of_which_some_are_silent(lab: Laboratory) -> None:
@@ -188,7 +188,7 @@ def test_the_main_job_on_simulated_nodes(lab: Laboratory, product: Product) -> N
         )
         second = product("sync", *over, "--format", "json")
         assert (second.code, second.json["writes"]) == (0, 1)
-        changed = {name for name, tree in there.trees.items() if tree.touched}
+        changed = {name for name, tree in there.trees.items() if tree.is_modified}
         assert changed == {"7"}
         third = product("sync", *over, "--format", "json")
         assert (third.code, third.json["uploads"], third.json["writes"]) == (0, 0, 0)
@@ -196,10 +196,10 @@ def test_the_main_job_on_simulated_nodes(lab: Laboratory, product: Product) -> N
 
 def test_the_watch_over_the_bus(lab: Laboratory, product: Product) -> None:
     """U29: a change by hand and a node that falls silent are found, told, and settled by the next run."""
-    nailgun, path = make_small(ENVIRONMENT), "/etc/hiera/globals.yaml"
+    nailgun, path = create_small_nailgun(ENVIRONMENT), "/etc/hiera/globals.yaml"
     for node in nailgun.nodes:
         node["fqdn"] = f"node-{node['id']}.domain.tld"
-    with simulated(lab, 3) as there, at_work(nailgun) as url:
+    with simulated(lab, 3) as there, serve_with_login(nailgun) as url:
         over = ("--from", "mcollective", "--mco-config", lab.config, "--env", ENVIRONMENT, "--nailgun", url)
 
         def found(code: int, *more: object) -> list[str]:
@@ -207,17 +207,17 @@ def test_the_watch_over_the_bus(lab: Laboratory, product: Product) -> None:
             assert seen.code == code, seen.out + seen.err
             return [f"{one['kind']} {one['node']}" for one in seen.json["environments"][0]["findings"]]
 
-        assert product("sync", *over).code == Exit.OK
-        file = there.trees["3"].look(path)
+        assert product("sync", *over).code == ExitCode.OK
+        file = there.trees["3"].get_entry(path)
         assert isinstance(file, File)
         there.trees["3"].put(path, dataclasses.replace(file, content=file.content + b"by_hand: 1\n"))
-        assert found(Exit.DRIFT) == ["drift 3"]
-        there.faults = {"3": one("mute")}
-        assert found(Exit.PARTIAL, "--mco-timeout", 1) == ["drift 3", "node-failed 3"]
+        assert found(ExitCode.DRIFT) == ["drift 3"]
+        there.faults = {"3": parse_fault("mute")}
+        assert found(ExitCode.PARTIAL, "--mco-timeout", 1) == ["drift 3", "node-failed 3"]
         there.faults = {}
         assert [one["status"] for one in nailgun.notifications] == ["unread", "unread"]
-        assert product("sync", *over).code == Exit.OK
-        assert found(Exit.OK) == []
+        assert product("sync", *over).code == ExitCode.OK
+        assert found(ExitCode.OK) == []
         assert [one["status"] for one in nailgun.notifications] == ["read", "read"]
 
 
@@ -267,14 +267,14 @@ def test_the_command_on_a_broker_of_its_own(lab: Laboratory) -> None:
 def test_trees_of_ones_own(tmp_path: Path, lab: Laboratory) -> None:
     refused = run(simulator(lab, "--from", str(tmp_path)))
     assert (refused.returncode, "holds no node-<id> folders" in refused.stderr) == (2, True)
-    make_node(tmp_path, "46")
+    create_node(tmp_path, "46")
     with subprocess.Popen(simulator(lab, "--from", str(tmp_path)), stdout=subprocess.PIPE) as process:
         try:
             assert process.stdout is not None
             assert process.stdout.readline().startswith(b"1 nodes answer on ")
             with asked(lab) as nodes:
                 (found,) = nodes.read(["46"])
-                assert isinstance(found, NodeRead)
+                assert isinstance(found, NodeSnapshot)
                 assert found.files["astute.yaml"].content == ASTUTE
         finally:
             os.kill(process.pid, signal.SIGTERM)
@@ -283,11 +283,11 @@ def test_trees_of_ones_own(tmp_path: Path, lab: Laboratory) -> None:
 @pytest.mark.parametrize("text", ["7", "=silent", "7=", "7=asleep", "7=delay", "7=delay:x", "7=code:9", "7=silent:1"])
 def test_a_fault_that_makes_no_sense_is_refused(text: str) -> None:
     with pytest.raises(SettingsError):
-        parse([text])
+        parse_faults([text])
 
 
 def test_faults_are_by_node() -> None:
-    assert parse(["7,8=silent", "8=delay:2.5", "9=foreign:7"]) == {
+    assert parse_faults(["7,8=silent", "8=delay:2.5", "9=foreign:7"]) == {
         "7": Fault(FaultKind.SILENT),
         "8": Fault(FaultKind.DELAY, 2.5),
         "9": Fault(FaultKind.FOREIGN, name="7"),

@@ -13,27 +13,27 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from configdb_sync.errors import ProductError
+from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.mcollective import envelope
 from configdb_sync.mcollective.outcomes import ErrorReply, Reply
-from configdb_sync.nodes.hiera_backend import Removal, RemovalOrder, remove_over_bus
+from configdb_sync.nodes.hiera_backend import RemovalRequest, RemovalResult, remove_over_bus
 from configdb_sync.nodes.mcollective import MCollectiveNodes
-from configdb_sync.nodes.node_files import NodeRead
-from configdb_sync.nodes.remote.commands import Commands
+from configdb_sync.nodes.node_files import NodeSnapshot
+from configdb_sync.nodes.remote.commands import CommandBuilder
 from tests.nodes.shell import ShellRpc
-from tests.nodes.trees import make_node
+from tests.nodes.trees import create_node
 from tests.simulator.direct import NOW, SIGNER, DirectRpc
-from tests.support.simulator.agents import ask
+from tests.support.simulator.agents import call_agent
 from tests.support.simulator.nodes import SimulatedNodes
 from tests.support.simulator.scripts import execute
-from tests.support.simulator.tree import File, Folder, Link, Tree, load
+from tests.support.simulator.tree import Directory, File, Link, Tree, load_tree
 
 Outcome = Any
 
 
 def odd_node(top: Path) -> Path:
     """Make a tree with everything that a simulated tree can hold."""
-    node = make_node(top)
+    node = create_node(top)
     hiera = node / "etc/hiera"
     for name in ("a.yaml", "a b.yaml", "new\nline.yaml", "back\\slash.yaml", "bad\udcff.yaml", ".yaml"):
         (hiera / name).write_text(f"name: {len(name)}\n")
@@ -58,7 +58,7 @@ class Both:
 
     def __init__(self, node: Path) -> None:
         self.node = node
-        self.tree = Tree(load(node))
+        self.tree = Tree(load_tree(node))
         simulated = SimulatedNodes({"46": self.tree}, SIGNER)
         token = iter(f"{number:08x}" for number in range(1000))
         options: dict[str, Any] = {"env": 16, "token": lambda: next(token)}
@@ -73,16 +73,16 @@ class Both:
         return real
 
     def on_disk(self) -> dict[str, object]:
-        return {path: _facts(entry) for path, entry in load(self.node).items()}
+        return {path: _facts(entry) for path, entry in load_tree(self.node).items()}
 
     def in_memory(self) -> dict[str, object]:
-        return {path: _facts(entry) for path, entry in self.tree.files()}
+        return {path: _facts(entry) for path, entry in self.tree.iter_entries()}
 
 
 def _facts(entry: object) -> object:
     if isinstance(entry, File):
         return entry.content, entry.mode, entry.owner, entry.group
-    if isinstance(entry, Folder):
+    if isinstance(entry, Directory):
         return entry.mode, entry.owner, entry.group
     assert isinstance(entry, Link)
     return entry.target
@@ -91,14 +91,14 @@ def _facts(entry: object) -> object:
 def _outcome(act: Callable[[MCollectiveNodes], Outcome], nodes: MCollectiveNodes) -> Outcome:
     try:
         return act(nodes)
-    except ProductError as error:
+    except ConfigDBSyncError as error:
         return type(error), str(error)
 
 
 def read(nodes: MCollectiveNodes) -> Outcome:
     (found,) = nodes.read(["46"])
-    assert isinstance(found, NodeRead), found
-    return dict(found.files), {path: str(fault) for path, fault in found.faults.items()}
+    assert isinstance(found, NodeSnapshot), found
+    return dict(found.files), {path: str(fault) for path, fault in found.errors.items()}
 
 
 @pytest.mark.parametrize("size", [0, 200, 65_536, 65_537])
@@ -113,7 +113,7 @@ def test_a_hiera_yaml_reads_the_same(tmp_path: Path, size: int) -> None:
 
 def _hiera_yaml(nodes: MCollectiveNodes) -> bytes | None:
     (found,) = nodes.read(["46"])
-    assert isinstance(found, NodeRead), found
+    assert isinstance(found, NodeSnapshot), found
     return found.hiera_yaml
 
 
@@ -154,16 +154,18 @@ def test_any_writes_end_the_same(steps: list[tuple[str, str, bytes]]) -> None:
 
 
 def test_large_files_come_in_pieces_in_memory_too(tmp_path: Path) -> None:
-    node = make_node(tmp_path)
+    node = create_node(tmp_path)
     shutil.copy("/bin/bash", node / "etc/hiera/bash.yaml")
     (node / "etc/hiera/more.yaml").write_bytes(bytes(range(256)) * 20_000 + (node / "etc/hiera/bash.yaml").read_bytes())
     Both(node).same(read)
 
 
-@pytest.mark.parametrize("command", ["ls", "sh -c 'id'", "'", "", Commands().read([b"/x"]).replace("find", "fond")])
+@pytest.mark.parametrize(
+    "command", ["ls", "sh -c 'id'", "'", "", CommandBuilder().read([b"/x"]).replace("find", "fond")]
+)
 def test_what_the_product_doesnt_send_is_not_found(command: str) -> None:
-    assert execute(Tree({}), command).code == 127
-    assert execute(Tree({}), "true").code == 0
+    assert execute(Tree({}), command).exit_code == 127
+    assert execute(Tree({}), "true").exit_code == 0
 
 
 UPLOAD = {
@@ -194,11 +196,11 @@ UPLOAD = {
 )
 def test_uploads_are_judged_as_the_agent_does(changed: dict[str, Any], code: int) -> None:
     """B19."""
-    tree = Tree({"/etc": Folder(), "/etc/there": File(b"")})
-    found = ask(tree, "uploadfile", "upload", {**UPLOAD, **changed})
+    tree = Tree({"/etc": Directory(), "/etc/there": File(b"")})
+    found = call_agent(tree, "uploadfile", "upload", {**UPLOAD, **changed})
     assert found is not None
     assert found.code == code
-    assert (tree.look("/etc/x") is not None) == (code == 0)
+    assert (tree.get_entry("/etc/x") is not None) == (code == 0)
 
 
 @pytest.mark.parametrize(
@@ -206,13 +208,13 @@ def test_uploads_are_judged_as_the_agent_does(changed: dict[str, Any], code: int
     [({}, 4, None), ({"cmd": 7}, 4, None), ({"cmd": b""}, 0, 42), ({"cmd": b"a\0"}, 0, 42), ({"cmd": b"true"}, 0, 0)],
 )
 def test_commands_are_judged_as_the_agent_does(data: dict[str, Any], code: int, exit_code: int | None) -> None:
-    found = ask(Tree({}), "execute_shell_command", "execute", data)
+    found = call_agent(Tree({}), "execute_shell_command", "execute", data)
     assert found is not None
     assert (found.code, found.data["exit_code"]) == (code, exit_code)
-    wrong = ask(Tree({}), "execute_shell_command", "run", data)
+    wrong = call_agent(Tree({}), "execute_shell_command", "run", data)
     assert wrong is not None
     assert wrong.code == 4
-    assert ask(Tree({}), "puppet", "run", data) is None
+    assert call_agent(Tree({}), "puppet", "run", data) is None
 
 
 def test_a_node_heeds_only_what_is_for_it() -> None:
@@ -227,18 +229,20 @@ def test_a_node_heeds_only_what_is_for_it() -> None:
 
 def test_a_message_that_isnt_one_is_met_with_silence_and_the_next_is_heard() -> None:
     nodes = SimulatedNodes({"46": Tree({})}, SIGNER)
-    body = envelope.rpc_request("execute_shell_command", "execute", SIGNER.caller, {"cmd": "true"})
-    good = envelope.request(SIGNER, body=body, agent="execute_shell_command", request_id="1" * 32, now=NOW)
+    body = envelope.build_rpc_request("execute_shell_command", "execute", SIGNER.caller, {"cmd": "true"})
+    good = envelope.build_request(SIGNER, body=body, agent="execute_shell_command", request_id="1" * 32, now=NOW)
     other = replace(SIGNER, psk=b"another key")
-    forged = envelope.request(other, body=body, agent="execute_shell_command", request_id="1" * 32, now=NOW)
-    heard = [len(list(nodes.answer(raw, "46", NOW))) for raw in (good, b"\x04\x08?", good, forged, good, b"", good)]
+    forged = envelope.build_request(other, body=body, agent="execute_shell_command", request_id="1" * 32, now=NOW)
+    heard = [
+        len(list(nodes.handle_request(raw, "46", NOW))) for raw in (good, b"\x04\x08?", good, forged, good, b"", good)
+    ]
     assert heard == [1, 0, 1, 0, 1, 0, 1]
-    assert not list(nodes.answer(good, "46", NOW + SIGNER.ttl + 1))
-    assert not list(nodes.answer(good, "47", NOW))
+    assert not list(nodes.handle_request(good, "46", NOW + SIGNER.ttl + 1))
+    assert not list(nodes.handle_request(good, "47", NOW))
 
 
 def test_the_file_of_a_role_is_written_only_where_astute_yaml_leads_to_it(tmp_path: Path) -> None:
-    node = make_node(tmp_path)
+    node = create_node(tmp_path)
     for name in ("primary-controller.yaml", "other.yaml"):
         (node / "etc" / name).write_text("uid: '46'\n")
     (node / "etc/astute.yaml").unlink()
@@ -253,11 +257,11 @@ def test_the_file_of_a_role_is_written_only_where_astute_yaml_leads_to_it(tmp_pa
 
 def _file(nodes: MCollectiveNodes, path: str) -> Any:
     (found,) = nodes.read(["46"])
-    assert isinstance(found, NodeRead)
+    assert isinstance(found, NodeSnapshot)
     return found.files[path]
 
 
 def test_simulated_nodes_have_no_hiera_backend(tmp_path: Path) -> None:
-    rpc = DirectRpc(SimulatedNodes({"46": Tree(load(make_node(tmp_path)))}, SIGNER, {}))
-    order = RemovalOrder(16, named=False, look=False)
-    assert list(remove_over_bus(rpc, b"", ["46"], order, timeout=5)) == [Removal("46")]
+    rpc = DirectRpc(SimulatedNodes({"46": Tree(load_tree(create_node(tmp_path)))}, SIGNER, {}))
+    order = RemovalRequest(16, explicit_nodes=False, dry_run=False)
+    assert list(remove_over_bus(rpc, b"", ["46"], order, timeout=5)) == [RemovalResult("46")]

@@ -11,18 +11,18 @@ from typing import Any
 import pytest
 
 from configdb_sync.api import Workspace
-from configdb_sync.exits import Exit
+from configdb_sync.common.exit_codes import ExitCode
 from tests.support.product import Product
-from tests.tenants.support import Api, public_port, serving
+from tests.tenants.support import Api, read_public_port, run_tenant_service
 
 CLOUD = Path(__file__).resolve().parents[2] / "examples/small-cloud"
 SCRIPT = "<script>document.title='owned'</script>"
-TURNED = "\u202eabc\u202c\u200f"
+BIDI_TEXT = "\u202eabc\u202c\u200f"
 HOSTILE: dict[str, Any] = {
     "script": SCRIPT,
     "attribute": "\"><img src=x onerror=alert(1)> ' onmouseover='x",
     "long": "y" * 1_000_000,
-    "turned": TURNED,
+    "turned": BIDI_TEXT,
     "controls": "a\x01b\x1b[31m\r\n\tc\x7f",
     SCRIPT: "a key",
     "entity": "&lt;b&gt;&amp;nbsp;",
@@ -35,7 +35,7 @@ SOURCE = "plugins/<i>x&y"
 
 
 @dataclass(frozen=True)
-class Shown:
+class StatusSite:
     """A running service: its endpoints, its state folder, and the commands on it."""
 
     admin: Api
@@ -46,11 +46,11 @@ class Shown:
     def product(self) -> Product:
         return Product(self.state)
 
-    def tenant_token(self, tenant: str) -> str:
+    def get_tenant_token(self, tenant: str) -> str:
         return self.product("tenants", "token", tenant).out.strip()
 
 
-def filled(state: Path, cloud: Path) -> None:
+def populate_state(state: Path, cloud: Path) -> None:
     """Two runs, an override between them, overrides that are hostile, and a round of the watch, which finds these."""
     product = Product(state)
     shutil.copytree(CLOUD, cloud, symlinks=True)
@@ -64,15 +64,15 @@ def filled(state: Path, cloud: Path) -> None:
         assert result.code == 0, result.err
     with Workspace(state) as workspace:
         workspace.environment(1).overrides.set("hostile", HOSTILE, node=2, data_source="globals", new_key=True)
-    assert product("watch", "--env", 1, "--from", cloud, "--no-notify").code == Exit.DRIFT
+    assert product("watch", "--env", 1, "--from", cloud, "--no-notify").code == ExitCode.DRIFT
     product("tenants", "create", TENANT)
     assert product("tenants", "move", "admin", TENANT, "--env", 1, "--data-source", SOURCE).code == 0
 
 
 @pytest.fixture(scope="package")
-def shown(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Shown]:
+def shown(tmp_path_factory: pytest.TempPathFactory) -> Iterator[StatusSite]:
     folder = tmp_path_factory.mktemp("pages")
     state = folder / "state"
-    filled(state, folder / "cloud")
-    with serving(state, "--public", "127.0.0.1:0", "--public-page") as (admin, process):
-        yield Shown(admin, Api(public_port(process), ""), state)
+    populate_state(state, folder / "cloud")
+    with run_tenant_service(state, "--public", "127.0.0.1:0", "--public-page") as (admin, process):
+        yield StatusSite(admin, Api(read_public_port(process), ""), state)

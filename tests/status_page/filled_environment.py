@@ -8,8 +8,8 @@ from pathlib import Path
 
 import sqlalchemy as sa
 
-from configdb_sync.state import StateFolder
-from configdb_sync.store.opening import open_store
+from configdb_sync.settings.state_directory import StateDirectory
+from configdb_sync.store.bootstrap import open_store
 from configdb_sync.store.schema import NODES, OPEN_PROBLEMS, RECORDS, RUN_NODES, RUNS
 from configdb_sync.tenants.registry import Registry, open_registry
 from configdb_sync.tenants.rows import ChangeInfo
@@ -19,23 +19,23 @@ SOURCES = (
     *("astute", "globals", "nodes", "override/common", "override/configuration/cluster"),
     *("override/configuration/role", "override/node", "override/plugins", "plugins/lbaas", "plugins/zabbix"),
 )
-BEGAN = 1_790_000_000.0
+FIRST_RUN_TIME = 1_790_000_000.0
 
 
 def fill(state: Path, environment: int, count: int, runs: int = 10) -> None:
     """As ``fill_database``, in a state folder, made if it isn't there."""
     state.mkdir(mode=0o700, exist_ok=True)
-    fill_database(StateFolder(state).database_url, environment, count, runs)
+    fill_database(StateDirectory(state).database_url, environment, count, runs)
 
 
 def fill_database(url: str, environment: int, count: int, runs: int = 10) -> None:
     """Make an environment of so many nodes with ten data sources: the third node failed in the last of its runs."""
     change = ChangeInfo("test", "here", "req-test", 1)
     with closing(Registry(open_registry(url))) as registry:
-        registry.settle_home(change, environment, "admin")
-        registry.own(change, "admin", environment, dict.fromkeys(SOURCES))
-        registry.tell(change, environment, dict.fromkeys(SOURCES, (Status.ACTIVE, None)))
-        registry.tell(change, environment, {"globals": (Status.ERROR, "node 3: the file changed")})
+        registry.ensure_home(change, environment, "admin")
+        registry.register(change, "admin", environment, dict.fromkeys(SOURCES))
+        registry.set_status(change, environment, dict.fromkeys(SOURCES, (Status.ACTIVE, None)))
+        registry.set_status(change, environment, {"globals": (Status.ERROR, "node 3: the file changed")})
     nodes = [str(number) for number in range(1, count + 1)]
     here = {"place": "made", "environment": environment}
 
@@ -51,15 +51,15 @@ def fill_database(url: str, environment: int, count: int, runs: int = 10) -> Non
         connection.execute(sa.insert(RECORDS), rows)
         for number in range(runs):
             failed = nodes[2:3] if number == runs - 1 else []
-            _run(connection, environment, number, nodes, failed)
+            _insert_run(connection, environment, number, nodes, failed)
 
     with closing(open_store(url)) as database:
         database.write(work)
 
 
-def _run(connection: sa.Connection, environment: int, number: int, nodes: list[str], failed: list[str]) -> None:
+def _insert_run(connection: sa.Connection, environment: int, number: int, nodes: list[str], failed: list[str]) -> None:
     identity = f"req-{uuid.UUID(int=environment << 32 | number)}"
-    began = BEGAN + 3600 * number
+    began = FIRST_RUN_TIME + 3600 * number
     about = {
         "environment": environment,
         "number": number,

@@ -10,7 +10,7 @@ import pytest
 
 from configdb_sync.overrides.storage import RENDER_COMMENT
 from configdb_sync.tenants.paths import ResourcePath
-from tests.status_page.conftest import HOSTILE, SCRIPT, SOURCE, TENANT, Shown
+from tests.status_page.conftest import HOSTILE, SCRIPT, SOURCE, TENANT, StatusSite
 from tests.tenants.support import Api
 
 MATRIX, RUNS = "/environments/1/matrix", "/environments/1/runs"
@@ -19,11 +19,11 @@ OVERRIDES, FINDINGS = "/environments/1/overrides", "/environments/1/findings"
 ASTUTE = "/v1.0/admin/environments/1/resources/globals?level=nodes=2"
 
 
-def of_tenant(shown: Shown, tenant: str) -> Api:
-    return Api(shown.public.port, shown.tenant_token(tenant))
+def of_tenant(shown: StatusSite, tenant: str) -> Api:
+    return Api(shown.public.port, shown.get_tenant_token(tenant))
 
 
-def test_all_environments_with_their_newest_run(shown: Shown) -> None:
+def test_all_environments_with_their_newest_run(shown: StatusSite) -> None:
     (one,) = shown.admin.get("/environments").json["environments"]
     assert (one["environment"], one["status"], one["last_run"]["outcome"]) == (1, "ACTIVE", "OK")
     assert {held["tenant"] for held in one["tenants"]} == {"admin", TENANT}
@@ -31,7 +31,7 @@ def test_all_environments_with_their_newest_run(shown: Shown) -> None:
     assert shown.admin.get("/environments?marker=1").json == {"environments": [], "environments_next": None}
 
 
-def test_nodes_by_data_sources(shown: Shown) -> None:
+def test_nodes_by_data_sources(shown: StatusSite) -> None:
     found = shown.admin.get(MATRIX).json
     names = [source["name"] for source in found["data_sources"]]
     # What needs a look comes first.
@@ -49,7 +49,7 @@ def test_nodes_by_data_sources(shown: Shown) -> None:
     assert (owner["tenant"], owner["links"]["self"]) == (TENANT, ResourcePath(TENANT, 1, SOURCE).url)
 
 
-def test_nodes_are_chosen_and_paged(shown: Shown) -> None:
+def test_nodes_are_chosen_and_paged(shown: StatusSite) -> None:
     def nodes(query: str) -> list[str]:
         return [node["node"] for node in shown.admin.get(f"{MATRIX}?{query}").json["nodes"]]
 
@@ -61,7 +61,7 @@ def test_nodes_are_chosen_and_paged(shown: Shown) -> None:
     assert [node["node"] for node in shown.admin.get(first["nodes_next"]).json["nodes"]] == ["3"]
 
 
-def test_overrides_with_value_reason_end_and_effect(shown: Shown) -> None:
+def test_overrides_with_value_reason_end_and_effect(shown: StatusSite) -> None:
     found = shown.admin.get(OVERRIDES).json
     assert (found["environment"], found["count"], found["overrides_next"]) == (1, 2, None)
     hostile, one = found["overrides"]
@@ -94,14 +94,14 @@ def test_overrides_with_value_reason_end_and_effect(shown: Shown) -> None:
         ("text=CANARY", []),
     ],
 )
-def test_overrides_are_chosen(shown: Shown, query: str, keys: list[str]) -> None:
+def test_overrides_are_chosen(shown: StatusSite, query: str, keys: list[str]) -> None:
     found = shown.admin.get(f"{OVERRIDES}?{query}").json
     assert [one["key"][0] for one in found["overrides"]] == keys
     if "limit" in query:
         assert [one["key"] for one in shown.admin.get(found["overrides_next"]).json["overrides"]] == [["debug"]]
 
 
-def test_a_lookup_says_which_document_wins(shown: Shown) -> None:
+def test_a_lookup_says_which_document_wins(shown: StatusSite) -> None:
     found = shown.admin.get(f"{LOOKUP}?node=node-2.cloud.example.com&key=debug").json
     assert {name: found[name] for name in ("environment", "node", "key", "merge", "found", "value", "data_source")} == {
         "environment": 1,
@@ -125,7 +125,7 @@ def test_a_lookup_says_which_document_wins(shown: Shown) -> None:
     assert user.get(f"{ResourcePath(TENANT, 1).url}/lookup?node=1&key=debug").status == 404
 
 
-def test_findings_of_the_watch(shown: Shown) -> None:
+def test_findings_of_the_watch(shown: StatusSite) -> None:
     found = shown.admin.get(FINDINGS).json
     (one,) = found["findings"]
     assert (one["kind"], one["node"], one["data_source"], one["settled_at"]) == ("drift", "2", "globals", None)
@@ -138,7 +138,7 @@ def test_findings_of_the_watch(shown: Shown) -> None:
     assert shown.admin.get(f"{FINDINGS}?text=never").json["findings"] == []
 
 
-def test_runs_and_one_run(shown: Shown) -> None:
+def test_runs_and_one_run(shown: StatusSite) -> None:
     found = shown.admin.get(f"{RUNS}?limit=1").json
     (run,) = found["runs"]
     assert (run["outcome"], run["nodes"], run["nodes_failed"], run["author"]) == ("OK", 3, 0, getpass.getuser())
@@ -153,7 +153,7 @@ def test_runs_and_one_run(shown: Shown) -> None:
     assert (whole["trouble"], whole["stopped"]) == ([], None)
 
 
-def test_a_documents_sides_are_masked_and_paged(shown: Shown) -> None:
+def test_a_documents_sides_are_masked_and_paged(shown: StatusSite) -> None:
     found = shown.admin.get(f"{ASTUTE}&show=layers").json
     by_key = {tuple(leaf["key"]): leaf for leaf in found["leaves"]}
     assert by_key["debug",]["overridden"] is True
@@ -172,7 +172,7 @@ def test_a_documents_sides_are_masked_and_paged(shown: Shown) -> None:
     assert [leaf["key"] for leaf in only] == [["hostile", "script"]]
 
 
-def test_a_documents_history_is_diffs(shown: Shown) -> None:
+def test_a_documents_history_is_diffs(shown: StatusSite) -> None:
     found = shown.admin.get(f"{ASTUTE}&show=history").json["versions"]
     assert [version["version"] for version in found] == [2, 1]
     assert [change["key"] for change in found[1]["changes"]] == [["debug"]]
@@ -198,7 +198,7 @@ TAGGED = [
 
 
 @pytest.mark.parametrize("target", TAGGED)
-def test_etags_as_everywhere(shown: Shown, target: str) -> None:
+def test_etags_as_everywhere(shown: StatusSite, target: str) -> None:
     found = shown.admin.get(target)
     assert found.status == 200
     same = shown.admin.get(target, f"If-None-Match: {found.etag}")
@@ -258,14 +258,14 @@ def test_etags_as_everywhere(shown: Shown, target: str) -> None:
         (f"{ResourcePath('admin', 1, SOURCE).url}?show=layers&level=", 301),
     ],
 )
-def test_what_cant_be_asked(shown: Shown, target: str, status: int) -> None:
+def test_what_cant_be_asked(shown: StatusSite, target: str, status: int) -> None:
     answer = shown.admin.get(target)
     assert answer.status == status
     if status >= 400:
         assert set(answer.json["error"]) == {"code", "title", "message", "request_id"}
 
 
-def test_a_tenant_is_told_of_its_own_alone(shown: Shown) -> None:
+def test_a_tenant_is_told_of_its_own_alone(shown: StatusSite) -> None:
     user, base = of_tenant(shown, TENANT), ResourcePath(TENANT, 1).url
     found = user.get(f"{base}/matrix").json
     assert [source["name"] for source in found["data_sources"]] == [SOURCE]
@@ -289,6 +289,6 @@ def test_a_tenant_is_told_of_its_own_alone(shown: Shown) -> None:
 
 
 @pytest.mark.parametrize("target", ["/environments", MATRIX, RUNS, "/v1.0/admin/environments/1/matrix"])
-def test_a_tenant_is_told_of_no_other(shown: Shown, target: str) -> None:
+def test_a_tenant_is_told_of_no_other(shown: StatusSite, target: str) -> None:
     assert of_tenant(shown, TENANT).get(target).status in {401, 404}
     assert shown.admin.get(target, "X-Auth-Token: x").status == 401

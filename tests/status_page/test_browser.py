@@ -16,7 +16,7 @@ from selenium.webdriver.common.keys import Keys
 from selenium.webdriver.support.wait import WebDriverWait
 
 from tests.peers import browser
-from tests.status_page.conftest import Shown
+from tests.status_page.conftest import StatusSite
 from tests.status_page.filled_environment import fill
 
 GLOBALS = "/status/tenants/admin/environments/1/resources/globals?level=nodes=2"
@@ -40,23 +40,23 @@ PATIENCE = 60
 
 @pytest.fixture(scope="module")
 def driver(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Chrome]:
-    reason = browser.unavailable()
+    reason = browser.get_skip_reason()
     if reason:
         pytest.skip(reason)
-    with browser.running(tmp_path_factory.mktemp("profile")) as found:
+    with browser.run_browser(tmp_path_factory.mktemp("profile")) as found:
         yield found
 
 
 @pytest.fixture(scope="module")
 def axe() -> str:
-    found = browser.axe()
+    found = browser.download_axe()
     if found is None:
         pytest.skip("axe-core can't be had here")
     return found
 
 
 @pytest.fixture(scope="module")
-def site(shown: Shown) -> str:
+def site(shown: StatusSite) -> str:
     fill(shown.state, 7, 8)
     return f"http://127.0.0.1:{shown.admin.port}"
 
@@ -68,7 +68,7 @@ def console(driver: Chrome) -> list[str]:
     return [message for message in found if "Failed to load resource" not in message]
 
 
-def sign_in(driver: Chrome, site: str, shown: Shown) -> None:
+def sign_in(driver: Chrome, site: str, shown: StatusSite) -> None:
     driver.delete_all_cookies()
     driver.get(f"{site}/status")
     field = driver.find_element(By.NAME, "token")
@@ -77,7 +77,7 @@ def sign_in(driver: Chrome, site: str, shown: Shown) -> None:
 
 
 @pytest.fixture(scope="module")
-def signed_in(driver: Chrome, site: str, shown: Shown) -> Chrome:
+def signed_in(driver: Chrome, site: str, shown: StatusSite) -> Chrome:
     sign_in(driver, site, shown)
     return driver
 
@@ -177,7 +177,7 @@ def tab_to(driver: Chrome, text: str) -> None:
     raise AssertionError(f"no way leads to {text!r}")
 
 
-def test_a_keyboard_is_enough(driver: Chrome, site: str, shown: Shown) -> None:
+def test_a_keyboard_is_enough(driver: Chrome, site: str, shown: StatusSite) -> None:
     driver.delete_all_cookies()
     driver.get(f"{site}/status/environments/7")
     WebDriverWait(driver, PATIENCE).until(lambda one: focused(one).get_attribute("name") == "token")
@@ -206,7 +206,7 @@ def test_a_keyboard_is_enough(driver: Chrome, site: str, shown: Shown) -> None:
     assert driver.get_cookies() == []
 
 
-def test_the_filter_works_with_script_and_without(driver: Chrome, site: str, shown: Shown) -> None:
+def test_the_filter_works_with_script_and_without(driver: Chrome, site: str, shown: StatusSite) -> None:
     sign_in(driver, site, shown)
     page = f"{site}/status/environments/7"
 
@@ -231,7 +231,7 @@ def test_the_filter_works_with_script_and_without(driver: Chrome, site: str, sho
         driver.execute_cdp_cmd("Emulation.setScriptExecutionDisabled", {"value": False})
 
 
-def test_the_cookie_isnt_for_scripts(signed_in: Chrome, site: str, shown: Shown) -> None:
+def test_the_cookie_isnt_for_scripts(signed_in: Chrome, site: str, shown: StatusSite) -> None:
     sign_in(signed_in, site, shown)
     (cookie,) = signed_in.get_cookies()
     assert (cookie["httpOnly"], cookie["sameSite"], cookie["path"]) == (True, "Strict", "/status")
@@ -240,7 +240,7 @@ def test_the_cookie_isnt_for_scripts(signed_in: Chrome, site: str, shown: Shown)
 
 
 @pytest.mark.long
-def test_many_nodes_stay_usable(driver: Chrome, site: str, shown: Shown) -> None:
+def test_many_nodes_stay_usable(driver: Chrome, site: str, shown: StatusSite) -> None:
     fill(shown.state, 1000, 1000, runs=2)
     sign_in(driver, site, shown)
     driver.get(f"{site}/status/environments/1000")
@@ -275,7 +275,7 @@ def test_the_matrix_is_one_tab_stop_and_arrows_move_in_it(signed_in: Chrome, sit
     assert signed_in.execute_script(stops) == 1
 
 
-def test_the_file_needs_no_service(driver: Chrome, shown: Shown, axe: str, tmp_path: Path) -> None:
+def test_the_file_needs_no_service(driver: Chrome, shown: StatusSite, axe: str, tmp_path: Path) -> None:
     file = tmp_path / "status.html"
     assert shown.product("status", "--html", file, "--env", 1).code == 0
     driver.get(file.as_uri())

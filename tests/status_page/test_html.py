@@ -14,15 +14,15 @@ from hypothesis import given
 from hypothesis import strategies as st
 from jinja2 import UndefinedError
 
-from configdb_sync.status_page import html
-from configdb_sync.status_page.queries import StampedCache
-from configdb_sync.status_page.single_file import FileLinks
+from configdb_sync.tenant_service.status_page import html
+from configdb_sync.tenant_service.status_page.queries import StampedCache
+from configdb_sync.tenant_service.status_page.single_file import FileLinks
 
 NOW = datetime(2026, 11, 30, 12, tzinfo=UTC)
 
 
 def test_the_policy_names_what_stands_in_the_page_and_nothing_else() -> None:
-    policy = html.policy()
+    policy = html.build_security_policy()
     body = html.render(
         "error.html", policy=None, now=NOW, trail=[], sign_out=False, user="", title="t", what="w", request="r"
     )
@@ -64,14 +64,14 @@ def tags(text: str) -> list[Any]:
 
 @pytest.mark.parametrize("text", ["\u202e", "\u2066", "\u200f", "\x00", "\x1b", "\r\n", "\x7f", "\u2028", "\ud800"])
 def test_what_cant_be_seen_or_turns_writing_round_is_escaped(text: str) -> None:
-    shown = html.printable(f"a{text}b")
+    shown = html.escape_invisible(f"a{text}b")
     assert shown.isprintable()
     assert shown.startswith("a\\u")
 
 
 def test_a_long_value_is_cut_and_says_how_long_it_is() -> None:
-    assert len(html.value_text("x" * 1_000_000)) < 500
-    assert "(1,000,002 characters)" in html.value_text("x" * 1_000_000)
+    assert len(html.format_value("x" * 1_000_000)) < 500
+    assert "(1,000,002 characters)" in html.format_value("x" * 1_000_000)
 
 
 def test_what_isnt_there_is_an_error() -> None:
@@ -83,7 +83,7 @@ def test_what_isnt_there_is_an_error() -> None:
     ("seconds", "text"), [(None, ""), (0.04, "0.0 s"), (12.4, "12 s"), (185, "3 min 5 s"), (7800, "2 h 10 min")]
 )
 def test_durations(seconds: float | None, text: str) -> None:
-    assert html.duration(seconds) == text
+    assert html.format_duration(seconds) == text
 
 
 @pytest.mark.parametrize(
@@ -91,7 +91,7 @@ def test_durations(seconds: float | None, text: str) -> None:
     [(None, ""), (0, "0 B"), (999, "999 B"), (1500, "1.5 kB"), (20_000_000, "20.0 MB"), (10**17, "100000 TB")],
 )
 def test_sizes(number: int | None, text: str) -> None:
-    assert html.size(number) == text
+    assert html.format_size(number) == text
 
 
 @pytest.mark.parametrize(
@@ -100,12 +100,12 @@ def test_sizes(number: int | None, text: str) -> None:
 )
 def test_how_long_ago(before: int, text: str) -> None:
     then = (NOW - timedelta(seconds=before)).replace(tzinfo=None)
-    assert html.ago(f"{then.isoformat(timespec='microseconds')}Z", NOW) == text
+    assert html.format_age(f"{then.isoformat(timespec='microseconds')}Z", NOW) == text
 
 
 def test_what_is_read_later_has_no_ages() -> None:
     run = {"environment": 1, "run": "r", "outcome": "OK", "started_at": "2026-11-30T11:58:00.000000Z", "seconds": None}
-    parts: Any = html.environment().get_template("parts.html").module
+    parts: Any = html.get_jinja_environment().get_template("parts.html").module
     assert "2 min ago" in parts.last_run(run, NOW, FileLinks())
     told = parts.last_run(run, None, FileLinks())
     assert ("11:58:00" in told, "ago" in told, "(" in told) == (True, False, False)
@@ -113,7 +113,7 @@ def test_what_is_read_later_has_no_ages() -> None:
 
 def test_cells_of_alike_nodes_are_made_once_with_each_ones_address() -> None:
     columns: list[html.Column] = [({"name": "astute"}, "/a"), ({"name": "never"}, "/n"), ({"name": "x"}, None)]
-    cells = html.Cells(columns, [("ACTIVE", None, "ERROR")], "?level=")
+    cells = html.CellRenderer(columns, [("ACTIVE", None, "ERROR")], "?level=")
     assert [source["name"] for source, _ in cells.columns] == ["astute", "x"]
     assert [source["name"] for source, _ in cells.left] == ["never"]
     one, other = (cells(["ACTIVE", None, "ERROR"], f"nodes%3D{number}") for number in (1, 2))

@@ -6,7 +6,7 @@ from pathlib import Path
 
 from tests.peers import keystone as peer
 from tests.status_page.test_pages import bare, cookie_of, sign_in
-from tests.tenants.support import Api, public_port, serving
+from tests.tenants.support import Api, read_public_port, run_tenant_service
 from tests.tenants.test_keystone import eventually, project
 
 MEMBER = {"username": "onlooker", "password": "member-password", "project": "admin", "domain": "Default"}
@@ -16,9 +16,9 @@ ADMIN = {"username": "admin", "password": peer.PASSWORD, "project": "admin", "do
 def test_keystones_users_sign_in(keystone: peer.Keystone, tmp_path: Path) -> None:
     arguments = ("--auth", "keystone", "--public", "127.0.0.1:0", "--public-page", "--drivers", "none")
     keystone.add_user("onlooker", "member-password", "member")
-    with serving(tmp_path / "state", *arguments, **keystone.environ) as (admin, process):
-        public, own = Api(public_port(process), ""), project(keystone)
-        Api(admin.port, keystone.token()).put(f"/v1.0/{own}")
+    with run_tenant_service(tmp_path / "state", *arguments, **keystone.environ) as (admin, process):
+        public, own = Api(read_public_port(process), ""), project(keystone)
+        Api(admin.port, keystone.issue_token()).put(f"/v1.0/{own}")
         there = sign_in(admin, **ADMIN)
         assert (there.status, there.headers["location"]) == (303, "/status")
         page = bare(admin).get("/status", cookie_of(there))
@@ -38,7 +38,7 @@ def test_keystones_users_sign_in(keystone: peer.Keystone, tmp_path: Path) -> Non
         out = bare(public).post("/status/sign-out", cookie_of(mine))
         assert out.status == 303
         assert {bare(public).get(f"/status/tenants/{own}", cookie_of(mine)).status for _ in range(6)} == {303}
-        assert not keystone.valid(cookie_of(mine).partition("=")[2]), "nor is it good anywhere else"
+        assert not keystone.is_valid(cookie_of(mine).partition("=")[2]), "nor is it good anywhere else"
         token = cookie_of(there).partition("=")[2]
         keystone.revoke(token)
         assert eventually(lambda: {bare(admin).get("/status", cookie_of(there)).status for _ in range(6)} == {303}, 60)
@@ -47,7 +47,7 @@ def test_keystones_users_sign_in(keystone: peer.Keystone, tmp_path: Path) -> Non
 def test_keystone_away(tmp_path: Path) -> None:
     environ = peer.Keystone("http://127.0.0.1:1/v3", tmp_path).environ
     arguments = ("--auth", "keystone", "--drivers", "none")
-    with serving(tmp_path / "state", *arguments, **environ) as (api, _):
+    with run_tenant_service(tmp_path / "state", *arguments, **environ) as (api, _):
         reply = sign_in(api, **ADMIN)
         assert (reply.status, reply.headers["retry-after"]) == (503, "5")
         assert "can&#39;t be asked" in reply.body.decode()

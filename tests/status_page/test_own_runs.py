@@ -10,14 +10,14 @@ from contextlib import closing
 import pytest
 import sqlalchemy as sa
 
-from configdb_sync.state import StateFolder
-from configdb_sync.store.opening import open_store
+from configdb_sync.settings.state_directory import StateDirectory
+from configdb_sync.store.bootstrap import open_store
 from configdb_sync.store.schema import RECORDS, RUN_NODES, RUNS
 from configdb_sync.tenants.registry import Registry, open_registry
 from configdb_sync.tenants.rows import ChangeInfo
 from tests.status_page.filled_environment import fill
 from tests.support.product import Product
-from tests.tenants.support import Api, public_port, serving
+from tests.tenants.support import Api, read_public_port, run_tenant_service
 
 BASE = "/v1.0/b/environments/1"
 OTHERS = "req-00000000-0000-4000-8000-00000000abcd"
@@ -28,11 +28,11 @@ def user(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Api]:
     """``b`` owns a data source that nodes 1 and 2 of five have; node 3 failed; the newest run was with 3 alone."""
     state = tmp_path_factory.mktemp("own") / "state"
     fill(state, 1, 5, runs=4)
-    url = StateFolder(state).database_url
+    url = StateDirectory(state).database_url
     with closing(Registry(open_registry(url))) as registry:
         change = ChangeInfo("test", "here", "req-test", 1)
         registry.put(change, "b", None)
-        registry.own(change, "b", 1, {"theirs": None})
+        registry.register(change, "b", 1, {"theirs": None})
 
     def work(connection: sa.Connection) -> None:
         here = {"place": "made", "environment": 1, "data_source": "theirs", "run": "r", "body": b"x"}
@@ -45,9 +45,9 @@ def user(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Api]:
 
     with closing(open_store(url)) as database:
         database.write(work)
-    with serving(state, "--public", "127.0.0.1:0", "--public-page", "--drivers", "none") as (_, process):
+    with run_tenant_service(state, "--public", "127.0.0.1:0", "--public-page", "--drivers", "none") as (_, process):
         token = Product(state)("tenants", "token", "b").out.strip()
-        yield Api(public_port(process), token)
+        yield Api(read_public_port(process), token)
 
 
 def test_runs_tell_of_own_nodes_alone(user: Api) -> None:

@@ -12,18 +12,18 @@ from urllib.parse import urlencode
 import pytest
 import sqlalchemy as sa
 
-from configdb_sync.state import StateFolder
-from configdb_sync.status_page.html import policy
-from configdb_sync.store.tenant_schema import ENDED_SESSIONS
+from configdb_sync.settings.state_directory import StateDirectory
+from configdb_sync.store.tenant_schema import REVOKED_SESSIONS
+from configdb_sync.tenant_service.status_page.html import build_security_policy
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.registry import open_registry
-from configdb_sync.web.requests import encoded
-from tests.status_page.conftest import HOSTILE, SCRIPT, SOURCE, TENANT, Shown
-from tests.tenants.support import Api, Reply, public_port, serving
+from configdb_sync.web.requests import percent_encode
+from tests.status_page.conftest import HOSTILE, SCRIPT, SOURCE, TENANT, StatusSite
+from tests.tenants.support import Api, Reply, read_public_port, run_tenant_service
 
 FORM = "Content-Type: application/x-www-form-urlencoded"
 NOBODY = "X-Other: 1"
-MINE = f"/status/tenants/{encoded(TENANT)}"
+MINE = f"/status/tenants/{percent_encode(TENANT)}"
 GLOBALS = "/status/tenants/admin/environments/1/resources/globals?level=nodes=2"
 PAGES = [
     "/status",
@@ -50,7 +50,7 @@ def bare(api: Api) -> Api:
             del json
             lines = [f"{method} {target} HTTP/1.1", "Host: test", "Connection: close", *headers]
             lines += [] if body is None else [f"Content-Length: {len(body)}"]
-            return self.raw("\r\n".join([*lines, "", ""]).encode("latin-1") + (body or b""))
+            return self.send_raw("\r\n".join([*lines, "", ""]).encode("latin-1") + (body or b""))
 
     return Bare(api.port, "")
 
@@ -90,11 +90,11 @@ def read(reply: Reply) -> _Text:
 
 
 @pytest.mark.parametrize("target", PAGES)
-def test_every_page_is_text_with_the_headers_that_keep_it_so(shown: Shown, target: str) -> None:
+def test_every_page_is_text_with_the_headers_that_keep_it_so(shown: StatusSite, target: str) -> None:
     reply = shown.admin.get(target)
     assert reply.status == 200, reply.body
     assert reply.headers["content-type"] == "text/html; charset=utf-8"
-    assert reply.headers["content-security-policy"] == policy()
+    assert reply.headers["content-security-policy"] == build_security_policy()
     assert reply.headers["x-content-type-options"] == "nosniff"
     assert reply.headers["cache-control"] == "no-store"
     assert reply.headers["referrer-policy"] == "same-origin"
@@ -110,7 +110,7 @@ def test_every_page_is_text_with_the_headers_that_keep_it_so(shown: Shown, targe
     assert (head.status, head.body) == (200, b"")
 
 
-def test_hostile_values_names_and_comments_are_seen_as_they_are(shown: Shown) -> None:
+def test_hostile_values_names_and_comments_are_seen_as_they_are(shown: StatusSite) -> None:
     texts = "\n".join(read(shown.admin.get(GLOBALS)).texts)
     assert SCRIPT.replace("'", "'") in texts
     assert "&lt;b&gt;&amp;nbsp;" in texts
@@ -126,7 +126,7 @@ def test_hostile_values_names_and_comments_are_seen_as_they_are(shown: Shown) ->
 
 
 @pytest.mark.parametrize("target", PAGES)
-def test_without_a_session_one_is_led_to_sign_in_and_back(shown: Shown, target: str) -> None:
+def test_without_a_session_one_is_led_to_sign_in_and_back(shown: StatusSite, target: str) -> None:
     reply = bare(shown.admin).get(target)
     assert reply.status == 303
     form = bare(shown.admin).get(reply.headers["location"])
@@ -139,7 +139,7 @@ def test_without_a_session_one_is_led_to_sign_in_and_back(shown: Shown, target: 
     assert bare(shown.admin).get(back.headers["location"], cookie_of(back)).status == 200
 
 
-def test_the_cookie_is_for_looking_at_pages_and_for_nothing_else(shown: Shown) -> None:
+def test_the_cookie_is_for_looking_at_pages_and_for_nothing_else(shown: StatusSite) -> None:
     reply = sign_in(shown.admin, token=shown.admin.token)
     assert (reply.status, reply.headers["location"]) == (303, "/status")
     flags = reply.headers["set-cookie"].split("; ")[1:]
@@ -156,25 +156,25 @@ def test_the_cookie_is_for_looking_at_pages_and_for_nothing_else(shown: Shown) -
 
 
 @pytest.mark.parametrize("cookie", ["", "x", "a.b.c", ".1.", "..", "configdb-sync-admin=", "%00", '"', "\xe9"])
-def test_any_other_cookie_is_nobodys(shown: Shown, cookie: str) -> None:
+def test_any_other_cookie_is_nobodys(shown: StatusSite, cookie: str) -> None:
     for name in ("configdb-sync-admin", "configdb-sync-tenant"):
         assert bare(shown.admin).get("/status", f"Cookie: {name}={cookie}").status == 303
 
 
 @pytest.mark.parametrize("other", ["a[]=1", "x=b\xe4r", "[", '"', "=;=", "y", "configdb-sync-adminx=1"])
-def test_other_services_cookies_stand_in_nobodys_way(shown: Shown, other: str) -> None:
+def test_other_services_cookies_stand_in_nobodys_way(shown: StatusSite, other: str) -> None:
     mine = cookie_of(sign_in(shown.admin, token=shown.admin.token))
     assert bare(shown.admin).get("/status", mine.replace("Cookie: ", f"Cookie: {other}; ")).status == 200
     assert bare(shown.admin).get("/status", f"{mine}; {other}").status == 200
 
 
-def test_no_escape_in_a_cookie_is_undone(shown: Shown) -> None:
+def test_no_escape_in_a_cookie_is_undone(shown: StatusSite) -> None:
     name, _, value = cookie_of(sign_in(shown.admin, token=shown.admin.token)).partition("=")
     assert bare(shown.admin).get("/status", f'{name}="{value}"').status == 303
     assert bare(shown.admin).get("/status", rf'{name}="\012{value}"').status == 303
 
 
-def test_signing_out_takes_the_cookie_away(shown: Shown) -> None:
+def test_signing_out_takes_the_cookie_away(shown: StatusSite) -> None:
     api = bare(shown.admin)
     reply = api.post("/status/sign-out")
     assert (reply.status, reply.headers["location"]) == (303, "/status/sign-in")
@@ -183,13 +183,13 @@ def test_signing_out_takes_the_cookie_away(shown: Shown) -> None:
 
 
 @pytest.mark.parametrize("whose", ["operator", "tenant"])
-def test_signing_out_ends_the_session_for_whoever_has_the_cookie(shown: Shown, whose: str) -> None:
+def test_signing_out_ends_the_session_for_whoever_has_the_cookie(shown: StatusSite, whose: str) -> None:
     """In every worker: each asks on a connection of its own."""
     if whose == "operator":
         api, page, fields = shown.admin, "/status", {"token": shown.admin.token}
     else:
         api, page = shown.public, MINE
-        fields = {"token": shown.tenant_token(TENANT), "tenant": TENANT}
+        fields = {"token": shown.get_tenant_token(TENANT), "tenant": TENANT}
     stolen, other = (cookie_of(sign_in(api, **fields)) for _ in range(2))
     assert {bare(api).get(page, stolen).status for _ in range(8)} == {200}
     assert bare(api).post("/status/sign-out", stolen).status == 303
@@ -198,12 +198,12 @@ def test_signing_out_ends_the_session_for_whoever_has_the_cookie(shown: Shown, w
     assert bare(api).post("/status/sign-out", stolen).status == 303
 
 
-def test_what_is_no_session_is_remembered_nowhere(shown: Shown) -> None:
+def test_what_is_no_session_is_remembered_nowhere(shown: StatusSite) -> None:
     """Anyone could fill the database with such."""
-    with closing(open_registry(StateFolder(shown.state).database_url)) as database:
+    with closing(open_registry(StateDirectory(shown.state).database_url)) as database:
 
         def ended() -> int:
-            count = sa.select(sa.func.count()).select_from(ENDED_SESSIONS)
+            count = sa.select(sa.func.count()).select_from(REVOKED_SESSIONS)
             return int(database.read(lambda connection: connection.execute(count).scalar_one()))
 
         before = ended()
@@ -222,7 +222,7 @@ def test_what_is_no_session_is_remembered_nowhere(shown: Shown) -> None:
         "Sec-Fetch-Site: same-site",
     ],
 )
-def test_no_other_site_signs_anyone_in_or_out(shown: Shown, header: str) -> None:
+def test_no_other_site_signs_anyone_in_or_out(shown: StatusSite, header: str) -> None:
     assert sign_in(shown.admin, header, token=shown.admin.token).status == 403
     assert bare(shown.admin).post("/status/sign-out", header).status == 403
     assert sign_in(shown.admin, "Origin: http://test", token=shown.admin.token).status == 303
@@ -231,11 +231,11 @@ def test_no_other_site_signs_anyone_in_or_out(shown: Shown, header: str) -> None
 @pytest.mark.parametrize(
     "following", ["//evil.example/", "https://evil.example/status", "/v1.0", "/status/sign-out", "x"]
 )
-def test_signing_in_leads_to_no_other_place(shown: Shown, following: str) -> None:
+def test_signing_in_leads_to_no_other_place(shown: StatusSite, following: str) -> None:
     assert sign_in(shown.admin, token=shown.admin.token, next=following).headers["location"] == "/status"
 
 
-def test_a_body_that_is_no_form(shown: Shown) -> None:
+def test_a_body_that_is_no_form(shown: StatusSite) -> None:
     api = bare(shown.admin)
     assert api("POST", "/status/sign-in", body=b"token=x").status == 415
     assert api("POST", "/status/sign-in", FORM, body=b"token").status == 400
@@ -256,14 +256,14 @@ def test_a_body_that_is_no_form(shown: Shown) -> None:
         ("/status/tenants/admin/environments/1/resources/globals?level=%3Cscript%3E", 400),
     ],
 )
-def test_what_isnt_there_is_a_page_too(shown: Shown, target: str, status: int) -> None:
+def test_what_isnt_there_is_a_page_too(shown: StatusSite, target: str, status: int) -> None:
     reply = shown.admin.get(target)
     assert reply.status == status
-    assert reply.headers["content-security-policy"] == policy()
+    assert reply.headers["content-security-policy"] == build_security_policy()
     assert read(reply).active == []
 
 
-def test_a_data_source_that_was_moved_is_found_where_it_is(shown: Shown) -> None:
+def test_a_data_source_that_was_moved_is_found_where_it_is(shown: StatusSite) -> None:
     reply = shown.admin.get("/status/tenants/admin/environments/1/resources/plugins/%3Ci%3Ex%26y?level=nodes=1")
     assert reply.status == 301
     there = (
@@ -273,7 +273,7 @@ def test_a_data_source_that_was_moved_is_found_where_it_is(shown: Shown) -> None
     assert shown.admin.get(there).status == 200
 
 
-def test_an_operator_sees_all_tenants_and_the_audit_trail(shown: Shown) -> None:
+def test_an_operator_sees_all_tenants_and_the_audit_trail(shown: StatusSite) -> None:
     listed = shown.admin.get("/status/tenants").body.decode()
     assert f'href="{MINE}"' in listed
     assert '<a href="/status/tenants/admin">' in listed
@@ -292,8 +292,8 @@ def test_an_operator_sees_all_tenants_and_the_audit_trail(shown: Shown) -> None:
     assert bare(shown.admin).get("/status/audit").status == 303
 
 
-def test_a_tenants_user_sees_its_own_pages_alone(shown: Shown) -> None:
-    token = shown.tenant_token(TENANT)
+def test_a_tenants_user_sees_its_own_pages_alone(shown: StatusSite) -> None:
+    token = shown.get_tenant_token(TENANT)
     reply = sign_in(shown.public, tenant=TENANT, token=token)
     assert (reply.status, reply.headers["location"]) == (303, MINE)
     api, cookie = bare(shown.public), cookie_of(reply)
@@ -309,7 +309,7 @@ def test_a_tenants_user_sees_its_own_pages_alone(shown: Shown) -> None:
 
 
 def test_wrong_tries_are_refused_then_slowed_down(tmp_path: Path) -> None:
-    with serving(tmp_path / "state", "--drivers", "none", "--workers", "1") as (api, _):
+    with run_tenant_service(tmp_path / "state", "--drivers", "none", "--workers", "1") as (api, _):
         wrong = [sign_in(api, token="wrong") for _ in range(12)]
         assert [reply.status for reply in wrong] == [401] * 10 + [429] * 2
         assert int(wrong[-1].headers["retry-after"]) > 0
@@ -323,8 +323,8 @@ def test_wrong_tries_are_refused_then_slowed_down(tmp_path: Path) -> None:
 def closed(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[Api, Api]]:
     state = tmp_path_factory.mktemp("closed") / "state"
     more = ("--public", "127.0.0.1:0", "--auth", "none", "--drivers", "none")
-    with serving(state, *more) as (admin, process):
-        yield admin, Api(public_port(process), "")
+    with run_tenant_service(state, *more) as (admin, process):
+        yield admin, Api(read_public_port(process), "")
 
 
 def test_the_public_endpoint_has_pages_only_if_it_is_told_to(closed: tuple[Api, Api]) -> None:
@@ -338,14 +338,14 @@ def test_without_sign_in_pages_are_for_this_machines_own_names(closed: tuple[Api
     api = bare(closed[0])
     page = b"GET /status HTTP/1.1\r\nHost: %s\r\nConnection: close\r\n\r\n"
     for host in (b"127.0.0.1:8083", b"localhost", b"[::1]:80"):
-        assert api.raw(page % host).status == 200
+        assert api.send_raw(page % host).status == 200
     for host in (b"evil.example", b"127.0.0.1.evil.example", b"localhost@evil", b"10.0.0.1", b""):
-        assert api.raw(page % host).status == 403
-    assert api.raw(page.replace(b"/status", b"/status/sign-in") % b"localhost").status == 404
+        assert api.send_raw(page % host).status == 403
+    assert api.send_raw(page.replace(b"/status", b"/status/sign-in") % b"localhost").status == 404
 
 
 def test_behind_tls_the_cookie_is_for_tls_alone(tmp_path: Path) -> None:
-    with serving(tmp_path / "state", "--drivers", "none", "--behind-proxy") as (api, _):
+    with run_tenant_service(tmp_path / "state", "--drivers", "none", "--behind-proxy") as (api, _):
         told = sign_in(api, token=api.token).headers["set-cookie"]
     assert told.startswith("__Host-configdb-sync-admin=")
     assert told.split("; ")[1:] == ["HttpOnly", "SameSite=Strict", "Path=/", "Secure"]
@@ -354,7 +354,7 @@ def test_behind_tls_the_cookie_is_for_tls_alone(tmp_path: Path) -> None:
 def test_a_page_is_in_the_usage_records(tmp_path: Path) -> None:
     """T14: with the tenant that it names."""
     log = tmp_path / "usage.jsonl"
-    with serving(tmp_path / "state", "--drivers", "none", "--usage-log", str(log)) as (api, _):
+    with run_tenant_service(tmp_path / "state", "--drivers", "none", "--usage-log", str(log)) as (api, _):
         api.get("/status/tenants/a%20b")
     assert '"tenant": "a b"' in log.read_text()
     assert '"kind": "page"' in log.read_text()

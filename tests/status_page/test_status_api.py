@@ -13,16 +13,16 @@ import pytest
 import sqlalchemy as sa
 
 from configdb_sync.api.session import open_session
-from configdb_sync.status_page import queries
-from configdb_sync.status_page.api import StatusApi
-from configdb_sync.status_page.queries import StatusHistory
+from configdb_sync.store.bootstrap import open_store
 from configdb_sync.store.database import Database
-from configdb_sync.store.findings import Finding, FindingKind, Findings
-from configdb_sync.store.opening import open_store
+from configdb_sync.store.findings import Finding, FindingKind, FindingStore
 from configdb_sync.store.schema import NODES, OPEN_PROBLEMS, RECORDS, RUNS
-from configdb_sync.store.states import read_matrix
+from configdb_sync.store.sync_states import read_matrix
+from configdb_sync.tenant_service.context import ServiceContext
+from configdb_sync.tenant_service.status_page import queries
+from configdb_sync.tenant_service.status_page.api import StatusApi
+from configdb_sync.tenant_service.status_page.queries import StatusHistory
 from configdb_sync.tenants.registry import Registry
-from configdb_sync.tenants.requests import Context
 from tests.status_page.filled_environment import SOURCES, fill_database
 from tests.support.clocks import ManualClock
 
@@ -51,22 +51,22 @@ def history(database: Database, levels: tuple[tuple[str, str], ...] = LEVELS) ->
 @pytest.fixture
 def api(database: Database, database_url: str, registry: Registry) -> StatusApi:
     fill_database(database_url, ENV, 12)
-    return StatusApi(Context(registry), history(database))
+    return StatusApi(ServiceContext(registry), history(database))
 
 
 def test_environments_with_their_newest_runs(api: StatusApi) -> None:
-    (one,) = api.environments({}).view["environments"]
+    (one,) = api.list_environments({}).view["environments"]
     assert (one["environment"], one["status"], one["resource_count"]) == (ENV, "ERROR", len(SOURCES))
     assert (one["last_run"]["outcome"], one["last_run"]["nodes_failed"], one["last_run"]["seconds"]) == (
         "PARTIAL",
         1,
         19,
     )
-    assert api.environments({}, "nobody").view["environments"] == []
+    assert api.list_environments({}, "nobody").view["environments"] == []
 
 
 def test_nodes_by_data_sources(api: StatusApi) -> None:
-    view = api.matrix(None, ENV, {}).view
+    view = api.get_matrix(None, ENV, {}).view
     assert [node["node"] for node in view["nodes"]] == ["3", *(str(number) for number in range(1, 13) if number != 3)]
     statuses = {node["node"]: dict(zip(SOURCES, node["statuses"], strict=True)) for node in view["nodes"]}
     assert (statuses["3"]["globals"], statuses["3"]["astute"], statuses["7"]["override/node"]) == (
@@ -74,8 +74,8 @@ def test_nodes_by_data_sources(api: StatusApi) -> None:
         "ACTIVE",
         None,
     )
-    assert [node["node"] for node in api.matrix(None, ENV, {"status": "ERROR"}).view["nodes"]] == ["3"]
-    assert api.matrix("admin", ENV, {}).view["nodes"][0]["problems"] == [
+    assert [node["node"] for node in api.get_matrix(None, ENV, {"status": "ERROR"}).view["nodes"]] == ["3"]
+    assert api.get_matrix("admin", ENV, {}).view["nodes"][0]["problems"] == [
         {"data_source": "globals", "what": "the file changed"}
     ]
 
@@ -84,7 +84,7 @@ def test_runs_page_by_page(api: StatusApi) -> None:
     seen: list[Any] = []
     query = {"limit": "3"}
     while True:
-        view = api.runs(None, ENV, query).view
+        view = api.list_runs(None, ENV, query).view
         seen += view["runs"]
         if view["runs_next"] is None:
             break
@@ -102,17 +102,17 @@ def test_what_is_kept_is_told_until_something_changes(
         return read_matrix(*args, **more)
 
     monkeypatch.setattr(queries, "read_matrix", counted)
-    first = api.matrix(None, ENV, {})
-    again = api.matrix(None, ENV, {})
+    first = api.get_matrix(None, ENV, {})
+    again = api.get_matrix(None, ENV, {})
     assert (len(read), first.view["nodes"] is again.view["nodes"], first.stamp == again.stamp) == (1, True, True)
 
     def change(connection: sa.Connection) -> None:
         connection.execute(sa.delete(OPEN_PROBLEMS).where(OPEN_PROBLEMS.c.environment == ENV))
 
     database.write(change)
-    after = api.matrix(None, ENV, {})
+    after = api.get_matrix(None, ENV, {})
     assert (len(read), after.stamp == again.stamp) == (2, False)
-    assert api.matrix(None, ENV, {"status": "ERROR"}).view["nodes"] == []
+    assert api.get_matrix(None, ENV, {"status": "ERROR"}).view["nodes"] == []
 
 
 @pytest.mark.parametrize(
@@ -127,37 +127,37 @@ def test_what_is_kept_is_told_until_something_changes(
 )
 def test_the_level_of_a_node(levels: tuple[tuple[str, str], ...], found: object) -> None:
     told = history(None, levels)  # type: ignore[arg-type]
-    assert told.addresses(5, None, None).of_node("7", "node-7.x") == found
+    assert told.get_addresses(5, None, None).resolve_node("7", "node-7.x") == found
 
 
 def test_findings_settled_since_a_time(api: StatusApi, database: Database) -> None:
     clock = ManualClock()
-    findings = Findings(database, clock)
+    findings = FindingStore(database, clock)
     then = clock.now()
-    findings.keep(ENV, [Finding(ENV, FindingKind.RUN_FAILED, "text")], lambda _: True)
-    assert api.environments({}).view["environments"][0]["findings"] == 1
-    assert "findings" not in api.environments({}, "admin").view["environments"][0]
-    findings.settle(ENV, tuple(FindingKind))
-    assert api.environments({}).view["environments"][0]["findings"] == 0
-    assert api.findings(None, ENV, {}).view["settled"] == []
-    (one,) = api.findings(None, ENV, {}, then - timedelta(days=1)).view["settled"]
+    findings.save(ENV, [Finding(ENV, FindingKind.RUN_FAILED, "text")], lambda _: True)
+    assert api.list_environments({}).view["environments"][0]["findings"] == 1
+    assert "findings" not in api.list_environments({}, "admin").view["environments"][0]
+    findings.resolve(ENV, tuple(FindingKind))
+    assert api.list_environments({}).view["environments"][0]["findings"] == 0
+    assert api.list_findings(None, ENV, {}).view["settled"] == []
+    (one,) = api.list_findings(None, ENV, {}, then - timedelta(days=1)).view["settled"]
     assert one["kind"] == "run-failed"
-    findings.forget(ENV)
+    findings.forget_environment(ENV)
 
 
 def test_a_finding_names_no_data_source_of_another_tenant(api: StatusApi, database: Database) -> None:
     """T12."""
-    findings, kind = Findings(database, ManualClock()), FindingKind.OVERRIDE_WITHOUT_EFFECT
+    findings, kind = FindingStore(database, ManualClock()), FindingKind.OVERRIDE_WITHOUT_EFFECT
     prefix = "the raw override is shadowed by "
     hiding = {"a": "globals", "b": "plugins/theirs"}
     found = [Finding(ENV, kind, prefix + by, data_source="astute", key=key) for key, by in hiding.items()]
-    findings.keep(ENV, found, lambda _: True)
+    findings.save(ENV, found, lambda _: True)
 
     def named(scope: str | None, **query: str) -> list[str]:
-        return [one["text"].removeprefix(prefix) for one in api.findings(scope, ENV, query).view["findings"]]
+        return [one["text"].removeprefix(prefix) for one in api.list_findings(scope, ENV, query).view["findings"]]
 
     assert named(None) == ["globals", "plugins/theirs"]
     assert named("admin") == ["globals", "another data source or override"]
     assert named("admin", text="theirs") == []
     assert named(None, text="None") == []  # a field without a value has no text
-    findings.forget(ENV)
+    findings.forget_environment(ENV)

@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
+from configdb_sync.store.bootstrap import open_store
 from configdb_sync.store.database import Database
-from configdb_sync.store.opening import open_store
 from tests.peers import postgresql
 from tests.support.clocks import ManualClock
 

@@ -9,13 +9,20 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from configdb_sync.errors import UnsafeError
-from configdb_sync.store.approvals import LASTS_RUNS, Approvals, UnsafeChange, decode, encode, unsafe_digest
+from configdb_sync.store.approvals import (
+    APPROVAL_LIFETIME_RUNS,
+    Approvals,
+    UnsafeChange,
+    decode_changes,
+    encode_changes,
+    hash_unsafe_changes,
+)
 from configdb_sync.store.database import Database
 from tests.support.clocks import ManualClock
 
 ONE = UnsafeChange("1", "astute", "astute.yaml", ("a", "b"), 2, "x", "y")
 TWO = replace(ONE, node="2")
-BOTH = unsafe_digest([ONE, TWO])
+BOTH = hash_unsafe_changes([ONE, TWO])
 changes = st.builds(
     UnsafeChange,
     *(3 * [st.text(max_size=3)]),
@@ -28,26 +35,26 @@ changes = st.builds(
 
 @given(st.lists(changes, max_size=3))
 def test_changes_come_back_as_they_were(found: list[UnsafeChange]) -> None:
-    assert decode(encode(found)) == tuple(found)
+    assert decode_changes(encode_changes(found)) == tuple(found)
 
 
 def test_exactly_what_was_withheld_is_let_through_once(own_database: Database, clock: ManualClock) -> None:
     approvals = Approvals(own_database, clock)
     approvals.withhold(5, "req-1", [ONE, TWO])
-    assert approvals.open(5) == (frozenset(), frozenset())
+    assert approvals.list_approved(5) == (frozenset(), frozenset())
     assert approvals.approve(BOTH, "ann") == 2
-    assert approvals.open(5) == (frozenset({ONE, TWO}), frozenset())
-    assert approvals.open(6) == (frozenset(), frozenset())
+    assert approvals.list_approved(5) == (frozenset({ONE, TWO}), frozenset())
+    assert approvals.list_approved(6) == (frozenset(), frozenset())
     # Killed or out of time half way: the rest is still approved.
-    approvals.spend(5, "req-2", frozenset({("1", "astute"), ("1", "globals")}))
-    assert approvals.open(5) == (frozenset({TWO}), frozenset())
-    approvals.spend(5, "req-3", frozenset({("2", "astute")}))
-    assert approvals.open(5) == (frozenset(), frozenset())
+    approvals.consume(5, "req-2", frozenset({("1", "astute"), ("1", "globals")}))
+    assert approvals.list_approved(5) == (frozenset({TWO}), frozenset())
+    approvals.consume(5, "req-3", frozenset({("2", "astute")}))
+    assert approvals.list_approved(5) == (frozenset(), frozenset())
     # The same change again is withheld again, and needs a new word.
     approvals.withhold(5, "req-4", [ONE, TWO])
-    assert approvals.open(5) == (frozenset(), frozenset())
+    assert approvals.list_approved(5) == (frozenset(), frozenset())
     assert approvals.approve(BOTH, "ann") == 2
-    assert approvals.open(5)[0] == {ONE, TWO}
+    assert approvals.list_approved(5)[0] == {ONE, TWO}
 
 
 def test_a_digest_that_only_a_plan_showed_is_known_when_a_run_finds_it(
@@ -55,31 +62,31 @@ def test_a_digest_that_only_a_plan_showed_is_known_when_a_run_finds_it(
 ) -> None:
     approvals = Approvals(own_database, clock)
     assert approvals.approve(BOTH, "ann") is None
-    assert approvals.open(5) == (frozenset(), frozenset({BOTH}))
-    approvals.found(5, [ONE, TWO])
-    assert approvals.open(5) == (frozenset({ONE, TWO}), frozenset())
+    assert approvals.list_approved(5) == (frozenset(), frozenset({BOTH}))
+    approvals.attach_changes(5, [ONE, TWO])
+    assert approvals.list_approved(5) == (frozenset({ONE, TWO}), frozenset())
 
 
 def test_an_approval_does_not_last_for_ever(own_database: Database, clock: ManualClock) -> None:
     approvals = Approvals(own_database, clock)
     approvals.withhold(5, "req-1", [ONE])
-    approvals.approve(unsafe_digest([ONE]), "ann")
-    for number in range(LASTS_RUNS):
-        assert approvals.open(5)[0] == {ONE}
+    approvals.approve(hash_unsafe_changes([ONE]), "ann")
+    for number in range(APPROVAL_LIFETIME_RUNS):
+        assert approvals.list_approved(5)[0] == {ONE}
         approvals.withhold(6, f"req-other-{number}", [])
         approvals.withhold(5, f"req-{number}", [])
-    assert approvals.open(5) == (frozenset(), frozenset())
-    assert approvals.approve(unsafe_digest([ONE]), "ann") is None
+    assert approvals.list_approved(5) == (frozenset(), frozenset())
+    assert approvals.approve(hash_unsafe_changes([ONE]), "ann") is None
 
 
 @pytest.mark.parametrize("years", [-30, 30])
 def test_a_wrong_clock_takes_no_approval_away(own_database: Database, clock: ManualClock, years: int) -> None:
     approvals = Approvals(own_database, clock)
     approvals.withhold(5, "req-1", [ONE])
-    approvals.approve(unsafe_digest([ONE]), "ann")
+    approvals.approve(hash_unsafe_changes([ONE]), "ann")
     clock.sleep(years * 365 * 86400)
     approvals.withhold(5, "req-2", [])
-    assert approvals.open(5)[0] == {ONE}
+    assert approvals.list_approved(5)[0] == {ONE}
 
 
 @pytest.mark.parametrize("digest", ["", "0123", "0123456789AB", "'; drop --xx"])

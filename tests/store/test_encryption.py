@@ -15,22 +15,22 @@ import sqlalchemy as sa
 from configdb_sync.configdb_server.app import create_app
 from configdb_sync.configdb_server.schema import SCHEMA, open_configdb
 from configdb_sync.errors import StateError
-from configdb_sync.store import conversion, keyring, opening
+from configdb_sync.store import bootstrap, conversion, keyring
 from configdb_sync.store.database import Database, Lookup
-from configdb_sync.store.encryption import REFUSED
+from configdb_sync.store.encryption import TRIGGER_MESSAGE
 from configdb_sync.store.engine import with_key_file
 from configdb_sync.store.keyring import EncryptionKeyError
 from configdb_sync.store.schema import RECORDS
 from configdb_sync.tenants.registry import open_registry
 from tests.peers.postgresql import Cluster
-from tests.support.configdb_server import CLUSTER, NODE, ROOT, Api, Clock
+from tests.support.configdb_server import CLUSTER, NODE, ROOT, Api, TickingClock
 
 CANARY = "canary-Passw0rd-in-no-file"
 
 
 @pytest.fixture
 def keys(tmp_path: Path) -> Path:
-    keyring.make(tmp_path / "keys")
+    keyring.create_key_file(tmp_path / "keys")
     return tmp_path / "keys"
 
 
@@ -49,12 +49,12 @@ def folder(tmp_path: Path) -> Path:
 
 
 def serve(url: str) -> Api:
-    return Api(create_app(url, clock=Clock()))
+    return Api(create_app(url, clock=TickingClock()))
 
 
 def fill(api: Api) -> None:
-    api.good("POST", "/components", {"name": "fuel", "resource_definitions": [{"name": "globals"}]})
-    api.good("POST", "/environments", {"id": 5, "components": ["fuel"], "hierarchy_levels": ["cluster", "nodes"]})
+    api.request_ok("POST", "/components", {"name": "fuel", "resource_definitions": [{"name": "globals"}]})
+    api.request_ok("POST", "/environments", {"id": 5, "components": ["fuel"], "hierarchy_levels": ["cluster", "nodes"]})
     for number in range(3):
         api.put(f"{ROOT}/values", {"password": CANARY, "number": number, "text": f"{CANARY} " * 300})
     api.put(f"{CLUSTER}/values", {"same": CANARY})
@@ -76,17 +76,17 @@ def seen(api: Api) -> list[tuple[Any, str | None]]:
 
 def converted(url: str, *, clear: bool = False) -> int:
     with closing(open_configdb(url)) as database:
-        return conversion.convert(database, SCHEMA, clear=clear)
+        return conversion.convert(database, SCHEMA, decrypt=clear)
 
 
 def used(url: str) -> set[str | None]:
-    with closing(Database(url, what="it")) as database:
-        return {key for key, count in conversion.usage(database, SCHEMA).items() if count}
+    with closing(Database(url, description="it")) as database:
+        return {key for key, count in conversion.count_values_by_key(database, SCHEMA).items() if count}
 
 
 def bodies_hold(url: str, needle: str) -> bool:
     """Tell whether a digest or an address is to be found in clear in any row."""
-    with closing(Database(url, what="it")) as database, database.reading() as connection:
+    with closing(Database(url, description="it")) as database, database.connect() as connection:
         rows = [
             str(tuple(row))
             for table in ("contents", "documents", "versions")
@@ -115,7 +115,7 @@ def test_a_clear_database_is_converted_while_servers_use_it(
     etag = running.get(f"{NODE}/values").headers["ETag"].strip('"')
     assert bodies_hold(url, etag)
     assert used(url) == {None}
-    keyed, key = with_key_file(url, keys), keyring.read(keys)[0].id
+    keyed, key = with_key_file(url, keys), keyring.read_key_file(keys)[0].id
     assert converted(keyed) > 0
     assert used(url) == {key}
     assert not bodies_hold(url, etag)
@@ -125,9 +125,9 @@ def test_a_clear_database_is_converted_while_servers_use_it(
     assert running.put(f"{NODE}/values", {"same": f"{CANARY}-3"}).status_code == 204
     assert running.put(f"{CLUSTER}/values", {"same": f"{CANARY}-3"}).status_code == 204
     assert running.post(f"{ROOT}/values/history/1/revert").status_code == 204
-    assert running.good("GET", f"{ROOT}/values")["number"] == 0
+    assert running.request_ok("GET", f"{ROOT}/values")["number"] == 0
     assert used(url) == {key}
-    with closing(open_configdb(keyed)) as database, database.reading() as connection:
+    with closing(open_configdb(keyed)) as database, database.connect() as connection:
         assert connection.exec_driver_sql("SELECT count(*) FROM contents").scalar() == 6
 
 
@@ -140,15 +140,15 @@ def test_the_database_refuses_what_is_in_clear_by_whatever_process(url: str, key
     assert without.get(f"{NODE}/values").status_code == 503
     without.application.close()
     with (
-        closing(Database(url, what="it")) as database,
-        pytest.raises(sa.exc.IntegrityError, match=REFUSED),
+        closing(Database(url, description="it")) as database,
+        pytest.raises(sa.exc.IntegrityError, match=TRIGGER_MESSAGE),
         database.transaction() as connection,
     ):
         connection.exec_driver_sql("UPDATE contents SET digest = 'clear'")
     # Encrypted, but found by a digest of the text: a transaction that began before and ended after.
     with (
-        closing(Database(url, what="it")) as database,
-        pytest.raises(sa.exc.IntegrityError, match=REFUSED),
+        closing(Database(url, description="it")) as database,
+        pytest.raises(sa.exc.IntegrityError, match=TRIGGER_MESSAGE),
         database.transaction() as connection,
     ):
         connection.exec_driver_sql(
@@ -163,28 +163,28 @@ def test_another_key_is_an_error_that_names_the_one_that_is_missing(
     url: str, keys: Path, running: Api, tmp_path: Path
 ) -> None:
     converted(with_key_file(url, keys))
-    keyring.make(tmp_path / "other")
-    with pytest.raises(StateError, match=f"key {keyring.read(keys)[0].id}, which is not in {tmp_path}/other"):
+    keyring.create_key_file(tmp_path / "other")
+    with pytest.raises(StateError, match=f"key {keyring.read_key_file(keys)[0].id}, which is not in {tmp_path}/other"):
         create_app(with_key_file(url, tmp_path / "other"))
 
 
 def test_the_key_is_changed_while_a_server_runs(url: str, keys: Path, running: Api) -> None:
     keyed = with_key_file(url, keys)
     converted(keyed)
-    before, first = seen(running), keyring.read(keys)[0].id
-    second = keyring.add(keys)
+    before, first = seen(running), keyring.read_key_file(keys)[0].id
+    second = keyring.add_key(keys)
     running.put(f"{NODE}/overrides", {"password": f"{CANARY}-4"})
     assert used(url) == {first, second.id}  # both are read side by side
     present = seen(running)
     assert present != before
     with closing(open_configdb(keyed)) as database, database.transaction() as connection:
-        assert not conversion.check_unused(connection, SCHEMA, keyring.read(keys)[1])
+        assert not conversion.is_key_unused(connection, SCHEMA, keyring.read_key_file(keys)[1])
     converted(keyed)
     assert used(url) == {second.id}
     with closing(open_configdb(keyed)) as database, database.transaction() as connection:
-        assert conversion.check_unused(connection, SCHEMA, keyring.read(keys)[1])
-        assert not conversion.check_unused(connection, SCHEMA, keyring.read(keys)[0])
-    keyring.drop(keys, first, lambda: None)
+        assert conversion.is_key_unused(connection, SCHEMA, keyring.read_key_file(keys)[1])
+        assert not conversion.is_key_unused(connection, SCHEMA, keyring.read_key_file(keys)[0])
+    keyring.drop_key(keys, first, lambda: None)
     assert seen(running) == present
     assert running.put(f"{ROOT}/values", {"password": CANARY}).status_code == 204
 
@@ -208,7 +208,7 @@ def test_back_to_clear_while_a_server_runs(url: str, keys: Path, running: Api) -
 def test_an_empty_database_is_encrypted_from_the_first_value_on(url: str, keys: Path) -> None:
     api = serve(with_key_file(url, keys))
     fill(api)
-    assert used(url) == {keyring.read(keys)[0].id}
+    assert used(url) == {keyring.read_key_file(keys)[0].id}
     api.application.close()
 
 
@@ -217,21 +217,21 @@ def test_rows_of_both_kinds_are_read_and_a_call_that_was_stopped_is_gone_on_with
 ) -> None:
     before = seen(running)
     keyed = with_key_file(url, keys)
-    monkeypatch.setattr(conversion, "_BATCH", 2)
+    monkeypatch.setattr(conversion, "_BATCH_ROWS", 2)
 
     def stop(name: str) -> None:
         if name == "rows-converted":
             raise InterruptedError
 
     with monkeypatch.context() as patch:
-        patch.setattr("configdb_sync.failpoints.here", stop)
+        patch.setattr("configdb_sync.common.failpoints.hit", stop)
         with pytest.raises(InterruptedError):
             converted(keyed)
-    assert used(url) == {None, keyring.read(keys)[0].id}
+    assert used(url) == {None, keyring.read_key_file(keys)[0].id}
     assert seen(running) == before
     assert running.put(f"{NODE}/values", {"same": CANARY}).status_code == 204
     assert converted(keyed) > 2
-    assert used(url) == {keyring.read(keys)[0].id}
+    assert used(url) == {keyring.read_key_file(keys)[0].id}
     assert seen(running) == before
 
 
@@ -242,7 +242,7 @@ def test_no_file_of_sqlite_holds_what_was_in_clear(url: str, keys: Path, running
     def files() -> bytes:
         return b"".join(path.read_bytes() for path in folder.iterdir())
 
-    with closing(Database(url, what="it")) as database, database.reading() as connection:
+    with closing(Database(url, description="it")) as database, database.connect() as connection:
         rows = connection.exec_driver_sql("SELECT body, address, digest FROM contents WHERE length(body) < 200").all()
     clear = [part if isinstance(part, bytes) else part.encode() for row in rows for part in row]
     running.put(f"{ROOT}/values", {})  # and what was deleted
@@ -262,10 +262,10 @@ def test_a_lookup_of_sealed_columns_is_refused() -> None:
 
 def test_convert_without_keys_says_how_to_get_them(tmp_path: Path) -> None:
     with (
-        closing(opening.open_store(f"sqlite:///{tmp_path}/own.sqlite")) as database,
+        closing(bootstrap.open_store(f"sqlite:///{tmp_path}/own.sqlite")) as database,
         pytest.raises(EncryptionKeyError, match="keys make"),
     ):
-        conversion.convert(database, opening.STORE)
+        conversion.convert(database, bootstrap.STORE_TABLES)
 
 
 SHOWN = {("withheld", "digest"), ("runs", "digest"), ("tenant_ended_sessions", "digest")}
@@ -276,9 +276,9 @@ nobody can use any more say nothing of a document."""
 def test_no_column_of_contents_or_digests_is_left_out(tmp_path: Path) -> None:
     """A new table with contents must be one of those that are sealed."""
     url = f"sqlite:///{tmp_path}/all.sqlite"
-    for opened in (opening.open_store, open_registry, open_configdb):
+    for opened in (bootstrap.open_store, open_registry, open_configdb):
         opened(url).close()
-    with closing(Database(url, what="it")) as database, database.reading() as connection:
+    with closing(Database(url, description="it")) as database, database.connect() as connection:
         inspector = sa.inspect(connection)
         secret = {
             (table, column["name"])
@@ -288,8 +288,8 @@ def test_no_column_of_contents_or_digests_is_left_out(tmp_path: Path) -> None:
         }
     sealed = {
         (table.name, column.name)
-        for schema in (SCHEMA, opening.STORE)
-        for table in schema.sealed
-        for column in table.sealed
+        for schema in (SCHEMA, bootstrap.STORE_TABLES)
+        for table in schema.encrypted_tables
+        for column in table.encrypted_columns
     }
     assert secret - SHOWN == sealed

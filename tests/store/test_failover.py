@@ -21,18 +21,18 @@ import requests
 import sqlalchemy as sa
 from psycopg import OperationalError as Lost
 
+from configdb_sync.common.failpoints import VARIABLE
 from configdb_sync.configdb_server.schema import open_configdb
 from configdb_sync.errors import ConfigDBError, StateError
-from configdb_sync.failpoints import VARIABLE
 from configdb_sync.store import engine
+from configdb_sync.store.bootstrap import open_store
 from configdb_sync.store.database import Database
-from configdb_sync.store.opening import open_store
 from configdb_sync.tenants.registry import open_registry
 from tests.peers import postgresql, standby
 from tests.support import processes
-from tests.support.product import contents
-from tests.support.service import fill, serving
-from tests.support.trees import make_trees
+from tests.support.product import snapshot_contents
+from tests.support.service import create_sample_environment, run_configdb_server
+from tests.support.trees import create_node_trees
 
 WRITERS = 3
 DEADLINE_S = 120
@@ -40,11 +40,11 @@ COUNTERS = sa.Table("counters", sa.MetaData(), sa.Column("name", sa.Text, primar
 
 
 @pytest.fixture
-def pair() -> Iterator[standby.Pair]:
-    reason = postgresql.unavailable()
+def pair() -> Iterator[standby.ReplicatedPair]:
+    reason = postgresql.get_skip_reason()
     if reason:
         pytest.skip(reason)
-    with standby.running() as found:
+    with standby.run_pair() as found:
         yield found
 
 
@@ -130,10 +130,10 @@ class Counted(Load):
         assert self.database.read(lambda connection: connection.scalar(asked)) == turn
 
 
-def fail_over(pair: standby.Pair, folder: Path, point: str) -> None:
+def fail_over(pair: standby.ReplicatedPair, folder: Path, point: str) -> None:
     """Have a service, the three kinds of database and a run at work while the primary dies."""
-    trees = make_trees(folder / "trees", *map(str, range(1, 5)))
-    before = contents(trees)
+    trees = create_node_trees(folder / "trees", *map(str, range(1, 5)))
+    before = snapshot_contents(trees)
     state = folder / "state"
     places = ("--configdb-database", pair.create("configdb"), "--database", pair.create("own"))
     arguments = ("--env", 5, "--from", trees, *places)
@@ -143,8 +143,10 @@ def fail_over(pair: standby.Pair, folder: Path, point: str) -> None:
         done = processes.run(state, "config", "override", "--env", 5, *override, *places)
         assert done.returncode == 0, done.stderr
     with ExitStack() as stack:
-        url, _ = stack.enter_context(serving("--auth", "none", "--configdb-database", pair.create("served")))
-        fill(url)
+        url, _ = stack.enter_context(
+            run_configdb_server("--auth", "none", "--configdb-database", pair.create("served"))
+        )
+        create_sample_environment(url)
         served = Served(url)
         kinds = (open_configdb, open_registry, open_store)
         databases = [opened(pair.create(f"counted_{number}")) for number, opened in enumerate(kinds)]
@@ -159,16 +161,16 @@ def fail_over(pair: standby.Pair, folder: Path, point: str) -> None:
         assert run.returncode == 0, out + err
         again = processes.run(state, "plan", "--exit-code", *arguments)
         assert again.returncode == 0, again.stdout + again.stderr
-        assert (contents(trees) == before) is (point != "after-write")
+        assert (snapshot_contents(trees) == before) is (point != "after-write")
 
 
-def test_nothing_is_lost_or_done_twice_and_all_go_on(pair: standby.Pair, tmp_path: Path) -> None:
+def test_nothing_is_lost_or_done_twice_and_all_go_on(pair: standby.ReplicatedPair, tmp_path: Path) -> None:
     fail_over(pair, tmp_path, "before-record")
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("point", ["run-begun", "before-upload", "after-upload", "after-record", "after-write"])
-def test_nor_at_other_steps_of_a_run(pair: standby.Pair, tmp_path: Path, point: str) -> None:
+def test_nor_at_other_steps_of_a_run(pair: standby.ReplicatedPair, tmp_path: Path, point: str) -> None:
     fail_over(pair, tmp_path, point)
 
 
@@ -206,7 +208,7 @@ class Sleeper:
 def test_who_finds_a_database_away_waits_and_those_who_come_later_do_not(cluster: postgresql.Cluster) -> None:
     clock = Sleeper()
     name = "goes_away"
-    database = Database(cluster.create(name), what="it", clock=clock)
+    database = Database(cluster.create(name), description="it", clock=clock)
     one = sa.select(sa.literal(1))
     assert database.read(lambda connection: connection.scalar(one)) == 1
     cluster.drop(name)
@@ -225,7 +227,7 @@ def test_who_finds_a_database_away_waits_and_those_who_come_later_do_not(cluster
 
 def test_a_database_that_never_was_there_is_told_at_once(cluster: postgresql.Cluster) -> None:
     clock = Sleeper()
-    with closing(Database(cluster.url("never_made"), what="it", clock=clock)) as database:
+    with closing(Database(cluster.get_url("never_made"), description="it", clock=clock)) as database:
         with pytest.raises(StateError):
             database.read(lambda connection: connection.scalar(sa.select(sa.literal(1))))
         assert clock.sleeps == []
@@ -267,7 +269,7 @@ def test_a_change_whose_commit_was_lost_is_done_once(
 def test_without_a_mark_a_lost_commit_is_no_success_and_not_repeated(
     cluster: postgresql.Cluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    with closing(Database(cluster.create("unmarked"), what="it")) as database:
+    with closing(Database(cluster.create("unmarked"), description="it")) as database:
         database.write(COUNTERS.metadata.create_all)
         database.write(lambda connection: connection.execute(sa.insert(COUNTERS).values(name="a", n=1)))
         Broken(database, monkeypatch, True)
@@ -287,19 +289,19 @@ def test_without_a_mark_a_lost_commit_is_no_success_and_not_repeated(
     ],
 )
 def test_several_servers_in_a_url(text: str, host: str, port: str) -> None:
-    url = engine.parsed(text, "it")
+    url = engine.parse_database_url(text, "it")
     _, told = url.get_dialect()().create_connect_args(url)
     assert (told["host"], told["port"]) == (host, port)
-    assert engine.several(url)
-    assert engine.connection_parameters(url)["target_session_attrs"] == "read-write"
+    assert engine.has_multiple_hosts(url)
+    assert engine.build_connect_args(url)["target_session_attrs"] == "read-write"
 
 
 def test_the_urls_own_parameters_have_the_last_word() -> None:
-    url = engine.parsed("postgresql://a,b/name?target_session_attrs=primary&connect_timeout=2", "it")
-    assert {"target_session_attrs", "connect_timeout"}.isdisjoint(engine.connection_parameters(url))
-    one = engine.parsed("postgresql://a/name", "it")
-    assert not engine.several(one)
-    assert "target_session_attrs" not in engine.connection_parameters(one)
+    url = engine.parse_database_url("postgresql://a,b/name?target_session_attrs=primary&connect_timeout=2", "it")
+    assert {"target_session_attrs", "connect_timeout"}.isdisjoint(engine.build_connect_args(url))
+    one = engine.parse_database_url("postgresql://a/name", "it")
+    assert not engine.has_multiple_hosts(one)
+    assert "target_session_attrs" not in engine.build_connect_args(one)
 
 
 @pytest.mark.parametrize(
@@ -313,5 +315,5 @@ def test_the_urls_own_parameters_have_the_last_word() -> None:
 )
 def test_a_url_that_cannot_be_read_shows_no_password(text: str) -> None:
     with pytest.raises((StateError, ConfigDBError)) as caught:
-        engine.connection_parameters(engine.parsed(text, "the database"))
+        engine.build_connect_args(engine.parse_database_url(text, "the database"))
     assert "secret" not in str(caught.value)

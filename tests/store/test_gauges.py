@@ -9,11 +9,11 @@ import pytest
 import sqlalchemy as sa
 from prometheus_client.parser import text_string_to_metric_families
 
-from configdb_sync.exits import Exit
+from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.store.database import Database
-from configdb_sync.store.findings import SKIPPED, Finding, FindingKind, Findings, WatchRound
-from configdb_sync.store.gauges import GAUGES, gauges_text
-from configdb_sync.store.runs import About, Journal, Problem, RunNode
+from configdb_sync.store.findings import SKIPPED, Finding, FindingKind, FindingStore, WatchRound
+from configdb_sync.store.gauges import GAUGES, render_gauges
+from configdb_sync.store.runs import Problem, RunInfo, RunJournal, RunNode
 from configdb_sync.store.tenant_schema import HOLDINGS, TENANTS
 from tests.support.clocks import ManualClock
 
@@ -21,7 +21,7 @@ from tests.support.clocks import ManualClock
 def values(database: Database, clock: ManualClock) -> dict[str, float]:
     """All samples with a value above 0, by their names and labels but those of the environment."""
     found = {}
-    for family in text_string_to_metric_families(gauges_text(database, clock).decode()):
+    for family in text_string_to_metric_families(render_gauges(database, clock).decode()):
         assert family.name.removeprefix("configdb_sync_") in GAUGES
         for sample in family.samples:
             labels = sample.labels
@@ -33,15 +33,15 @@ def values(database: Database, clock: ManualClock) -> dict[str, float]:
 
 
 @pytest.fixture
-def findings(own_database: Database, clock: ManualClock) -> Findings:
-    return Findings(own_database, clock)
+def findings(own_database: Database, clock: ManualClock) -> FindingStore:
+    return FindingStore(own_database, clock)
 
 
 def run(database: Database, clock: ManualClock, identity: str, outcome: str) -> None:
-    journal = Journal(database, About(identity, 5, "nodes", "ann", "elsewhere", 1), clock)
+    journal = RunJournal(database, RunInfo(identity, 5, "nodes", "ann", "elsewhere", 1), clock)
     journal.begin()
-    journal.node_done(RunNode("3", "failed", 0, 0, 1), [Problem(None, "no answer")])
-    journal.stopped(outcome, Exit.PARTIAL, {})
+    journal.record_node(RunNode("3", "failed", 0, 0, 1), [Problem(None, "no answer")])
+    journal.abort(outcome, ExitCode.PARTIAL, {})
 
 
 def test_an_environment_with_runs_and_no_round(own_database: Database, clock: ManualClock) -> None:
@@ -54,17 +54,19 @@ def test_an_environment_with_runs_and_no_round(own_database: Database, clock: Ma
     }
 
 
-def test_counts_of_the_round_and_of_what_is_so(findings: Findings, own_database: Database, clock: ManualClock) -> None:
+def test_counts_of_the_round_and_of_what_is_so(
+    findings: FindingStore, own_database: Database, clock: ManualClock
+) -> None:
     now = clock.now()
     drift = Finding(5, FindingKind.DRIFT, "x", node="3", data_source="globals", count=4)
     found = [
         *(drift, replace(drift, node="4", count=1)),
         Finding(5, FindingKind.OVERRIDE_WITHOUT_EFFECT, "x", key="a"),
-        Finding(5, FindingKind.OVERRIDE_ENDED, "x", key="b"),
+        Finding(5, FindingKind.OVERRIDE_EXPIRED, "x", key="b"),
         Finding(5, FindingKind.NODE_FAILED, "x", node="9", count=7),
     ]
-    findings.keep(5, found, lambda _: True)
-    findings.keep_round(WatchRound(5, now, now, "DRIFT", complete=now, nodes=12, overrides=8, expiring=2))
+    findings.save(5, found, lambda _: True)
+    findings.save_round(WatchRound(5, now, now, "DRIFT", complete=now, nodes=12, overrides=8, expiring=2))
     expected = {
         "5 watch_timestamp_seconds": now.timestamp(),
         "5 watch_complete_timestamp_seconds": now.timestamp(),
@@ -83,17 +85,19 @@ def test_counts_of_the_round_and_of_what_is_so(findings: Findings, own_database:
     }
     assert values(own_database, clock) == expected
     clock.sleep(60)
-    findings.settle(5, {FindingKind.DRIFT}, {"3", "4"})
-    findings.keep_round(WatchRound(5, now, clock.now(), "CONFIGDB", "away"))
+    findings.resolve(5, {FindingKind.DRIFT}, {"3", "4"})
+    findings.save_round(WatchRound(5, now, clock.now(), "CONFIGDB", "away"))
     after = values(own_database, clock)
     assert (after["5 keys_drifted"], after["5 watch_success"]) == (0, 0), "at once, before the next round"
     assert after["5 watch_complete_timestamp_seconds"] == now.timestamp()
-    findings.keep_round(WatchRound(5, now, clock.now() + timedelta(1), SKIPPED, "a run is at work"))
+    findings.save_round(WatchRound(5, now, clock.now() + timedelta(1), SKIPPED, "a run is at work"))
     assert values(own_database, clock)["5 watch_success"] == 1
 
 
-def test_the_environments_home_is_its_tenant(findings: Findings, own_database: Database, clock: ManualClock) -> None:
-    findings.keep_round(WatchRound(5, clock.now(), clock.now(), "CONFIGDB", "away"))
+def test_the_environments_home_is_its_tenant(
+    findings: FindingStore, own_database: Database, clock: ManualClock
+) -> None:
+    findings.save_round(WatchRound(5, clock.now(), clock.now(), "CONFIGDB", "away"))
     with own_database.transaction() as one:
         row = {"created": 1, "updated": 1}
         one.execute(sa.insert(TENANTS).values(id='ac"me', **row))

@@ -62,7 +62,7 @@ def elsewhere(url: str) -> Iterator[Callable[[str], None]]:
 
 
 def test_the_next_call_sees_what_another_process_wrote(url: str) -> None:
-    database, asked = Database(url, what="it"), lookup()
+    database, asked = Database(url, description="it"), lookup()
     database.write(TABLE.metadata.create_all)
     assert asked.rows(database, least=1) == []
     with elsewhere(url) as run:
@@ -81,7 +81,7 @@ def test_the_next_call_sees_what_another_process_wrote(url: str) -> None:
 
 
 def test_a_driver_that_complains_is_asked_the_ordinary_way(url: str) -> None:
-    database, asked = Database(url, what="it"), lookup()
+    database, asked = Database(url, description="it"), lookup()
     with pytest.raises(StateError):
         asked.rows(database, least=1)
     database.write(TABLE.metadata.create_all)
@@ -90,10 +90,10 @@ def test_a_driver_that_complains_is_asked_the_ordinary_way(url: str) -> None:
 
 
 def test_lost_connections_are_replaced(cluster: postgresql.Cluster) -> None:
-    database, asked = Database(cluster.create("lost"), what="it"), lookup()
+    database, asked = Database(cluster.create("lost"), description="it"), lookup()
     database.write(TABLE.metadata.create_all)
     assert asked.rows(database, least=1) == []
-    other = Database(cluster.create("other"), what="it")
+    other = Database(cluster.create("other"), description="it")
     gone = "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = 'lost'"
     other.write(lambda connection: connection.execute(sa.text(gone)).all())
     assert asked.rows(database, least=1) == []
@@ -102,7 +102,7 @@ def test_lost_connections_are_replaced(cluster: postgresql.Cluster) -> None:
 
 
 def test_many_threads_at_once(url: str) -> None:
-    database, asked = Database(url, what="it", connections=1), lookup()
+    database, asked = Database(url, description="it", connections=1), lookup()
     database.write(TABLE.metadata.create_all)
     database.write(lambda connection: connection.execute(sa.insert(TABLE).values(name="a", size=2)))
     found: list[object] = []

@@ -18,13 +18,13 @@ from alembic.script import ScriptDirectory
 
 from configdb_sync.configdb_server import schema as configdb
 from configdb_sync.errors import StateError
+from configdb_sync.store.bootstrap import STORE_TABLES, TableSet, open_and_migrate, open_store
 from configdb_sync.store.database import Database
-from configdb_sync.store.opening import STORE, TableSet, open_store, opened
 from tests.peers import postgresql
 
 NUMBERS = itertools.count()
 ROOMS = [
-    pytest.param(open_store, STORE, id="store"),
+    pytest.param(open_store, STORE_TABLES, id="store"),
     pytest.param(configdb.open_configdb, configdb.SCHEMA, id="configdb"),
 ]
 MIGRATION = """
@@ -46,7 +46,7 @@ def url(request: pytest.FixtureRequest, tmp_path: Path) -> str:
 @pytest.mark.parametrize(("_open", "schema"), ROOMS)
 def test_head_is_the_newest_migration(_open: object, schema: TableSet) -> None:
     config = Config()
-    config.set_main_option("script_location", str(schema.folder))
+    config.set_main_option("script_location", str(schema.migrations_directory))
     config.set_main_option("path_separator", "os")
     assert ScriptDirectory.from_config(config).get_heads() == [schema.head]
 
@@ -57,7 +57,7 @@ def test_an_unknown_version_is_left_alone(
     url: str, open_it: Callable[[str], Database], schema: TableSet, revision: str
 ) -> None:
     with closing(open_it(url)) as database, database.transaction() as connection:
-        connection.exec_driver_sql(f"UPDATE {schema.table} SET version_num = '{revision}'")
+        connection.exec_driver_sql(f"UPDATE {schema.version_table} SET version_num = '{revision}'")
     with pytest.raises(StateError, match=rf"another version.*'{revision}'.*before 0\.1\.0 .*dump.*load"):
         open_it(url)
 
@@ -65,7 +65,7 @@ def test_an_unknown_version_is_left_alone(
 def test_an_older_version_is_brought_up_to_date(url: str, tmp_path: Path) -> None:
     folder = tmp_path / "migrations"
     (folder / "versions").mkdir(parents=True)
-    (folder / "env.py").write_bytes((STORE.folder / "env.py").read_bytes())
+    (folder / "env.py").write_bytes((STORE_TABLES.migrations_directory / "env.py").read_bytes())
 
     def add(revision: str, before: str | None, statement: str) -> TableSet:
         text = MIGRATION.format(revision=revision, before=before, statement=statement)
@@ -73,11 +73,11 @@ def test_an_older_version_is_brought_up_to_date(url: str, tmp_path: Path) -> Non
         return TableSet(folder, revision, "its_schema")
 
     first = add("v0001", None, "CREATE TABLE things (name TEXT)")
-    with closing(opened(url, first, what="it")) as database, database.transaction() as connection:
+    with closing(open_and_migrate(url, first, description="it")) as database, database.transaction() as connection:
         connection.exec_driver_sql("INSERT INTO things VALUES ('one')")
     second = add("v0002", "v0001", "ALTER TABLE things ADD COLUMN size INTEGER DEFAULT 3")
     for _ in range(2):
-        with closing(opened(url, second, what="it")) as database, database.reading() as connection:
+        with closing(open_and_migrate(url, second, description="it")) as database, database.connect() as connection:
             assert connection.execute(sa.text("SELECT name, size FROM things")).all() == [("one", 3)]
             assert connection.execute(sa.text("SELECT version_num FROM its_schema")).scalar() == "v0002"
 
@@ -99,7 +99,7 @@ def test_a_backup_that_reads_a_new_database_is_waited_for(tmp_path: Path, begin:
 
 def test_a_database_that_stays_open_to_the_end_is_whole_in_its_file(tmp_path: Path) -> None:
     code = (
-        "from configdb_sync.__main__ import run\nfrom configdb_sync.store.opening import open_store\n"
+        "from configdb_sync.__main__ import run\nfrom configdb_sync.store.bootstrap import open_store\n"
         f"kept = open_store('sqlite:///{tmp_path}/own.sqlite')\nrun()"
     )
     subprocess.run([sys.executable, "-c", code, "--version"], check=True, capture_output=True)
@@ -108,6 +108,6 @@ def test_a_database_that_stays_open_to_the_end_is_whole_in_its_file(tmp_path: Pa
 
 def test_reads_keep_their_prepared_statements(cluster: postgresql.Cluster) -> None:
     prepared = sa.text("SELECT count(*) FROM pg_prepared_statements")
-    with closing(Database(cluster.create("prepared"), what="it", connections=1)) as database:
+    with closing(Database(cluster.create("prepared"), description="it", connections=1)) as database:
         found = [database.read(lambda connection: connection.scalar(prepared), snapshot=True) for _ in range(10)]
     assert found[-1] > 0

@@ -6,8 +6,8 @@ from unittest.mock import Mock
 
 import pytest
 
+from configdb_sync.common.jsonvalues import compress_json
 from configdb_sync.configdb import changes
-from configdb_sync.jsonvalues import packed
 from configdb_sync.overrides.legacy import LegacyStore
 from configdb_sync.overrides.storage import OverrideStorage
 from configdb_sync.store.database import Database
@@ -17,10 +17,10 @@ NOTE = {"place": "/", "data_source": "astute", "digest": "0", "author": "é", "t
 
 
 def test_notes_belong_to_one_environment_of_one_server(own_database: Database, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(changes, "find", Mock())
+    monkeypatch.setattr(changes, "resolve_address", Mock())
     monkeypatch.setattr(changes, "rewrite", Mock())
     owners = [("http://a.example", 1), ("http://a.example", 2), ("http://b.example", 1)]
-    body = packed({"notes": [{**NOTE, "key": ["a"]}, {**NOTE, "key": ["b"]}, {**NOTE, "key": []}, "malformed"]})
+    body = compress_json({"notes": [{**NOTE, "key": ["a"]}, {**NOTE, "key": ["b"]}, {**NOTE, "key": []}, "malformed"]})
     rows = [{"server": server, "environment": id_, "body": body} for server, id_ in owners]
     own_database.write(lambda connection: connection.execute(OVERRIDE_NOTES.insert(), rows))
     stores = [LegacyStore(OverrideStorage(Mock(base=server), id_, {}), own_database) for server, id_ in owners]

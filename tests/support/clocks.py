@@ -6,7 +6,7 @@ import time
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 
-from configdb_sync.clock import SystemClock
+from configdb_sync.common.clock import SystemClock
 
 _START = datetime(2026, 1, 1, tzinfo=UTC)
 
@@ -15,34 +15,34 @@ _START = datetime(2026, 1, 1, tzinfo=UTC)
 class ManualClock:
     """Stands still but when it is turned."""
 
-    passed: float = 0.0
+    elapsed: float = 0.0
 
     def now(self) -> datetime:
-        return _START + timedelta(seconds=self.passed)
+        return _START + timedelta(seconds=self.elapsed)
 
     def monotonic(self) -> float:
-        return self.passed
+        return self.elapsed
 
     def sleep(self, seconds: float) -> None:
-        self.passed += seconds
+        self.elapsed += seconds
 
     def advance(self, seconds: float) -> None:
-        self.passed += seconds
+        self.elapsed += seconds
 
 
-class Hasty(SystemClock):
+class FastForwardClock(SystemClock):
     """The machine's clock, put forward when a peer has said all that it has to say.
 
     So a limit may be long, whatever else the machine has to do, and nobody waits for its end.
     """
 
     def __init__(self) -> None:
-        self.ahead = 0.0
+        self.offset = 0.0
 
     def monotonic(self) -> float:
         """Return the machine's monotonic seconds and those that went by at once."""
-        return time.monotonic() + self.ahead
+        return time.monotonic() + self.offset
 
-    def forward(self, seconds: float = 1000.0) -> None:
+    def advance(self, seconds: float = 1000.0) -> None:
         """Let so many seconds go by at once."""
-        self.ahead += seconds
+        self.offset += seconds

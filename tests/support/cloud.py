@@ -13,10 +13,10 @@ import pytest
 import yaml
 
 from configdb_sync.api import Environment, Workspace, session
+from configdb_sync.common.names import LevelPath
 from configdb_sync.configdb.client import ConfigDBClient
-from configdb_sync.hiera.data_source_config import DEFAULT
+from configdb_sync.hiera.data_source_config import DEFAULT_DATA_SOURCES
 from configdb_sync.hiera.layouts import Layout
-from configdb_sync.names import LevelPath
 from configdb_sync.overrides.storage import OverrideStorage
 from configdb_sync.sync.report import Report
 from tests.support.clocks import ManualClock
@@ -30,7 +30,7 @@ DEFAULT_SETTINGS = {
     "parallel": 1,
     "data_sources": [
         f"-{source.name}"
-        for source in DEFAULT[Layout.FUEL9]
+        for source in DEFAULT_DATA_SOURCES[Layout.FUEL9]
         if not source.is_family and source.name not in DATA_SOURCES
     ],
 }
@@ -142,12 +142,12 @@ class Cloud:
     def read_effective(self, node_id: int, source: str = "astute") -> dict[str, Any]:
         """Return ConfigDB's ``values?effective``."""
         with self._open_document(node_id, source) as (client, levels, definition):
-            return client.effective(self.environment_id, levels, definition)
+            return client.get_effective(self.environment_id, levels, definition)
 
     def read_overrides(self, node_id: int | None, source: str = "astute") -> dict[str, Any]:
         """Return the override document of a node, or of the environment for None."""
         with self._open_document(node_id, source) as (client, levels, definition):
-            return client.overrides(self.environment_id, levels, definition)
+            return client.get_overrides(self.environment_id, levels, definition)
 
     def put_overrides(self, node_id: int | None, source: str, document: dict[str, Any]) -> None:
         """Replace an override document through the ConfigDB API, as another tool would."""
@@ -157,7 +157,7 @@ class Cloud:
     @contextmanager
     def _open_document(self, node_id: int | None, source: str) -> Iterator[tuple[ConfigDBClient, LevelPath, int]]:
         current = self.env.session
-        with current.client() as client:
+        with current.open_client() as client:
             levels: LevelPath = ()
             if node_id is not None:
                 levels = current.load_inventory(client, self.environment_id).resolve(str(node_id)).levels

@@ -15,7 +15,7 @@ CLUSTER = "/environments/5/cluster/c1/resources/globals"
 NODE = "/environments/5/cluster/c1/nodes/n1/resources/globals"
 
 
-class Clock:
+class TickingClock:
     """A clock that goes on by a second at each look."""
 
     def __init__(self) -> None:
@@ -53,7 +53,7 @@ class Api:
     def delete(self, path: str, **options: Any) -> TestResponse:
         return self("DELETE", path, **options)
 
-    def good(self, method: str, path: str, json: Any = ..., **options: Any) -> Any:
+    def request_ok(self, method: str, path: str, json: Any = ..., **options: Any) -> Any:
         """Return the JSON of an answer that must be 2xx."""
         answer = self(method, path, json, **options)
         assert answer.status_code < 300, answer.text

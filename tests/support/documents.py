@@ -26,7 +26,7 @@ class Command:
     """How long after the commands before it is run."""
 
 
-def commands(document: str) -> list[Command]:
+def parse_commands(document: str) -> list[Command]:
     """Return the commands of a document's ``console`` blocks, in order, exempted ones left out.
 
     Raises ValueError for a block that doesn't begin with a command.
@@ -36,11 +36,13 @@ def commands(document: str) -> list[Command]:
         if block["exempt"]:
             continue
         first = document.count("\n", 0, block.start("body")) + 1
-        found += [replace(one, hours=int(block["hours"] or 0)) for one in _in_block(block["body"].splitlines(), first)]
+        found += [
+            replace(one, hours=int(block["hours"] or 0)) for one in _parse_block(block["body"].splitlines(), first)
+        ]
     return found
 
 
-def _in_block(lines: list[str], first: int) -> Iterable[Command]:
+def _parse_block(lines: list[str], first: int) -> Iterable[Command]:
     if not lines or not lines[0].startswith("$ "):
         raise ValueError(f"line {first}: a console block begins with '$ '")
     place = 0
@@ -57,7 +59,7 @@ def _in_block(lines: list[str], first: int) -> Iterable[Command]:
         place = end
 
 
-def missing(shown: Iterable[str], printed: str) -> str | None:
+def find_missing_line(shown: Iterable[str], printed: str) -> str | None:
     """Return the first line shown that was not printed after the ones before it, None if all were."""
     rest = iter(line.rstrip() for line in printed.splitlines())
     for line in shown:

@@ -9,22 +9,22 @@ from pathlib import Path, PurePosixPath
 import pytest
 
 ROOT = Path(__file__).resolve().parents[2]
-VARIABLE = "CONFIGDB_SYNC_FIXTURES"
-_LONGEST_LINK = 200
+DATA_VARIABLE = "CONFIGDB_SYNC_FIXTURES"
+_MAX_LINK_BYTES = 200
 
 
-def data_folder() -> Path | None:
+def find_data_directory() -> Path | None:
     """Return the folder that holds ``clusters/`` and ``nailgun/``, or None if this machine has none."""
-    named = os.environ.get(VARIABLE)
+    named = os.environ.get(DATA_VARIABLE)
     folder = Path(named) if named else ROOT.parent / "shared/data"
     return folder.absolute() if (folder / "clusters").is_dir() else None
 
 
 def require_data() -> Path:
     """Return the same folder; skip the test if there is none."""
-    folder = data_folder()
+    folder = find_data_directory()
     if folder is None:
-        pytest.skip(f"no real environments here: set {VARIABLE} to their folder")
+        pytest.skip(f"no real environments here: set {DATA_VARIABLE} to their folder")
     return folder
 
 
@@ -58,16 +58,16 @@ def restore_links(node: Path) -> None:
     """Turn each file below ``node/etc`` that holds nothing but the path of another file of this tree into a link."""
     found: dict[Path, str] = {}
     for path in sorted((node / "etc").rglob("*")):
-        if path.is_file() and not path.is_symlink() and path.stat().st_size <= _LONGEST_LINK:
+        if path.is_file() and not path.is_symlink() and path.stat().st_size <= _MAX_LINK_BYTES:
             text = path.read_bytes()
-            if _leads_to_a_file(path, text, node):
+            if _is_link_target(path, text, node):
                 found[path] = os.fsdecode(text)
     for path, target in found.items():
         path.unlink()
         path.symlink_to(target)
 
 
-def _leads_to_a_file(path: Path, text: bytes, node: Path) -> bool:
+def _is_link_target(path: Path, text: bytes, node: Path) -> bool:
     if not text or b"\n" in text or b"\0" in text or PurePosixPath(os.fsdecode(text)).is_absolute():
         return False
     target = Path(os.path.normpath(path.parent / os.fsdecode(text)))

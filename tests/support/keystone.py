@@ -17,10 +17,10 @@ from werkzeug.wrappers import Request, Response
 USER, PASSWORD, PROJECT = "admin", "CANARY-fuel", "admin"
 DOMAIN = "fuel"
 """The domain of all users and projects, as on a master."""
-ISSUED = "CANARY-issued-before"
+EXISTING_TOKEN = "CANARY-issued-before"
 """A token that every one of them gave to ``USER`` before."""
-_REFUSED = "The request you have made requires authentication."
-_END = "2099-01-01T00:00:00.000000Z"
+_UNAUTHORIZED_MESSAGE = "The request you have made requires authentication."
+_EXPIRES_AT = "2099-01-01T00:00:00.000000Z"
 
 
 @dataclass
@@ -34,63 +34,65 @@ class StubKeystone:
         default_factory=lambda: {USER: (PASSWORD, {PROJECT: ["admin"]})}
     )
     versions: tuple[str, ...] = ("v3", "v2.0")
-    told: str = "http://10.20.0.2:5000"
-    issued: dict[str, list[str]] = field(default_factory=lambda: {ISSUED: ["admin"]})
+    advertised_url: str = "http://10.20.0.2:5000"
+    issued: dict[str, list[str]] = field(default_factory=lambda: {EXISTING_TOKEN: ["admin"]})
     logins: list[tuple[str, Any]] = field(default_factory=list)
     _lock: threading.Lock = field(default_factory=threading.Lock)
 
-    def answer(self, request: Request, path: str) -> Response:
+    def respond(self, request: Request, path: str) -> Response:
         """Answer a request; ``path`` is the one below where Keystone is."""
         version = path.strip("/")
         if request.method == "GET" and not version:
-            return _json({"versions": {"values": [self._version(each) for each in self.versions]}}, 300)
+            return _json_response(
+                {"versions": {"values": [self._describe_version(each) for each in self.versions]}}, 300
+            )
         if request.method == "GET" and version in self.versions:
-            return _json({"version": self._version(version)})
+            return _json_response({"version": self._describe_version(version)})
         found = re.fullmatch(r"/(v3)/auth/tokens|/(v2\.0)/tokens", path)
         if found is None or (found[1] or found[2]) not in self.versions:
-            return _error(404, "The resource could not be found.", "Not Found")
+            return _error_response(404, "The resource could not be found.", "Not Found")
         if request.method != "POST":
-            return _error(401, _REFUSED, "Unauthorized")
+            return _error_response(401, _UNAUTHORIZED_MESSAGE, "Unauthorized")
         body = request.get_json()
         self.logins.append((path, body))
-        return self._v3(body) if found[1] else self._v2(body)
+        return self._log_in_v3(body) if found[1] else self._log_in_v2(body)
 
-    def _version(self, name: str) -> dict[str, Any]:
+    def _describe_version(self, name: str) -> dict[str, Any]:
         number = {"v3": "v3.6", "v2.0": "v2.0"}[name]
-        return {"id": number, "status": "stable", "links": [{"rel": "self", "href": f"{self.told}/{name}/"}]}
+        return {"id": number, "status": "stable", "links": [{"rel": "self", "href": f"{self.advertised_url}/{name}/"}]}
 
-    def _v3(self, body: Any) -> Response:
+    def _log_in_v3(self, body: Any) -> Response:
         identity = body["auth"]["identity"]
         assert identity["methods"] == ["password"]
         user = identity["password"]["user"]
         project = body["auth"].get("scope", {}).get("project", {})
         for entity in (user, *([project] if project else [])):
             if "domain" not in entity:
-                return _error(400, "Expecting to find domain", "Bad Request")
+                return _error_response(400, "Expecting to find domain", "Bad Request")
             if entity["domain"] != {"name": DOMAIN}:
-                return _error(401, _REFUSED, "Unauthorized")
-        token = self._issue(user["name"], user["password"], project.get("name"))
+                return _error_response(401, _UNAUTHORIZED_MESSAGE, "Unauthorized")
+        token = self._issue_token(user["name"], user["password"], project.get("name"))
         if token is None:
-            return _error(401, _REFUSED, "Unauthorized")
+            return _error_response(401, _UNAUTHORIZED_MESSAGE, "Unauthorized")
         found = {
             "methods": ["password"],
-            "expires_at": _END,
-            "issued_at": _END,
+            "expires_at": _EXPIRES_AT,
+            "issued_at": _EXPIRES_AT,
             "user": {"id": "u", "name": user["name"]},
         }
-        answer = _json({"token": found | ({"catalog": []} if project else {})}, 201)
+        answer = _json_response({"token": found | ({"catalog": []} if project else {})}, 201)
         answer.headers["X-Subject-Token"] = token
         return answer
 
-    def _v2(self, body: Any) -> Response:
+    def _log_in_v2(self, body: Any) -> Response:
         user = body["auth"]["passwordCredentials"]
-        token = self._issue(user["username"], user["password"], body["auth"].get("tenantName"))
+        token = self._issue_token(user["username"], user["password"], body["auth"].get("tenantName"))
         if token is None:
-            return _error(401, _REFUSED, "Unauthorized")
-        found = {"id": token, "expires": _END.replace(".000000", ""), "issued_at": "2026-01-01T00:00:00.000000"}
-        return _json({"access": {"token": found, "serviceCatalog": [], "user": {"id": "u"}, "metadata": {}}})
+            return _error_response(401, _UNAUTHORIZED_MESSAGE, "Unauthorized")
+        found = {"id": token, "expires": _EXPIRES_AT.replace(".000000", ""), "issued_at": "2026-01-01T00:00:00.000000"}
+        return _json_response({"access": {"token": found, "serviceCatalog": [], "user": {"id": "u"}, "metadata": {}}})
 
-    def _issue(self, user: str, password: str, project: str | None) -> str | None:
+    def _issue_token(self, user: str, password: str, project: str | None) -> str | None:
         known, roles = self.users.get(user, ("", {}))
         if not known or password != known or (project is not None and project not in roles):
             return None
@@ -100,9 +102,9 @@ class StubKeystone:
         return token
 
 
-def _json(value: Any, status: int = 200) -> Response:
+def _json_response(value: Any, status: int = 200) -> Response:
     return Response(json.dumps(value), status, content_type="application/json")
 
 
-def _error(status: int, message: str, title: str) -> Response:
-    return _json({"error": {"code": status, "message": message, "title": title}}, status)
+def _error_response(status: int, message: str, title: str) -> Response:
+    return _json_response({"error": {"code": status, "message": message, "title": title}}, status)

@@ -9,10 +9,10 @@ from __future__ import annotations
 
 from pathlib import Path, PurePosixPath
 
+from configdb_sync.common.jsonvalues import Json
+from configdb_sync.common.names import LevelPath
 from configdb_sync.configdb.client import ConfigDBClient
-from configdb_sync.hiera.documents import Reader
-from configdb_sync.jsonvalues import Json
-from configdb_sync.names import LevelPath
+from configdb_sync.hiera.documents import HieraReader
 
 COMPONENT = "fuel9.0"
 DATA_SOURCES = (
@@ -22,12 +22,12 @@ DATA_SOURCES = (
 )
 
 
-def documents_of(hiera: Path) -> dict[str, dict[str, Json]]:
+def read_documents(hiera: Path) -> dict[str, dict[str, Json]]:
     """Return a node's documents by data source."""
     found: dict[str, dict[str, Json]] = {}
     for path in sorted(hiera.rglob("*.yaml")):
         name = PurePosixPath(path.relative_to(hiera).with_suffix("").as_posix())
-        values = dict(Reader().read(path.read_bytes()).values)
+        values = dict(HieraReader().read(path.read_bytes()).values)
         if len(name.parts) == 1:
             found[str(name)] = values
         else:
@@ -35,13 +35,13 @@ def documents_of(hiera: Path) -> dict[str, dict[str, Json]]:
     return found
 
 
-def fill(client: ConfigDBClient, env: int, trees: Path, above: LevelPath = ()) -> None:
+def upload_trees(client: ConfigDBClient, env: int, trees: Path, above: LevelPath = ()) -> None:
     """Make the environment and upload all nodes of ``trees``; ``above`` are levels over the nodes' ones."""
     component = client.create_component(COMPONENT, DATA_SOURCES)
     client.create_environment(env, [component.id], [*(name for name, _ in above), "nodes"])
     ids = {definition.name: definition.id for definition in component.definitions}
     for node in sorted(trees.iterdir()):
         number = node.name.removeprefix("node-")
-        for name, document in documents_of(node / "etc/hiera").items():
+        for name, document in read_documents(node / "etc/hiera").items():
             if name in ids:
                 client.put_values(env, (*above, ("nodes", number)), ids[name], document)

@@ -5,23 +5,21 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
-from configdb_sync.mcollective.envelope import Envelope, Signer, UnreadableMessageError, opened, sealed
+from configdb_sync.mcollective.envelope import Envelope, Signer, UnreadableMessageError, build_envelope, parse_envelope
 from configdb_sync.mcollective.marshal import (
     MarshalError,
-    Ruby,
+    RpcValue,
+    RubyValue,
     String,
     Symbol,
-    Value,
     dumps,
-    keyed,
     loads,
-    plain,
-    text,
+    to_dict,
+    to_text,
+    unwrap_strings,
 )
 
-__all__ = ["RpcRequest", "read_request", "read_rpc_request", "reply", "rpc_reply"]
-
-_NAME = 200
+_MAX_NAME_BYTES = 200
 
 
 @dataclass(frozen=True)
@@ -29,41 +27,43 @@ class RpcRequest:
     """What a node is asked to do."""
 
     agent: str
-    action: Ruby
-    data: Mapping[str, Value] = field(repr=False)
+    action: RubyValue
+    data: Mapping[str, RpcValue] = field(repr=False)
     process_results: bool = True
 
 
-def read_request(raw: bytes, signer: Signer) -> Envelope:
+def parse_request(raw: bytes, signer: Signer) -> Envelope:
     """Return a request. Raises ``ForgedError`` for a wrong hash, ``UnreadableMessageError`` for what isn't one."""
-    return opened(raw, signer, "agent")
+    return parse_envelope(raw, signer, "agent")
 
 
-def read_rpc_request(body: bytes) -> RpcRequest:
+def parse_rpc_request(body: bytes) -> RpcRequest:
     """Return the RPC request in a body. Raises ``UnreadableMessageError``."""
     try:
-        fields = keyed(loads(body))
-        data = {name: plain(value) for name, value in keyed(fields.get("data")).items()}
+        fields = to_dict(loads(body))
+        data = {name: unwrap_strings(value) for name, value in to_dict(fields.get("data")).items()}
         action = fields.get("action")
         return RpcRequest(
-            text(fields.get("agent"), _NAME),
+            to_text(fields.get("agent"), _MAX_NAME_BYTES),
             action.content.decode("utf-8", "replace") if isinstance(action, String) else action,
             data,
             data.pop("process_results", True) is not False,
         )
     except MarshalError as error:
-        raise UnreadableMessageError(f"a request whose body of {len(body)} bytes can't be read: {error.what}") from None
+        raise UnreadableMessageError(
+            f"a request whose body of {len(body)} bytes can't be read: {error.message}"
+        ) from None
 
 
-def reply(signer: Signer, *, body: bytes, agent: str, request_id: str, now: int) -> bytes:
+def build_reply(signer: Signer, *, body: bytes, agent: str, request_id: str, now: int) -> bytes:
     """Return a node's reply with ``body`` to a request."""
-    return sealed(
+    return build_envelope(
         signer,
         {"senderid": signer.identity, "requestid": request_id, "senderagent": agent, "msgtime": now, "body": body},
     )
 
 
-def rpc_reply(code: int, message: str, data: Mapping[str, Value]) -> bytes:
+def build_rpc_reply(code: int, message: str, data: Mapping[str, RpcValue]) -> bytes:
     """Return the body of an RPC reply."""
     outputs = {Symbol(name): value for name, value in data.items()}
     return dumps({Symbol("statuscode"): code, Symbol("statusmsg"): message, Symbol("data"): outputs})

@@ -17,11 +17,11 @@ from configdb_sync.cli.main import cli
 SCHEMA: dict[str, Any] = json.loads(
     resources.files("configdb_sync.cli").joinpath("outputs.schema.json").read_text("utf-8")
 )
-LONGEST = 500_000
+MAX_CHECKED_LENGTH = 500_000
 """Longer outputs, those of a thousand nodes, are checked by none: it takes longer than making them."""
 
 
-def command_of(arguments: Sequence[str]) -> str:
+def get_command_name(arguments: Sequence[str]) -> str:
     """Return the name of the command that arguments call, as the schema has it."""
     command: click.Command | None = cli
     words: list[str] = []
@@ -39,7 +39,7 @@ def command_of(arguments: Sequence[str]) -> str:
 
 
 @functools.cache
-def validator(name: str) -> Draft202012Validator:
+def get_validator(name: str) -> Draft202012Validator:
     """Return what checks the output of a command."""
     assert name in SCHEMA["$defs"], f"{name} prints JSON that outputs.schema.json does not describe"
     return Draft202012Validator(SCHEMA | {"$ref": f"#/$defs/{name.replace(' ', '%20')}"})
@@ -48,5 +48,5 @@ def validator(name: str) -> Draft202012Validator:
 def check(arguments: Sequence[str], text: str) -> None:
     """Fail if a command printed JSON that isn't as the schema says. Other outputs pass."""
     asked = any(pair in {("--format", "json"), ("-f", "json")} for pair in itertools.pairwise(arguments))
-    if asked and text and len(text) < LONGEST and not {"--column", "-c", "--stage"} & {*arguments}:
-        validator(command_of(arguments)).validate(json.loads(text))
+    if asked and text and len(text) < MAX_CHECKED_LENGTH and not {"--column", "-c", "--stage"} & {*arguments}:
+        get_validator(get_command_name(arguments)).validate(json.loads(text))

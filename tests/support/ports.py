@@ -6,18 +6,18 @@ import itertools
 import os
 import socket
 
-_FIRST, _LAST = 10_000, 32_000
+_FIRST_PORT, _LAST_PORT = 10_000, 32_000
 """Below the range from which Linux gives ports to outgoing connections: none of these can take one meanwhile."""
-_WORKERS = 11
+_MAX_WORKERS = 11
 
-_each = itertools.count(os.getpid())
+_counter = itertools.count(os.getpid())
 
 
-def free_port() -> int:
+def find_free_port() -> int:
     """Return a port of loopback that nobody has now and that no other worker of this run is given."""
-    size = (_LAST - _FIRST) // _WORKERS
-    start = _FIRST + size * (int(os.environ.get("PYTEST_XDIST_WORKER", "gw0").removeprefix("gw")) % _WORKERS)
-    for number in itertools.islice(_each, size):
+    size = (_LAST_PORT - _FIRST_PORT) // _MAX_WORKERS
+    start = _FIRST_PORT + size * (int(os.environ.get("PYTEST_XDIST_WORKER", "gw0").removeprefix("gw")) % _MAX_WORKERS)
+    for number in itertools.islice(_counter, size):
         port = start + number % size
         with socket.socket() as probe:
             try:

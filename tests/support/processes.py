@@ -7,10 +7,10 @@ import subprocess
 import sys
 from pathlib import Path
 
-LIMIT_S = 120
+TIMEOUT_SECONDS = 120
 
 
-def environ(state: Path, **more: str) -> dict[str, str]:
+def build_environ(state: Path, **more: str) -> dict[str, str]:
     """Return the variables for a process: none of this one's settings, no HOME, as Fuel's deployment calls it (F5)."""
     kept = {name: value for name, value in os.environ.items() if not name.startswith(("OS_", "CONFIGDB_SYNC_"))}
     for name in ("HOME", "USER", "LOGNAME"):
@@ -18,7 +18,7 @@ def environ(state: Path, **more: str) -> dict[str, str]:
     return kept | {"CONFIGDB_SYNC_STATE": str(state)} | more
 
 
-def command(*arguments: object) -> list[str]:
+def build_command(*arguments: object) -> list[str]:
     """Return the command line of ``configdb-sync`` with these arguments."""
     return [sys.executable, "-m", "configdb_sync", *map(str, arguments)]
 
@@ -26,12 +26,12 @@ def command(*arguments: object) -> list[str]:
 def run(state: Path, *arguments: object, **more: str) -> subprocess.CompletedProcess[str]:
     """Run ``configdb-sync`` to its end; ``more`` are environment variables."""
     return subprocess.run(
-        command(*arguments),
-        env=environ(state, **more),
+        build_command(*arguments),
+        env=build_environ(state, **more),
         capture_output=True,
         text=True,
         check=False,
-        timeout=LIMIT_S,
+        timeout=TIMEOUT_SECONDS,
         stdin=subprocess.DEVNULL,
     )
 
@@ -39,5 +39,9 @@ def run(state: Path, *arguments: object, **more: str) -> subprocess.CompletedPro
 def start(state: Path, *arguments: object, **more: str) -> subprocess.Popen[str]:
     """Start it."""
     return subprocess.Popen(
-        command(*arguments), env=environ(state, **more), stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True
+        build_command(*arguments),
+        env=build_environ(state, **more),
+        stdout=subprocess.PIPE,
+        stderr=subprocess.PIPE,
+        text=True,
     )

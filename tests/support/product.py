@@ -21,13 +21,13 @@ import pytest
 from configdb_sync.api import embedded
 from configdb_sync.cli.main import main
 from configdb_sync.http import session
-from configdb_sync.http.transport import HttpAnswer, HttpRequest, Transport
+from configdb_sync.http.transport import HttpRequest, HttpResponse, Transport
 from tests.support import outputs
 
-MEANT = ("--new-key", "--new-node", "--change-type")
+SKIP_TYPO_CHECKS = ("--new-key", "--new-node", "--change-type")
 """Options of ``override set`` and ``config override`` that turn off the checks for typing mistakes."""
 
-CHANGING = frozenset({"POST", "PUT", "PATCH", "DELETE"})
+WRITE_METHODS = frozenset({"POST", "PUT", "PATCH", "DELETE"})
 
 _UNKNOWN_COMMAND = re.compile(r"COMMAND \[ARGS\].*Error: No such (command|option)", re.DOTALL)
 """A usage error of a command group: the arguments named none of its commands."""
@@ -47,7 +47,7 @@ class Result:
         return json.loads(self.out)
 
 
-Fault = Callable[[HttpRequest], "HttpAnswer | None"]
+Interceptor = Callable[[HttpRequest], "HttpResponse | None"]
 """Answers a request in the server's place, or None to let it through; may raise what an exchange raises."""
 
 
@@ -57,10 +57,10 @@ class Product:
 
     state: Path
     requests: list[HttpRequest] = field(default_factory=list)
-    fault: Fault | None = None
-    plain: bool = False
+    interceptor: Interceptor | None = None
+    mimics_tuning_box: bool = False
     """Whether the server hides that it is ours, so that it is taken for tuning-box."""
-    remote: bool = False
+    is_remote: bool = False
     """Whether the command at work asks a server of its own: tuning-box refuses writers that come together."""
 
     def __call__(self, *arguments: object, stdin: str = "", is_misspelled: bool = False) -> Result:
@@ -68,10 +68,10 @@ class Product:
 
         Unless it ``is_misspelled`` on purpose, an unknown command fails even a test that expects a usage error.
         """
-        self.remote = "--configdb" in arguments
+        self.is_remote = "--configdb" in arguments
         out, err = io.StringIO(), io.StringIO()
         code: Any = None
-        with contextlib.redirect_stdout(out), contextlib.redirect_stderr(err), _stdin(stdin):
+        with contextlib.redirect_stdout(out), contextlib.redirect_stderr(err), _redirect_stdin(stdin):
             try:
                 main([*map(str, arguments), "--state", str(self.state)])
             except SystemExit as end:
@@ -80,44 +80,44 @@ class Product:
         outputs.check([*map(str, arguments)], out.getvalue())
         return Result(int(code or 0), out.getvalue(), err.getvalue())
 
-    def changing(self) -> list[HttpRequest]:
+    def pop_writes(self) -> list[HttpRequest]:
         """The requests since the last call that would change something; the list begins anew."""
-        found = [request for request in self.requests if request.method in CHANGING]
+        found = [request for request in self.requests if request.method in WRITE_METHODS]
         self.requests.clear()
         return found
 
 
 @contextlib.contextmanager
-def _stdin(text: str) -> Iterator[None]:
+def _redirect_stdin(text: str) -> Iterator[None]:
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr("sys.stdin", io.TextIOWrapper(io.BytesIO(text.encode())))
         yield
 
 
 @dataclass(frozen=True)
-class _Watched:
+class _RecordingTransport:
     inner: Transport
     product: Product
 
     @property
-    def base(self) -> str:
-        return self.inner.base
+    def base_url(self) -> str:
+        return self.inner.base_url
 
-    def send(self, request: HttpRequest) -> HttpAnswer:
+    def send(self, request: HttpRequest) -> HttpResponse:
         self.product.requests.append(request)
-        answer = None if self.product.fault is None else self.product.fault(request)
+        answer = None if self.product.interceptor is None else self.product.interceptor(request)
         if answer is None:
             answer = self.inner.send(request)
-        if self.product.plain:
+        if self.product.mimics_tuning_box:
             shown = {name: value for name, value in answer.headers.items() if name != "server-product"}
-            answer = HttpAnswer(answer.status, shown, answer.body)
+            answer = HttpResponse(answer.status, shown, answer.body)
         return answer
 
     def close(self) -> None:
         self.inner.close()
 
 
-def make_product(state: Path, patch: pytest.MonkeyPatch) -> Product:
+def create_product(state: Path, patch: pytest.MonkeyPatch) -> Product:
     """Return a product whose embedded ConfigDB is watched."""
     for name in [name for name in os.environ if name.startswith(("OS_", "CONFIGDB_SYNC_"))]:
         if name != "CONFIGDB_SYNC_FIXTURES":
@@ -126,13 +126,13 @@ def make_product(state: Path, patch: pytest.MonkeyPatch) -> Product:
     create_transport = embedded._create_transport
 
     def watched(database_url: str, workers: int) -> Transport:
-        return _Watched(create_transport(database_url, workers), product)
+        return _RecordingTransport(create_transport(database_url, workers), product)
 
     patch.setattr(embedded, "_create_transport", watched)
 
     def rest(seconds: float) -> None:
         # What waits between two attempts is proven where it is decided; only a real server needs the time.
-        time.sleep(seconds if product.remote else min(seconds, 0.01))
+        time.sleep(seconds if product.is_remote else min(seconds, 0.01))
 
     patch.setattr(session, "Timing", functools.partial(session.Timing, sleep=rest))
     return product
@@ -154,6 +154,6 @@ def snapshot(root: Path) -> dict[str, tuple[object, ...]]:
     return found
 
 
-def contents(root: Path) -> dict[str, tuple[object, ...]]:
+def snapshot_contents(root: Path) -> dict[str, tuple[object, ...]]:
     """Return the same without inodes and times, which a rewritten file changes."""
     return {path: facts[:4] for path, facts in snapshot(root).items()}

@@ -8,10 +8,10 @@ from typing import Any
 from configdb_sync.mcollective.outcomes import Outcome
 
 
-class OneByOne:
+class SequentialRpc:
     """Half of an ``outcomes.Rpc``: a double says what ``ask`` gives for one node."""
 
-    def ask(self, identity: str, agent: str, action: str, data: Mapping[str, Any]) -> Outcome:
+    def call_node(self, identity: str, agent: str, action: str, data: Mapping[str, Any]) -> Outcome:
         """Return what comes of asking a node."""
         raise NotImplementedError
 
@@ -37,4 +37,4 @@ class OneByOne:
         repeatable: bool = True,
     ) -> Iterator[Outcome]:
         for identity, data in requests.items():
-            yield self.ask(identity, agent, action, data)
+            yield self.call_node(identity, agent, action, data)

@@ -16,7 +16,9 @@ URL = re.compile(r"ConfigDB listens on (\S+)\n")
 
 
 @contextlib.contextmanager
-def serving(*arguments: str, environ: dict[str, str] | None = None) -> Iterator[tuple[str, subprocess.Popen[str]]]:
+def run_configdb_server(
+    *arguments: str, environ: dict[str, str] | None = None
+) -> Iterator[tuple[str, subprocess.Popen[str]]]:
     """Yield the URL and the process of a running ``configdb serve`` on a free port of loopback; warnings are errors."""
     # What webob, below keystonemiddleware, uses of Python 3.12 and older is none of ours.
     strict = ["-W", "error", "-W", "ignore:'cgi' is deprecated:DeprecationWarning"]
@@ -35,7 +37,7 @@ def serving(*arguments: str, environ: dict[str, str] | None = None) -> Iterator[
         process.communicate(timeout=20)
 
 
-def fill(url: str, headers: dict[str, str] | None = None) -> None:
+def create_sample_environment(url: str, headers: dict[str, str] | None = None) -> None:
     def post(path: str, body: Any) -> None:
         answer = requests.post(url + path, json=body, headers=headers, timeout=20)
         assert answer.status_code == 201, answer.text

@@ -28,7 +28,7 @@ glance:
 """
 
 
-def make_node(root: Path, node: str, env: int = 5, **files: str) -> Path:
+def create_node_tree(root: Path, node: str, env: int = 5, **files: str) -> Path:
     """Make a node in Fuel 9's layout, with more files by name (``__`` for ``/``); return its hiera folder."""
     hiera = root / f"node-{node}/etc/hiera"
     cluster = root / f"node-{node}/etc/fuel/cluster/{env}"
@@ -45,8 +45,8 @@ def make_node(root: Path, node: str, env: int = 5, **files: str) -> Path:
     return hiera
 
 
-def make_trees(root: Path, *nodes: str, env: int = 5) -> Path:
+def create_node_trees(root: Path, *nodes: str, env: int = 5) -> Path:
     """Make several nodes; return the folder."""
     for node in nodes:
-        make_node(root, node, env)
+        create_node_tree(root, node, env)
     return root

@@ -7,9 +7,9 @@ from collections.abc import Iterator
 import pytest
 
 from tests.configdb.legacy import legacy_url
-from tests.nailgun.conftest import make_small
+from tests.nailgun.conftest import create_small_nailgun
 from tests.store.conftest import clock, own_url
-from tests.support.nailgun import Nailgun, at_work
+from tests.support.nailgun import Nailgun, serve_with_login
 
 __all__ = ["clock", "legacy_url", "own_url"]
 
@@ -17,6 +17,6 @@ __all__ = ["clock", "legacy_url", "own_url"]
 @pytest.fixture
 def nailgun() -> Iterator[Nailgun]:
     """Give a Nailgun with a small environment, serving, and a login to it."""
-    found = make_small()
-    with at_work(found):
+    found = create_small_nailgun()
+    with serve_with_login(found):
         yield found

@@ -5,22 +5,22 @@ from __future__ import annotations
 import re
 from collections.abc import Callable
 
-EMPTY = "--- {}\n"
+EMPTY_FILE = "--- {}\n"
 """A file without keys, as we write it: there is nothing around which one could edit."""
 
 
-def reordered(text: str) -> str:
+def reverse_blocks(text: str) -> str:
     """Return the blocks of a file in the opposite order of their keys; comments stay below the block before them."""
     head, *blocks = re.split(r"(?m)^(?=[a-z]+:)", text)
     return head + "".join(sorted(blocks, reverse=True))
 
 
-def commented(text: str) -> str:
+def add_comments(text: str) -> str:
     """Return a file with comments around its blocks."""
     return re.sub(r"(?m)^(flat|other):", r"# about \1\n\1:", text) + "# the end\n"
 
 
-def restyled(number: int, step: int, *, first: bool) -> Callable[[str], str]:
+def create_restyler(number: int, step: int, *, first: bool) -> Callable[[str], str]:
     """Return what writes the block ``other`` anew, indented by ``step`` columns."""
 
     def edit(text: str) -> str:

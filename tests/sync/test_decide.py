@@ -9,10 +9,10 @@ from typing import Any
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from configdb_sync.configdb.level_merge import effective
-from configdb_sync.jsonvalues import Json, document_digest, value_digest
-from configdb_sync.store.records import Record, decode, encode
-from configdb_sync.sync.decide import Accept, Decision, Write, decide, hidden_after_write, what_node_means
+from configdb_sync.common.jsonvalues import Json, hash_document, hash_value
+from configdb_sync.configdb.level_merge import merge_levels
+from configdb_sync.store.records import Record, decode_record, encode_record
+from configdb_sync.sync.decision import Accept, Decision, FileAction, confirm_hidden_keys, decide, derive_node_values
 
 
 @dataclass(frozen=True)
@@ -21,11 +21,11 @@ class Content:
 
     @property
     def key_digests(self) -> Mapping[str, str]:
-        return {key: value_digest(value) for key, value in self.values.items()}
+        return {key: hash_value(value) for key, value in self.values.items()}
 
     @property
     def digest(self) -> str:
-        return document_digest(self.values)
+        return hash_document(self.values)
 
 
 def look(
@@ -40,38 +40,38 @@ def look(
     content = None if file is None else Content(file)
     before = stored or {}
     known = None if stored is None else before
-    meant = what_node_means(content, record, known, effective([*above, (before, overrides)]), accept)
+    meant = derive_node_values(content, record, known, merge_levels([*above, (before, overrides)]), accept)
     return decide(content, meant, above, overrides, record)
 
 
 def record_of(decision: Decision, *, created: bool = False) -> Record:
     return Record(
-        values=decision.meant.digest,
-        files=("x",),
-        hidden=hidden_after_write(decision),
+        values_digest=decision.node_values.digest,
+        file_digests=("x",),
+        overridden=confirm_hidden_keys(decision),
         created=created,
-        unsettled=decision.meant.ambiguous,
+        ambiguous_keys=decision.node_values.ambiguous_keys,
     )
 
 
 def test_a_first_sync_uploads_the_file_and_writes_nothing() -> None:
     decision = look({"a": 1, "b": {"c": 2}}, {})
-    assert decision.meant.values == {"a": 1, "b": {"c": 2}}
-    assert decision.meant.digest == document_digest({"a": 1, "b": {"c": 2}})
-    assert decision.write is Write.NONE
+    assert decision.node_values.values == {"a": 1, "b": {"c": 2}}
+    assert decision.node_values.digest == hash_document({"a": 1, "b": {"c": 2}})
+    assert decision.write is FileAction.NONE
     assert not decision.hidden
 
 
 def test_an_override_is_written_and_remembered_as_ours() -> None:
     decision = look({"a": 1, "b": 2}, {"a": 9}, record=record_of(look({"a": 1, "b": 2}, {})))
-    assert decision.write is Write.REPLACE
+    assert decision.write is FileAction.REPLACE
     assert decision.target == {"a": 9, "b": 2}
     again = look({"a": 9, "b": 2}, {"a": 9}, record=record_of(decision))
-    assert again.meant.values == {"a": 1, "b": 2}
-    assert again.write is Write.NONE
+    assert again.node_values.values == {"a": 1, "b": 2}
+    assert again.write is FileAction.NONE
     back = look({"a": 9, "b": 2}, {}, record=record_of(again))
     assert back.target == {"a": 1, "b": 2}
-    assert back.write is Write.REPLACE
+    assert back.write is FileAction.REPLACE
 
 
 def test_a_nodes_value_beats_an_override_above_it_as_the_server_has_it() -> None:
@@ -79,51 +79,51 @@ def test_a_nodes_value_beats_an_override_above_it_as_the_server_has_it() -> None
 
 
 def test_a_missing_file_means_nothing_and_is_made_only_for_an_override() -> None:
-    assert look(None, {}, stored={"a": 1}).meant.values == {}
-    assert look(None, {}).write is Write.NONE
+    assert look(None, {}, stored={"a": 1}).node_values.values == {}
+    assert look(None, {}).write is FileAction.NONE
     made = look(None, {"a": 1})
-    assert made.write is Write.CREATE
+    assert made.write is FileAction.CREATE
     assert made.target == {"a": 1}
     gone = look({"a": 1}, {}, record=record_of(made, created=True))
-    assert gone.write is Write.REMOVE
-    assert gone.meant.values == {}
+    assert gone.write is FileAction.REMOVE
+    assert gone.node_values.values == {}
 
 
 def test_a_file_that_we_made_and_the_node_then_wrote_into_is_the_nodes() -> None:
     made = record_of(look(None, {"a": 1}), created=True)
     decision = look({"a": 1, "own": 2}, {}, record=made)
-    assert decision.meant.values == {"own": 2}
+    assert decision.node_values.values == {"own": 2}
     assert decision.target == {"own": 2}
-    assert decision.write is Write.REPLACE
+    assert decision.write is FileAction.REPLACE
 
 
 def test_an_ambiguous_key_stays_on_both_sides_and_the_rest_goes_on() -> None:
     decision = look({"a": 5, "b": 9}, {"b": 9}, stored={"a": 1, "b": 2})
-    assert decision.meant.ambiguous == ("a",)
-    assert decision.meant.values == {"a": 1, "b": 2}
+    assert decision.node_values.ambiguous_keys == ("a",)
+    assert decision.node_values.values == {"a": 1, "b": 2}
     assert decision.target == {"b": 9, "a": 5}
-    assert decision.write is Write.NONE
+    assert decision.write is FileAction.NONE
     later = look({"a": 5, "b": 9}, {}, record=record_of(decision), stored={"a": 1, "b": 2})
-    assert later.meant.ambiguous == ("a",)
+    assert later.node_values.ambiguous_keys == ("a",)
     assert later.target == {"b": 2, "a": 5}
 
 
 def test_a_file_that_was_made_for_an_override_is_not_uploaded_after_all_records_were_lost() -> None:
     """ConfigDB knows the node, though nothing is stored of this document: what equals the effective data is ours."""
-    assert look({"a": 9}, {"a": 9}, stored={}).meant.values == {}
-    assert look({"a": 9}, {"a": 9}, stored=None).meant.values == {"a": 9}
-    assert look({"a": 8}, {"a": 9}, stored={}).meant.ambiguous == ("a",)
+    assert look({"a": 9}, {"a": 9}, stored={}).node_values.values == {}
+    assert look({"a": 9}, {"a": 9}, stored=None).node_values.values == {"a": 9}
+    assert look({"a": 8}, {"a": 9}, stored={}).node_values.ambiguous_keys == ("a",)
 
 
 def test_the_user_settles_an_ambiguous_key() -> None:
     stored = {"a": 1, "gone": 3}
     node = look({"a": 5, "new": 2}, {}, stored=stored, accept=Accept.NODE)
-    assert node.meant.values == {"a": 5, "new": 2}
-    assert node.write is Write.NONE
+    assert node.node_values.values == {"a": 5, "new": 2}
+    assert node.write is FileAction.NONE
     configdb = look({"a": 5, "new": 2}, {}, stored=stored, accept=Accept.CONFIGDB)
-    assert configdb.meant.values == stored
+    assert configdb.node_values.values == stored
     assert configdb.target == stored
-    assert configdb.write is Write.REPLACE
+    assert configdb.write is FileAction.REPLACE
 
 
 def data(low: int) -> st.SearchStrategy[dict[str, Any]]:
@@ -159,15 +159,15 @@ def test_overrides_never_freeze_whatever_comes_when(
             file, own = dict(given_data), dict(given_data)
         else:
             decision = look(file, overrides, record=record, stored=stored)
-            assert not decision.meant.ambiguous
-            assert decision.meant.values == own
-            assert decision.target == effective([(own, overrides)])
-            stored = dict(decision.meant.values)
-            record = decode(encode(replace(record_of(decision), hidden=decision.hidden)))
+            assert not decision.node_values.ambiguous_keys
+            assert decision.node_values.values == own
+            assert decision.target == merge_levels([(own, overrides)])
+            stored = dict(decision.node_values.values)
+            record = decode_record(encode_record(replace(record_of(decision), overridden=decision.hidden)))
             if step != "killed before writing":
                 file = dict(decision.target)
             if step == "run":
-                record = decode(encode(record_of(decision)))
+                record = decode_record(encode_record(record_of(decision)))
     assert file == own
 
 
@@ -175,16 +175,24 @@ def test_an_ambiguous_key_is_judged_anew_until_someone_decides() -> None:
     """U18: the record of a run that could not tell says so; its other keys are settled."""
     stored = {"a": 1, "b": 1}
     first = look({"a": 5, "b": 1}, {}, stored=stored)
-    assert (first.meant.ambiguous, first.meant.values, first.target) == (("a",), stored, {"a": 5, "b": 1})
+    assert (first.node_values.ambiguous_keys, first.node_values.values, first.target) == (
+        ("a",),
+        stored,
+        {"a": 5, "b": 1},
+    )
     record = record_of(first)
     again = look({"a": 5, "b": 7}, {}, record=record, stored=stored)
-    assert (again.meant.ambiguous, dict(again.meant.values)) == (("a",), {"a": 1, "b": 7})
+    assert (again.node_values.ambiguous_keys, dict(again.node_values.values)) == (("a",), {"a": 1, "b": 7})
     assert again.target == {"a": 5, "b": 7}
-    assert again.write is Write.NONE
+    assert again.write is FileAction.NONE
     node = look({"a": 5, "b": 1}, {}, record=record, stored=stored, accept=Accept.NODE)
-    assert (node.meant.ambiguous, dict(node.meant.values), node.write) == ((), {"a": 5, "b": 1}, Write.NONE)
+    assert (node.node_values.ambiguous_keys, dict(node.node_values.values), node.write) == (
+        (),
+        {"a": 5, "b": 1},
+        FileAction.NONE,
+    )
     configdb = look({"a": 5, "b": 1}, {}, record=record, stored=stored, accept=Accept.CONFIGDB)
-    assert (dict(configdb.target), configdb.write) == (stored, Write.REPLACE)
+    assert (dict(configdb.target), configdb.write) == (stored, FileAction.REPLACE)
     # The node brought it back by itself: there is nothing to be asked any more.
     back = look({"a": 1, "b": 1}, {}, record=record, stored=stored)
-    assert (back.meant.ambiguous, back.write) == ((), Write.NONE)
+    assert (back.node_values.ambiguous_keys, back.write) == ((), FileAction.NONE)

@@ -8,11 +8,17 @@ from typing import Any
 from hypothesis import given
 from hypothesis import strategies as st
 
-from configdb_sync.jsonvalues import same
-from configdb_sync.masking import Masker
+from configdb_sync.common.jsonvalues import is_json_equal
+from configdb_sync.common.masking import Masker
 from configdb_sync.overrides.rendering import render
-from configdb_sync.sync.diff import LONGEST_SHOWN, add_provenance, changes, new_keys, shown_value
-from configdb_sync.sync.render.wording import change_text
+from configdb_sync.sync.diff import (
+    MAX_VALUE_LENGTH,
+    add_provenance,
+    diff_documents,
+    diff_new_document,
+    format_masked_value,
+)
+from configdb_sync.sync.render.wording import format_leaf_change
 from tests.overrides.builders import NODE_1, NOW, build_data, build_rule
 
 MASKER = Masker(b"k" * 32)
@@ -24,12 +30,12 @@ documents = st.dictionaries(st.text(max_size=2), values, max_size=3)
 
 
 def shown(before: dict[str, Any], after: dict[str, Any]) -> list[str]:
-    return [change_text(change) for change in changes(before, after, MASKER)]
+    return [format_leaf_change(change) for change in diff_documents(before, after, MASKER)]
 
 
 @given(documents, documents)
 def test_there_are_changes_exactly_where_documents_differ(before: dict[str, Any], after: dict[str, Any]) -> None:
-    assert (changes(before, after, MASKER) == ()) == same(before, after)
+    assert (diff_documents(before, after, MASKER) == ()) == is_json_equal(before, after)
 
 
 def test_leaves_blocks_and_lists() -> None:
@@ -50,7 +56,7 @@ def test_leaves_blocks_and_lists() -> None:
         "+ new.a: 1",
         "+ new.b.c: 2",
         "+ new.b.d: {}",
-        f'+ new.b.password: "{MASKER.token("CANARY")}"',
+        f'+ new.b.password: "{MASKER.format_placeholder("CANARY")}"',
         "- was.a.b: 1",
         "+ was: 2",
         "+ e.a: 1",
@@ -59,8 +65,11 @@ def test_leaves_blocks_and_lists() -> None:
 
 
 def test_a_first_upload_is_counted_by_its_blocks() -> None:
-    found = new_keys({"a": {"b": 1, "c": 2}, "password": "CANARY"}, MASKER)
-    assert [change_text(one) for one in found] == ["+ a: {2 keys}", f'+ password: "{MASKER.token("CANARY")}"']
+    found = diff_new_document({"a": {"b": 1, "c": 2}, "password": "CANARY"}, MASKER)
+    assert [format_leaf_change(one) for one in found] == [
+        "+ a: {2 keys}",
+        f'+ password: "{MASKER.format_placeholder("CANARY")}"',
+    ]
 
 
 def test_keys_show_as_the_options_take_them() -> None:
@@ -80,7 +89,7 @@ def test_a_list_of_secrets_is_one_secret() -> None:
 
 def test_long_and_hostile_texts_are_made_harmless() -> None:
     (line,) = shown({}, {"a": "x" * 1000})
-    assert len(line) < LONGEST_SHOWN + 20
+    assert len(line) < MAX_VALUE_LENGTH + 20
     (line,) = shown({}, {"a": "\x1b[31m\u202e\u2028"})
     assert line.isprintable()
     (line,) = shown({}, {"a\x1b]0;title\x07": 1})
@@ -92,7 +101,7 @@ def test_a_change_has_the_provenance_of_the_rule_that_makes_it() -> None:
     rules = [general, specific, build_rule("b.c", 2), build_rule("own", 1, data_source="astute")]
     values = {"a": 0, "own": 0, "b": {"c": 0}}
     rendering = render(build_data({"globals": values, "astute": values}), rules, NOW)
-    file_changes = changes(values, {"a": 1, "own": 3, "b": {"c": 1}, "free": 1}, MASKER)
+    file_changes = diff_documents(values, {"a": 1, "own": 3, "b": {"c": 1}, "free": 1}, MASKER)
     annotated = add_provenance(file_changes, "globals", rendering)
     assert [change.provenance for change in annotated] == [general.provenance, None, specific.provenance, None]
 
@@ -101,12 +110,12 @@ def test_a_change_has_the_provenance_of_the_rule_that_makes_it() -> None:
     st.lists(st.sampled_from([1, "", "x" * 47, "mysql://u:p@h", {"password": "p", "a": 1}, [], [None]]), max_size=40)
 )
 def test_a_list_shows_as_the_start_of_its_masked_text(items: list[Any]) -> None:
-    whole = json.dumps(MASKER.shown(("a",), items))
-    assert shown_value(("a",), items, MASKER) == (
-        whole if len(whole) <= LONGEST_SHOWN else f"{whole[: LONGEST_SHOWN - 1]}…"
+    whole = json.dumps(MASKER.mask(("a",), items))
+    assert format_masked_value(("a",), items, MASKER) == (
+        whole if len(whole) <= MAX_VALUE_LENGTH else f"{whole[: MAX_VALUE_LENGTH - 1]}…"
     )
 
 
 def test_items_that_are_cut_off_are_not_looked_at() -> None:
     no_json = object()
-    assert shown_value(("a",), ["x" * LONGEST_SHOWN, no_json], MASKER)
+    assert format_masked_value(("a",), ["x" * MAX_VALUE_LENGTH, no_json], MASKER)

@@ -17,21 +17,21 @@ from hypothesis import HealthCheck, settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, precondition, rule, run_state_machine_as_test
 
-from configdb_sync.configdb.level_merge import effective
-from configdb_sync.hiera.documents import Reader
-from configdb_sync.jsonvalues import EMPTY_DIGEST, same
+from configdb_sync.common.jsonvalues import EMPTY_DIGEST, is_json_equal
+from configdb_sync.configdb.level_merge import merge_levels
+from configdb_sync.hiera.documents import HieraReader
 from configdb_sync.nodes.node_files import NodeFile
-from configdb_sync.store.records import Record, decode, encode
-from configdb_sync.sync.decide import Accept, Decision, Write, decide, needs_stored, what_node_means
-from configdb_sync.sync.node_records import DigestRecord, from_json, to_json
-from configdb_sync.sync.node_work import BLANK, DocumentWork, ExaminedDocument, Prepared, prepare
-from configdb_sync.sync.record_recovery import NodeRecords
+from configdb_sync.store.records import Record, decode_record, encode_record
+from configdb_sync.sync.decision import Accept, Decision, FileAction, decide, derive_node_values, needs_stored_values
+from configdb_sync.sync.digest_records import DigestRecord, parse_digest_record, serialize_record
+from configdb_sync.sync.node_work import EMPTY_RECORD, DocumentWork, PreparedWrite, SourceDocument, prepare_write
+from configdb_sync.sync.record_recovery import RecordResolver
 from configdb_sync.sync.remote_node import RemoteNode
-from tests.sync.editing import EMPTY, commented, reordered, restyled
+from tests.sync.editing import EMPTY_FILE, add_comments, create_restyler, reverse_blocks
 
 NAME = "globals"
 ENVIRONMENTS = (5, 6)
-READER = Reader()
+READER = HieraReader()
 
 
 @dataclass
@@ -50,7 +50,7 @@ class Environment:
         return self.stored
 
     def agrees(self, records: dict[str, Any], _hierarchy: object = None) -> bool:
-        return not self.digests or same(self.digests, records)
+        return not self.digests or is_json_equal(self.digests, records)
 
 
 class OneDocument(RuleBasedStateMachine):
@@ -96,15 +96,15 @@ class OneDocument(RuleBasedStateMachine):
         self.exact, self.adopted = True, False
 
     @rule(
-        edit=st.one_of(st.sampled_from([reordered, commented]), st.tuples(st.integers(1, 4), st.booleans())),
+        edit=st.one_of(st.sampled_from([reverse_blocks, add_comments]), st.tuples(st.integers(1, 4), st.booleans())),
     )
     def node_edits_around(self, edit: Any) -> None:
         change: Callable[[str], str] = (
-            restyled(next(self.numbers), edit[0], first=edit[1]) if isinstance(edit, tuple) else edit
+            create_restyler(next(self.numbers), edit[0], first=edit[1]) if isinstance(edit, tuple) else edit
         )
-        if self.raw is not None and self.raw != EMPTY and change(self.raw) != self.raw:
+        if self.raw is not None and self.raw != EMPTY_FILE and change(self.raw) != self.raw:
             # A comment about a key that is not the node's own stays when the key goes.
-            known = edit is not commented or ("\nflat:" in self.raw) is ("\nflat:" in (self.own or ""))
+            known = edit is not add_comments or ("\nflat:" in self.raw) is ("\nflat:" in (self.own or ""))
             self.raw, self.exact = change(self.raw), self.exact and self.own is not None and known
             self.own = change(self.own or "")
 
@@ -133,7 +133,7 @@ class OneDocument(RuleBasedStateMachine):
         """Whether the file is as the last record says: then it is known wherever it comes to lie."""
         newest = max(self.records.values(), default=None)
         digest = None if self.raw is None else hashlib.sha256(self.raw.encode()).hexdigest()
-        return newest is None or digest in decode(newest[1]).files
+        return newest is None or digest in decode_record(newest[1]).file_digests
 
     # ConfigDB and our records
 
@@ -142,7 +142,7 @@ class OneDocument(RuleBasedStateMachine):
         top, _, leaf = key.partition(".")
         value: Any = "".join(chr(ord("a") + int(digit)) for digit in str(next(self.numbers)))
         if leaf:
-            base = effective([(self.here.stored, self.here.overrides)]).get(top)
+            base = merge_levels([(self.here.stored, self.here.overrides)]).get(top)
             value = {**(base if isinstance(base, dict) else {}), leaf: value}
         self.here.overrides = {**self.here.overrides, top: value}
         self.overrides_changed()
@@ -177,41 +177,45 @@ class OneDocument(RuleBasedStateMachine):
     def record_of(self) -> tuple[dict[str, Record], dict[str, Record]]:
         own = self.records.get(self.env)
         newest = max(self.records, key=lambda env: self.records[env][0], default=self.env)
-        elsewhere = {} if newest == self.env else {NAME: decode(self.records[newest][1])}
-        base = {"astute": Record(values=EMPTY_DIGEST, files=("x",))} if self.env in self.remembered else {}
-        return base if own is None else {**base, NAME: decode(own[1])}, elsewhere
+        elsewhere = {} if newest == self.env else {NAME: decode_record(self.records[newest][1])}
+        base = (
+            {"astute": Record(values_digest=EMPTY_DIGEST, file_digests=("x",))} if self.env in self.remembered else {}
+        )
+        return base if own is None else {**base, NAME: decode_record(own[1])}, elsewhere
 
     def others(self, name: str) -> list[tuple[DigestRecord, dict[str, Any]]]:
         """What ConfigDB keeps in the environment where the node isn't."""
         other = self.environments[sum(ENVIRONMENTS) - self.env]
-        digests = from_json(other.digests.get(name))
+        digests = parse_digest_record(other.digests.get(name))
         return [] if digests is None else [(digests, other.stored)]
 
-    def look(self, accept: Accept) -> tuple[bool, Decision, Prepared, Record | None]:
+    def look(self, accept: Accept) -> tuple[bool, Decision, PreparedWrite, Record | None]:
         content = None if self.raw is None else self.raw.encode()
         document = None if content is None else READER.read(content)
         digest = "" if content is None else hashlib.sha256(content).hexdigest()
         file = None if content is None else NodeFile("globals.yaml", "/x", content, digest, 0o640, 0, 0)
         stored = self.here
-        records = NodeRecords(*self.record_of(), cast(RemoteNode, stored), others=self.others)
-        strange = records.unknown and stored.has_values
-        subject = ExaminedDocument(NAME, "globals.yaml", file, document, None, strange)
-        record = records.told(subject).record
-        needs = needs_stored(document, record) and (record is not None or strange)
-        before = effective([(stored.stored, stored.overrides)])
+        records = RecordResolver(*self.record_of(), cast(RemoteNode, stored), others=self.others)
+        strange = records.is_unknown_node and stored.has_values
+        subject = SourceDocument(NAME, "globals.yaml", file, document, None, strange)
+        record = records.attach_record(subject).record
+        needs = needs_stored_values(document, record) and (record is not None or strange)
+        before = merge_levels([(stored.stored, stored.overrides)])
         known: tuple[Any, Any] = (stored.stored, before) if needs else (None, {})
-        meant = what_node_means(document, record, *known, accept)
+        meant = derive_node_values(document, record, *known, accept)
         decision = decide(document, meant, (), stored.overrides, record)
         work = DocumentWork(NAME, "globals.yaml", file, document, decision, record, None)
-        fresh = records.unknown and not strange
-        begun = record or Record(values=EMPTY_DIGEST, files=(digest,)) if fresh and file is not None else None
-        return fresh, decision, prepare(work), begun
+        fresh = records.is_unknown_node and not strange
+        begun = (
+            record or Record(values_digest=EMPTY_DIGEST, file_digests=(digest,)) if fresh and file is not None else None
+        )
+        return fresh, decision, prepare_write(work), begun
 
     def remember(self, record: Record) -> None:
-        self.records[self.env] = (next(self.order), encode(record))
+        self.records[self.env] = (next(self.order), encode_record(record))
         self.remembered.add(self.env)
-        self.here.digests = {"astute": {}, NAME: to_json(record)}
-        if record == BLANK:
+        self.here.digests = {"astute": {}, NAME: serialize_record(record)}
+        if record == EMPTY_RECORD:
             del self.records[self.env], self.here.digests[NAME]
 
     def one_run(self, accept: Accept, stop: str = "") -> Decision:
@@ -225,19 +229,19 @@ class OneDocument(RuleBasedStateMachine):
             self.remember(begun)
         if stop == "before the upload":
             return decision
-        self.here.stored = dict(decision.meant.values)
+        self.here.stored = dict(decision.node_values.values)
         self.here.has_values = True  # Of the node's base file, if of nothing else.
         if stop == "before the record":
             return decision
-        self.remember(prepared.pending)
+        self.remember(prepared.pending_record)
         if stop == "before the write":
             return decision
-        if decision.write is Write.REMOVE:
+        if decision.write is FileAction.REMOVE:
             self.raw = None
-        elif decision.write is not Write.NONE and prepared.content is not None:
+        elif decision.write is not FileAction.NONE and prepared.content is not None:
             self.raw = prepared.content.decode()
         if stop != "before the confirmation":
-            self.remember(prepared.done)
+            self.remember(prepared.confirmed_record)
         return decision
 
     @rule(
@@ -251,18 +255,18 @@ class OneDocument(RuleBasedStateMachine):
     def whole_run(self, accept: Accept = Accept.NODE) -> None:
         raw, stored = self.raw, dict(self.here.stored)
         decision = self.one_run(Accept.NEITHER)
-        if decision.meant.open:
+        if decision.node_values.unresolved:
             assert self.lost
             found = {} if self.raw is None else READER.read(self.raw.encode()).values
             before = {} if raw is None else READER.read(raw.encode()).values
-            for key in decision.meant.open:
-                assert same(slot(found, key), slot(before, key))
-                assert same(slot(self.here.stored, key), slot(stored, key))
+            for key in decision.node_values.unresolved:
+                assert is_json_equal(slot(found, key), slot(before, key))
+                assert is_json_equal(slot(self.here.stored, key), slot(stored, key))
             self.one_run(accept)
             self.taken(accept, stored)
-        assert same(self.here.stored, self.meant)
+        assert is_json_equal(self.here.stored, self.meant)
         file = {} if self.raw is None else dict(READER.read(self.raw.encode()).values)
-        assert same(file, effective([(self.meant, self.here.overrides)]))
+        assert is_json_equal(file, merge_levels([(self.meant, self.here.overrides)]))
         self.lost, self.in_step, self.precise, self.told, self.moved = False, True, True, True, False
         self.forgotten.discard(self.env)
 
@@ -270,11 +274,11 @@ class OneDocument(RuleBasedStateMachine):
         """What was taken is what the node means; with ConfigDB's side, key by key, this or what was stored."""
         found, own = self.here.stored, self.meant
         if self.precise and accept is Accept.NODE:
-            assert same(found, own)
+            assert is_json_equal(found, own)
         elif self.precise:
             for key in {**found, **own, **stored}:
-                assert any(same(slot(found, key), slot(side, key)) for side in (own, stored)), key
-        if not same(found, own):
+                assert any(is_json_equal(slot(found, key), slot(side, key)) for side in (own, stored)), key
+        if not is_json_equal(found, own):
             self.own = "".join(f"{key}: {value!r}\n".replace("None", "null") for key, value in found.items()) or None
             self.exact = False
             self.adopted = True
@@ -341,7 +345,7 @@ TestOneDocument.settings = settings(
 )
 
 
-@pytest.mark.parametrize("edit", [reordered, commented, (4, True), (1, False)])
+@pytest.mark.parametrize("edit", [reverse_blocks, add_comments, (4, True), (1, False)])
 def test_bytes_come_back_whatever_the_node_does_to_other_blocks(edit: Any) -> None:
     one = OneDocument()
     one.begin(keys="both")
@@ -359,7 +363,7 @@ def test_a_file_that_we_made_and_the_node_wrote_over_stays() -> None:
     one.node_removes_the_file()
     one.someone_overrides(key="added")
     one.whole_run(accept=Accept.NODE)
-    one.node_edits_around(edit=commented)
+    one.node_edits_around(edit=add_comments)
     one.whole_run(accept=Accept.NODE)
     one.someone_takes_overrides_away()
     one.whole_run(accept=Accept.NODE)

@@ -7,11 +7,11 @@ from typing import Any
 import hypothesis.strategies as st
 from hypothesis import given
 
+from configdb_sync.common.jsonvalues import ABSENT, Json
+from configdb_sync.common.masking import Masker
 from configdb_sync.configdb import level_merge
-from configdb_sync.jsonvalues import ABSENT, Json
-from configdb_sync.masking import Masker
-from configdb_sync.sync.effective_leaves import Leaf, Level, leaf_json, leaves
-from configdb_sync.sync.three_way_merge import equal
+from configdb_sync.sync.effective_leaves import Leaf, StoredLevel, list_leaves, serialize_leaf
+from configdb_sync.sync.three_way_merge import is_same_slot
 
 MASKER = Masker(b"k" * 32)
 scalars = st.none() | st.booleans() | st.integers(0, 3) | st.sampled_from(["", "a"])
@@ -20,8 +20,8 @@ documents = st.dictionaries(st.sampled_from("abc"), values, max_size=3)
 
 
 def made(*pairs: tuple[dict[str, Json], dict[str, Json]]) -> list[Leaf]:
-    levels = [Level(place, *pair) for place, pair in zip(("/", "/nodes/1/"), pairs, strict=False)]
-    return leaves(levels, level_merge.effective(pairs))
+    levels = [StoredLevel(place, *pair) for place, pair in zip(("/", "/nodes/1/"), pairs, strict=False)]
+    return list_leaves(levels, level_merge.merge_levels(pairs))
 
 
 def overridden(found: list[Leaf]) -> dict[tuple[str, ...], bool]:
@@ -40,13 +40,13 @@ def test_only_the_leaves_that_differ_are_overridden() -> None:
     }
     leaf = found[0]
     assert (leaf.values, leaf.override, leaf.effective) == (False, True, True)
-    assert (leaf.place, leaf.over) == ("/nodes/1/", "/nodes/1/")
+    assert (leaf.level, leaf.override_level) == ("/nodes/1/", "/nodes/1/")
 
 
 def test_an_override_above_the_nodes_own_value_is_hidden() -> None:
     found = made(({}, {"a": 1, "b": 2}), ({"a": 3}, {}))
     assert overridden(found) == {("a",): False, ("b",): True}
-    assert (found[1].effective, found[1].place, found[1].over) == (3, "/nodes/1/", "/")
+    assert (found[1].effective, found[1].level, found[1].override_level) == (3, "/nodes/1/", "/")
 
 
 def test_a_key_that_an_override_takes_out_of_a_block_is_overridden_by_nothing() -> None:
@@ -57,7 +57,7 @@ def test_a_key_that_an_override_takes_out_of_a_block_is_overridden_by_nothing() 
 
 def test_secrets_are_masked_and_what_a_side_lacks_is_left_out() -> None:
     found = made(({"db": {"password": "CANARY"}, "url": "http://u:CANARY@h/"}, {}))
-    shown = [leaf_json(leaf, MASKER) for leaf in found]
+    shown = [serialize_leaf(leaf, MASKER) for leaf in found]
     assert "CANARY" not in str(shown)
     assert "override" not in shown[0]
     assert shown[0]["values"] == shown[0]["effective"]
@@ -74,7 +74,7 @@ def test_every_leaf_is_what_the_documents_say(pairs: list[tuple[dict[str, Json],
             for step in leaf.path[:-1]:
                 here = here.setdefault(step, {})
             here[leaf.path[-1]] = leaf.effective
-        if leaf.over is None:
+        if leaf.override_level is None:
             assert leaf.override is ABSENT
-            assert equal(leaf.values, leaf.effective)
-    assert equal(rebuilt, level_merge.effective(pairs))
+            assert is_same_slot(leaf.values, leaf.effective)
+    assert is_same_slot(rebuilt, level_merge.merge_levels(pairs))

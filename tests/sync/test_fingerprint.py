@@ -9,13 +9,13 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from configdb_sync.hiera.documents import Reader
+from configdb_sync.hiera.documents import HieraReader
 from configdb_sync.inventory.nodes import Node
 from configdb_sync.overrides.rules import Scope
 from configdb_sync.overrides.warnings import OverrideWarning, WarningKind
-from configdb_sync.sync.fingerprint import UnchangedNode, decode, encode
-from tests.support.product import MEANT, Product
-from tests.support.trees import make_node, make_trees
+from configdb_sync.sync.fingerprint import NodeFingerprint, decode_fingerprint, encode_fingerprint
+from tests.support.product import SKIP_TYPO_CHECKS, Product
+from tests.support.trees import create_node_tree, create_node_trees
 
 texts = st.lists(st.text(max_size=4), max_size=2).map(tuple)
 levels = st.lists(st.tuples(st.text(), st.text()), max_size=2).map(tuple)
@@ -27,27 +27,27 @@ warnings = st.lists(
 )
 
 
-@given(st.builds(UnchangedNode, st.text(), nodes, st.text(), texts, texts, texts, texts, warnings.map(tuple)))
+@given(st.builds(NodeFingerprint, st.text(), nodes, st.text(), texts, texts, texts, texts, warnings.map(tuple)))
 def test_it_comes_back_as_it_was(quiet: Any) -> None:
-    assert decode(encode(quiet)) == quiet
+    assert decode_fingerprint(encode_fingerprint(quiet)) == quiet
 
 
 @pytest.fixture
 def trees(tmp_path: Path) -> Path:
-    return make_trees(tmp_path / "trees", "1", "2")
+    return create_node_trees(tmp_path / "trees", "1", "2")
 
 
 @pytest.fixture
 def parsed(monkeypatch: pytest.MonkeyPatch) -> list[int]:
     """Counts the documents that are read."""
     count: list[int] = []
-    read = Reader.read
+    read = HieraReader.read
 
-    def counted(self: Reader, raw: bytes) -> Any:
+    def counted(self: HieraReader, raw: bytes) -> Any:
         count.append(len(raw))
         return read(self, raw)
 
-    monkeypatch.setattr(Reader, "read", counted)
+    monkeypatch.setattr(HieraReader, "read", counted)
     return count
 
 
@@ -58,7 +58,7 @@ def sync(product: Product, trees: Path, *more: object) -> Any:
 
 
 def test_a_second_run_parses_nothing_and_says_the_same(product: Product, trees: Path, parsed: list[int]) -> None:
-    make_node(trees, "3", extra="a: 1\n", globals="a: 1\na: 2\n")
+    create_node_tree(trees, "3", extra="a: 1\n", globals="a: 1\na: 2\n")
     sync(product, trees)
     parsed.clear()
     second = sync(product, trees)
@@ -84,12 +84,14 @@ def test_any_change_wakes_a_node(product: Product, trees: Path, parsed: list[int
     elif change == "gone":
         (hiera / "globals.yaml").unlink()
     elif change == "override":
-        assert product("config", "override", *MEANT, *where, "--level", "nodes=2").code == 0
+        assert product("config", "override", *SKIP_TYPO_CHECKS, *where, "--level", "nodes=2").code == 0
     elif change == "values":
         assert product("config", "set", *where, "--level", "nodes=2").code == 0
     elif change == "root":
         assert (
-            product("config", "override", *MEANT, *where[:4], "--key", "fresh", "--type", "int", "--value", "1").code
+            product(
+                "config", "override", *SKIP_TYPO_CHECKS, *where[:4], "--key", "fresh", "--type", "int", "--value", "1"
+            ).code
             == 0
         )
     elif change == "setting":

@@ -9,22 +9,22 @@ from typing import Any
 import pytest
 
 from configdb_sync.api import Workspace
+from configdb_sync.common.exit_codes import ExitCode
+from configdb_sync.common.jsonvalues import dumps
 from configdb_sync.errors import SettingsError
-from configdb_sync.exits import Exit
-from configdb_sync.jsonvalues import dumps
 from configdb_sync.overrides.storage import OverrideStorage
-from configdb_sync.sync.forget import Collector
+from configdb_sync.sync.forget import NodeCollector
 from tests.support.nailgun import Nailgun
-from tests.support.product import MEANT, Product
-from tests.support.trees import make_node, make_trees
+from tests.support.product import SKIP_TYPO_CHECKS, Product
+from tests.support.trees import create_node_tree, create_node_trees
 
 
 @pytest.fixture
 def trees(tmp_path: Path) -> Path:
-    return make_trees(tmp_path / "trees", "1", "2", "3")
+    return create_node_trees(tmp_path / "trees", "1", "2", "3")
 
 
-def forget(product: Product, *more: object, code: Exit = Exit.OK) -> Any:
+def forget(product: Product, *more: object, code: ExitCode = ExitCode.OK) -> Any:
     result = product("node", "forget", "--env", 5, *more, "--format", "json")
     assert result.code == code, result.out + result.err
     assert "CANARY" not in result.out
@@ -33,21 +33,32 @@ def forget(product: Product, *more: object, code: Exit = Exit.OK) -> Any:
 
 def sync(product: Product, trees: Path) -> None:
     result = product("sync", "--env", 5, "--from", trees)
-    assert result.code == Exit.OK, result.out + result.err
+    assert result.code == ExitCode.OK, result.out + result.err
 
 
 def override(product: Product, node: str, data_source: str = "globals") -> None:
     where = ("--env", 5, "-r", data_source, "--level", f"nodes={node}", "--key", "use_syslog")
     assert (
-        product("config", "override", *MEANT, *where, "--type", "bool", "--value", "false", "--comment", "because").code
+        product(
+            "config",
+            "override",
+            *SKIP_TYPO_CHECKS,
+            *where,
+            "--type",
+            "bool",
+            "--value",
+            "false",
+            "--comment",
+            "because",
+        ).code
         == 0
     )
 
 
 def stored(product: Product, node: str, data_source: str, kind: str = "values") -> str:
-    with Workspace(product.state) as workspace, workspace.session.client() as client:
+    with Workspace(product.state) as workspace, workspace.session.open_client() as client:
         definition = OverrideStorage.open(client, 5).definitions[data_source]
-        return dumps(client.tagged(5, (("nodes", node),), definition, kind)[0])
+        return dumps(client.get_with_etag(5, (("nodes", node),), definition, kind)[0])
 
 
 def test_with_all_nodes_there_nothing_is_left(product: Product, trees: Path, nailgun: Nailgun) -> None:
@@ -61,9 +72,9 @@ def test_it_is_shown_and_nothing_changes(product: Product, trees: Path) -> None:
     sync(product, trees)
     override(product, "3")
     shutil.rmtree(trees / "node-3")
-    product.changing()
+    product.pop_writes()
     first = product("node", "forget", "--env", 5, "--from", trees)
-    assert first.code == Exit.OK
+    assert first.code == ExitCode.OK
     assert "node 3 (node-3.example.com)" in first.out
     assert "raw overrides: use_syslog\n    last set by" in first.out
     assert "because" in first.out
@@ -71,23 +82,23 @@ def test_it_is_shown_and_nothing_changes(product: Product, trees: Path) -> None:
     assert "--remove" in first.out
     assert "CANARY" not in first.out
     assert product("node", "forget", "--env", 5, "--from", trees).out == first.out  # stable
-    assert product.changing() == []
+    assert product.pop_writes() == []
 
 
 def test_what_is_removed_is_the_gone_nodes_alone(product: Product, trees: Path) -> None:
     sync(product, trees)
     shutil.rmtree(trees / "node-3")
-    product.changing()
+    product.pop_writes()
     assert forget(product, "--from", trees, "--remove")["forgotten"] == ["3"]
-    *removals, index_update = product.changing()
+    *removals, index_update = product.pop_writes()
     assert all("/nodes/3/" in request.path and request.body == b"{}" for request in removals)
     assert "/nodes/" not in index_update.path
     assert stored(product, "3", "astute") == "{}"
     assert stored(product, "2", "astute") != "{}"
     assert forget(product, "--from", trees)["nodes"] == []
-    product.changing()
+    product.pop_writes()
     sync(product, trees)
-    assert product.changing() == []
+    assert product.pop_writes() == []
 
 
 def test_what_is_under_an_override_stays_unless_asked_for(product: Product, trees: Path) -> None:
@@ -95,7 +106,7 @@ def test_what_is_under_an_override_stays_unless_asked_for(product: Product, tree
     override(product, "3")
     shutil.rmtree(trees / "node-3")
     result = product("node", "forget", "--env", 5, "--from", trees, "--remove")
-    assert result.code == Exit.OK
+    assert result.code == ExitCode.OK
     assert "Nodes with overrides are kept: 3" in result.out
     assert stored(product, "3", "globals") != "{}"
     assert stored(product, "3", "globals", "overrides") != "{}"
@@ -127,18 +138,18 @@ def test_a_node_that_comes_back_after_all_has_its_own_values(product: Product, t
 def test_nailgun_has_the_word_on_who_is_there(product: Product, trees: Path, nailgun: Nailgun) -> None:
     sync(product, trees)
     shutil.rmtree(trees / "node-3")
-    nailgun.node("2")["online"] = False  # it can't be worked on, but it is there
+    nailgun.get_node("2")["online"] = False  # it can't be worked on, but it is there
     assert forget(product, "--from", trees, "--nailgun", nailgun.url)["nodes"] == []
-    nailgun.nodes.remove(nailgun.node("3"))
+    nailgun.nodes.remove(nailgun.get_node("3"))
     found = forget(product, "--nailgun", nailgun.url, "--remove")
     assert found["forgotten"] == ["3"]
 
 
 def test_another_place_keeps_what_it_remembers(product: Product, trees: Path, tmp_path: Path) -> None:
     sync(product, trees)
-    other = make_trees(tmp_path / "other", "1", "2")
+    other = create_node_trees(tmp_path / "other", "1", "2")
     found = product("node", "forget", "--env", 5, "--from", other, "--remove")
-    assert found.code == Exit.OK
+    assert found.code == ExitCode.OK
     assert f"also known from directory:{trees}" in found.out
     assert stored(product, "3", "astute") == "{}"
     sync(product, trees)  # the node is there after all, with its own record
@@ -148,10 +159,10 @@ def test_another_place_keeps_what_it_remembers(product: Product, trees: Path, tm
 def test_an_environment_that_nailgun_no_longer_has(product: Product, trees: Path, nailgun: Nailgun) -> None:
     sync(product, trees)
     root = ("--env", 5, "-r", "globals", "--key", "x", "--type", "int", "--value", "1")
-    assert product("config", "override", *MEANT, *root).code == 0
+    assert product("config", "override", *SKIP_TYPO_CHECKS, *root).code == 0
     nailgun.cluster["id"] = 6
     result = product("node", "forget", "--env", 5, "--nailgun", nailgun.url, "--remove", "--remove-overrides")
-    assert result.code == Exit.OK
+    assert result.code == ExitCode.OK
     assert "Nailgun has no environment 5" in result.out
     assert [stored(product, node, "astute") for node in "123"] == ["{}"] * 3
     assert product("config", "get", "--env", 5, "-r", "globals", "--overrides", "-f", "json").json == {"x": 1}
@@ -160,31 +171,31 @@ def test_an_environment_that_nailgun_no_longer_has(product: Product, trees: Path
 def test_another_environment_is_not_touched(product: Product, trees: Path, tmp_path: Path) -> None:
     sync(product, trees)
     other = tmp_path / "other"
-    make_node(other, "9", env=6)
-    assert product("sync", "--env", 6, "--from", other).code == Exit.OK
+    create_node_tree(other, "9", env=6)
+    assert product("sync", "--env", 6, "--from", other).code == ExitCode.OK
     shutil.rmtree(trees / "node-3")
     forget(product, "--from", trees, "--remove")
-    product.changing()
-    assert product("sync", "--env", 6, "--from", other).code == Exit.OK
-    assert product.changing() == []
+    product.pop_writes()
+    assert product("sync", "--env", 6, "--from", other).code == ExitCode.OK
+    assert product.pop_writes() == []
 
 
 def test_what_someone_changes_meanwhile_stays(product: Product, trees: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     sync(product, trees)
     shutil.rmtree(trees / "node-3")
-    find = Collector.find
+    find = NodeCollector.find
 
-    def changed(self: Collector, *arguments: Any) -> Any:
+    def changed(self: NodeCollector, *arguments: Any) -> Any:
         found = find(self, *arguments)
-        with Workspace(product.state) as workspace, workspace.session.client() as client:
+        with Workspace(product.state) as workspace, workspace.session.open_client() as client:
             client.put_values(
                 5, (("nodes", "3"),), OverrideStorage.open(client, 5).definitions["astute"], {"debug": True}
             )
         return found
 
-    monkeypatch.setattr(Collector, "find", changed)
+    monkeypatch.setattr(NodeCollector, "find", changed)
     result = product("node", "forget", "--env", 5, "--from", trees, "--remove")
-    assert result.code == Exit.PARTIAL
+    assert result.code == ExitCode.PARTIAL
     assert "node 3, data source astute: someone changed its values" in result.out
     assert stored(product, "3", "astute") != "{}"
     assert stored(product, "3", "globals") == "{}"
@@ -194,9 +205,9 @@ def test_what_someone_changes_meanwhile_stays(product: Product, trees: Path, mon
 def test_invalid_request_changes_nothing(product: Product, trees: Path, flags: list[str]) -> None:
     sync(product, trees)
     shutil.rmtree(trees / "node-3")
-    product.changing()
-    assert product("node", "forget", *flags).code == Exit.USAGE
-    assert product.changing() == []
+    product.pop_writes()
+    assert product("node", "forget", *flags).code == ExitCode.USAGE
+    assert product.pop_writes() == []
 
 
 def test_silence_on_the_bus_is_no_evidence(product: Product, trees: Path) -> None:
@@ -207,7 +218,7 @@ def test_silence_on_the_bus_is_no_evidence(product: Product, trees: Path) -> Non
 
 def test_last_directory_is_evidence_only_for_its_own_nodes(product: Product, trees: Path, tmp_path: Path) -> None:
     sync(product, trees)
-    subset = make_trees(tmp_path / "subset", "7", "8", "9")
+    subset = create_node_trees(tmp_path / "subset", "7", "8", "9")
     sync(product, subset)
     shutil.rmtree(subset / "node-8")
     shutil.rmtree(subset / "node-9")
@@ -218,7 +229,7 @@ def test_last_directory_is_evidence_only_for_its_own_nodes(product: Product, tre
 
 def test_a_server_without_digests_and_history(product: Product, trees: Path) -> None:
     """The reference server lists the nodes that it has met, and tells nobody's name."""
-    product.plain = True
+    product.mimics_tuning_box = True
     sync(product, trees)
     override(product, "3")
     shutil.rmtree(trees / "node-3")
@@ -231,7 +242,7 @@ def test_a_server_without_digests_and_history(product: Product, trees: Path) -> 
 
 def test_levels_over_the_nodes(product: Product, trees: Path) -> None:
     levels = ("--levels", "cluster=%{deployment_id},nodes=%{uid}")
-    assert product("sync", "--env", 5, "--from", trees, *levels).code == Exit.OK
+    assert product("sync", "--env", 5, "--from", trees, *levels).code == ExitCode.OK
     shutil.rmtree(trees / "node-3")
     assert forget(product, "--from", trees, "--remove")["forgotten"] == ["3"]
     assert forget(product, "--from", trees)["nodes"] == []

@@ -9,10 +9,10 @@ from typing import Any
 from hypothesis import given
 from hypothesis import strategies as st
 
+from configdb_sync.common.jsonvalues import EMPTY_DIGEST, decompress_json, hash_document
 from configdb_sync.configdb.model import DocumentVersion
-from configdb_sync.jsonvalues import EMPTY_DIGEST, document_digest, unpacked
-from configdb_sync.store.versions import BY_OTHERS, is_by_others, pack, time_text
-from configdb_sync.sync.history import with_present
+from configdb_sync.store.versions import EXTERNAL_CHANGE_COMMENT, format_epoch_time, is_external_change, pack_document
+from configdb_sync.sync.version_history import include_current_version
 
 leaf = st.one_of(st.none(), st.booleans(), st.integers(), st.floats(allow_nan=False, allow_infinity=False), st.text())
 values = st.recursive(leaf, lambda inner: st.lists(inner, max_size=3) | st.dictionaries(st.text(), inner, max_size=3))
@@ -22,36 +22,36 @@ OURS = DocumentVersion(3, "2026-01-02T03:04:05.000000+00:00", "ann", "req-1", "w
 
 @given(documents)
 def test_a_document_comes_back_with_its_key_order(document: dict[str, Any]) -> None:
-    content = pack(document)
-    found = unpacked(content.body)
+    content = pack_document(document)
+    found = decompress_json(content.body)
     assert json.dumps(found) == json.dumps(document)
-    assert content.digest == document_digest(found)
-    assert pack(found) == content
+    assert content.digest == hash_document(found)
+    assert pack_document(found) == content
 
 
 def test_equal_documents_in_another_order_are_two_contents_with_one_digest() -> None:
-    one, other = pack({"a": 1, "b": 2}), pack({"b": 2, "a": 1})
+    one, other = pack_document({"a": 1, "b": 2}), pack_document({"b": 2, "a": 1})
     assert one.digest == other.digest
     assert one.address != other.address
     assert zlib.decompress(one.body) == b'{"a":1,"b":2}'
 
 
 def test_others_show_by_what_we_did_not_leave() -> None:
-    assert not is_by_others(None, EMPTY_DIGEST)
-    assert is_by_others(None, "x")
-    assert not is_by_others("x", "x")
-    assert is_by_others("x", EMPTY_DIGEST)
+    assert not is_external_change(None, EMPTY_DIGEST)
+    assert is_external_change(None, "x")
+    assert not is_external_change("x", "x")
+    assert is_external_change("x", EMPTY_DIGEST)
 
 
 def test_the_document_that_is_there_is_the_newest_version() -> None:
-    assert with_present([OURS], "d3", 0.0) == [OURS]
-    assert with_present([], EMPTY_DIGEST, 0.0) == []
-    first, *rest = with_present([OURS], "other", 1.5)
+    assert include_current_version([OURS], "d3", 0.0) == [OURS]
+    assert include_current_version([], EMPTY_DIGEST, 0.0) == []
+    first, *rest = include_current_version([OURS], "other", 1.5)
     assert rest == [OURS]
-    assert first == DocumentVersion(4, "1970-01-01T00:00:01.500000+00:00", None, None, BY_OTHERS, "other")
-    assert [version.number for version in with_present([], "other", 0.0)] == [1]
+    assert first == DocumentVersion(4, "1970-01-01T00:00:01.500000+00:00", None, None, EXTERNAL_CHANGE_COMMENT, "other")
+    assert [version.number for version in include_current_version([], "other", 0.0)] == [1]
 
 
 def test_times_are_utc_to_the_microsecond() -> None:
-    assert time_text(0) == "1970-01-01T00:00:00.000000+00:00"
-    assert time_text(1767225600.25) == "2026-01-01T00:00:00.250000+00:00"
+    assert format_epoch_time(0) == "1970-01-01T00:00:00.000000+00:00"
+    assert format_epoch_time(1767225600.25) == "2026-01-01T00:00:00.250000+00:00"

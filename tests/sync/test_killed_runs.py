@@ -15,19 +15,19 @@ from pathlib import Path
 import pytest
 import yaml
 
-from configdb_sync.clock import SystemClock
-from configdb_sync.exits import Exit
-from configdb_sync.failpoints import NAMES, VARIABLE
-from configdb_sync.store.lease import LASTS
+from configdb_sync.common.clock import SystemClock
+from configdb_sync.common.exit_codes import ExitCode
+from configdb_sync.common.failpoints import RUN_NAMES, VARIABLE
+from configdb_sync.store.lease import LEASE_SECONDS
 from tests.support import processes
-from tests.support.product import Product, contents
-from tests.support.trees import make_trees
+from tests.support.product import Product, snapshot_contents
+from tests.support.trees import create_node_trees
 
 OVERRIDE = ("--env", 5, "-r", "astute", "--level", "nodes=2", "--key", "nova.debug")
 
 
 def puts(product: Product) -> list[str]:
-    return [request.path for request in product.changing() if request.method == "PUT"]
+    return [request.path for request in product.pop_writes() if request.method == "PUT"]
 
 
 def killed(product: Product, trees: Path, point: str, *more: object) -> None:
@@ -52,19 +52,19 @@ def frozen(state: Path, trees: Path, point: str, *more: object) -> Iterator[subp
 
 def test_a_killed_first_sync_is_gone_on_with(product: Product, tmp_path: Path) -> None:
     """F5: 20 nodes with 2 documents each; killed after 25 uploads, the next run sends the rest and no more."""
-    trees = make_trees(tmp_path / "trees", *map(str, range(1, 21)))
-    before = contents(trees)
+    trees = create_node_trees(tmp_path / "trees", *map(str, range(1, 21)))
+    before = snapshot_contents(trees)
     killed(product, trees, "after-upload:25", "--parallel", 4)
     assert product("history", "list", "--format", "json").json["entries"][0]["outcome"] == "DIED"
     arguments = ("sync", "--env", 5, "--from", trees, "--wait", 0)
     rest = product(*arguments, "--format", "json")
-    assert rest.code == Exit.OK
+    assert rest.code == ExitCode.OK
     # Beside the 25th upload, up to three other threads may have ended theirs.
     assert 40 - 25 - 3 <= rest.json["uploads"] <= 40 - 25
     assert puts(product)
-    assert product(*arguments).code == Exit.OK
+    assert product(*arguments).code == ExitCode.OK
     assert puts(product) == []
-    assert contents(trees) == before
+    assert snapshot_contents(trees) == before
     outcomes = [run["outcome"] for run in product("history", "list", "--format", "json").json["entries"]]
     assert outcomes == ["OK", "OK", "DIED"]
 
@@ -73,56 +73,56 @@ def test_a_killed_first_sync_is_gone_on_with(product: Product, tmp_path: Path) -
 def test_killed_while_it_uploads_the_next_run_brings_all_into_step(
     product: Product, tmp_path: Path, point: str
 ) -> None:
-    trees = make_trees(tmp_path / "trees", "1", "2", "3")
-    before = contents(trees)
+    trees = create_node_trees(tmp_path / "trees", "1", "2", "3")
+    before = snapshot_contents(trees)
     killed(product, trees, point)
-    assert product("sync", "--env", 5, "--from", trees, "--wait", 0).code == Exit.OK
-    assert contents(trees) == before
+    assert product("sync", "--env", 5, "--from", trees, "--wait", 0).code == ExitCode.OK
+    assert snapshot_contents(trees) == before
     assert product("config", "get", *OVERRIDE, "--values").out == "false\n"
 
 
-@pytest.mark.parametrize("point", sorted(NAMES - {"environment-made", "before-upload", "after-upload"}))
+@pytest.mark.parametrize("point", sorted(RUN_NAMES - {"environment-made", "before-upload", "after-upload"}))
 def test_killed_while_it_writes_no_override_is_frozen_and_every_file_is_whole(
     product: Product, tmp_path: Path, point: str
 ) -> None:
-    trees = make_trees(tmp_path / "trees", "1", "2")
+    trees = create_node_trees(tmp_path / "trees", "1", "2")
     arguments = ("sync", "--env", 5, "--from", trees, "--wait", 0)
-    assert product(*arguments).code == Exit.OK
-    own = contents(trees)
+    assert product(*arguments).code == ExitCode.OK
+    own = snapshot_contents(trees)
     path = trees / "node-2/etc/fuel/cluster/5/astute.yaml"
     old = yaml.safe_load(path.read_bytes())
-    assert product("config", "override", *OVERRIDE, "--type", "bool", "--value", "true").code == Exit.OK
+    assert product("config", "override", *OVERRIDE, "--type", "bool", "--value", "true").code == ExitCode.OK
     killed(product, trees, point)
     new = old | {"nova": old["nova"] | {"debug": True}}
     assert yaml.safe_load(path.read_bytes()) in (old, new)
-    assert product(*arguments).code == Exit.OK
+    assert product(*arguments).code == ExitCode.OK
     assert yaml.safe_load(path.read_bytes()) == new
     assert product("config", "get", *OVERRIDE, "--values").out == "false\n"
-    product.changing()
-    assert product(*arguments).code == Exit.OK
-    assert product.changing() == []
-    assert product("config", "rm-override", *OVERRIDE).code == Exit.OK
+    product.pop_writes()
+    assert product(*arguments).code == ExitCode.OK
+    assert product.pop_writes() == []
+    assert product("config", "rm-override", *OVERRIDE).code == ExitCode.OK
     if point in {"after-record", "after-write"}:
         killed(product, trees, point)
-    assert product(*arguments).code == Exit.OK
+    assert product(*arguments).code == ExitCode.OK
     # A temporary file that a kill left is the one thing that may remain beside the node's own.
-    assert {name: facts for name, facts in contents(trees).items() if name in own} == own
+    assert {name: facts for name, facts in snapshot_contents(trees).items() if name in own} == own
 
 
 def test_a_run_at_work_is_waited_for_and_shown(product: Product, tmp_path: Path) -> None:
-    trees = make_trees(tmp_path / "trees", "1", "2")
+    trees = create_node_trees(tmp_path / "trees", "1", "2")
     arguments = ("sync", "--env", 5, "--from", trees)
     with frozen(product.state, trees, "after-upload") as process:
         began = time.monotonic()
         busy = product(*arguments, "--wait", 1)
-        assert (busy.code, time.monotonic() - began > 0.9) == (Exit.BUSY, True)
+        assert (busy.code, time.monotonic() - began > 0.9) == (ExitCode.BUSY, True)
         assert "--wait" in busy.err
-        assert product(*arguments, "--wait", 600, "--time-limit", 1).code == Exit.BUSY
+        assert product(*arguments, "--wait", 600, "--time-limit", 1).code == ExitCode.BUSY
         assert product("history", "list", "--format", "json").json["entries"][0]["outcome"] == "AT WORK"
-        assert product("plan", "--env", 5, "--from", trees).code == Exit.OK
+        assert product("plan", "--env", 5, "--from", trees).code == ExitCode.OK
         process.send_signal(signal.SIGCONT)
-        assert product(*arguments, "--wait", 100).code == Exit.OK
-        assert process.wait(processes.LIMIT_S) == Exit.OK
+        assert product(*arguments, "--wait", 100).code == ExitCode.OK
+        assert process.wait(processes.TIMEOUT_SECONDS) == ExitCode.OK
     assert [run["outcome"] for run in product("history", "list", "--format", "json").json["entries"]] == ["OK", "OK"]
 
 
@@ -130,8 +130,8 @@ def test_masters_that_share_the_database_wait_for_each_other(
     product: Product, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Each master has a state folder, and so a kernel lock, of its own; the lease is what both see."""
-    trees = make_trees(tmp_path / "trees", "1", "2")
-    assert product("history", "list").code == Exit.OK
+    trees = create_node_trees(tmp_path / "trees", "1", "2")
+    assert product("history", "list").code == ExitCode.OK
     shared = (
         *("--database", f"sqlite:///{product.state}/configdb-sync.sqlite"),
         *("--configdb-database", f"sqlite:///{product.state}/configdb.sqlite"),
@@ -139,23 +139,23 @@ def test_masters_that_share_the_database_wait_for_each_other(
     arguments = ("sync", "--env", 5, "--from", trees, "--wait", 0)
     with frozen(tmp_path / "other", trees, "after-upload", *shared) as process:
         busy = product(*arguments)
-        assert busy.code == Exit.BUSY
+        assert busy.code == ExitCode.BUSY
         assert f"on {socket.gethostname()}" in busy.err
         process.kill()
         process.wait()
         # Nobody here can know that the other master is gone: its lease must run out first.
-        assert product(*arguments).code == Exit.BUSY
+        assert product(*arguments).code == ExitCode.BUSY
         slept: list[float] = []
         monkeypatch.setattr(SystemClock, "sleep", lambda _, seconds: slept.append(seconds))
         monkeypatch.setattr(SystemClock, "monotonic", lambda _: time.monotonic() + sum(slept))
-        assert product(*arguments[:-1], LASTS + 2).code == Exit.OK
-        assert LASTS - 2 < sum(slept) < LASTS + 2
+        assert product(*arguments[:-1], LEASE_SECONDS + 2).code == ExitCode.OK
+        assert LEASE_SECONDS - 2 < sum(slept) < LEASE_SECONDS + 2
 
 
 @pytest.mark.parametrize("stage", [(), ("--stage", "main")])
 def test_a_run_that_hangs_ends_in_time_with_its_report(tmp_path: Path, stage: tuple[str, ...]) -> None:
     """F5: a ConfigDB that takes connections and never answers."""
-    trees = make_trees(tmp_path / "trees", "1", "2")
+    trees = create_node_trees(tmp_path / "trees", "1", "2")
     token, report = tmp_path / "token", tmp_path / "report.json"
     token.touch(mode=0o600)
     token.write_text("0123456789abcdef")
@@ -168,7 +168,7 @@ def test_a_run_that_hangs_ends_in_time_with_its_report(tmp_path: Path, stage: tu
             *("--time-limit", 4, "--report", report, *stage),
         )
         assert time.monotonic() - began < 40
-    assert done.returncode == Exit.OUT_OF_TIME, done.stdout + done.stderr
+    assert done.returncode == ExitCode.OUT_OF_TIME, done.stdout + done.stderr
     assert "Traceback" not in done.stderr
     assert '"kind": "OutOfTime"' in report.read_text()
     if stage:
@@ -178,12 +178,12 @@ def test_a_run_that_hangs_ends_in_time_with_its_report(tmp_path: Path, stage: tu
 
 
 def test_an_interrupted_run_says_so(product: Product, tmp_path: Path) -> None:
-    trees = make_trees(tmp_path / "trees", "1", "2")
+    trees = create_node_trees(tmp_path / "trees", "1", "2")
     with frozen(product.state, trees, "after-upload") as process:
         process.send_signal(signal.SIGINT)
         process.send_signal(signal.SIGCONT)
-        _, err = process.communicate(timeout=processes.LIMIT_S)
-        assert process.returncode == Exit.INTERNAL
+        _, err = process.communicate(timeout=processes.TIMEOUT_SECONDS)
+        assert process.returncode == ExitCode.INTERNAL
         assert "run again to continue" in err
     assert product("history", "list", "--format", "json").json["entries"][0]["outcome"] == "INTERRUPTED"
-    assert product("sync", "--env", 5, "--from", trees, "--wait", 0).code == Exit.OK
+    assert product("sync", "--env", 5, "--from", trees, "--wait", 0).code == ExitCode.OK

@@ -7,15 +7,15 @@ from typing import Any
 
 import pytest
 
-from configdb_sync.exits import Exit
+from configdb_sync.common.exit_codes import ExitCode
 from tests.support.nailgun import Nailgun
 from tests.support.product import Product
-from tests.support.trees import make_node, make_trees
+from tests.support.trees import create_node_tree, create_node_trees
 
 
 @pytest.fixture
 def trees(tmp_path: Path) -> Path:
-    return make_trees(tmp_path / "trees", "1", "2", "3")
+    return create_node_trees(tmp_path / "trees", "1", "2", "3")
 
 
 def sync(product: Product, nailgun: Nailgun, trees: Path, *more: object) -> tuple[int, dict[str, Any]]:
@@ -31,25 +31,25 @@ def problems(node: Any) -> str:
 
 def test_with_all_nodes_known_it_is_a_run_like_any_other(product: Product, nailgun: Nailgun, trees: Path) -> None:
     code, nodes = sync(product, nailgun, trees)
-    assert code == Exit.OK
+    assert code == ExitCode.OK
     assert all(sorted(node["uploaded"]) == ["astute", "globals"] for node in nodes.values())
     assert sorted(nodes) == ["1", "2", "3"]
 
 
 def test_a_node_that_nailgun_does_not_know_fails_alone(product: Product, nailgun: Nailgun, trees: Path) -> None:
-    make_node(trees, "9")
+    create_node_tree(trees, "9")
     code, nodes = sync(product, nailgun, trees)
-    assert code == Exit.PARTIAL
+    assert code == ExitCode.PARTIAL
     assert "has no node node-9.example.com" in problems(nodes["9"])
     assert [node for node in nodes if nodes[node]["problems"]] == ["9"]
-    assert not any("/nodes/9/" in request.path for request in product.changing())
+    assert not any("/nodes/9/" in request.path for request in product.pop_writes())
 
 
 def test_a_node_whose_id_is_another_one_in_nailgun_fails_alone(product: Product, nailgun: Nailgun, trees: Path) -> None:
     """A replaced node: the tree of the old one is still there, under its old id."""
-    nailgun.node("2")["id"] = 12
+    nailgun.get_node("2")["id"] = 12
     code, nodes = sync(product, nailgun, trees)
-    assert code == Exit.PARTIAL
+    assert code == ExitCode.PARTIAL
     assert "as 12, its facts say uid 2" in problems(nodes["2"])
     assert nodes["12"]["notes"] == [f"skipped: Nailgun has it, but it isn't at directory:{trees}"]
 
@@ -61,55 +61,55 @@ def test_a_node_whose_id_is_another_one_in_nailgun_fails_alone(product: Product,
 def test_who_cannot_be_worked_on_is_left_out_and_said(
     product: Product, nailgun: Nailgun, trees: Path, change: dict[str, Any], reason: str
 ) -> None:
-    nailgun.node("2").update(change)
+    nailgun.get_node("2").update(change)
     code, nodes = sync(product, nailgun, trees)
-    assert code == Exit.OK
+    assert code == ExitCode.OK
     assert reason in nodes["2"]["notes"][0]
     assert nodes["2"]["uploaded"] == []
-    assert not any("/nodes/2/" in request.path for request in product.changing())
+    assert not any("/nodes/2/" in request.path for request in product.pop_writes())
     assert nodes["3"]["uploaded"]
 
 
 def test_left_out_nodes_of_no_interest_are_not_mentioned(product: Product, nailgun: Nailgun, trees: Path) -> None:
-    nailgun.node("2")["online"] = False
+    nailgun.get_node("2")["online"] = False
     code, nodes = sync(product, nailgun, trees, "--node", "3")
-    assert code == Exit.OK
+    assert code == ExitCode.OK
     assert sorted(nodes) == ["3"]
     code, nodes = sync(product, nailgun, trees, "--node", "node-2.example.com")
-    assert code == Exit.OK
+    assert code == ExitCode.OK
     assert sorted(nodes) == ["2"]
 
 
 def test_an_environment_that_nailgun_does_not_have_is_no_run(product: Product, nailgun: Nailgun, trees: Path) -> None:
     result = product("sync", "--env", 6, "--from", trees, "--nailgun", nailgun.url)
-    assert result.code == Exit.ENVIRONMENT
+    assert result.code == ExitCode.ENVIRONMENT
     assert "has no environment 6" in result.err
-    assert product.changing() == []
+    assert product.pop_writes() == []
 
 
-@pytest.mark.parametrize(("status", "code"), [("ready", Exit.OK), ("deploying", Exit.PARTIAL)])
+@pytest.mark.parametrize(("status", "code"), [("ready", ExitCode.OK), ("deploying", ExitCode.PARTIAL)])
 def test_nailguns_status_tells_whether_a_failure_stops_the_deployment(
-    product: Product, nailgun: Nailgun, trees: Path, status: str, code: Exit
+    product: Product, nailgun: Nailgun, trees: Path, status: str, code: ExitCode
 ) -> None:
     """U14: nodes that are ready only warn."""
-    nailgun.node("2")["status"] = status
+    nailgun.get_node("2")["status"] = status
     (trees / "node-2/etc/hiera/globals.yaml").write_text("a: [")
     result = product("sync", "--env", 5, "--from", trees, "--nailgun", nailgun.url, "--stage", "main")
     assert result.code == code, result.out
-    assert ("warning:" in result.out.splitlines()[-1]) == (code is Exit.OK)
+    assert ("warning:" in result.out.splitlines()[-1]) == (code is ExitCode.OK)
 
 
 def test_nailguns_names_and_roles_select_nodes(product: Product, nailgun: Nailgun, trees: Path) -> None:
-    nailgun.node("2").update(name="Big box", roles=["mongo"])
+    nailgun.get_node("2").update(name="Big box", roles=["mongo"])
     for selection in ("--node=Big box", "--node=node-2", "--role=mongo"):
         code, nodes = sync(product, nailgun, trees, selection)
-        assert (code, list(nodes)) == (Exit.OK, ["2"])
-    nailgun.node("3").update(name="Big box")
-    assert product("sync", "--nailgun", nailgun.url, "--node", "Big box").code == Exit.USAGE
+        assert (code, list(nodes)) == (ExitCode.OK, ["2"])
+    nailgun.get_node("3").update(name="Big box")
+    assert product("sync", "--nailgun", nailgun.url, "--node", "Big box").code == ExitCode.USAGE
 
 
 def test_upload_by_role_omits_nodes_that_are_being_deleted(product: Product, nailgun: Nailgun) -> None:
-    nailgun.node("2").update(roles=["mongo"])
-    nailgun.node("3").update(roles=["mongo"], pending_deletion=True)
+    nailgun.get_node("2").update(roles=["mongo"])
+    nailgun.get_node("3").update(roles=["mongo"], pending_deletion=True)
     result = product("plan", "--env", 5, "--from", "nailgun", "--nailgun", nailgun.url, "--role", "mongo", "-f", "json")
     assert [node["node"] for node in result.json["nodes"]] == ["2"]

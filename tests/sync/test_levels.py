@@ -9,10 +9,10 @@ from typing import Any
 
 import pytest
 
-from configdb_sync.exits import Exit
+from configdb_sync.common.exit_codes import ExitCode
 from tests.support.nailgun import Nailgun
-from tests.support.product import Product, Result, contents
-from tests.support.trees import make_node, make_trees
+from tests.support.product import Product, Result, snapshot_contents
+from tests.support.trees import create_node_tree, create_node_trees
 
 KEY = ("--env", 5, "-r", "globals", "--key", "use_syslog")
 FALSE = ("--type", "bool", "--value", "false")
@@ -36,12 +36,12 @@ class Story:
     def __init__(self, product: Product, trees: Path, levels: str) -> None:
         self.product, self.trees, self.levels = product, trees, levels
 
-    def __call__(self, *words: object, code: Exit = Exit.OK) -> Result:
+    def __call__(self, *words: object, code: ExitCode = ExitCode.OK) -> Result:
         found = self.product(*words)
         assert found.code == code, found.out + found.err
         return found
 
-    def sync(self, *more: object, code: Exit = Exit.OK) -> Result:
+    def sync(self, *more: object, code: ExitCode = ExitCode.OK) -> Result:
         return self("sync", "--env", 5, "--from", self.trees, "--levels", self.levels, *more, code=code)
 
     def plan(self, *more: object) -> Any:
@@ -79,7 +79,7 @@ class Story:
 
 @pytest.fixture
 def trees(tmp_path: Path) -> Path:
-    return make_trees(tmp_path / "trees", "1", "2", "3")
+    return create_node_trees(tmp_path / "trees", "1", "2", "3")
 
 
 @pytest.fixture(params=HIERARCHIES)
@@ -100,7 +100,7 @@ def by_name(product: Product, trees: Path) -> Story:
 def test_an_override_reaches_the_node_it_names_and_goes_without_a_trace(
     story: Story, named: Callable[[str], str]
 ) -> None:
-    before = contents(story.trees)
+    before = snapshot_contents(story.trees)
     level = story.level(named("2"))
     assert f"globals at {story.place('2')}, environment 5" in story("config", "override", *KEY, *level, *FALSE).out
     assert story("config", "get", *KEY, *level, "--show-lookup").out == f"{story.place('2')}\tuse_syslog\tfalse\n"
@@ -117,7 +117,7 @@ def test_an_override_reaches_the_node_it_names_and_goes_without_a_trace(
     assert story("config", "get", *KEY, *level).out == "false\n"
     story("config", "rm-override", *KEY, *level)
     story.sync()
-    assert contents(story.trees) == before
+    assert snapshot_contents(story.trees) == before
 
 
 def test_the_level_value_itself_is_taken_too(story: Story) -> None:
@@ -128,28 +128,28 @@ def test_the_level_value_itself_is_taken_too(story: Story) -> None:
 def test_a_place_that_no_node_reads_is_refused(story: Story) -> None:
     """U16: an override there would have no effect and no one would be told."""
     name = "node-99.example.com" if "uid" in story.levels else "99"
-    assert repr(name) in story("config", "override", *KEY, *story.level(name), *FALSE, code=Exit.USAGE).err
+    assert repr(name) in story("config", "override", *KEY, *story.level(name), *FALSE, code=ExitCode.USAGE).err
 
 
 def test_all_nodes_means_all_and_those_to_come(story: Story) -> None:
-    before = contents(story.trees)
+    before = snapshot_contents(story.trees)
     story("override", "set", "use_syslog=own", "--node", 2, "--change-type")
     story("override", "set", "use_syslog=false", "--all")
-    make_node(story.trees, "4")
+    create_node_tree(story.trees, "4")
     story.sync()
     assert ["use_syslog: false" in story.globals(node) for node in "1234"] == [True, False, True, True]
     story("override", "unset", "use_syslog", "--all")
     story("override", "unset", "use_syslog", "--node", story.value("2"))
     story.sync()
     shutil.rmtree(story.trees / "node-4")
-    assert contents(story.trees) == before
+    assert snapshot_contents(story.trees) == before
 
 
 def test_orphans_are_the_overrides_of_nodes_that_are_gone(story: Story) -> None:
     story("override", "set", "use_syslog=false", "--node", "1,2")
     assert story.plan()["warnings"] == story.plan("--node", "3")["warnings"] == []
     shutil.rmtree(story.trees / "node-2")
-    make_node(story.trees, "7")
+    create_node_tree(story.trees, "7")
     (warning,) = story.plan()["warnings"]
     assert (warning["kind"], "node replace" in warning["message"]) == ("orphaned", True)
     story("node", "replace", story.value("2"), 7, "--new-node")
@@ -185,7 +185,7 @@ def test_what_is_left_is_the_gone_nodes_alone(story: Story) -> None:
     assert story.forget("--from", story.trees, "--remove")["forgotten"] == ["3"]
     assert story.forget("--from", story.trees)["nodes"] == []
     assert story("config", "get", *KEY, *story.level("1")).out == "false\n"
-    story.product.changing()
+    story.product.pop_writes()
     story.sync()
     assert "use_syslog: false" in story.globals("1")
 
@@ -199,8 +199,8 @@ def test_forget_by_nailgun_knows_names(product: Product, trees: Path, nailgun: N
 def test_a_node_that_no_run_has_seen_keeps_what_may_be_its(by_name: Story) -> None:
     """Its FQDN isn't known here, so nothing tells that a place isn't its own."""
     shutil.rmtree(by_name.trees / "node-3")
-    make_node(by_name.trees, "9")
-    told = by_name("node", "forget", "--env", 5, "--from", by_name.trees, "--remove", code=Exit.USAGE)
+    create_node_tree(by_name.trees, "9")
+    told = by_name("node", "forget", "--env", 5, "--from", by_name.trees, "--remove", code=ExitCode.USAGE)
     assert "node 9" in told.err
     assert by_name("config", "get", *KEY, *by_name.level(fqdn("3"))).out == "true\n"
 
@@ -209,7 +209,7 @@ def test_a_node_under_the_name_of_another_keeps_its_place(by_name: Story) -> Non
     """Node 3 was replaced by node 8 of the same FQDN: the place belongs to node 8."""
     base = (by_name.trees / "node-3/etc/fuel/cluster/5/astute.yaml").read_text()
     shutil.rmtree(by_name.trees / "node-3")
-    make_node(by_name.trees, "8")
+    create_node_tree(by_name.trees, "8")
     (by_name.trees / "node-8/etc/fuel/cluster/5/astute.yaml").write_text(base.replace("uid: '3'", "uid: '8'"))
     by_name.sync()
     by_name.forget("--from", by_name.trees, "--remove", "--remove-overrides")
@@ -221,10 +221,10 @@ def test_a_node_under_the_name_of_another_keeps_its_place(by_name: Story) -> Non
 def test_another_template_than_the_nodes_are_kept_by_is_refused(by_name: Story, command: str) -> None:
     """Level names alone don't tell: nodes kept by FQDN would all be gone for who looks for ids."""
     by_name("config", "override", *KEY, *by_name.level("2"), *FALSE)
-    by_name.product.changing()
-    told = by_name(command, "--env", 5, "--from", by_name.trees, code=Exit.ENVIRONMENT)
+    by_name.product.pop_writes()
+    told = by_name(command, "--env", 5, "--from", by_name.trees, code=ExitCode.ENVIRONMENT)
     assert "nodes=%{fqdn}" in told.out + told.err
-    assert by_name.product.changing() == []
+    assert by_name.product.pop_writes() == []
 
 
 def test_nodes_are_moved_to_other_places_when_that_is_asked_for(by_name: Story) -> None:
@@ -244,7 +244,7 @@ def test_a_place_over_nodes_that_facts_alone_tell(product: Product, trees: Path)
     base = trees / "node-2/etc/fuel/cluster/5/astute.yaml"
     base.write_text(base.read_text().replace("role: compute", "role: controller"))
     story.sync()
-    told = story("config", "override", *KEY, "--level", "role=compute", *story.level("2"), *FALSE, code=Exit.USAGE)
+    told = story("config", "override", *KEY, "--level", "role=compute", *story.level("2"), *FALSE, code=ExitCode.USAGE)
     assert "role=controller" in told.err
     story("config", "override", *KEY, *FALSE, *story.level("2"))
     story("override", "set", "nova.workers=9", "--all")

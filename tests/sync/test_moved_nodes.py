@@ -8,9 +8,9 @@ from typing import Any
 import pytest
 import yaml
 
-from configdb_sync.exits import Exit
-from tests.support.product import MEANT, Product, contents
-from tests.support.trees import make_trees
+from configdb_sync.common.exit_codes import ExitCode
+from tests.support.product import SKIP_TYPO_CHECKS, Product, snapshot_contents
+from tests.support.trees import create_node_trees
 
 NODE = ("--level", "nodes=1")
 
@@ -18,15 +18,18 @@ NODE = ("--level", "nodes=1")
 @pytest.fixture
 def trees(product: Product, tmp_path: Path) -> Path:
     """A node in environment 5."""
-    trees = make_trees(tmp_path / "trees", "1")
-    assert product("sync", "--env", 5, "--from", trees).code == Exit.OK
+    trees = create_node_trees(tmp_path / "trees", "1")
+    assert product("sync", "--env", 5, "--from", trees).code == ExitCode.OK
     return trees
 
 
 def override(product: Product, trees: Path, data_source: str, key: str) -> None:
     where = ("--env", 5, *NODE, "-r", data_source, "--key", key)
-    assert product("config", "override", *MEANT, *where, "--type", "bool", "--value", "true").code == Exit.OK
-    assert product("sync", "--env", 5, "--from", trees).code == Exit.OK
+    assert (
+        product("config", "override", *SKIP_TYPO_CHECKS, *where, "--type", "bool", "--value", "true").code
+        == ExitCode.OK
+    )
+    assert product("sync", "--env", 5, "--from", trees).code == ExitCode.OK
 
 
 def move(trees: Path, one: int, other: int, node: str = "1") -> Path:
@@ -54,13 +57,13 @@ def test_a_file_that_is_as_the_other_environment_left_it_is_the_node_s_again(pro
     assert path.read_bytes() != before
     move(trees, 5, 6)
     for _ in range(2):
-        assert product("sync", "--env", 6, "--from", trees).code == Exit.OK
+        assert product("sync", "--env", 6, "--from", trees).code == ExitCode.OK
         assert path.read_bytes() == before
     move(trees, 6, 5)
-    assert product("sync", "--env", 5, "--from", trees).code == Exit.OK
+    assert product("sync", "--env", 5, "--from", trees).code == ExitCode.OK
     assert yaml.safe_load(path.read_text())["added"] is True
-    assert product("config", "rm-override", "--env", 5, *NODE, "-r", "globals", "--all-keys").code == Exit.OK
-    assert product("sync", "--env", 5, "--from", trees).code == Exit.OK
+    assert product("config", "rm-override", "--env", 5, *NODE, "-r", "globals", "--all-keys").code == ExitCode.OK
+    assert product("sync", "--env", 5, "--from", trees).code == ExitCode.OK
     assert path.read_bytes() == before
 
 
@@ -70,7 +73,7 @@ def test_in_a_file_that_changed_since_the_override_is_ambiguous(product: Product
     before = file.read_bytes()
     for _ in range(2):
         done = product("sync", "--env", 6, "--from", trees)
-        assert (done.code, nova(product, 6)) == (Exit.PARTIAL, {}), done.out
+        assert (done.code, nova(product, 6)) == (ExitCode.PARTIAL, {}), done.out
         assert "'nova'" in done.out
         assert file.read_bytes() == before
 
@@ -81,7 +84,7 @@ def test_the_user_takes_a_side(product: Product, trees: Path, side: str, *, valu
     file = move(trees, 5, 6)
     product("sync", "--env", 6, "--from", trees)
     done = product("sync", "--env", 6, "--from", trees, f"--accept-{side}")
-    assert done.code == Exit.OK, done.out
+    assert done.code == ExitCode.OK, done.out
     assert nova(product, 6)["debug"] is value
     assert yaml.safe_load(file.read_text())["nova"] == {"debug": value, "workers": 4, "db_password": "CANARY-old"}
 
@@ -96,15 +99,15 @@ def test_on_a_new_master_the_other_environment_s_digests_tell(product: Product, 
     override(product, trees, "astute", "nova.debug")
     override(product, trees, "override/common", "added")
     file = move(trees, 5, 6)
-    before = contents(trees)
+    before = snapshot_contents(trees)
     forget(product)
     for _ in range(2):
         done = product("sync", "--env", 6, "--from", trees)
-        assert (done.code, nova(product, 6)) == (Exit.PARTIAL, {}), done.out
+        assert (done.code, nova(product, 6)) == (ExitCode.PARTIAL, {}), done.out
         assert "'nova'" in done.out
         # A file that we made, and that nobody changed, is known for certain.
-        assert contents(trees) == {name: facts for name, facts in before.items() if "/override" not in name}
-    assert product("sync", "--env", 6, "--from", trees, "--accept-configdb").code == Exit.OK
+        assert snapshot_contents(trees) == {name: facts for name, facts in before.items() if "/override" not in name}
+    assert product("sync", "--env", 6, "--from", trees, "--accept-configdb").code == ExitCode.OK
     assert nova(product, 6)["debug"] is False
     assert yaml.safe_load(file.read_text())["nova"]["debug"] is False
 
@@ -122,31 +125,34 @@ def test_on_a_new_master_the_other_environment_s_digests_tell(product: Product, 
 def test_the_other_environment_may_keep_its_nodes_by_another_name(
     product: Product, tmp_path: Path, one: str, other: str
 ) -> None:
-    trees = make_trees(tmp_path / "trees", "1")
+    trees = create_node_trees(tmp_path / "trees", "1")
     first = ("sync", "--env", 5, "--from", trees, "--levels", one)
-    assert product(*first).code == Exit.OK
+    assert product(*first).code == ExitCode.OK
     level = one.rpartition(",")[2].partition("=")[0]
     where = ("--env", 5, "--level", f"{level}=1", "-r", "globals", "--key", "use_syslog")
-    assert product("config", "override", *MEANT, *where, "--type", "bool", "--value", "false").code == Exit.OK
-    assert product(*first).code == Exit.OK
+    assert (
+        product("config", "override", *SKIP_TYPO_CHECKS, *where, "--type", "bool", "--value", "false").code
+        == ExitCode.OK
+    )
+    assert product(*first).code == ExitCode.OK
     move(trees, 5, 6)
-    before = contents(trees)
+    before = snapshot_contents(trees)
     forget(product)
     done = product("sync", "--env", 6, "--from", trees, "--levels", other)
-    assert done.code == Exit.PARTIAL, done.out
+    assert done.code == ExitCode.PARTIAL, done.out
     assert "'use_syslog'" in done.out
-    assert contents(trees) == before
+    assert snapshot_contents(trees) == before
 
 
 def test_the_others_are_asked_once_a_run_and_of_nodes_without_records_alone(product: Product, tmp_path: Path) -> None:
-    trees = make_trees(tmp_path / "others", "7")
+    trees = create_node_trees(tmp_path / "others", "7")
     move(trees, 5, 6, "7")
-    assert product("sync", "--env", 6, "--from", trees).code == Exit.OK
-    trees = make_trees(tmp_path / "trees", "1", "2", "3")
+    assert product("sync", "--env", 6, "--from", trees).code == ExitCode.OK
+    trees = create_node_trees(tmp_path / "trees", "1", "2", "3")
 
     def asked(*more: object) -> list[str]:
         product.requests.clear()
-        assert product("sync", "--env", 5, "--from", trees, *more).code == Exit.OK
+        assert product("sync", "--env", 5, "--from", trees, *more).code == ExitCode.OK
         paths = [request.path for request in product.requests]
         return [path for path in paths if path == "/environments" or path.startswith("/environments/6")]
 

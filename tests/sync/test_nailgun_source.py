@@ -8,9 +8,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from configdb_sync.common.jsonvalues import is_json_equal
 from configdb_sync.hiera.layouts import Layout
-from configdb_sync.jsonvalues import same
-from configdb_sync.sync.nailgun_source import equal_keys, layout_of_data, placed
+from configdb_sync.sync.nailgun_source import detect_release_layout, find_common_keys, split_node_data
 
 KEYS = st.sampled_from("abcd")
 VALUES: Any = st.recursive(
@@ -29,34 +29,34 @@ def merged(one: dict[str, Any], other: dict[str, Any]) -> dict[str, Any]:
 
 @given(DOCUMENTS, DOCUMENTS, st.sets(KEYS))
 def test_what_a_node_run_left_is_found_again(cluster: dict[str, Any], node: dict[str, Any], common: set[str]) -> None:
-    assert same(list(placed(merged(cluster, node), common, node, cluster)), [node, cluster])
+    assert is_json_equal(list(split_node_data(merged(cluster, node), common, node, cluster)), [node, cluster])
 
 
 @given(DOCUMENTS, DOCUMENTS, DOCUMENTS, st.sets(KEYS))
 def test_nothing_of_the_data_is_lost(
     data: dict[str, Any], node: dict[str, Any], cluster: dict[str, Any], common: set[str]
 ) -> None:
-    own, shared = placed(data, common, node, cluster)
+    own, shared = split_node_data(data, common, node, cluster)
     for key, value in data.items():
         assert key in own or key in shared
         if key not in own:
-            assert same(shared[key], value)
+            assert is_json_equal(shared[key], value)
         elif key not in shared or not isinstance(own[key], dict):
-            assert same(own[key], value)
+            assert is_json_equal(own[key], value)
     assert data.keys() == own.keys() | shared.keys()
 
 
 @given(st.lists(DOCUMENTS, min_size=1, max_size=4))
 def test_equal_keys_are_those_that_all_have(documents: list[dict[str, Any]]) -> None:
-    found = equal_keys(documents)
+    found = find_common_keys(documents)
     for key in {key for document in documents for key in document}:
-        assert (key in found) == all(key in one and same(one[key], documents[0].get(key)) for one in documents)
+        assert (key in found) == all(key in one and is_json_equal(one[key], documents[0].get(key)) for one in documents)
 
 
 def test_types_count_and_a_nodes_name_is_its_own() -> None:
-    assert equal_keys([{"a": 1, "b": 1}, {"a": True, "b": 1}]) == {"b"}
-    assert equal_keys([{"uid": "1", "fqdn": "a", "c": None}]) == {"c"}
-    assert equal_keys([]) == frozenset()
+    assert find_common_keys([{"a": 1, "b": 1}, {"a": True, "b": 1}]) == {"b"}
+    assert find_common_keys([{"uid": "1", "fqdn": "a", "c": None}]) == {"c"}
+    assert find_common_keys([]) == frozenset()
 
 
 @pytest.mark.parametrize(
@@ -72,4 +72,4 @@ def test_types_count_and_a_nodes_name_is_its_own() -> None:
     ],
 )
 def test_the_environments_release_tells_the_layout(data: dict[str, Any], layout: Layout) -> None:
-    assert layout_of_data(data) is layout
+    assert detect_release_layout(data) is layout

@@ -9,24 +9,24 @@ from pathlib import Path
 import pytest
 
 from configdb_sync.api import session, sources
-from configdb_sync.exits import Exit
-from configdb_sync.plugin.fuel_settings import NAME, Master
+from configdb_sync.common.exit_codes import ExitCode
+from configdb_sync.plugin.fuel_settings import PLUGIN_NAME, Master
 from tests.simulator.direct import SIGNER, DirectRpc
 from tests.support.deployment_data import serialize_environment, serialize_plugin, write_yaml
 from tests.support.nailgun import Nailgun
 from tests.support.product import Product, Result
 from tests.support.simulator.nodes import SimulatedNodes
-from tests.support.simulator.tree import File, Folder, Link, Tree, load
-from tests.support.trees import make_trees
+from tests.support.simulator.tree import Directory, File, Link, Tree, load_tree
+from tests.support.trees import create_node_trees
 
 ENV = 5
-PROVISIONED: dict[str, File | Folder | Link] = {
-    "/etc": Folder(),
+PROVISIONED: dict[str, File | Directory | Link] = {
+    "/etc": Directory(),
     "/etc/hiera.yaml": File(b":yaml:\n  :datadir: /var/lib/hiera\n"),
 }
 WITHOUT_FILES = {
-    "empty directory": PROVISIONED | {"/etc/hiera": Folder()},
-    "dangling link": PROVISIONED | {"/etc/hiera": Folder(), "/etc/hiera/astute.yaml": Link("/etc/astute.yaml")},
+    "empty directory": PROVISIONED | {"/etc/hiera": Directory()},
+    "dangling link": PROVISIONED | {"/etc/hiera": Directory(), "/etc/hiera/astute.yaml": Link("/etc/astute.yaml")},
     "deleted directory": PROVISIONED
     | {"/etc/hiera.yaml": File(b'  !ruby/sym yaml:\n    !ruby/sym datadir: "/etc/hiera"')},
 }
@@ -35,7 +35,7 @@ WITHOUT_FILES = {
 @pytest.fixture
 def bus(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> dict[str, Tree]:
     """The nodes on the bus of a master whose environment has the deployed nodes 1 to 3, and no user."""
-    data = serialize_environment(ENV) | {NAME: serialize_plugin({"configdb": "embedded"})}
+    data = serialize_environment(ENV) | {PLUGIN_NAME: serialize_plugin({"configdb": "embedded"})}
     write_yaml(tmp_path / f"etc/fuel/cluster/{ENV}/astute.yaml", data)
     monkeypatch.setattr(session, "MASTER", Master(tmp_path))
     trees = {node_id: load_node(tmp_path, node_id, ENV) for node_id in "123"}
@@ -46,7 +46,7 @@ def bus(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> dict[str, Tree]:
 
 
 def load_node(directory: Path, node_id: str, env: int) -> Tree:
-    return Tree(load(make_trees(directory, node_id, env=env) / f"node-{node_id}"))
+    return Tree(load_tree(create_node_trees(directory, node_id, env=env) / f"node-{node_id}"))
 
 
 def run_stage(product: Product, *options: object, stage: str = "main") -> Result:
@@ -60,7 +60,7 @@ def test_outside_nodes_are_skipped_without_nailgun(
     del bus["2"]
     bus.update({"3": Tree(PROVISIONED), "8": Tree({}), "9": load_node(tmp_path, "9", ENV + 1)})
     result = run_stage(product, stage=stage)
-    assert result.code == Exit.OK, result.out
+    assert result.code == ExitCode.OK, result.out
     assert [line for line in result.out.splitlines() if line.startswith("note:")] == [
         "note: nodes 8, 9: skipped: it is not in environment 5",
         "note: node 2: skipped: it does not respond",
@@ -76,14 +76,14 @@ def test_a_spare_node_is_skipped_without_the_masters_files(
     (tmp_path / f"etc/fuel/cluster/{ENV}/astute.yaml").unlink()
     bus["8"] = Tree({})
     result = product("sync", "--env", ENV, "--from", "mcollective")
-    assert result.code == Exit.OK, result.out
+    assert result.code == ExitCode.OK, result.out
     assert "not been deployed" in result.out
 
 
 @pytest.mark.parametrize("damage", WITHOUT_FILES)
 def test_a_node_that_fuel_has_reached_needs_files(product: Product, bus: dict[str, Tree], damage: str) -> None:
     bus["3"] = Tree(WITHOUT_FILES[damage])
-    assert run_stage(product).code == Exit.PARTIAL
+    assert run_stage(product).code == ExitCode.PARTIAL
 
 
 @pytest.mark.parametrize("files", [PROVISIONED, WITHOUT_FILES["dangling link"]], ids=["provisioned", "interrupted"])
@@ -94,11 +94,11 @@ def test_a_node_that_fuel_has_reached_needs_files(product: Product, bus: dict[st
 def test_nailguns_status_decides_about_a_node_without_files(
     product: Product, bus: dict[str, Tree], nailgun: Nailgun, files: dict[str, File], status: str, verdict: str
 ) -> None:
-    nailgun.all_are("deploying").node("3")["status"] = status
+    nailgun.set_all_statuses("deploying").get_node("3")["status"] = status
     bus["3"] = Tree(files)
     result = run_stage(product, "--nailgun", nailgun.url)
     assert result.out.splitlines()[-1].startswith(f"{verdict}:"), result.out
-    assert (result.code == Exit.OK) is (verdict != "failed")
+    assert (result.code == ExitCode.OK) is (verdict != "failed")
     assert ("node 3: skipped" in result.out) is (verdict == "ok")
 
 
@@ -106,17 +106,17 @@ def test_nailguns_status_decides_about_a_node_without_files(
 def test_a_broken_node_outside_the_deployment_only_warns(
     product: Product, bus: dict[str, Tree], nailgun: Nailgun, status: str
 ) -> None:
-    nailgun.all_are("deploying").node("3")["status"] = status
+    nailgun.set_all_statuses("deploying").get_node("3")["status"] = status
     bus["3"].put("/etc/hiera/globals.yaml", File(b"a: ["))
     result = run_stage(product, "--nailgun", nailgun.url)
-    assert result.code == Exit.OK
+    assert result.code == ExitCode.OK
     assert result.out.splitlines()[-1].startswith("warning:")
 
 
 @pytest.mark.parametrize("node_id", ["3", "8"])
 def test_a_node_that_the_user_names_is_not_skipped(product: Product, bus: dict[str, Tree], node_id: str) -> None:
     bus[node_id] = Tree(PROVISIONED)
-    assert product("sync", "--env", ENV, "--from", "mcollective", "--node", node_id).code != Exit.OK
+    assert product("sync", "--env", ENV, "--from", "mcollective", "--node", node_id).code != ExitCode.OK
 
 
 def test_skipping_every_node_is_not_a_success(product: Product, bus: dict[str, Tree]) -> None:
@@ -137,7 +137,7 @@ def test_a_skipped_node_keeps_its_open_problems(product: Product, bus: dict[str,
     bus["3"].put("/etc/hiera/globals.yaml", File(b"a: ["))
     run_stage(product)
     del bus["3"]
-    assert run_stage(product).code == Exit.OK
+    assert run_stage(product).code == ExitCode.OK
     assert "ERROR" in product("status", "--env", ENV).out
 
 
@@ -145,12 +145,12 @@ def test_the_watch_does_not_report_an_undeployed_node(product: Product, bus: dic
     bus["3"] = Tree(PROVISIONED)
     run_stage(product)
     result = product("watch", "--env", ENV, "--from", "mcollective")
-    assert result.code == Exit.OK, result.out + result.err
+    assert result.code == ExitCode.OK, result.out + result.err
 
 
 def test_the_watch_keeps_the_drift_of_a_skipped_node(product: Product, bus: dict[str, Tree]) -> None:
     run_stage(product)
-    assert product("config", "override", "--env", ENV, "--level", "nodes=3", "--set", "debug=true").code == Exit.OK
+    assert product("config", "override", "--env", ENV, "--level", "nodes=3", "--set", "debug=true").code == ExitCode.OK
     watch = ("watch", "--env", ENV, "--from", "mcollective")
     assert "drift: node 3" in product(*watch).out
     del bus["3"]

@@ -8,17 +8,17 @@ from typing import Any
 
 import pytest
 
-from configdb_sync.hiera.documents import Reader
+from configdb_sync.common.jsonvalues import is_json_equal
+from configdb_sync.hiera.documents import HieraReader
 from configdb_sync.hiera.keys import format_key
-from configdb_sync.jsonvalues import same
-from tests.support.product import MEANT, Product, contents, snapshot
+from tests.support.product import SKIP_TYPO_CHECKS, Product, snapshot, snapshot_contents
 
 ENVIRONMENTS = [37, 13, 16, 7]
 
 
 def documents(root: Path) -> dict[tuple[str, str], dict[str, Any]]:
     """Every file of every node below etc/hiera, by node and path, as Ruby reads it."""
-    reader = Reader()
+    reader = HieraReader()
     found = {}
     for node in sorted(root.iterdir()):
         hiera = node / "etc/hiera"
@@ -52,8 +52,8 @@ def test_the_first_sync_uploads_everything_and_touches_no_file(
     assert set(names) == set(files)
     for (node, path), values in files.items():
         where = ("--env", number, "-r", names[node, path], "--level", f"nodes={node}", "--format", "json")
-        assert same(product("config", "get", *where, "--values").json, values)
-        assert same(product("config", "get", *where).json, values)
+        assert is_json_equal(product("config", "get", *where, "--values").json, values)
+        assert is_json_equal(product("config", "get", *where).json, values)
 
 
 def test_a_run_with_nothing_to_do_changes_nothing_anywhere(
@@ -62,11 +62,11 @@ def test_a_run_with_nothing_to_do_changes_nothing_anywhere(
     root = environment(number)
     assert product("sync", "--env", number, "--from", root).code == 0
     before = snapshot(root)
-    assert product.changing()
+    assert product.pop_writes()
     second = product("sync", "--env", number, "--from", root, "--format", "json")
     assert second.code == 0
     assert (second.json["uploads"], second.json["writes"]) == (0, 0)
-    assert product.changing() == []
+    assert product.pop_writes() == []
     assert snapshot(root) == before
 
 
@@ -75,7 +75,7 @@ def test_plan_changes_nothing(number: int, environment: Callable[[int], Path], p
     before = snapshot(root)
     first = product("plan", "--env", number, "--from", root, "--format", "json")
     assert first.code == 0
-    assert product.changing() == []
+    assert product.pop_writes() == []
     assert snapshot(root) == before
     again = product("plan", "--env", number, "--from", root, "--format", "json")
     assert again.json["digest"] == first.json["digest"]
@@ -91,7 +91,7 @@ def test_an_override_reaches_its_file_alone_and_goes_without_a_trace(
     root = environment(number)
     first = product("sync", "--env", number, "--from", root, "--format", "json")
     names = data_sources(first.json)
-    original, files = contents(root), documents(root)
+    original, files = snapshot_contents(root), documents(root)
     done = set()
     for (node, path), values in files.items():
         if path in done:
@@ -101,7 +101,15 @@ def test_an_override_reaches_its_file_alone_and_goes_without_a_trace(
         where = ("--env", number, "-r", names[node, path], "--level", f"nodes={node}", "--key", format_key([key]))
         assert (
             product(
-                "config", "override", *MEANT, *where, "--type", "json", "--value-file", "-", stdin='{"over": [1, "x"]}'
+                "config",
+                "override",
+                *SKIP_TYPO_CHECKS,
+                *where,
+                "--type",
+                "json",
+                "--value-file",
+                "-",
+                stdin='{"over": [1, "x"]}',
             ).code
             == 0
         )
@@ -109,14 +117,14 @@ def test_an_override_reaches_its_file_alone_and_goes_without_a_trace(
         assert second.code == 0
         assert (second.json["uploads"], second.json["writes"]) == (0, 1)
         changed = documents(root)
-        assert {where for where in files if not same(changed[where], files[where])} == {(node, path)}
-        assert same(changed[node, path], {**values, key: {"over": [1, "x"]}})
+        assert {where for where in files if not is_json_equal(changed[where], files[where])} == {(node, path)}
+        assert is_json_equal(changed[node, path], {**values, key: {"over": [1, "x"]}})
         assert list(changed[node, path]) == list(values)
-        modes = {path: facts[:3] for path, facts in contents(root).items()}
+        modes = {path: facts[:3] for path, facts in snapshot_contents(root).items()}
         assert modes == {path: facts[:3] for path, facts in original.items()}
         third = product("sync", "--env", number, "--from", root, "--format", "json").json
         assert (third["uploads"], third["writes"]) == (0, 0)
-        assert same(product("config", "get", *where[:-2], "--values", "--format", "json").json, values)
+        assert is_json_equal(product("config", "get", *where[:-2], "--values", "--format", "json").json, values)
         assert product("config", "rm-override", *where).code == 0
         assert product("sync", "--env", number, "--from", root).code == 0
-        assert contents(root) == original
+        assert snapshot_contents(root) == original

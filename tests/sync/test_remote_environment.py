@@ -9,9 +9,9 @@ from typing import Any
 import pytest
 
 from configdb_sync.api.embedded import connect_embedded
+from configdb_sync.common.names import RECORDS_DATA_SOURCE, format_component_name, format_records_component_name
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.errors import ConfigDBError, EnvironmentMismatchError, UnsupportedError
-from configdb_sync.names import RECORDS, component_name, records_component
 from configdb_sync.sync.remote_environment import RemoteEnvironment
 from configdb_sync.sync.run_options import RunOptions
 
@@ -28,34 +28,37 @@ def client(tmp_path: Path) -> Iterator[ConfigDBClient]:
 def looked(client: ConfigDBClient, **options: Any) -> RemoteEnvironment:
     catalog = RemoteEnvironment(client, RunOptions(environment=ENV, **options))
     catalog.load()
-    catalog.want(NAMES)
+    catalog.require(NAMES)
     return catalog
 
 
 def components(client: ConfigDBClient) -> dict[str, set[str]]:
-    environment = client.environment(ENV)
+    environment = client.get_environment(ENV)
     assert environment is not None
     ids = set(environment.components)
-    return {one.name: {each.name for each in one.definitions} for one in client.components() if one.id in ids}
+    return {one.name: {each.name for each in one.definitions} for one in client.list_components() if one.id in ids}
 
 
 def test_an_environment_is_made_whole_and_once(client: ConfigDBClient, monkeypatch: pytest.MonkeyPatch) -> None:
     catalog = looked(client, tenant="t", levels=(("cluster", "%{deployment_id}"), ("nodes", "%{fqdn}")))
     assert not catalog.exists
-    assert (catalog.change.creates_environment, catalog.change.data_sources) == (True, NAMES)
-    catalog.ensure(NAMES)
-    assert components(client) == {component_name("t", ENV): set(NAMES), records_component(ENV): {RECORDS}}
-    assert catalog.made == catalog.change
-    assert catalog.records is not None
+    assert (catalog.planned_change.creates_environment, catalog.planned_change.data_sources) == (True, NAMES)
+    catalog.create_missing(NAMES)
+    assert components(client) == {
+        format_component_name("t", ENV): set(NAMES),
+        format_records_component_name(ENV): {RECORDS_DATA_SOURCE},
+    }
+    assert catalog.applied_change == catalog.planned_change
+    assert catalog.records_id is not None
     told = {"tenant": "t", "levels": [["cluster", "%{deployment_id}"], ["nodes", "%{fqdn}"]]}
-    assert client.values(ENV, (), catalog.records) == told
+    assert client.get_values(ENV, (), catalog.records_id) == told
     for name in ("create_component", "create_environment", "put_values", "attach_component", "add_definition"):
         monkeypatch.setattr(ConfigDBClient, name, None)  # nothing is to be made any more
-    catalog.ensure(NAMES)
+    catalog.create_missing(NAMES)
     again = looked(client, tenant="t", levels=(("cluster", "%{deployment_id}"), ("nodes", "%{::fqdn}")))
-    again.ensure(NAMES)
-    assert not again.change.creates_environment
-    assert again.change.data_sources == ()
+    again.create_missing(NAMES)
+    assert not again.planned_change.creates_environment
+    assert again.planned_change.data_sources == ()
 
 
 def test_what_others_put_there_stays_and_is_used(client: ConfigDBClient) -> None:
@@ -64,14 +67,14 @@ def test_what_others_put_there_stays_and_is_used(client: ConfigDBClient) -> None
     definition = {one.name: one.id for one in theirs.definitions}
     client.put_values(ENV, (), definition["globals"], {"kept": True})
     catalog = looked(client)
-    catalog.ensure(NAMES)
-    assert catalog.definition("globals") == definition["globals"]
+    catalog.create_missing(NAMES)
+    assert catalog.get_definition_id("globals") == definition["globals"]
     assert components(client) == {
         "theirs": {"globals", "more"},
-        component_name("admin", ENV): {"astute"},
-        records_component(ENV): {RECORDS},
+        format_component_name("admin", ENV): {"astute"},
+        format_records_component_name(ENV): {RECORDS_DATA_SOURCE},
     }
-    assert client.values(ENV, (), definition["globals"]) == {"kept": True}
+    assert client.get_values(ENV, (), definition["globals"]) == {"kept": True}
 
 
 def test_a_server_that_cannot_add_fails_the_missing_ones_alone(
@@ -85,13 +88,13 @@ def test_a_server_that_cannot_add_fails_the_missing_ones_alone(
 
     monkeypatch.setattr(ConfigDBClient, "attach_component", refused)
     catalog = looked(client)
-    catalog.ensure(NAMES)
-    catalog.ensure(NAMES)  # what is refused isn't tried again
-    assert isinstance(catalog.refusal("astute"), ConfigDBError)
-    assert catalog.refusal("globals") is None
-    assert catalog.records is None
-    assert catalog.definition("astute") is None
-    assert catalog.made.data_sources == ()
+    catalog.create_missing(NAMES)
+    catalog.create_missing(NAMES)  # what is refused isn't tried again
+    assert isinstance(catalog.get_creation_error("astute"), ConfigDBError)
+    assert catalog.get_creation_error("globals") is None
+    assert catalog.records_id is None
+    assert catalog.get_definition_id("astute") is None
+    assert catalog.applied_change.data_sources == ()
 
 
 @pytest.mark.parametrize(
@@ -99,19 +102,19 @@ def test_a_server_that_cannot_add_fails_the_missing_ones_alone(
 )
 def test_what_someone_else_wrote_in_the_place_of_the_levels_is_no_note(client: ConfigDBClient, noted: Any) -> None:
     catalog = looked(client)
-    catalog.ensure(NAMES)
-    assert catalog.records is not None
-    client.put_values(ENV, (), catalog.records, {"levels": noted, "tenant": "admin"})
-    looked(client, levels=(("nodes", "%{fqdn}"),)).ensure(NAMES)
-    assert client.values(ENV, (), catalog.records) == {"levels": [["nodes", "%{fqdn}"]], "tenant": "admin"}
+    catalog.create_missing(NAMES)
+    assert catalog.records_id is not None
+    client.put_values(ENV, (), catalog.records_id, {"levels": noted, "tenant": "admin"})
+    looked(client, levels=(("nodes", "%{fqdn}"),)).create_missing(NAMES)
+    assert client.get_values(ENV, (), catalog.records_id) == {"levels": [["nodes", "%{fqdn}"]], "tenant": "admin"}
     with pytest.raises(EnvironmentMismatchError, match=r"keeps its nodes at nodes=%\{fqdn\}"):
         looked(client)
 
 
 def test_levels_that_are_added_are_noted(client: ConfigDBClient) -> None:
-    looked(client, levels=(("cluster", "%{deployment_id}"),)).ensure(NAMES)
+    looked(client, levels=(("cluster", "%{deployment_id}"),)).create_missing(NAMES)
     whole = (("cluster", "%{deployment_id}"), ("nodes", "%{uid}"))
     catalog = looked(client, levels=whole)
-    catalog.ensure(NAMES)
-    assert catalog.records is not None
-    assert client.values(ENV, (), catalog.records)["levels"] == [list(level) for level in whole]
+    catalog.create_missing(NAMES)
+    assert catalog.records_id is not None
+    assert client.get_values(ENV, (), catalog.records_id)["levels"] == [list(level) for level in whole]

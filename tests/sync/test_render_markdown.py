@@ -10,13 +10,13 @@ from markdown_it import MarkdownIt
 from markdown_it.token import Token
 
 from configdb_sync import errors
-from configdb_sync.names import one_line
+from configdb_sync.common.names import sanitize_line
 from configdb_sync.overrides.warnings import OverrideWarning, WarningKind
-from configdb_sync.sync.decide import Write
+from configdb_sync.sync.decision import FileAction
 from configdb_sync.sync.diff import LeafChange
 from configdb_sync.sync.plan import Digests, DocumentChange, EnvironmentChange, NodePlan, Plan
-from configdb_sync.sync.render.forms import lines
-from configdb_sync.sync.render.markdown import code, plan_markdown, report_markdown
+from configdb_sync.sync.render.formats import render_result
+from configdb_sync.sync.render.markdown import format_code, render_plan_markdown, render_report_markdown
 from configdb_sync.sync.report import NodeReport, Report
 
 HARMLESS = {
@@ -42,8 +42,8 @@ def tokens(markdown: str) -> list[Token]:
 
 @given(hostile)
 def test_a_code_span_holds_exactly_its_text(text: str) -> None:
-    shown = one_line(text, 300) or " "
-    inner = [token for token in tokens(f"- x {code(text)} y") if token.type == "code_inline"]
+    shown = sanitize_line(text, 300) or " "
+    inner = [token for token in tokens(f"- x {format_code(text)} y") if token.type == "code_inline"]
     assert [token.content for token in inner] == [shown]
 
 
@@ -51,7 +51,7 @@ def test_a_code_span_holds_exactly_its_text(text: str) -> None:
 def test_nothing_from_outside_becomes_markup(key: str, value: str, name: str) -> None:
     change = LeafChange((key,), "1", value)
     digests = Digests("f", "s", "e", "v", "t")
-    document = DocumentChange(name, name, False, (change,), Write.REPLACE, (change,), digests)
+    document = DocumentChange(name, name, False, (change,), FileAction.REPLACE, (change,), digests)
     problem = errors.DocumentError(value, node=name, file=key)
     node = NodePlan(
         "1",
@@ -66,7 +66,10 @@ def test_nothing_from_outside_becomes_markup(key: str, value: str, name: str) ->
     done = NodeReport(node, (name,), (name,), (problem,))
     began = datetime(2026, 1, 1, tzinfo=UTC)
     report = Report("req-1", 5, began, 1.0, environment, (done,), stopped=problem, not_attempted=(name,))
-    for text in ("\n".join(plan_markdown(Plan(5, environment, (node,)))), "\n".join(report_markdown(report))):
+    for text in (
+        "\n".join(render_plan_markdown(Plan(5, environment, (node,)))),
+        "\n".join(render_report_markdown(report)),
+    ):
         found = tokens(text)
         assert {token.type for token in found} <= HARMLESS
         assert sum(token.type == "heading_open" for token in found) == 4
@@ -77,18 +80,20 @@ def test_nothing_from_outside_becomes_markup(key: str, value: str, name: str) ->
 
 @given(hostile)
 def test_no_form_lets_text_break_out_of_its_line(text: str) -> None:
-    document = DocumentChange(text, text, True, (), Write.REPLACE, (), Digests("f", "s", "e", "v", "t"))
+    document = DocumentChange(text, text, True, (), FileAction.REPLACE, (), Digests("f", "s", "e", "v", "t"))
     node = NodePlan("1", changes=(document,), notes=(text,), undeclared=(text,), problems=(errors.NodeError(text),))
     plan = Plan(5, EnvironmentChange(False, "c", ()), (node,))
     for form in ("text", "markdown", "json"):
-        assert all(line.isprintable() for line in lines(plan, form))
+        assert all(line.isprintable() for line in render_result(plan, form))
 
 
 def test_a_report_shows_what_was_done_and_not_what_was_planned() -> None:
     digests = Digests("f", "s", "e", "v", "t")
-    change = DocumentChange("astute", "astute.yaml", False, (LeafChange(("a",), "1", "2"),), Write.REPLACE, (), digests)
+    change = DocumentChange(
+        "astute", "astute.yaml", False, (LeafChange(("a",), "1", "2"),), FileAction.REPLACE, (), digests
+    )
     began, nothing = datetime(2026, 1, 1, tzinfo=UTC), EnvironmentChange(False, "", ())
     for uploaded, written, upload, write in ((("astute",), (), True, False), ((), ("astute",), False, True)):
         node = NodeReport(NodePlan("1", changes=(change,)), uploaded, written)
-        text = "\n".join(report_markdown(Report("req-1", 5, began, 1.0, nothing, (node,))))
+        text = "\n".join(render_report_markdown(Report("req-1", 5, began, 1.0, nothing, (node,))))
         assert ("upload 1 change" in text, "`astute.yaml`: write" in text) == (upload, write)

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from configdb_sync.sync.decide import Write
+from configdb_sync.sync.decision import FileAction
 from configdb_sync.sync.diff import LeafChange
 from configdb_sync.sync.plan import Digests, DocumentChange, EnvironmentChange, NodePlan, Plan
-from configdb_sync.sync.render.forms import lines
+from configdb_sync.sync.render.formats import render_result
 
 DIGESTS = Digests("f", "s", "e", "v", "t")
 DEBUG = LeafChange(("debug",), "false", "true")
@@ -18,11 +18,11 @@ def node(name: str, *changes: DocumentChange, notes: tuple[str, ...] = ()) -> No
 
 
 def written(*changes: LeafChange) -> DocumentChange:
-    return DocumentChange("globals", "globals.yaml", False, (), Write.REPLACE, changes, DIGESTS)
+    return DocumentChange("globals", "globals.yaml", False, (), FileAction.REPLACE, changes, DIGESTS)
 
 
 def shown(*nodes: NodePlan, form: str = "text", brief: bool = False) -> str:
-    return "\n".join(lines(Plan(5, EnvironmentChange(False, "", ()), nodes), form, brief=brief))
+    return "\n".join(render_result(Plan(5, EnvironmentChange(False, "", ()), nodes), form, brief=brief))
 
 
 @pytest.mark.parametrize("form", ["text", "markdown"])
@@ -40,7 +40,7 @@ def test_a_node_with_nothing_but_shared_notes_has_nothing_to_do() -> None:
 
 
 def test_a_summary_has_a_change_once_and_the_most_frequent_first() -> None:
-    new = DocumentChange("astute", "astute.yaml", True, (DEBUG,), Write.NONE, (), DIGESTS)
+    new = DocumentChange("astute", "astute.yaml", True, (DEBUG,), FileAction.NONE, (), DIGESTS)
     own = [LeafChange(("ip",), None, f'"10.0.0.{number}"') for number in range(12)]
     nodes = [node(str(number), written(own[number], DEBUG), notes=("n",) * (number == 3)) for number in range(12)]
     text = shown(*nodes, node("12", new), brief=True)

@@ -13,10 +13,10 @@ from pathlib import Path
 
 import pytest
 
-from configdb_sync.failpoints import VARIABLE
+from configdb_sync.common.failpoints import VARIABLE
 from tests.support import processes
 from tests.support.product import Product
-from tests.support.trees import make_trees
+from tests.support.trees import create_node_trees
 
 CANARY = "CANARY"
 
@@ -24,7 +24,7 @@ CANARY = "CANARY"
 @pytest.fixture
 def trees(tmp_path: Path) -> Path:
     """Node 1 as it should be, node 2 with a broken file that holds a secret, node 3 to be emptied."""
-    return make_trees(tmp_path / "trees", "1", "2", "3")
+    return create_node_trees(tmp_path / "trees", "1", "2", "3")
 
 
 def every_text(database: Path) -> Iterator[tuple[str, bytes]]:
@@ -43,7 +43,7 @@ def every_text(database: Path) -> Iterator[tuple[str, bytes]]:
 
 @pytest.mark.parametrize("plain", [False, True], ids=["embedded", "a server without versions"])
 def test_a_secret_shows_nowhere(product: Product, tmp_path: Path, trees: Path, *, plain: bool) -> None:
-    product.plain = plain
+    product.mimics_tuning_box = plain
     state, said = product.state, []
     shared = ("--env", 5, "--from", trees)
 

@@ -19,15 +19,15 @@ from hypothesis import HealthCheck, Phase, settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, rule, run_state_machine_as_test
 
-from configdb_sync import failpoints
-from configdb_sync.configdb.level_merge import effective
-from configdb_sync.jsonvalues import same
+from configdb_sync.common import failpoints
+from configdb_sync.common.jsonvalues import is_json_equal
+from configdb_sync.configdb.level_merge import merge_levels
 from tests.support import lcm
-from tests.support.product import make_product
-from tests.support.taken_over import FQDN, ROWS, Cloud, level, make
+from tests.support.product import create_product
+from tests.support.takeover import DIRECTORY_ENTRIES, FQDN, LcmCloud, build_levels, create_lcm_cloud
 
-POINTS = sorted(failpoints.TAKEOVER_NAMES | failpoints.NAMES)
-CHOSEN = [row for row in ROWS if row[0] in {"plugins", "override/node", "override/configuration"}]
+POINTS = sorted(failpoints.TAKEOVER_NAMES | failpoints.RUN_NAMES)
+CHOSEN = [row for row in DIRECTORY_ENTRIES if row[0] in {"plugins", "override/node", "override/configuration"}]
 Document = dict[str, Any]
 
 
@@ -36,7 +36,7 @@ class TakingOver(RuleBasedStateMachine):
         super().__init__()
         self.folder = Path(tempfile.mkdtemp(prefix="taking-over-"))
         self.patch = pytest.MonkeyPatch()
-        self.product = make_product(self.folder / "state", self.patch)
+        self.product = create_product(self.folder / "state", self.patch)
         self.numbers = itertools.count(1000)
 
     def teardown(self) -> None:
@@ -45,21 +45,21 @@ class TakingOver(RuleBasedStateMachine):
 
     @initialize(plain=st.booleans())
     def begin(self, *, plain: bool) -> None:
-        self.product.plain = plain
-        self.cloud: Cloud = make(self.product, self.folder, 5).fill()
-        self.own = {row: self.cloud.file(f"{row[0]}/{row[1]}") for row in CHOSEN}
-        self.uploaded = {folder: self.cloud.values(folder) for folder in ("plugins", "override/configuration")}
-        self.paths = self.cloud.paths()
+        self.product.mimics_tuning_box = plain
+        self.cloud: LcmCloud = create_lcm_cloud(self.product, self.folder, 5).upload()
+        self.own = {row: self.cloud.read_file(f"{row[0]}/{row[1]}") for row in CHOSEN}
+        self.uploaded = {folder: self.cloud.get_values(folder) for folder in ("plugins", "override/configuration")}
+        self.paths = self.cloud.list_paths()
 
     def documents(self, row: tuple[str, str, str], node: str | None) -> tuple[Document | None, Document]:
         """The override of a file in its folder's document (None: there is none), and that of its own data source."""
         folder, stem, name = row
-        with self.cloud.client() as client:
-            environment = client.environment(5)
+        with self.cloud.open_client() as client:
+            environment = client.get_environment(5)
             assert environment is not None
-            known = client.definitions(environment)
-            old = client.overrides(5, level(node), known[folder].id)
-            new = client.overrides(5, level(node), known[name].id) if name in known else {}
+            known = client.get_definitions(environment)
+            old = client.get_overrides(5, build_levels(node), known[folder].id)
+            new = client.get_overrides(5, build_levels(node), known[name].id) if name in known else {}
         return old.get(stem), {key: value for key, value in new.items() if name != folder or key not in (stem, "x.y")}
 
     @property
@@ -76,8 +76,8 @@ class TakingOver(RuleBasedStateMachine):
     ) -> None:
         folder, stem, _ = row
         node = None if everywhere and FQDN not in stem else "1"
-        there = self.cloud.overrides(folder, node)
-        self.cloud.override(folder, {**there, stem: {key: next(self.numbers) for key in keys}}, node)
+        there = self.cloud.get_overrides(folder, node)
+        self.cloud.put_overrides(folder, {**there, stem: {key: next(self.numbers) for key in keys}}, node)
 
     @rule(row=st.sampled_from(CHOSEN), key=st.sampled_from(["a", "b"]), away=st.booleans())
     def someone_overrides_the_file_itself(self, row: tuple[str, str, str], key: str, *, away: bool) -> None:
@@ -89,12 +89,12 @@ class TakingOver(RuleBasedStateMachine):
         if not away:
             new[key] = next(self.numbers)
         keep = {stem: old} if folder == name and old is not None else {}
-        with self.cloud.client() as client:
-            environment = client.environment(5)
+        with self.cloud.open_client() as client:
+            environment = client.get_environment(5)
             assert environment is not None
-            known = client.definitions(environment)
+            known = client.get_definitions(environment)
             if name in known:
-                client.put_overrides(5, level("1"), known[name].id, {**keep, **new})
+                client.put_overrides(5, build_levels("1"), known[name].id, {**keep, **new})
 
     @rule(point=st.sampled_from(POINTS), count=st.integers(1, 3))
     def a_run_is_killed(self, point: str, count: int) -> None:
@@ -139,14 +139,14 @@ class TakingOver(RuleBasedStateMachine):
         for row in CHOSEN:
             if not any(other == row for other, _ in contradicting):
                 levels = [({}, self.documents(row, None)[1]), (self.own[row], self.documents(row, "1")[1])]
-                assert same(self.cloud.file(f"{row[0]}/{row[1]}"), effective(levels)), row
-                assert same(self.cloud.values(row[2]), self.own[row]), row
-        assert {folder: self.cloud.values(folder) for folder in self.uploaded} == self.uploaded
-        assert self.cloud.paths() == self.paths
+                assert is_json_equal(self.cloud.read_file(f"{row[0]}/{row[1]}"), merge_levels(levels)), row
+                assert is_json_equal(self.cloud.get_values(row[2]), self.own[row]), row
+        assert {folder: self.cloud.get_values(folder) for folder in self.uploaded} == self.uploaded
+        assert self.cloud.list_paths() == self.paths
         if not contradicting:
-            self.product.changing()
+            self.product.pop_writes()
             assert self.cloud.sync("--parallel", 1).code == 0
-            assert self.product.changing() == []
+            assert self.product.pop_writes() == []
 
     @rule(row=st.sampled_from(CHOSEN))
     def the_node_writes_a_file_anew(self, row: tuple[str, str, str]) -> None:
@@ -161,10 +161,10 @@ class TakingOver(RuleBasedStateMachine):
         for folder in {row[0] for row in CHOSEN}:
             for node in ("1", None):
                 stems = {stem for home, stem, _ in CHOSEN if home == folder}
-                there = self.cloud.overrides(folder, node)
+                there = self.cloud.get_overrides(folder, node)
                 kept = {key: value for key, value in there.items() if key not in stems}
                 if kept != there:
-                    self.cloud.override(folder, kept, node)
+                    self.cloud.put_overrides(folder, kept, node)
         self.whole_run()
 
 

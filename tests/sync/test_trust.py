@@ -29,15 +29,15 @@ from hypothesis.stateful import (
     run_state_machine_as_test,
 )
 
-from configdb_sync import failpoints
-from configdb_sync.configdb.level_merge import effective
-from configdb_sync.exits import Exit
-from configdb_sync.hiera.documents import Reader
-from configdb_sync.http.transport import HttpAnswer, HttpRequest
+from configdb_sync.common import failpoints
+from configdb_sync.common.exit_codes import ExitCode
+from configdb_sync.common.jsonvalues import is_json_equal
+from configdb_sync.configdb.level_merge import merge_levels
+from configdb_sync.hiera.documents import HieraReader
+from configdb_sync.http.transport import HttpRequest, HttpResponse
 from configdb_sync.inventory.keys import get_value, parse_key
-from configdb_sync.jsonvalues import same
-from tests.support.product import MEANT, Product, Result, make_product
-from tests.sync.editing import EMPTY, commented, reordered, restyled
+from tests.support.product import SKIP_TYPO_CHECKS, Product, Result, create_product
+from tests.sync.editing import EMPTY_FILE, add_comments, create_restyler, reverse_blocks
 
 ENV, OTHER = 5, 6
 SOURCES = ("globals", "override/common")
@@ -47,10 +47,10 @@ NOT_SYNCED = re.compile(r"environment \d+ isn't in ConfigDB|\bno (data source|no
 
 def check_result(result: Result) -> bool:
     """Return whether a ``config`` command succeeded. It may fail only because no run has created its target yet."""
-    if result.code != Exit.OK:
-        assert result.code == Exit.USAGE, result.out + result.err
+    if result.code != ExitCode.OK:
+        assert result.code == ExitCode.USAGE, result.out + result.err
         assert NOT_SYNCED.search(result.err), result.err
-    return result.code == Exit.OK
+    return result.code == ExitCode.OK
 
 
 @dataclass
@@ -62,7 +62,7 @@ class Own:
 
     @property
     def values(self) -> dict[str, Any]:
-        return {} if self.text is None else dict(Reader().read(self.text.encode()).values)
+        return {} if self.text is None else dict(HieraReader().read(self.text.encode()).values)
 
 
 class Trust(RuleBasedStateMachine):
@@ -70,7 +70,7 @@ class Trust(RuleBasedStateMachine):
         super().__init__()
         self.folder = Path(tempfile.mkdtemp(prefix="trust-"))
         self.patch = pytest.MonkeyPatch()
-        self.product: Product = make_product(self.folder / "state", self.patch)
+        self.product: Product = create_product(self.folder / "state", self.patch)
         self.trees = self.folder / "trees"
         self.numbers = itertools.count(1000)
         self.own: dict[tuple[str, str], Own] = {}
@@ -141,20 +141,20 @@ class Trust(RuleBasedStateMachine):
             self.node_moves_to_another_environment(node, edits=False, back=False)
 
     def restyle(self, step: int, *, first: bool) -> Callable[[str], str]:
-        return restyled(next(self.numbers), step, first=first)
+        return create_restyler(next(self.numbers), step, first=first)
 
     @rule(
         node=st.sampled_from(NODES),
         source=st.sampled_from(SOURCES),
-        edit=st.one_of(st.sampled_from([reordered, commented]), st.tuples(st.integers(1, 4), st.booleans())),
+        edit=st.one_of(st.sampled_from([reverse_blocks, add_comments]), st.tuples(st.integers(1, 4), st.booleans())),
     )
     def node_edits_a_file(self, node: str, source: str, edit: Any) -> None:
         self.node_edits_around(node, source, self.restyle(edit[0], first=edit[1]) if isinstance(edit, tuple) else edit)
 
     def node_edits_around(self, node: str, source: str, edit: Callable[[str], str]) -> None:
         path, own = self.path(node, source), self.own[node, source]
-        text = path.read_text() if path.exists() else EMPTY
-        if text != EMPTY and edit(text) != text:
+        text = path.read_text() if path.exists() else EMPTY_FILE
+        if text != EMPTY_FILE and edit(text) != text:
             whole = own.text is not None
             path.write_text(edit(text))
             self.own[node, source] = Own(edit(own.text or ""), exact=own.exact and whole)
@@ -214,7 +214,7 @@ class Trust(RuleBasedStateMachine):
         if "." in key and isinstance(self.overrides(node, source).get("block"), str):
             return  # A string has no keys to override.
         assignment = ("--key", key, "--type", "str", "--value", value)
-        if check_result(self.product("config", "override", *MEANT, *self.where(node, source), *assignment)):
+        if check_result(self.product("config", "override", *SKIP_TYPO_CHECKS, *self.where(node, source), *assignment)):
             assert get_value(self.overrides(node, source), parse_key(key)) == value
         self.overrides_changed()
 
@@ -223,7 +223,7 @@ class Trust(RuleBasedStateMachine):
     def someone_takes_overrides_away(self, node: str, source: str) -> None:
         if self.overrides(node, source):
             result = self.product("config", "rm-override", *self.where(node, source), "--all-keys")
-            assert result.code == Exit.OK, result.err
+            assert result.code == ExitCode.OK, result.err
         self.overrides_changed()
 
     def overrides_changed(self) -> None:
@@ -277,30 +277,30 @@ class Trust(RuleBasedStateMachine):
             values, own = self.values(*key), self.own[key]
             if self.precise:
                 self.is_of_a_side(values, own.values, None if side == "node" else stored[key])
-            if not same(values, own.values):
+            if not is_json_equal(values, own.values):
                 lines = [f"{name}: {value!r}\n".replace("None", "null") for name, value in values.items()]
                 self.own[key] = Own("".join(lines) or None, exact=False)
 
     def is_of_a_side(self, found: dict[str, Any], own: dict[str, Any], stored: dict[str, Any] | None) -> None:
         """What was taken is what the node means; with ConfigDB's side, key by key, this or what was stored."""
         if stored is None:
-            assert same(found, own)
+            assert is_json_equal(found, own)
             return
         for key in {**found, **own, **stored}:
             sides = [{key: side[key]} if key in side else {} for side in (own, stored)]
             value: dict[str, Any] = {key: found[key]} if key in found else {}
-            assert any(same(value, side) for side in sides), key
+            assert any(is_json_equal(value, side) for side in sides), key
 
     def check(self) -> None:
         for (node, source), own in self.own.items():
             path = self.path(node, source)
-            file = dict(Reader().read(path.read_bytes()).values) if path.exists() else {}
-            assert same(file, effective([(own.values, self.overrides(node, source))])), (node, source)
-            assert same(self.values(node, source), own.values), (node, source)
+            file = dict(HieraReader().read(path.read_bytes()).values) if path.exists() else {}
+            assert is_json_equal(file, merge_levels([(own.values, self.overrides(node, source))])), (node, source)
+            assert is_json_equal(self.values(node, source), own.values), (node, source)
         left = [path.name for path in self.trees.rglob("*") if path.name.startswith(".") and path.is_file()]
         assert [name for name in left if not name.endswith(".folder")] == []
 
-    @rule(name=st.sampled_from(sorted(failpoints.NAMES)), count=st.integers(1, 4))
+    @rule(name=st.sampled_from(sorted(failpoints.RUN_NAMES)), count=st.integers(1, 4))
     def a_run_is_killed(self, name: str, count: int) -> None:
         self.in_step = False
         self.forked(self.every_sync, f"{name}:{count}")
@@ -361,7 +361,7 @@ class Trust(RuleBasedStateMachine):
             for node in NODES:
                 if self.values(node, "records"):
                     result = self.product("config", "del", *self.where(node, "records"), "--all-keys")
-                    assert result.code == Exit.OK, result.err
+                    assert result.code == ExitCode.OK, result.err
 
     def forget_bytes(self) -> None:
         for key, own in self.own.items():
@@ -389,14 +389,14 @@ class Trust(RuleBasedStateMachine):
     def configdb_fails_for_a_while(self, after: int) -> None:
         seen = itertools.count()
 
-        def fault(request: HttpRequest) -> HttpAnswer | None:
-            refused = HttpAnswer(400, {"content-type": "text/html"}, b"<html>gateway</html>")
+        def fault(request: HttpRequest) -> HttpResponse | None:
+            refused = HttpResponse(400, {"content-type": "text/html"}, b"<html>gateway</html>")
             return refused if "/nodes/" in request.path and next(seen) >= after else None
 
-        self.product.fault = fault
+        self.product.interceptor = fault
         self.in_step = False
         self.every_sync()
-        self.product.fault = None
+        self.product.interceptor = None
 
 
 TestTrust = Trust.TestCase

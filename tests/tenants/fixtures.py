@@ -31,10 +31,10 @@ def sqlite_template(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return path
 
 
-def emptied(database: Database) -> None:
+def truncate_tables(database: Database) -> None:
     """Empty all tables of the registry."""
     with database.transaction() as connection:
-        if database.postgresql:
+        if database.is_postgresql:
             names = ", ".join(tenant_schema.TENANTS.metadata.tables)
             connection.exec_driver_sql(f"TRUNCATE {names} RESTART IDENTITY CASCADE")
             return
@@ -52,8 +52,8 @@ def database_url(backend: str, request: pytest.FixtureRequest, tmp_path: Path) -
     """A database with the tables and nothing in them."""
     if backend == "postgresql":
         url: str = request.getfixturevalue("postgresql_url")
-        database = Database(url, what="the database")
-        emptied(database)
+        database = Database(url, description="the database")
+        truncate_tables(database)
         database.close()
         return url
     path = tmp_path / "registry.sqlite"

@@ -17,12 +17,12 @@ from typing import Any
 from configdb_sync.cli.main import main
 from configdb_sync.tenants.rows import ChangeInfo
 from tests.support import outputs
-from tests.support.processes import command, environ
+from tests.support.processes import build_command, build_environ
 from tests.support.product import Result
-from tests.tenants import described
+from tests.tenants import openapi_check
 
-LISTENS = re.compile(r"listens on http://127\.0\.0\.1:(\d+)")
-ME = ChangeInfo("test", "here", "req-test", 1)
+LISTEN_PATTERN = re.compile(r"listens on http://127\.0\.0\.1:(\d+)")
+CHANGE_INFO = ChangeInfo("test", "here", "req-test", 1)
 
 
 @dataclass(frozen=True)
@@ -54,7 +54,7 @@ class Api:
     """What stands in front, None if nothing does."""
 
     @contextlib.contextmanager
-    def connected(self) -> Iterator[socket.socket]:
+    def connect(self) -> Iterator[socket.socket]:
         """Yield a connection of one's own."""
         with socket.create_connection((self.host, self.port), 30) as plain:
             if not self.tls:
@@ -65,14 +65,14 @@ class Api:
             with context.wrap_socket(plain) as connection:
                 yield connection
 
-    def raw(self, request: bytes, *, shut: bool = False) -> Reply:
+    def send_raw(self, request: bytes, *, half_close: bool = False) -> Reply:
         """Send bytes on a connection of their own and return the answer."""
         answer = b""
-        with self.connected() as connection:
+        with self.connect() as connection:
             # Who refuses a request early may not read all of it.
             with contextlib.suppress(OSError):
                 connection.sendall(request)
-            if shut:
+            if half_close:
                 connection.shutdown(socket.SHUT_WR)
             with contextlib.suppress(ConnectionResetError, ssl.SSLEOFError):
                 while part := connection.recv(65536):
@@ -87,13 +87,15 @@ class Api:
         if not any(line.lower().startswith("x-auth-token:") for line in headers):
             lines.append(f"X-Auth-Token: {self.token}")
         if json is not ...:
-            body = jsonlib(json)
+            body = encode_json(json)
             lines.append("Content-Type: application/json")
         if body is not None:
             lines.append(f"Content-Length: {len(body)}")
-        reply = self.raw("\r\n".join([*lines, "", ""]).encode("latin-1") + (body or b""))
+        reply = self.send_raw("\r\n".join([*lines, "", ""]).encode("latin-1") + (body or b""))
         if self.proxy is None:
-            described.check(method, target, reply.status, reply.headers.get("content-type", ""), reply.body)
+            openapi_check.check_response(
+                method, target, reply.status, reply.headers.get("content-type", ""), reply.body
+            )
         return reply
 
     def get(self, target: str, *headers: str) -> Reply:
@@ -109,24 +111,24 @@ class Api:
         return self("DELETE", target, *headers)
 
 
-def jsonlib(value: Any) -> bytes:
+def encode_json(value: Any) -> bytes:
     return json.dumps(value).encode()
 
 
 @contextlib.contextmanager
-def serving(state: Path, *arguments: str, **more: str) -> Iterator[tuple[Api, subprocess.Popen[str]]]:
+def run_tenant_service(state: Path, *arguments: str, **more: str) -> Iterator[tuple[Api, subprocess.Popen[str]]]:
     """Yield the admin endpoint and the process of a running ``tenants serve``."""
-    words = command("tenants", "serve", "--admin", "127.0.0.1:0", *arguments)
+    words = build_command("tenants", "serve", "--admin", "127.0.0.1:0", *arguments)
     process = subprocess.Popen(
         words,
-        env=environ(state, **more),
+        env=build_environ(state, **more),
         stdout=subprocess.PIPE,
         stderr=subprocess.PIPE,
         text=True,
     )
     try:
         assert process.stdout is not None
-        found = LISTENS.search(process.stdout.readline())
+        found = LISTEN_PATTERN.search(process.stdout.readline())
         if found is None:
             process.terminate()
             raise AssertionError(process.communicate(timeout=20))
@@ -137,7 +139,7 @@ def serving(state: Path, *arguments: str, **more: str) -> Iterator[tuple[Api, su
         process.communicate(timeout=30)
 
 
-def called(*arguments: object) -> Result:
+def run_cli_command(*arguments: object) -> Result:
     """Run a command that needs no state folder."""
     out, err = io.StringIO(), io.StringIO()
     code: Any = None
@@ -150,7 +152,7 @@ def called(*arguments: object) -> Result:
     return Result(int(code or 0), out.getvalue(), err.getvalue())
 
 
-def public_port(process: subprocess.Popen[str]) -> int:
+def read_public_port(process: subprocess.Popen[str]) -> int:
     """Return the port of the public endpoint, as the service says it after the admin one's token."""
     assert process.stdout is not None
     for line in process.stdout:

@@ -10,10 +10,11 @@ from typing import Any
 import pytest
 from openapi_spec_validator import OpenAPIV31SpecValidator
 
-from configdb_sync.tenants import app, openapi, paths
+from configdb_sync.tenant_service import app, openapi
+from configdb_sync.tenants import paths
 from configdb_sync.tenants.paths import RouteKind, route
-from configdb_sync.web.refusals import RefusalError
-from tests.tenants import described
+from configdb_sync.web.errors import HTTPError
+from tests.tenants import openapi_check
 from tests.tenants.test_targets import GOOD
 
 WADL = "{http://wadl.dev.java.net/2009/02}"
@@ -36,7 +37,7 @@ def test_all_that_the_code_has_is_told() -> None:
 
 
 def _wadl() -> ET.Element:
-    return ET.fromstring(openapi.wadl())
+    return ET.fromstring(openapi.build_wadl())
 
 
 def test_the_wadl_has_the_same_calls() -> None:
@@ -50,10 +51,10 @@ def test_the_wadl_has_the_same_calls() -> None:
 def test_the_types_take_what_the_service_takes(tenant: str) -> None:
     restriction = next(_wadl().iter(f"{XSD}restriction"))
     facets = {one.tag.removeprefix(XSD): one.get("value") or "" for one in restriction}
-    schema: Any = openapi.openapi()["components"]["schemas"]["TenantID"]
+    schema: Any = openapi.build_openapi()["components"]["schemas"]["TenantID"]
     try:
-        taken = paths.tenant_id(tenant) == tenant
-    except RefusalError:
+        taken = paths.validate_tenant_id(tenant) == tenant
+    except HTTPError:
         taken = False
     length = int(facets["minLength"]) <= len(tenant) <= int(facets["maxLength"])
     assert (length and re.fullmatch(facets["pattern"], tenant) is not None) is taken
@@ -62,7 +63,7 @@ def test_the_types_take_what_the_service_takes(tenant: str) -> None:
 
 
 def test_openapi_is_json_with_what_it_refers_to() -> None:
-    told = openapi.openapi()
+    told = openapi.build_openapi()
     text = json.dumps(told)
     for name in re.findall(r"#/components/schemas/(\w+)", text):
         assert name in told["components"]["schemas"]
@@ -78,7 +79,7 @@ def test_the_public_endpoint_tells_what_it_has() -> None:
         asked = route(tuple(path.format(**EXAMPLE)[1:].split("/")))
         try:
             there = {method.lower() for method in app.public_methods_of(asked)}
-        except RefusalError:
+        except HTTPError:
             there = set()
         if asked.place is None and path not in openapi.OPEN:
             assert path not in told, "nobody's own"
@@ -86,14 +87,14 @@ def test_the_public_endpoint_tells_what_it_has() -> None:
         assert set(told.get(path, {})) - {"head"} == there, path
         assert {code for codes in told.get(path, {}).values() for code in codes}.isdisjoint({301, 303})
     assert "/v1.0/{tenantId}" in told
-    assert set(openapi.openapi(public=True)["paths"]) == set(told)
-    assert b"action/move" not in openapi.wadl(public=True)
-    assert b"action/move" in openapi.wadl()
+    assert set(openapi.build_openapi(public=True)["paths"]) == set(told)
+    assert b"action/move" not in openapi.build_wadl(public=True)
+    assert b"action/move" in openapi.build_wadl()
 
 
 @pytest.mark.parametrize("public", [False, True])
 def test_openapi_is_valid(public: bool) -> None:
-    told: Any = openapi.openapi(public=public)
+    told: Any = openapi.build_openapi(public=public)
     assert not [str(error) for error in OpenAPIV31SpecValidator(told).iter_errors()]
 
 
@@ -103,7 +104,7 @@ def operations() -> list[tuple[str, str]]:
 
 @pytest.mark.parametrize(("path", "method"), operations())
 def test_every_answer_has_its_schema(path: str, method: str) -> None:
-    answers = openapi.openapi()["paths"][path][method]["responses"]
+    answers = openapi.build_openapi()["paths"][path][method]["responses"]
     assert set(map(int, answers)) > set(openapi.CALLS[path][method])
     for code, answer in answers.items():
         bare = method == "head" or code in {"204", "303", "304"}
@@ -116,7 +117,7 @@ def test_every_answer_has_its_schema(path: str, method: str) -> None:
 
 def test_a_level_is_needed_where_overrides_are_written() -> None:
     path = "/v1.0/{tenantId}/environments/{environment}/resources/{dataSource}"
-    told = openapi.openapi()["paths"][path]
+    told = openapi.build_openapi()["paths"][path]
     needed = {method: [one["name"] for one in told[method]["parameters"] if one.get("required")] for method in told}
     assert "level" in needed["put"]
     assert "level" not in needed["get"]
@@ -126,14 +127,14 @@ def test_a_level_is_needed_where_overrides_are_written() -> None:
 def test_what_is_no_answer_is_seen() -> None:
     """The check by which all tests look at answers."""
     tenant = {"$ref": "#/components/schemas/Health"}
-    assert described.faults(tenant, {"status": "ok"}) == []
-    assert described.faults(tenant, {"status": "ok", "more": 1})
-    assert described.faults(tenant, {})
+    assert openapi_check.find_violations(tenant, {"status": "ok"}) == []
+    assert openapi_check.find_violations(tenant, {"status": "ok", "more": 1})
+    assert openapi_check.find_violations(tenant, {})
     with pytest.raises(AssertionError):
-        described.check("GET", "/v1.0/a", 418, "application/json", b"{}")
+        openapi_check.check_response("GET", "/v1.0/a", 418, "application/json", b"{}")
     with pytest.raises(AssertionError):
-        described.check("GET", "/v1.0/a", 200, "application/json", b'{"id": "a"}')
-    described.check("GET", "/v1.0/a?fields=id", 200, "application/json", b'{"id": "a"}')
+        openapi_check.check_response("GET", "/v1.0/a", 200, "application/json", b'{"id": "a"}')
+    openapi_check.check_response("GET", "/v1.0/a?fields=id", 200, "application/json", b'{"id": "a"}')
 
 
 # The content models of the WADL submission (https://www.w3.org/submissions/wadl/, 2): what an element holds, in this
@@ -199,7 +200,7 @@ def _wadl_faults(element: ET.Element) -> list[str]:
 
 @pytest.mark.parametrize("public", [False, True])
 def test_the_wadl_is_valid(public: bool) -> None:
-    root = ET.fromstring(openapi.wadl(public=public))
+    root = ET.fromstring(openapi.build_wadl(public=public))
     assert root.tag == f"{WADL}application"
     assert _wadl_faults(root) == []
 
@@ -229,6 +230,6 @@ def test_the_wadl_tells_answers_and_errors() -> None:
             for response in method.iter(f"{WADL}response"):
                 kinds = {one.get("mediaType") or "" for one in response.iter(f"{WADL}representation")}
                 told.update(dict.fromkeys((response.get("status") or "").split(), kinds))
-            answers = openapi.openapi()["paths"][path][verb]["responses"]
+            answers = openapi.build_openapi()["paths"][path][verb]["responses"]
             assert told == {code: set(answer.get("content", {})) for code, answer in answers.items()}, (path, verb)
             assert (verb == "put") is (method.find(f"{WADL}request/{WADL}representation") is not None)

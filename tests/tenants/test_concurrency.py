@@ -10,13 +10,13 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
+from configdb_sync.tenant_service.representations import TenantUpdate
 from configdb_sync.tenants.paths import ResourcePath
-from configdb_sync.tenants.queries import Located
+from configdb_sync.tenants.queries import ResourceLocation
 from configdb_sync.tenants.registry import Registry
-from configdb_sync.tenants.representations import TenantBody
 from configdb_sync.tenants.rows import ChangeInfo
 from configdb_sync.tenants.status import Status, StatusCounts
-from configdb_sync.web.refusals import RefusalError
+from configdb_sync.web.errors import HTTPError
 from configdb_sync.web.requests import EntityTags, Preconditions
 
 TIMES = itertools.count(1)
@@ -35,7 +35,7 @@ def at_once(*calls: Callable[[], object]) -> list[int]:
         barrier.wait(30)
         try:
             call()
-        except RefusalError as refusal:
+        except HTTPError as refusal:
             return refusal.status
         return 200
 
@@ -48,16 +48,16 @@ def whole(registry: Registry, *tenants: str) -> None:
     found: Counter[str] = Counter()
     for tenant in tenants:
         try:
-            shown = registry.tenant(tenant)
-        except RefusalError:
+            shown = registry.get_tenant(tenant)
+        except HTTPError:
             continue
         mine = 0
         for name in NAMES:
             try:
                 _, there = registry.locate(ResourcePath(tenant, 1, name))
-            except RefusalError:
+            except HTTPError:
                 continue
-            if isinstance(there, Located):
+            if isinstance(there, ResourceLocation):
                 mine += 1
                 found[name] += 1
         assert shown.counts.size == mine
@@ -68,7 +68,7 @@ def whole(registry: Registry, *tenants: str) -> None:
 def filled(registry: Registry) -> Registry:
     for tenant in ("a", "b", "c"):
         registry.put(change(), tenant, None)
-    registry.own(change(), "a", 1, dict.fromkeys(NAMES))
+    registry.register(change(), "a", 1, dict.fromkeys(NAMES))
     return registry
 
 
@@ -77,7 +77,7 @@ def test_one_of_twenty_makes_it(registry: Registry, different: bool) -> None:
     made: list[bool] = []
 
     def put(number: int) -> None:
-        body = TenantBody({"n": str(number if different else 0)}, {})
+        body = TenantUpdate({"n": str(number if different else 0)}, {})
         made.append(registry.put(change(), "new", body)[1])
 
     assert at_once(*(lambda number=number: put(number) for number in range(20))) == [200] * 20
@@ -92,18 +92,18 @@ def test_two_ways_at_once(filled: Registry) -> None:
         lambda: filled.move(change(), ResourcePath("a"), "c"),
         lambda: filled.move(change(), ResourcePath("b"), "a"),
         lambda: filled.move(change(), ResourcePath("c"), "b"),
-        lambda: filled.tell(change(), 1, {"s2": (Status.ERROR, "x")}),
+        lambda: filled.set_status(change(), 1, {"s2": (Status.ERROR, "x")}),
     ]
     for _ in range(5):
         assert set(at_once(*calls)) <= {200, 301, 404}
         whole(filled, "a", "b", "c")
-        sizes = [filled.tenant(tenant).counts for tenant in ("a", "b", "c")]
+        sizes = [filled.get_tenant(tenant).counts for tenant in ("a", "b", "c")]
         assert sum(sizes, StatusCounts()).size == len(NAMES)
         assert sum(sizes, StatusCounts()).error == 1
 
 
 def test_of_conditional_moves_one_wins(filled: Registry) -> None:
-    tags = {to: filled.move_action(ResourcePath("a"), to).etags[0] for to in ("b", "c")}
+    tags = {to: filled.preview_move(ResourcePath("a"), to).etags[0] for to in ("b", "c")}
     calls = [
         lambda to=to, tag=tag: filled.move(
             change(), ResourcePath("a"), to, Preconditions(EntityTags(strong=frozenset({tag})))
@@ -116,12 +116,14 @@ def test_of_conditional_moves_one_wins(filled: Registry) -> None:
 
 @pytest.mark.parametrize("victim", ["a", "b"])
 def test_a_move_against_a_delete(filled: Registry, victim: str) -> None:
-    found = at_once(lambda: filled.move(change(), ResourcePath("a"), "b"), lambda: filled.mark(change(), victim, 10**6))
+    found = at_once(
+        lambda: filled.move(change(), ResourcePath("a"), "b"), lambda: filled.mark_deleted(change(), victim, 10**6)
+    )
     assert found[1] == 200
     assert found[0] in (200, 410)
     filled.recover(change(), victim)
     whole(filled, "a", "b")
-    assert filled.tenant("b").counts.size == (len(NAMES) if found[0] == 200 else 0)
+    assert filled.get_tenant("b").counts.size == (len(NAMES) if found[0] == 200 else 0)
 
 
 def test_a_purge_against_a_recover(filled: Registry) -> None:
@@ -129,8 +131,8 @@ def test_a_purge_against_a_recover(filled: Registry) -> None:
     for number in range(5):
         tenant = f"t{number}"
         filled.put(change(), tenant, None)
-        filled.own(change(), tenant, 10 + number, {"x": 1})
-        filled.mark(change(), tenant, 0)
+        filled.register(change(), tenant, 10 + number, {"x": 1})
+        filled.mark_deleted(change(), tenant, 0)
         purged: list[bool] = []
         found = at_once(
             lambda tenant=tenant, purged=purged: purged.append(filled.purge(change(late), tenant)),  # type: ignore[misc]
@@ -138,4 +140,4 @@ def test_a_purge_against_a_recover(filled: Registry) -> None:
         )
         assert (purged, found) in (([True], [200, 404]), ([False], [200, 200]))
         if not purged[0]:
-            assert filled.tenant(tenant).counts.size == 1
+            assert filled.get_tenant(tenant).counts.size == 1

@@ -15,9 +15,9 @@ from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.registry import Registry, open_registry
 from configdb_sync.tenants.rows import ChangeInfo
 from configdb_sync.tenants.status import Status
-from configdb_sync.web.requests import encoded
+from configdb_sync.web.requests import percent_encode
 from tests.peers import proxies
-from tests.tenants.support import ME, Api, public_port, serving
+from tests.tenants.support import CHANGE_INFO, Api, read_public_port, run_tenant_service
 from tests.tenants.test_targets import GOOD
 
 NUMBERS = itertools.count(1)
@@ -46,7 +46,7 @@ WAYS = [
 @pytest.fixture(scope="module", params=WAYS)
 def way(request: pytest.FixtureRequest) -> Way:
     found: Way = request.param
-    reason = None if found.proxy is None else proxies.unavailable(found.proxy)
+    reason = None if found.proxy is None else proxies.get_skip_reason(found.proxy)
     if reason:
         pytest.skip(reason)
     return found
@@ -69,15 +69,15 @@ def registry_url(way: Way, state: Path, request: pytest.FixtureRequest) -> str:
 def api(way: Way, state: Path, registry_url: str) -> Iterator[Api]:
     arguments = ["--listed", "4", "--drivers", "none", "--database", registry_url]
     if way.proxy is None:
-        with serving(state, *arguments) as (found, _):
+        with run_tenant_service(state, *arguments) as (found, _):
             yield found
         return
     arguments += ["--behind-proxy", "--public", "127.0.0.1:0"]
     with (
-        serving(state, *arguments) as (found, process),
-        proxies.running(way.proxy, state.parent / "proxy", found.port, public_port(process)) as front,
+        run_tenant_service(state, *arguments) as (found, process),
+        proxies.run_proxy(way.proxy, state.parent / "proxy", found.port, read_public_port(process)) as front,
     ):
-        yield Api(front.admin, found.token, tls=True, proxy=way.proxy)
+        yield Api(front.admin_port, found.token, tls=True, proxy=way.proxy)
 
 
 @pytest.fixture(scope="module")
@@ -126,8 +126,8 @@ class TestIds:
         first = api.put(url)
         assert first.status in (201, 409)
         assert api.get(url).json["id"] == tenant
-        assert registry.tenant(tenant).id == tenant
-        assert api("HEAD", url).headers["x-tenant-id"] == encoded(tenant)
+        assert registry.get_tenant(tenant).id == tenant
+        assert api("HEAD", url).headers["x-tenant-id"] == percent_encode(tenant)
         assert api.delete(url).status == 204
         assert [api.get(url).status, api.post(f"{url}/action/recover").status, api.get(url).status] == [410, 204, 200]
 
@@ -163,10 +163,10 @@ class TestIds:
         one, two = "\U0001f600" * 255, "\U0001f601" * 255
         for tenant in (one, two):
             assert api.put(ResourcePath(tenant).url).status in (201, 409)
-        registry.own(later(), one, env, {"astute": None})
+        registry.register(later(), one, env, {"astute": None})
         place = ResourcePath(one, env, "astute")
-        assert api.post(place.move_url(two)).status == 303
-        assert api.get(place.url).headers["location"] == place.under(two).url
+        assert api.post(place.build_move_url(two)).status == 303
+        assert api.get(place.url).headers["location"] == place.with_tenant(two).url
 
     def test_a_source_that_would_be_a_move_is_refused(self, api: Api, a: str) -> None:
         url = f"{ResourcePath(a).url}/environments/1/resources"
@@ -178,7 +178,7 @@ class TestShow:
     """T2, T3."""
 
     def test_get_and_head_have_the_same_metadata(self, api: Api, registry: Registry, a: str, env: int) -> None:
-        registry.own(later(), a, env, {"astute": None, "plugins/x": None})
+        registry.register(later(), a, env, {"astute": None, "plugins/x": None})
         for place in (ResourcePath(a), ResourcePath(a, env), ResourcePath(a, env, "plugins/x")):
             shown, head = api.get(place.url), api("HEAD", place.url)
             assert (shown.status, head.status, head.body) == (200, 204, b"")
@@ -192,7 +192,7 @@ class TestShow:
 
     def test_the_representation(self, api: Api, registry: Registry, a: str, env: int) -> None:
         for number in (env * 1000 + 1, env * 1000 + 2, env * 1000 + 3):
-            registry.own(later(), a, number, {"astute": None})
+            registry.register(later(), a, number, {"astute": None})
         first = api.get(f"{ResourcePath(a).url}?limit=2").json
         assert {"id", "metadata", "status", "status_details", "created_at", "updated_at"} <= set(first)
         assert [one["environment"] for one in first["resources"]] == [env * 1000 + 1, env * 1000 + 2]
@@ -202,9 +202,9 @@ class TestShow:
 
     def test_the_etag_follows_what_is_shown(self, api: Api, registry: Registry, a: str, env: int) -> None:
         seen = [api.get(ResourcePath(a).url).etag]
-        registry.own(later(), a, env, {"astute": None})
+        registry.register(later(), a, env, {"astute": None})
         seen.append(api.get(ResourcePath(a).url).etag)
-        registry.tell(later(), env, {"astute": (Status.BUILD, None)})
+        registry.set_status(later(), env, {"astute": (Status.BUILD, None)})
         seen.append(api.get(ResourcePath(a).url).etag)
         api.put(ResourcePath(a).url, json={"metadata": {"tier": "1"}})
         seen.append(api.get(ResourcePath(a).url).etag)
@@ -231,8 +231,8 @@ class TestPut:
         assert entries(api, f"put {next(NUMBERS) - 1}") == ["modify", "create"]
 
     def test_the_representation_goes_back_as_it_came(self, api: Api, registry: Registry, a: str, env: int) -> None:
-        registry.own(later(), a, env, {"astute": None})
-        registry.tell(later(), env, {"astute": (Status.ERROR, "broken")})
+        registry.register(later(), a, env, {"astute": None})
+        registry.set_status(later(), env, {"astute": (Status.ERROR, "broken")})
         shown = api.get(ResourcePath(a).url)
         assert api.put(ResourcePath(a).url, json=shown.json).status == 202
         assert api.get(ResourcePath(a).url).body == shown.body
@@ -276,7 +276,7 @@ class TestPut:
         assert api.put(url, kind, body=b" " * (1024 * 1024 + 1)).status == 413
         lines = [f"PUT {url} HTTP/1.1", "Host: x", "Connection: close", token, kind, "Content-Length: 50", "", "{}"]
         if api.proxy is None:  # a proxy waits for the rest of the body, and passes nothing on
-            assert api.raw("\r\n".join(lines).encode(), shut=True).status == 400
+            assert api.send_raw("\r\n".join(lines).encode(), half_close=True).status == 400
         assert api.get(url).json["metadata"] == {}
 
     def test_conditions(self, api: Api) -> None:
@@ -319,10 +319,10 @@ class TestDeleteAndRecover:
     """T5, T6."""
 
     def test_everything_is_as_before(self, api: Api, registry: Registry, a: str, b: str, env: int) -> None:
-        registry.settle_home(later(), env, a)
-        registry.own(later(), a, env, {"astute": None, "globals": None})
-        registry.tell(later(), env, {"astute": (Status.ERROR, "no")})
-        assert api.post(ResourcePath(a, env, "globals").move_url(b)).status == 303
+        registry.ensure_home(later(), env, a)
+        registry.register(later(), a, env, {"astute": None, "globals": None})
+        registry.set_status(later(), env, {"astute": (Status.ERROR, "no")})
+        assert api.post(ResourcePath(a, env, "globals").build_move_url(b)).status == 303
         places = [
             ResourcePath(a),
             ResourcePath(a, env),
@@ -333,7 +333,7 @@ class TestDeleteAndRecover:
         assert api.post(f"{ResourcePath(a).url}/action/recover").status == 409
         assert api.delete(ResourcePath(a).url).status == 204
         assert [api.get(place.url).status for place in places] == [410] * 4
-        assert api.post(ResourcePath(b, env, "globals").move_url(a)).status == 410
+        assert api.post(ResourcePath(b, env, "globals").build_move_url(a)).status == 410
         assert api.post(f"{ResourcePath(a).url}/action/recover").status == 204
         after = [(one.status, one.headers.get("etag"), one.body) for one in map(api.get, (p.url for p in places))]
         for old, new in zip(before[:3], after[:3], strict=True):
@@ -342,7 +342,7 @@ class TestDeleteAndRecover:
         assert api.post("/v1.0/nobody/action/recover").status == 404
 
     def test_purged(self, api: Api, registry: Registry, a: str, env: int) -> None:
-        registry.own(later(), a, env, {"astute": 5})
+        registry.register(later(), a, env, {"astute": 5})
         api.delete(ResourcePath(a).url)
         listed = api.get("/v1.0?recoverable=true&limit=1000").json["tenants"]
         assert [one["id"] for one in listed if one["id"] == a] == [a]
@@ -364,52 +364,52 @@ class TestMove:
     """T7, T8, T9."""
 
     def test_one_there_and_back(self, api: Api, registry: Registry, a: str, b: str, env: int) -> None:
-        registry.own(later(), a, env, {"plugins/x": None, "q": None})
+        registry.register(later(), a, env, {"plugins/x": None, "q": None})
         here, there = ResourcePath(a, env, "plugins/x"), ResourcePath(b, env, "plugins/x")
-        moved = api.post(here.move_url(b), "Content-Type: application/xml")
+        moved = api.post(here.build_move_url(b), "Content-Type: application/xml")
         assert (moved.status, moved.headers["location"]) == (303, there.url)
-        again = api.post(here.move_url(b))
-        assert (again.status, again.headers["location"]) == (301, there.move_url(b))
+        again = api.post(here.build_move_url(b))
+        assert (again.status, again.headers["location"]) == (301, there.build_move_url(b))
         old = api.get(here.url)
         assert (old.status, old.headers["location"]) == (301, there.url)
         assert api.get(there.url).status == 200
-        assert api.post(there.move_url(a)).status == 303
+        assert api.post(there.build_move_url(a)).status == 303
         assert [api.get(here.url).status, api.get(there.url).status] == [200, 301]
         assert entries(api, a)[:2] == ["arrive", "move"]
 
     def test_an_environment_and_all(self, api: Api, registry: Registry, a: str, b: str, env: int) -> None:
-        registry.settle_home(later(), env, a)
-        registry.own(later(), a, env, {"q": None, "r": None})
+        registry.ensure_home(later(), env, a)
+        registry.register(later(), a, env, {"q": None, "r": None})
         place = ResourcePath(a, env)
-        moved = api.post(place.move_url(b))
-        assert (moved.status, moved.headers["location"]) == (303, place.under(b).url)
-        assert api.get(place.url).headers["location"] == place.under(b).url
-        home = registry.home(env)
+        moved = api.post(place.build_move_url(b))
+        assert (moved.status, moved.headers["location"]) == (303, place.with_tenant(b).url)
+        assert api.get(place.url).headers["location"] == place.with_tenant(b).url
+        home = registry.find_home(env)
         assert home is not None
         assert home.id == b
-        back = api.post(ResourcePath(b).move_url(a))
+        back = api.post(ResourcePath(b).build_move_url(a))
         assert (back.status, back.headers["location"]) == (303, ResourcePath(a).url)
         assert api.get(ResourcePath(b).url).json["resources"] == []
         assert [one["environment"] for one in api.get(ResourcePath(a).url).json["resources"]] == [env]
 
     def test_build_keeps_all_where_it_is(self, api: Api, registry: Registry, a: str, b: str, env: int) -> None:
-        registry.own(later(), a, env, {"q": None, "r": None})
-        registry.tell(later(), env, {"q": (Status.BUILD, None)})
+        registry.register(later(), a, env, {"q": None, "r": None})
+        registry.set_status(later(), env, {"q": (Status.BUILD, None)})
         for place, status in ((ResourcePath(a), 409), (ResourcePath(a, env), 409), (ResourcePath(a, env, "q"), 409)):
-            assert api.post(place.move_url(b)).status == status
+            assert api.post(place.build_move_url(b)).status == status
         assert api.get(ResourcePath(a).url).json["resource_count"] == 2
-        assert api.post(ResourcePath(a, env, "r").move_url(b)).status == 303
+        assert api.post(ResourcePath(a, env, "r").build_move_url(b)).status == 303
 
     def test_404_and_410(self, api: Api, registry: Registry, a: str, b: str, env: int) -> None:
-        registry.own(later(), a, env, {"q": None})
-        assert api.post(ResourcePath("nobody").move_url(b)).status == 404
-        assert api.post(ResourcePath(a, env, "none").move_url(b)).status == 404
-        assert api.post(ResourcePath(a, env + 10**6).move_url(b)).status == 404
-        assert api.post(ResourcePath(a, env, "q").move_url("nobody")).status == 404
+        registry.register(later(), a, env, {"q": None})
+        assert api.post(ResourcePath("nobody").build_move_url(b)).status == 404
+        assert api.post(ResourcePath(a, env, "none").build_move_url(b)).status == 404
+        assert api.post(ResourcePath(a, env + 10**6).build_move_url(b)).status == 404
+        assert api.post(ResourcePath(a, env, "q").build_move_url("nobody")).status == 404
         api.delete(ResourcePath(b).url)
         for method in ("GET", "POST"):
-            assert api(method, ResourcePath(a, env, "q").move_url(b)).status == 410
-            assert api(method, ResourcePath(b).move_url(a)).status == 410
+            assert api(method, ResourcePath(a, env, "q").build_move_url(b)).status == 410
+            assert api(method, ResourcePath(b).build_move_url(a)).status == 410
 
     @pytest.mark.parametrize(
         "query",
@@ -418,21 +418,21 @@ class TestMove:
     @pytest.mark.parametrize("method", ["GET", "POST"])
     def test_dest_must_be_one_other_tenant(self, api: Api, method: str, query: str, a: str) -> None:
         assert api(method, f"{ResourcePath(a).url}/action/move{query}").status == 400
-        assert api(method, ResourcePath(a).move_url(a)).status == 400
+        assert api(method, ResourcePath(a).build_move_url(a)).status == 400
         assert api(method, f"{ResourcePath(a).url}/action/move?dest={'x' * 256}").status == 400
 
     def test_a_malformed_condition_is_told_even_where_there_is_a_redirect(
         self, api: Api, registry: Registry, a: str, b: str, env: int
     ) -> None:
-        registry.own(later(), a, env, {"q": None})
+        registry.register(later(), a, env, {"q": None})
         place = ResourcePath(a, env, "q")
-        assert api.post(place.move_url(b)).status == 303
-        for method, url in (("GET", place.url), ("HEAD", place.url), ("GET", place.move_url(b))):
+        assert api.post(place.build_move_url(b)).status == 303
+        for method, url in (("GET", place.url), ("HEAD", place.url), ("GET", place.build_move_url(b))):
             assert api(method, url).status == 301
             assert api(method, url, "If-Match: x").status == 400
 
     def test_a_data_source_that_configdb_has_not_yet(self, api: Api, registry: Registry, a: str, env: int) -> None:
-        registry.own(later(), a, env, {"q": None})
+        registry.register(later(), a, env, {"q": None})
         for method in ("GET", "HEAD", "PUT"):
             body = b"{}" if method == "PUT" else None
             assert api(method, f"{ResourcePath(a, env, 'q').url}?level=nodes=1", body=body).status == 404
@@ -442,7 +442,7 @@ class TestMove:
         assert api.post(f"{ResourcePath(a).url}/action/move?dest=p+q").headers["location"] == "/v1.0/p%2Bq"
 
     def test_a_move_has_no_body(self, api: Api, a: str, b: str) -> None:
-        assert api.post(ResourcePath(a).move_url(b), body=b"x").status == 400
+        assert api.post(ResourcePath(a).build_move_url(b), body=b"x").status == 400
 
 
 class TestAtOnce:
@@ -450,10 +450,10 @@ class TestAtOnce:
 
     def test_a_move_against_a_delete(self, api: Api, registry: Registry, a: str, b: str, env: int) -> None:
         names = [f"s{number}" for number in range(5)]
-        registry.own(later(), a, env, dict.fromkeys(names))
+        registry.register(later(), a, env, dict.fromkeys(names))
         place = ResourcePath(a, env)
         with ThreadPoolExecutor(2) as pool:
-            moved = pool.submit(lambda: api.post(place.move_url(b)).status)
+            moved = pool.submit(lambda: api.post(place.build_move_url(b)).status)
             deleted = pool.submit(lambda: api.delete(ResourcePath(a).url).status)
             assert (moved.result() in {303, 410}, deleted.result()) == (True, 204)
         assert api.post(f"{ResourcePath(a).url}/action/recover").status == 204
@@ -464,7 +464,7 @@ class TestAtOnce:
         assert counts == {a: 0, b: 0} | {owner: 5}
 
     def test_a_purge_against_a_recover(self, api: Api, registry: Registry, a: str, env: int) -> None:
-        registry.own(later(), a, env, {"q": 1})
+        registry.register(later(), a, env, {"q": 1})
         assert api.delete(ResourcePath(a).url).status == 204
         with ThreadPoolExecutor(2) as pool:
             purged = pool.submit(lambda: registry.purge(ChangeInfo("test", "here", "req", 10**17), a))
@@ -495,9 +495,9 @@ class TestMoveAction:
     """T10, T11."""
 
     def test_json_and_xml(self, api: Api, registry: Registry, a: str, b: str, env: int) -> None:
-        registry.own(later(), a, env, {"plugins/x": None, "q": None})
-        registry.tell(later(), env, {"q": (Status.ERROR, "not to be seen")})
-        url = ResourcePath(a, env).move_url(b)
+        registry.register(later(), a, env, {"plugins/x": None, "q": None})
+        registry.set_status(later(), env, {"q": (Status.ERROR, "not to be seen")})
+        url = ResourcePath(a, env).build_move_url(b)
         shown, xml = api.get(url), api.get(url, "Accept: application/xml")
         assert (shown.status, xml.status) == (200, 200)
         assert xml.headers["content-type"] == "application/xml; charset=UTF-8"
@@ -519,14 +519,14 @@ class TestMoveAction:
 
     @pytest.mark.parametrize("accept", ["", "Accept: application/xml"])
     def test_a_conditional_move(self, api: Api, registry: Registry, a: str, b: str, env: int, accept: str) -> None:
-        registry.own(later(), a, env, {"q": None})
-        url = ResourcePath(a, env, "q").move_url(b)
+        registry.register(later(), a, env, {"q": None})
+        url = ResourcePath(a, env, "q").build_move_url(b)
         asked = [accept] if accept else []
         tag = api.get(url, *asked).etag
-        registry.tell(later(), env, {"q": (Status.ACTIVE, None)})
+        registry.set_status(later(), env, {"q": (Status.ACTIVE, None)})
         assert api.post(url, f"If-Match: {tag}").status == 412
         tag = api.get(url, *asked).etag
-        registry.tell(later(), env, {"q": (Status.ACTIVE, "only words")})
+        registry.set_status(later(), env, {"q": (Status.ACTIVE, "only words")})
         assert api.get(url, *asked).etag == tag
         for header in ("abc", '"abc" junk', '"', "", "w/" + tag):
             assert api.post(url, f"If-Match: {header}").status == 400
@@ -556,24 +556,24 @@ class TestMoveAction:
         ],
     )
     def test_accept_chooses_the_format(self, api: Api, a: str, b: str, accept: str, kind: str) -> None:
-        answer = api.get(ResourcePath(a).move_url(b), f"Accept: {accept}")
+        answer = api.get(ResourcePath(a).build_move_url(b), f"Accept: {accept}")
         assert (answer.status, answer.headers["content-type"].startswith(f"application/{kind}")) == (200, True)
         assert answer.headers["vary"] == "Accept"
 
     def test_any_tag_is_a_condition_too(self, api: Api, registry: Registry, a: str, b: str, env: int) -> None:
         """T11: ``*`` and If-None-Match (RFC 9110, 13.1)."""
-        registry.own(later(), a, env, {"q": None})
+        registry.register(later(), a, env, {"q": None})
         place = ResourcePath(a, env, "q")
-        assert api.post(place.move_url("nobody"), "If-Match: *").status == 404
-        assert api.post(place.move_url(b), "If-None-Match: *").status == 412
-        assert api.post(place.move_url(b), 'If-Match: *, "x"').status == 400
+        assert api.post(place.build_move_url("nobody"), "If-Match: *").status == 404
+        assert api.post(place.build_move_url(b), "If-None-Match: *").status == 412
+        assert api.post(place.build_move_url(b), 'If-Match: *, "x"').status == 400
         assert api.get(place.url).status == 200
-        assert api.post(place.move_url(b), "If-Match: *").status == 303
+        assert api.post(place.build_move_url(b), "If-Match: *").status == 303
 
     def test_any_change_of_the_parties_changes_the_tag(self, api: Api, registry: Registry, env: int) -> None:
         one, two = made(api, f"one {env}"), made(api, f"two {env}")
-        registry.own(later(), one, env, {f"s{number}": None for number in range(9)})
-        for url in (ResourcePath(one).move_url(two), ResourcePath(one, env).move_url(two)):
+        registry.register(later(), one, env, {f"s{number}": None for number in range(9)})
+        for url in (ResourcePath(one).build_move_url(two), ResourcePath(one, env).build_move_url(two)):
             shown = api.get(url)
             listed = shown.json["move"]["resources"]
             assert listed["size"] == 9
@@ -581,7 +581,7 @@ class TestMoveAction:
             changed = api.get(url)
             assert changed.etag != shown.etag
             assert changed.json["move"]["resources"]["tag"] == listed["tag"]
-            registry.tell(later(), env, {"s4": (Status.ERROR if listed["error"] == 0 else Status.ACTIVE, None)})
+            registry.set_status(later(), env, {"s4": (Status.ERROR if listed["error"] == 0 else Status.ACTIVE, None)})
             told = api.get(url)
             assert told.json["move"]["resources"]["tag"] != listed["tag"]
             assert told.etag != changed.etag
@@ -592,12 +592,12 @@ class TestMoveAction:
 
     def test_of_two_racing_conditional_moves_one_wins(self, api: Api, registry: Registry, a: str, env: int) -> None:
         rivals = [made(api, f"rival {next(NUMBERS)}") for _ in range(6)]
-        registry.own(later(), a, env, {"q": None})
+        registry.register(later(), a, env, {"q": None})
         place = ResourcePath(a, env, "q")
-        tags = {rival: api.get(place.move_url(rival)).etag for rival in rivals}
+        tags = {rival: api.get(place.build_move_url(rival)).etag for rival in rivals}
 
         def move(rival: str) -> int:
-            return api.post(place.move_url(rival), f"If-Match: {tags[rival]}").status
+            return api.post(place.build_move_url(rival), f"If-Match: {tags[rival]}").status
 
         with ThreadPoolExecutor(6) as pool:
             found = sorted(pool.map(move, rivals))
@@ -605,12 +605,12 @@ class TestMoveAction:
 
     def test_ids_that_xml_cannot_hold(self, api: Api, a: str) -> None:
         odd = made(api, f"\x01{next(NUMBERS)}\ufffe")
-        root = ET.fromstring(api.get(ResourcePath(a).move_url(odd), "Accept: application/xml").body)
-        assert (root.get("dest"), root.get("dest-encoding")) == (encoded(odd), "percent")
+        root = ET.fromstring(api.get(ResourcePath(a).build_move_url(odd), "Accept: application/xml").body)
+        assert (root.get("dest"), root.get("dest-encoding")) == (percent_encode(odd), "percent")
 
     def test_by_the_way_of_xml_tabs_and_line_ends_stay(self, api: Api, a: str) -> None:
         odd = made(api, f"\t\r\n<&>\"'{next(NUMBERS)}")
-        root = ET.fromstring(api.get(ResourcePath(a).move_url(odd), "Accept: application/xml").body)
+        root = ET.fromstring(api.get(ResourcePath(a).build_move_url(odd), "Accept: application/xml").body)
         assert root.get("dest") == odd
 
 
@@ -655,7 +655,7 @@ class TestAccessAndLists:
         """Limits on the request line and the headers; requests that are no HTTP."""
         many = "".join(f"X-{number}: x\r\n" for number in range(90))
         end = b"\r\n" if api.proxy is None else b"Connection: close\r\n\r\n"  # A proxy may take the request.
-        answer = api.raw(request_head.format(long="x" * 9000, many=many).encode("latin-1") + end)
+        answer = api.send_raw(request_head.format(long="x" * 9000, many=many).encode("latin-1") + end)
         if api.proxy is not None:
             assert answer.status in {400, 404, 405, 408, 414, 431, 401, 502}
             return
@@ -664,7 +664,7 @@ class TestAccessAndLists:
         assert answer.headers["content-type"] == "application/json"
 
     def test_pages_by_marker(self, api: Api, registry: Registry, a: str, b: str, env: int) -> None:
-        registry.own(later(), a, env, {f"s/{number}": None for number in range(5)})
+        registry.register(later(), a, env, {f"s/{number}": None for number in range(5)})
         for base in (f"{ResourcePath(a).url}/resources", f"{ResourcePath(a, env).url}/resources"):
             found, target = [], f"{base}?limit=2"
             while target:
@@ -678,17 +678,17 @@ class TestAccessAndLists:
 
     def test_every_change_leaves_an_entry(self, api: Api, registry: Registry, a: str, b: str, env: int) -> None:
         """T15: and what is refused or changes nothing leaves none."""
-        registry.settle_home(later(), env, a)
-        registry.own(later(), a, env, {"q": None, "r": None})
+        registry.ensure_home(later(), env, a)
+        registry.register(later(), a, env, {"q": None, "r": None})
         url = ResourcePath(a).url
         assert api.put(url, json={"metadata": {"k": "v"}}).status == 202
         assert api.put(url, json={"metadata": {"k": "v"}}).status == 202
         assert api.put(url).status == 409
-        assert api.post(ResourcePath(a, env, "q").move_url(b)).status == 303
-        assert api.post(ResourcePath(a, env, "q").move_url(b)).status == 301
-        assert api.post(ResourcePath(a, env).move_url(b)).status == 303
-        assert api.post(ResourcePath(b).move_url(a), 'If-Match: "x"').status == 412
-        assert api.post(ResourcePath(b).move_url(a)).status == 303
+        assert api.post(ResourcePath(a, env, "q").build_move_url(b)).status == 303
+        assert api.post(ResourcePath(a, env, "q").build_move_url(b)).status == 301
+        assert api.post(ResourcePath(a, env).build_move_url(b)).status == 303
+        assert api.post(ResourcePath(b).build_move_url(a), 'If-Match: "x"').status == 412
+        assert api.post(ResourcePath(b).build_move_url(a)).status == 303
         assert api.delete(url).status == 204
         assert api.delete(url).status == 410
         assert api.post(f"{url}/action/recover").status == 204
@@ -719,16 +719,16 @@ class TestAccessAndLists:
 
 def test_it_is_the_same_on_a_server_without_raw_targets() -> None:
     """Case T02: such a server is refused with 500, and nothing is touched."""
-    from configdb_sync.clock import SystemClock
-    from configdb_sync.tenants.app import TenantsApplication
-    from configdb_sync.tenants.policy import Policy
-    from configdb_sync.tenants.requests import Context
+    from configdb_sync.common.clock import SystemClock
+    from configdb_sync.tenant_service.app import TenantsApplication
+    from configdb_sync.tenant_service.context import ServiceContext
+    from configdb_sync.tenant_service.policy import Policy
     from configdb_sync.web.access import OpenAccess
 
     seen: list[str] = []
-    application = TenantsApplication(Context(None), OpenAccess(), SystemClock(), Policy(SystemClock()))  # type: ignore[arg-type]
+    application = TenantsApplication(ServiceContext(None), OpenAccess(), SystemClock(), Policy(SystemClock()))  # type: ignore[arg-type]
     environ = {"REQUEST_METHOD": "DELETE", "PATH_INFO": "/v1.0/a/b"}
     body = b"".join(application(environ, lambda status, _headers: seen.append(status)))  # type: ignore[arg-type]
     assert seen == ["500 Internal Server Error"]
     assert b"raw request target" in body
-    assert ME.actor == "test"
+    assert CHANGE_INFO.actor == "test"

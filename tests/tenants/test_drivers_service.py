@@ -12,7 +12,7 @@ from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.registry import Registry, open_registry
 from configdb_sync.tenants.rows import ChangeInfo
 from configdb_sync.tenants.status import Status
-from tests.tenants.support import Api, serving
+from tests.tenants.support import Api, run_tenant_service
 
 CODE = """
 from pathlib import Path
@@ -73,11 +73,11 @@ def world(tmp_path: Path) -> Iterator[World]:
     (folder / "own_driver-1.dist-info/entry_points.txt").write_text(entry)
     state = tmp_path / "state"
     arguments = ("--drivers", "sync, own", "--max-age", "0", "--workers", "1")
-    with serving(state, *arguments, PYTHONPATH=str(folder)) as (api, _):
+    with run_tenant_service(state, *arguments, PYTHONPATH=str(folder)) as (api, _):
         registry = Registry(open_registry(f"sqlite:///{state / 'configdb-sync.sqlite'}"))
         for tenant in ("a", "b"):
             registry.put(CHANGE, tenant, None)
-        registry.own(CHANGE, "a", 1, {"astute": None, "plugins/x": None})
+        registry.register(CHANGE, "a", 1, {"astute": None, "plugins/x": None})
         yield World(api, registry, folder)
         registry.close()
 
@@ -100,11 +100,11 @@ def test_a_get_asks_it_and_shows_and_keeps_what_it_says(world: World) -> None:
     assert sorted(world.asked()) == sorted(
         [f"source {ONE.url} ACTIVE", f"source {TWO.url} None", f"tenant {TENANT.url} ACTIVE"]
     )
-    world.registry.tell(CHANGE, 1, {"plugins/x": (Status.BUILD, None)})
+    world.registry.set_status(CHANGE, 1, {"plugins/x": (Status.BUILD, None)})
     for place in (TENANT, ENVIRONMENT):
         shown = world.api.get(place.url).json
         assert (shown["status"], shown["status_details"]) == ("BUILD", "1 of 2 data sources: BUILD")
-    world.registry.tell(CHANGE, 1, {"astute": (Status.ERROR, "x")})
+    world.registry.set_status(CHANGE, 1, {"astute": (Status.ERROR, "x")})
     assert [world.api.get(place.url).json["status"] for place in (TENANT, ENVIRONMENT)] == ["ERROR", "ERROR"]
 
 
@@ -113,7 +113,7 @@ def test_what_is_not_asked_for_asks_nobody(world: World) -> None:
     for place in (TENANT, ENVIRONMENT, ONE):
         for query in ("?fields=id", "?fields=metadata,created_at", "?fields="):
             assert world.api.get(place.url + query).status == 200
-        assert world.api.get(place.move_url("b")).status == 200
+        assert world.api.get(place.build_move_url("b")).status == 200
     for target in ("/v1.0", "/v1.0/a/environments", "/v1.0/a/resources", "/audit", "/healthz"):
         assert world.api.get(target).status == 200
     assert world.asked() == []
@@ -126,9 +126,9 @@ def test_what_is_not_asked_for_asks_nobody(world: World) -> None:
 
 def test_a_move_action_and_a_move_take_the_stored_state(world: World) -> None:
     """T10, T11: what a driver would say now changes neither."""
-    tag = world.api.get(ONE.move_url("b")).etag
+    tag = world.api.get(ONE.build_move_url("b")).etag
     world.says("source", "BUILD")
-    assert world.api.get(ONE.move_url("b")).etag == tag
+    assert world.api.get(ONE.build_move_url("b")).etag == tag
     assert world.api.get(ONE.url).json["status"] == "BUILD"
-    assert world.api.post(ONE.move_url("b"), f"If-Match: {tag}").status == 412
-    assert world.api.post(ONE.move_url("b")).status == 409
+    assert world.api.post(ONE.build_move_url("b"), f"If-Match: {tag}").status == 412
+    assert world.api.post(ONE.build_move_url("b")).status == 409

@@ -11,7 +11,7 @@ import requests
 import yaml
 
 from tests.peers import keystone as peer
-from tests.tenants.support import Api, public_port, serving
+from tests.tenants.support import Api, read_public_port, run_tenant_service
 
 FORGED = ("X-Identity-Status: Confirmed", "X-Roles: admin", "X-Project-Id: mine", "OpenStack-System-Scope: all")
 
@@ -26,7 +26,7 @@ def eventually(what: Callable[[], bool], seconds: float) -> bool:
 
 
 def project(keystone: peer.Keystone) -> str:
-    headers = {"X-Auth-Token": keystone.token()}
+    headers = {"X-Auth-Token": keystone.issue_token()}
     answer = requests.get(
         f"{keystone.url}/projects", params={"name": "admin", "domain_id": "default"}, headers=headers, timeout=30
     )
@@ -46,14 +46,14 @@ def test_a_real_keystone_decides(keystone: peer.Keystone, tmp_path: Path) -> Non
     keystone.add_user("member", "member-password", "member")
     state = tmp_path / "state"
     # Its own login is in the settings file, as for every command; the public endpoint's in a clouds.yaml.
-    settings = keystone.settings(tmp_path / "settings.yaml")
+    settings = keystone.write_settings(tmp_path / "settings.yaml")
     login = yaml.safe_load(settings.read_text())["login"]
     (tmp_path / "clouds.yaml").write_text(yaml.safe_dump({"clouds": {"public": {"auth": login}}}))
     arguments = ("--auth", "keystone", "--public", "127.0.0.1:0", "--drivers", "none", "--public-cloud", "public")
     more = {"CONFIGDB_SYNC_SETTINGS": str(settings), "OS_CLIENT_CONFIG_FILE": str(tmp_path / "clouds.yaml")}
-    with serving(state, *arguments, **more) as (found, process):
-        admin = Api(found.port, keystone.token())
-        public = Api(public_port(process), keystone.token("member", "member-password"))
+    with run_tenant_service(state, *arguments, **more) as (found, process):
+        admin = Api(found.port, keystone.issue_token())
+        public = Api(read_public_port(process), keystone.issue_token("member", "member-password"))
         own = project(keystone)
         assert admin.put(f"/v1.0/{own}").status == 201
         assert admin.put("/v1.0/mine", json={"metadata": {"project_id": own}}).status == 201
@@ -82,7 +82,7 @@ def test_a_real_keystone_decides(keystone: peer.Keystone, tmp_path: Path) -> Non
 
 def test_keystone_away_is_503_in_our_shape(tmp_path: Path) -> None:
     environ = peer.Keystone("http://127.0.0.1:1/v3", tmp_path).environ
-    with serving(tmp_path / "state", "--auth", "keystone", **environ) as (api, _):
+    with run_tenant_service(tmp_path / "state", "--auth", "keystone", **environ) as (api, _):
         answer = api.get("/v1.0", "X-Auth-Token: " + "x" * 32)
         assert (answer.status, answer.headers["retry-after"]) == (503, "5")
         assert api.get("/v1.0", "X-Auth-Token: ").status == 401
@@ -92,14 +92,14 @@ def test_keystone_away_is_503_in_our_shape(tmp_path: Path) -> None:
 def made(keystone: peer.Keystone, kind: str, name: str, **more: object) -> str:
     """Make a project or a user and return its id."""
     body = {kind: {"name": name, "domain_id": "default", **more}}
-    headers = {"X-Auth-Token": keystone.token()}
+    headers = {"X-Auth-Token": keystone.issue_token()}
     answer = requests.post(f"{keystone.url}/{kind}s", json=body, headers=headers, timeout=30)
     answer.raise_for_status()
     return str(answer.json()[kind]["id"])
 
 
 def grant(keystone: peer.Keystone, user: str, project: str, role: str) -> None:
-    headers = {"X-Auth-Token": keystone.token()}
+    headers = {"X-Auth-Token": keystone.issue_token()}
     found = requests.get(f"{keystone.url}/roles", params={"name": role}, headers=headers, timeout=30).json()["roles"]
     link = f"{keystone.url}/projects/{project}/users/{user}/roles/{found[0]['id']}"
     requests.put(link, headers=headers, timeout=30).raise_for_status()
@@ -115,7 +115,7 @@ def token_of(keystone: peer.Keystone, user: str, project: str) -> str:
 
 def user_of(keystone: peer.Keystone, name: str, project: str, role: str) -> str:
     user = made(keystone, "user", name)
-    headers = {"X-Auth-Token": keystone.token()}
+    headers = {"X-Auth-Token": keystone.issue_token()}
     changed = {"user": {"password": f"CANARY-{user}"}}
     requests.patch(f"{keystone.url}/users/{user}", json=changed, headers=headers, timeout=30).raise_for_status()
     grant(keystone, user, project, role)
@@ -133,10 +133,13 @@ def test_other_projects_other_roles_and_tokens_that_end(keystone: peer.Keystone,
     policy.write_text('"admin:audit": "rule:operator or role:reader"\n"public:get_values": "!"\n')
     policy.chmod(0o600)
     with (
-        keystone.forgetful(12) as short,
-        serving(tmp_path / "state", *arguments, "--policy-file", str(policy), **keystone.environ) as (found, process),
+        keystone.serve_with_expiration(12) as short,
+        run_tenant_service(tmp_path / "state", *arguments, "--policy-file", str(policy), **keystone.environ) as (
+            found,
+            process,
+        ),
     ):
-        port = public_port(process)
+        port = read_public_port(process)
         admin = Api(found.port, token_of(keystone, operator, red))
         assert admin.put(f"/v1.0/{blue}").status == 201
         assert admin.put("/v1.0/team", json={"metadata": {"project_id": blue}}).status == 201
@@ -155,7 +158,7 @@ def test_other_projects_other_roles_and_tokens_that_end(keystone: peer.Keystone,
         assert user.get("/v1.0/team").status == 403
         ending = Api(port, token_of(short, reader, blue))
         assert ending.get(f"/v1.0/{blue}").status == 200
-        assert eventually(lambda: not short.valid(ending.token), 60)
+        assert eventually(lambda: not short.is_valid(ending.token), 60)
         assert [ending.get(f"/v1.0/{blue}").status for _ in range(6)] == [401] * 6, "not believed beyond its end"
         assert user.get(f"/v1.0/{blue}").status == 200
 
@@ -163,8 +166,8 @@ def test_other_projects_other_roles_and_tokens_that_end(keystone: peer.Keystone,
 def test_bad_tokens_are_asked_about_so_often_and_good_ones_always(keystone: peer.Keystone, tmp_path: Path) -> None:
     """Each costs Keystone a validation: an address that sends many is held back, but never a good one."""
     arguments = ("--auth", "keystone", "--drivers", "none", "--workers", "1", "--refused-rate", "0.5")
-    with serving(tmp_path / "state", *arguments, **keystone.environ) as (found, _):
-        admin = Api(found.port, keystone.token())
+    with run_tenant_service(tmp_path / "state", *arguments, **keystone.environ) as (found, _):
+        admin = Api(found.port, keystone.issue_token())
         assert admin.get("/v1.0").status == 200
         answers = [found.get("/v1.0", f"X-Auth-Token: gAAAA{number}") for number in range(10)]
         assert {one.status for one in answers} == {401, 429}
@@ -178,17 +181,17 @@ def test_each_endpoint_logs_in_as_its_own_user(keystone: peer.Keystone, tmp_path
     """T12: the public endpoint's login is taken away, and the admin endpoint goes on."""
     services = made(keystone, "project", "tenants-services")
     own = user_of(keystone, "tenants-public", services, "service")
-    auth = {**yaml.safe_load(keystone.settings(tmp_path / "s.yaml").read_text())["login"]}
+    auth = {**yaml.safe_load(keystone.write_settings(tmp_path / "s.yaml").read_text())["login"]}
     auth |= {"username": "tenants-public", "password": f"CANARY-{own}", "project_name": "tenants-services"}
     (tmp_path / "clouds.yaml").write_text(yaml.safe_dump({"clouds": {"public": {"auth": auth}}}))
     arguments = ("--auth", "keystone", "--public", "127.0.0.1:0", "--drivers", "none", "--public-cloud", "public")
     more = {**keystone.environ, "OS_CLIENT_CONFIG_FILE": str(tmp_path / "clouds.yaml")}
-    with serving(tmp_path / "state", *arguments, **more) as (found, process):
-        admin, mine = Api(found.port, keystone.token()), project(keystone)
-        port = public_port(process)
+    with run_tenant_service(tmp_path / "state", *arguments, **more) as (found, process):
+        admin, mine = Api(found.port, keystone.issue_token()), project(keystone)
+        port = read_public_port(process)
         assert admin.put(f"/v1.0/{mine}").status in (201, 202, 409)
-        assert Api(port, keystone.token()).get(f"/v1.0/{mine}").status == 200
-        headers, changed = {"X-Auth-Token": keystone.token()}, {"user": {"enabled": False}}
+        assert Api(port, keystone.issue_token()).get(f"/v1.0/{mine}").status == 200
+        headers, changed = {"X-Auth-Token": keystone.issue_token()}, {"user": {"enabled": False}}
         requests.patch(f"{keystone.url}/users/{own}", json=changed, headers=headers, timeout=30).raise_for_status()
-        assert eventually(lambda: Api(port, keystone.token()).get(f"/v1.0/{mine}").status == 503, 60)
-        assert Api(found.port, keystone.token()).get(f"/v1.0/{mine}").status == 200
+        assert eventually(lambda: Api(port, keystone.issue_token()).get(f"/v1.0/{mine}").status == 503, 60)
+        assert Api(found.port, keystone.issue_token()).get(f"/v1.0/{mine}").status == 200

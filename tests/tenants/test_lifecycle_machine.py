@@ -16,16 +16,16 @@ from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, rule, run_state_machine_as_test
 
 from configdb_sync.store.database import Database
-from configdb_sync.tenants.moves import MoveAction
+from configdb_sync.tenant_service.representations import TenantUpdate
+from configdb_sync.tenants.moves import MovePreview
 from configdb_sync.tenants.paths import ResourcePath
-from configdb_sync.tenants.queries import Located, Moved
+from configdb_sync.tenants.queries import Moved, ResourceLocation
 from configdb_sync.tenants.registry import Registry, open_registry
-from configdb_sync.tenants.representations import TenantBody
 from configdb_sync.tenants.rows import ChangeInfo, Tenant
-from configdb_sync.tenants.status import Status, StatusCounts, counted
-from configdb_sync.web.refusals import RefusalError, refuse
-from tests.tenants.fixtures import emptied
-from tests.tenants.support import Api, Reply, serving
+from configdb_sync.tenants.status import Status, StatusCounts, count_status
+from configdb_sync.web.errors import HTTPError, http_error
+from tests.tenants.fixtures import truncate_tables
+from tests.tenants.support import Api, Reply, run_tenant_service
 
 IDS = ("a", "b", "..", "\U0001f600")
 ENVIRONMENTS = (1, 2)
@@ -52,7 +52,7 @@ class Source:
 def status_of(call: Any, *arguments: Any) -> int:
     try:
         call(*arguments)
-    except RefusalError as refusal:
+    except HTTPError as refusal:
         return refusal.status
     return 200
 
@@ -67,42 +67,44 @@ class OverHttp(Registry):
     def _done(self, answer: Reply, *good: int) -> Reply:
         if answer.status not in good:
             assert answer.json["error"]["code"] == answer.status if answer.status >= 400 else answer.status == 301
-            raise refuse(answer.status, "as the service says")
+            raise http_error(answer.status, "as the service says")
         return answer
 
-    def put(self, change: ChangeInfo, tenant: str, body: TenantBody | None, *_: Any, **__: Any) -> tuple[Tenant, bool]:
+    def put(
+        self, change: ChangeInfo, tenant: str, body: TenantUpdate | None, *_: Any, **__: Any
+    ) -> tuple[Tenant, bool]:
         told: Any = ... if body is None else {"metadata": body.metadata}
         made = self._done(self._api.put(ResourcePath(tenant).url, json=told), 201, 202).status == 201
-        return super().tenant(tenant), made
+        return super().get_tenant(tenant), made
 
-    def mark(self, change: ChangeInfo, tenant: str, *_: Any) -> None:
+    def mark_deleted(self, change: ChangeInfo, tenant: str, *_: Any) -> None:
         self._done(self._api.delete(ResourcePath(tenant).url), 204)
 
     def recover(self, change: ChangeInfo, tenant: str) -> None:
         self._done(self._api.post(f"{ResourcePath(tenant).url}/action/recover"), 204)
 
-    def tenant(self, tenant: str) -> Tenant:
+    def get_tenant(self, tenant: str) -> Tenant:
         shown = self._done(self._api.get(ResourcePath(tenant).url), 200)
-        found = super().tenant(tenant)
+        found = super().get_tenant(tenant)
         assert (shown.json["resource_count"], shown.etag) == (found.counts.size, f'"{found.etag}"')
         return found
 
-    def locate(self, place: ResourcePath) -> tuple[Tenant, Located | Moved]:
+    def locate(self, place: ResourcePath) -> tuple[Tenant, ResourceLocation | Moved]:
         answer = self._done(self._api.get(place.url), 200, 301)
         tenant, found = super().locate(place)
-        assert isinstance(found, Located) is (answer.status == 200)
+        assert isinstance(found, ResourceLocation) is (answer.status == 200)
         if isinstance(found, Moved):
-            assert answer.headers["location"] == place.under(found.owner.id).url
+            assert answer.headers["location"] == place.with_tenant(found.owner.id).url
         return tenant, found
 
-    def move_action(self, place: ResourcePath, destination: str) -> MoveAction:
-        self._done(self._api.get(place.move_url(destination)), 200)
-        return super().move_action(place, destination)
+    def preview_move(self, place: ResourcePath, destination: str) -> MovePreview:
+        self._done(self._api.get(place.build_move_url(destination)), 200)
+        return super().preview_move(place, destination)
 
     def move(self, change: ChangeInfo, place: ResourcePath, destination: str, *_: Any) -> ResourcePath:
-        location = self._done(self._api.post(place.move_url(destination)), 303).headers["location"]
-        assert location == place.under(destination).url
-        return place.under(destination)
+        location = self._done(self._api.post(place.build_move_url(destination)), 303).headers["location"]
+        assert location == place.with_tenant(destination).url
+        return place.with_tenant(destination)
 
 
 class Lifecycle(RuleBasedStateMachine):
@@ -138,7 +140,7 @@ class Lifecycle(RuleBasedStateMachine):
     @rule(tenant=st.sampled_from(IDS), meta=st.sampled_from([None, {}, {"tier": "1"}]))
     def put(self, tenant: str, meta: dict[str, str] | None) -> None:
         life = self.lives.get(tenant)
-        body = None if meta is None else TenantBody(meta, {})
+        body = None if meta is None else TenantUpdate(meta, {})
         if life is not None and (life.deleted is not None or body is None):
             assert status_of(self.registry.put, self.change(), tenant, body) == 409
             return
@@ -151,7 +153,7 @@ class Lifecycle(RuleBasedStateMachine):
         life = self.lives.get(tenant)
         expected = 404 if life is None else 410 if life.deleted is not None else 200
         change = self.change()
-        assert status_of(self.registry.mark, change, tenant, self.retention) == expected
+        assert status_of(self.registry.mark_deleted, change, tenant, self.retention) == expected
         if expected == 200 and life is not None:
             life.deleted = change.time
 
@@ -168,7 +170,7 @@ class Lifecycle(RuleBasedStateMachine):
     def time_passes_and_all_due_are_purged(self) -> None:
         self.time += self.retention + 1
         due = {life.id for life in self.lives.values() if life.deleted is not None}
-        assert set(self.registry.due(self.time)) == due
+        assert set(self.registry.find_expired(self.time)) == due
         for tenant in due:
             assert self.registry.purge(self.change(), tenant)
             gone = self.lives.pop(tenant)
@@ -182,7 +184,7 @@ class Lifecycle(RuleBasedStateMachine):
         home = next((life for life in self.lives.values() if environment in life.homes), None)
         if home is None and tenant in self.lives and self.lives[tenant].deleted is not None:
             return
-        assert self.registry.settle_home(self.change(), environment, tenant).id == (tenant if home is None else home.id)
+        assert self.registry.ensure_home(self.change(), environment, tenant).id == (tenant if home is None else home.id)
         if home is None:
             self.lives.setdefault(tenant, Life(tenant)).homes.add(environment)
 
@@ -191,7 +193,7 @@ class Lifecycle(RuleBasedStateMachine):
         if tenant not in self.lives:
             return
         new = {name for name in names if (environment, name) not in self.sources}
-        given = self.registry.own(self.change(), tenant, environment, dict.fromkeys(names, 7))
+        given = self.registry.register(self.change(), tenant, environment, dict.fromkeys(names, 7))
         assert given == sorted(new)
         self.sources |= {(environment, name): Source(self.lives[tenant]) for name in new}
 
@@ -200,7 +202,7 @@ class Lifecycle(RuleBasedStateMachine):
         told=st.dictionaries(st.sampled_from(NAMES), st.sampled_from([None, *Status])),
     )
     def tell(self, environment: int, told: dict[str, Status | None]) -> None:
-        self.registry.tell(self.change(), environment, {name: (status, None) for name, status in told.items()})
+        self.registry.set_status(self.change(), environment, {name: (status, None) for name, status in told.items()})
         for name, status in told.items():
             if (environment, name) in self.sources:
                 self.sources[environment, name].status = status
@@ -216,7 +218,7 @@ class Lifecycle(RuleBasedStateMachine):
         place = ResourcePath(source, environment, name if environment else None)
         expected = self.foreseen(place, destination)
         if conditional and expected in (200, 409):
-            assert self.registry.move_action(place, destination).json()
+            assert self.registry.preview_move(place, destination).json()
         assert status_of(self.registry.move, self.change(), place, destination) == expected
         if expected == 200:
             self.moved(place, self.lives[source], self.lives[destination])
@@ -276,7 +278,7 @@ class Lifecycle(RuleBasedStateMachine):
         for tenant in IDS:
             life = self.lives.get(tenant)
             if life is None or life.deleted is not None:
-                assert status_of(self.registry.tenant, tenant) == (404 if life is None else 410)
+                assert status_of(self.registry.get_tenant, tenant) == (404 if life is None else 410)
                 continue
             for environment in ENVIRONMENTS:
                 for name in (None, *NAMES):
@@ -286,7 +288,7 @@ class Lifecycle(RuleBasedStateMachine):
                         assert status_of(self.registry.locate, place) == 404, place
                         continue
                     _, found = self.registry.locate(place)
-                    if isinstance(found, Located):
+                    if isinstance(found, ResourceLocation):
                         assert where is life, place
                     else:
                         assert found.owner.id == where.id, place
@@ -299,14 +301,14 @@ class Lifecycle(RuleBasedStateMachine):
                 continue
             total = StatusCounts()
             for environment in ENVIRONMENTS:
-                counts = sum((counted(one.status) for one in self.owned(life, environment)), StatusCounts())
+                counts = sum((count_status(one.status) for one in self.owned(life, environment)), StatusCounts())
                 total += counts
                 if self.live(life, environment):
                     _, found = self.registry.locate(ResourcePath(tenant, environment))
-                    assert isinstance(found, Located)
+                    assert isinstance(found, ResourceLocation)
                     assert (found.holding.counts, found.holding.status) == (counts, counts.status)
                     assert found.holding.home is (environment in life.homes)
-            found_tenant = self.registry.tenant(tenant)
+            found_tenant = self.registry.get_tenant(tenant)
             assert (found_tenant.counts, found_tenant.status) == (total, total.status)
 
 
@@ -358,7 +360,7 @@ def test_on_postgresql(postgresql_url: str, examples: int) -> None:
         database = opened
 
         def start(self) -> None:
-            emptied(opened)
+            truncate_tables(opened)
 
     try:
         run_state_machine_as_test(Machine, settings=options(examples))
@@ -370,7 +372,10 @@ def test_on_postgresql(postgresql_url: str, examples: int) -> None:
 def test_over_the_service(database_url: str, tmp_path: Path) -> None:
     """The same against a running service's answers, with two workers, on either database."""
     opened = open_registry(database_url)
-    with serving(tmp_path / "state", "--drivers", "none", "--listed", "3", "--database", database_url) as (api, _):
+    with run_tenant_service(tmp_path / "state", "--drivers", "none", "--listed", "3", "--database", database_url) as (
+        api,
+        _,
+    ):
 
         class Machine(Lifecycle):
             database = opened
@@ -378,7 +383,7 @@ def test_over_the_service(database_url: str, tmp_path: Path) -> None:
             retention = 10**16
 
             def start(self) -> None:
-                emptied(opened)
+                truncate_tables(opened)
 
             def made(self) -> Registry:
                 return OverHttp(opened, api)

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from configdb_sync.tenants.metrics import Sum, Usage
-from tests.tenants.support import called
+from configdb_sync.tenant_service.metrics import TenantUsage, UsageReport
+from tests.tenants.support import run_cli_command
 
 
 def record(tenant: str | None, method: str = "GET", status: int = 200, day: int = 1, size: int = 10) -> bytes:
@@ -26,12 +26,12 @@ LINES = [
 
 
 def test_by_tenant() -> None:
-    found = Usage()
+    found = UsageReport()
     found.add(LINES)
-    assert found.ordered() == [
-        ("a", Sum(3, changes=1, refused=0, bytes=20, seconds=0.75)),
-        ("\u2211", Sum(1, changes=1, refused=1, bytes=10, seconds=0.25)),
-        (None, Sum(1, changes=0, refused=1, bytes=10, seconds=0.25)),
+    assert found.sort_by_requests() == [
+        ("a", TenantUsage(3, changes=1, refused=0, bytes=20, seconds=0.75)),
+        ("\u2211", TenantUsage(1, changes=1, refused=1, bytes=10, seconds=0.25)),
+        (None, TenantUsage(1, changes=0, refused=1, bytes=10, seconds=0.25)),
     ]
 
 
@@ -46,9 +46,9 @@ def test_by_tenant() -> None:
     ],
 )
 def test_a_period_holds_its_beginning_and_not_its_end(since: str | None, until: str | None, requests: int) -> None:
-    found = Usage()
+    found = UsageReport()
     found.add(LINES, since, until)
-    assert found.tenants.get("a", Sum()).requests == requests
+    assert found.tenants.get("a", TenantUsage()).requests == requests
 
 
 @pytest.mark.parametrize(
@@ -68,7 +68,7 @@ def test_a_period_holds_its_beginning_and_not_its_end(since: str | None, until: 
     ids=lambda line: ascii(line[:30]),
 )
 def test_lines_that_are_no_records_are_told_and_spoil_nothing(line: bytes) -> None:
-    found = Usage()
+    found = UsageReport()
     found.add([line, *LINES])
     assert (found.unreadable, found.tenants["a"].requests) == (1, 3)
 
@@ -77,7 +77,7 @@ def test_the_command(tmp_path: Path) -> None:
     old, new = tmp_path / "usage.1", tmp_path / "usage"
     old.write_bytes(b"".join(LINES))
     new.write_bytes(b"".join(LINES))
-    told = called("tenants", "usage", old, new, "--since", "2026-11", "--format", "json")
+    told = run_cli_command("tenants", "usage", old, new, "--since", "2026-11", "--format", "json")
     assert told.code == 0
     assert told.json["tenants"][0] == {
         "tenant": "a",
@@ -87,10 +87,10 @@ def test_the_command(tmp_path: Path) -> None:
         "bytes": 40,
         "seconds": 1.5,
     }
-    text = called("tenants", "usage", old)
+    text = run_cli_command("tenants", "usage", old)
     assert text.out.splitlines()[:2] == ["tenant  requests  changes  refused  bytes  seconds", "'a'  3  1  0  20  0.75"]
     new.write_bytes(b"".join(LINES)[:-5])
-    cut = called("tenants", "usage", new)
+    cut = run_cli_command("tenants", "usage", new)
     assert (cut.code, "skipped 1 lines that are no usage records" in cut.err) == (3, True)
-    assert called("tenants", "usage", old, "--since", "yesterday").code == 2
-    assert called("tenants", "usage", tmp_path / "none").code == 2
+    assert run_cli_command("tenants", "usage", old, "--since", "yesterday").code == 2
+    assert run_cli_command("tenants", "usage", tmp_path / "none").code == 2

@@ -11,10 +11,10 @@ import pytest
 
 from configdb_sync.tenants.registry import Registry, open_registry
 from configdb_sync.tenants.rows import ChangeInfo
-from configdb_sync.web.refusals import RefusalError
+from configdb_sync.web.errors import HTTPError
 from tests.peers import schemathesis
 from tests.support.product import Product
-from tests.tenants.support import Api, public_port, serving
+from tests.tenants.support import Api, read_public_port, run_tenant_service
 
 LIMIT_S = 900
 # What no schema says: dest must be another tenant, a name may not end in action/move, its slashes stand bare, levels
@@ -38,7 +38,7 @@ def walked(api: Api, folder: Path, checks: str, examples: int) -> None:
     base = f"http://127.0.0.1:{api.port}"
     done = subprocess.run(
         [
-            *(schemathesis.program(), "--config-file", folder / "schemathesis.toml", "run", f"{base}/openapi.json"),
+            *(schemathesis.install(), "--config-file", folder / "schemathesis.toml", "run", f"{base}/openapi.json"),
             *("--header", f"X-Auth-Token: {api.token}", "--checks", checks, "--generation-deterministic", "--no-color"),
             *("--phases", "examples,coverage,fuzzing", "--max-examples", str(examples)),
         ],
@@ -57,18 +57,18 @@ def walked(api: Api, folder: Path, checks: str, examples: int) -> None:
 def test_every_call_answers_as_it_is_described(tmp_path: Path) -> None:
     state = tmp_path / "state"
     arguments = ("--drivers", "none", "--public", "127.0.0.1:0", "--rate", "0")
-    with serving(state, *arguments) as (admin, process):
-        public = public_port(process)
+    with run_tenant_service(state, *arguments) as (admin, process):
+        public = read_public_port(process)
         registry = Registry(open_registry(f"sqlite:///{state / 'configdb-sync.sqlite'}"))
         change = ChangeInfo("test", "here", "req", 1)
         # What it finds where it tries the simplest names.
         for tenant in ("0", "1", "00"):
             registry.put(change, tenant, None)
-        registry.own(change, "0", 0, {"0": None, "1": None})
+        registry.register(change, "0", 0, {"0": None, "1": None})
         walked(admin, tmp_path, "all", 60)
-        with contextlib.suppress(RefusalError):
+        with contextlib.suppress(HTTPError):
             registry.recover(change, "0")
-        registry.own(change, "0", 10, {"0": None, "1": None})
+        registry.register(change, "0", 10, {"0": None, "1": None})
         registry.close()
         user = Api(public, Product(state)("tenants", "token", "0").out.strip())
         walked(user, tmp_path, "all", 20)

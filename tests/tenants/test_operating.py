@@ -14,16 +14,16 @@ from pathlib import Path
 import pytest
 from prometheus_client.parser import text_string_to_metric_families
 
-from configdb_sync.clock import SystemClock
-from configdb_sync.tenants.metrics import NONE, OTHER
+from configdb_sync.common.clock import SystemClock
+from configdb_sync.tenant_service.metrics import NONE, OTHER
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.registry import Registry
-from configdb_sync.tenants.status_chain import Chain
+from configdb_sync.tenants.status_chain import DriverChain
 from configdb_sync.tenants.status_drivers import StatusContext, StatusDriver
-from configdb_sync.web.service import CURRENT, LoggedRequest, TextFormatter
+from configdb_sync.web.service import CURRENT_REQUEST, LoggedRequest, TextFormatter
 from tests.peers import keystone as peer
 from tests.support.product import Product
-from tests.tenants.support import ME, Api, public_port, serving
+from tests.tenants.support import CHANGE_INFO, Api, read_public_port, run_tenant_service
 
 METRICS_TOKEN = "CANARY-metrics-token"
 _POLICY = '"admin:delete_tenant": "!"\n'
@@ -79,8 +79,8 @@ def service(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Service]:
         *("--public", "127.0.0.1:0", "--drivers", "none", "--rate", "1", "--metrics-tenants", "3"),
         *("--policy-file", str(folder / "policy.yaml"), "--metrics-token-file", str(folder / "metrics.token")),
     )
-    with serving(folder / "state", *arguments) as (admin, process):
-        yield Service(admin, public_port(process), folder / "state")
+    with run_tenant_service(folder / "state", *arguments) as (admin, process):
+        yield Service(admin, read_public_port(process), folder / "state")
 
 
 def test_usage_by_tenant_is_counted_over_all_workers_and_bounded(service: Service) -> None:
@@ -123,7 +123,7 @@ def test_the_metrics_token_reads_metrics_alone(service: Service, target: str) ->
     assert service.admin.get(target, f"X-Auth-Token: {METRICS_TOKEN}").status in (401, 403)
     assert service.admin.get("/metrics", "X-Auth-Token: ", f"Authorization: Bearer {METRICS_TOKEN}").status == 401
     bearer = f"GET /metrics HTTP/1.1\r\nHost: x\r\nConnection: close\r\nAuthorization: Bearer {METRICS_TOKEN}\r\n\r\n"
-    assert service.admin.raw(bearer.encode()).status == 200
+    assert service.admin.send_raw(bearer.encode()).status == 200
     assert service.admin.get("/metrics").status == 200, "an operator reads them, too"
     assert service.admin.get("/metrics", "X-Auth-Token: wrong").status == 401
     assert Api(service.port, METRICS_TOKEN).get("/metrics").status in (401, 404)
@@ -154,12 +154,12 @@ def test_one_tenants_users_are_held_back_and_no_other(service: Service) -> None:
 def test_log_lines_are_json_and_hold_no_secret(tmp_path: Path) -> None:
     """T14: each line about a request names it and its tenant."""
     arguments = ("--log-format", "json", "--configdb", "http://127.0.0.1:1", "--max-age", "0", "--workers", "1")
-    with serving(tmp_path / "state", *arguments) as (api, process):
+    with run_tenant_service(tmp_path / "state", *arguments) as (api, process):
         assert api.put("/v1.0/%E2%88%91").status == 201
         assert api.put("/v1.0/b").status == 201
         answer = api.post("/v1.0/%E2%88%91/action/move?dest=b")
         assert answer.status == 503
-        long = api.raw(f"GET /{'x' * 9000} HTTP/1.1\r\nHost: x\r\n\r\n".encode())
+        long = api.send_raw(f"GET /{'x' * 9000} HTTP/1.1\r\nHost: x\r\n\r\n".encode())
         assert long.status == 414
         process.terminate()
         _, err = process.communicate(timeout=30)
@@ -177,7 +177,7 @@ def test_log_lines_as_text_name_request_and_tenant(tmp_path: Path) -> None:
     """T14: also those of Keystone's libraries, and none before or after a request bears its id."""
     environ = peer.Keystone("http://127.0.0.1:1/v3", tmp_path).environ
     arguments = ("--auth", "keystone", "--drivers", "none", "--workers", "1")
-    with serving(tmp_path / "state", *arguments, **environ) as (api, process):
+    with run_tenant_service(tmp_path / "state", *arguments, **environ) as (api, process):
         answer = api.get("/v1.0/a%20%E2%88%91", "X-Auth-Token: CANARY-token")
         assert answer.status == 503
         process.terminate()
@@ -195,10 +195,10 @@ def test_who_works_for_a_request_in_another_thread_logs_of_it() -> None:
     formatter = TextFormatter("service-1")
     record = logging.LogRecord("some.library", logging.WARNING, "", 0, "talked", (), None)
     with ThreadPoolExecutor(1) as pool:
-        token = CURRENT.set(LoggedRequest("req-1", "a\nb"))
+        token = CURRENT_REQUEST.set(LoggedRequest("req-1", "a\nb"))
         late = pool.submit(copy_context().run, formatter.format, record)
         apart = pool.submit(formatter.format, record)
-        CURRENT.reset(token)
+        CURRENT_REQUEST.reset(token)
         assert late.result() == "WARNING req-1 tenant 'a\\nb' some.library: talked"
         assert apart.result() == formatter.format(record) == "WARNING service-1 some.library: talked"
 
@@ -213,24 +213,24 @@ def test_a_drivers_thread_is_the_requests(registry: Registry, caplog: pytest.Log
             pass
 
         def get_tenant_status(self, context: StatusContext) -> StatusContext:
-            seen.append(CURRENT.get())
+            seen.append(CURRENT_REQUEST.get())
             return context
 
-    registry.put(ME, "a", None)
-    chain = Chain(registry, {"noting": Noting()}, SystemClock(), 0.0)
+    registry.put(CHANGE_INFO, "a", None)
+    chain = DriverChain(registry, {"noting": Noting()}, SystemClock(), 0.0)
     asked = LoggedRequest("req-1", "a")
-    token = CURRENT.set(asked)
+    token = CURRENT_REQUEST.set(asked)
     try:
         assert chain.refresh(ResourcePath("a"))
     finally:
-        CURRENT.reset(token)
+        CURRENT_REQUEST.reset(token)
     assert seen == [asked], caplog.text
 
 
 def test_the_numbers_are_gone_with_the_service(tmp_path: Path) -> None:
     folder = tmp_path / "temporary"
     folder.mkdir()
-    with serving(tmp_path / "state", "--drivers", "none", TMPDIR=str(folder)) as (api, process):
+    with run_tenant_service(tmp_path / "state", "--drivers", "none", TMPDIR=str(folder)) as (api, process):
         assert api.get("/metrics").status == 200
         made = list(folder.iterdir())
         assert [path.stat().st_mode & 0o777 for path in made] == [0o700]
@@ -242,9 +242,9 @@ def test_the_numbers_are_gone_with_the_service(tmp_path: Path) -> None:
 def test_bad_tokens_are_few_with_a_token_too(tmp_path: Path) -> None:
     """At either endpoint, over all processes."""
     arguments = ("--drivers", "none", "--public", "127.0.0.1:0", "--workers", "2", "--refused-rate", "0.02")
-    with serving(tmp_path / "state", *arguments) as (admin, process):
+    with run_tenant_service(tmp_path / "state", *arguments) as (admin, process):
         assert admin.put("/v1.0/a").status == 201
-        for port in (admin.port, public_port(process)):
+        for port in (admin.port, read_public_port(process)):
             bad = [Api(port, f"bad {number}").get("/v1.0/a") for number in range(12)]
             assert {one.status for one in bad} == {401, 429}
             assert sum(one.status == 401 for one in bad) <= 2, "each process lets one through"

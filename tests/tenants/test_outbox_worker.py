@@ -15,19 +15,19 @@ import pytest
 import sqlalchemy as sa
 
 from configdb_sync.api.embedded import connect_embedded
-from configdb_sync.clock import SystemClock
+from configdb_sync.common.clock import SystemClock
+from configdb_sync.common.names import RECORDS_DATA_SOURCE, format_component_name, format_records_component_name
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.model import Definition, ServerKind
-from configdb_sync.names import RECORDS, component_name, records_component
 from configdb_sync.store import tenant_schema
 from configdb_sync.tenants.paths import ResourcePath
-from configdb_sync.tenants.queries import Located
+from configdb_sync.tenants.queries import ResourceLocation
 from configdb_sync.tenants.registry import Registry, open_registry
 from configdb_sync.tenants.rows import ChangeInfo
-from configdb_sync.web.refusals import RefusalError
-from tests.support.processes import command, environ, run
+from configdb_sync.web.errors import HTTPError
+from tests.support.processes import build_command, build_environ, run
 from tests.support.product import Product
-from tests.tenants.support import serving
+from tests.tenants.support import run_tenant_service
 
 ENV = 7
 NAMES = ("astute", "globals", "plugins/x")
@@ -55,16 +55,16 @@ class World:
         state.mkdir(mode=0o700)
         self.registry = Registry(open_registry(f"sqlite:///{state / 'configdb-sync.sqlite'}"))
         self.client: ConfigDBClient = connect_embedded(f"sqlite:///{state / 'configdb.sqlite'}")
-        ours = self.client.create_component(component_name("a", ENV), list(NAMES))
-        records = self.client.create_component(records_component(ENV), [RECORDS])
+        ours = self.client.create_component(format_component_name("a", ENV), list(NAMES))
+        records = self.client.create_component(format_records_component_name(ENV), [RECORDS_DATA_SOURCE])
         self.client.create_environment(ENV, [ours.id, records.id], ["nodes"])
         self.records = records.definitions[0].id
         self.client.put_values(ENV, (), self.records, {"tenant": "a"})
         self.ids = {one.name: one.id for one in ours.definitions}
         for name, number in self.ids.items():
             self.client.put_values(ENV, NODE, number, {"of": name})
-        self.registry.settle_home(ME, ENV, "a")
-        self.registry.own(ME, "a", ENV, dict(self.ids))
+        self.registry.ensure_home(ME, ENV, "a")
+        self.registry.register(ME, "a", ENV, dict(self.ids))
         self.registry.put(ME, "b", None)
 
     def close(self) -> None:
@@ -72,24 +72,24 @@ class World:
         self.client.close()
 
     def placed(self) -> dict[str, list[Definition]]:
-        return {one.name: list(one.definitions) for one in self.client.components()}
+        return {one.name: list(one.definitions) for one in self.client.list_components()}
 
     def whole(self, owner: str) -> None:
         """The registry and ConfigDB agree that everything is one tenant's; no value is lost, doubled or orphaned."""
         for name, number in self.ids.items():
             _, found = self.registry.locate(ResourcePath(owner, ENV, name))
-            assert isinstance(found, Located)
+            assert isinstance(found, ResourceLocation)
             assert found.resource is not None
             assert found.resource.definition == number
-            assert self.client.values(ENV, NODE, number) == {"of": name}
+            assert self.client.get_values(ENV, NODE, number) == {"of": name}
         placed = self.placed()
-        assert sorted(one.id for one in placed[component_name(owner, ENV)]) == sorted(self.ids.values())
+        assert sorted(one.id for one in placed[format_component_name(owner, ENV)]) == sorted(self.ids.values())
         everywhere = [one.id for definitions in placed.values() for one in definitions]
         assert sorted(everywhere) == sorted([*self.ids.values(), self.records])
-        environment = self.client.environment(ENV)
+        environment = self.client.get_environment(ENV)
         assert environment is not None
-        assert set(self.client.definitions(environment)) == {*NAMES, RECORDS}
-        assert self.client.values(ENV, (), self.records)["tenant"] == owner
+        assert set(self.client.get_definitions(environment)) == {*NAMES, RECORDS_DATA_SOURCE}
+        assert self.client.get_values(ENV, (), self.records)["tenant"] == owner
 
 
 @pytest.fixture
@@ -127,8 +127,8 @@ def test_a_move_killed_at_any_step(world: World, step: str) -> None:
     for name, number in world.ids.items():
         # The registry's transaction was the move: either state of ConfigDB is right for every reader.
         _, found = world.registry.locate(ResourcePath("b", ENV, name))
-        assert isinstance(found, Located)
-        assert world.client.values(ENV, NODE, number) == {"of": name}
+        assert isinstance(found, ResourceLocation)
+        assert world.client.get_values(ENV, NODE, number) == {"of": name}
     code, text = cli(world, "repair")
     assert code == 0, text
     world.whole("b")
@@ -145,21 +145,21 @@ def test_a_purge_killed_at_any_step(world: World, step: str) -> None:
     code, text = cli(world, "purge")
     assert code == 0, text
     assert cli(world, "repair")[0] == 0
-    with pytest.raises(RefusalError) as refusal:
+    with pytest.raises(HTTPError) as refusal:
         world.registry.recover(ME, "a")
     assert refusal.value.status == 404
     everywhere = [one.id for definitions in world.placed().values() for one in definitions]
     assert everywhere == [world.records], "our own records stay"
-    assert component_name("a", ENV) not in world.placed()
-    environment = world.client.environment(ENV)
+    assert format_component_name("a", ENV) not in world.placed()
+    environment = world.client.get_environment(ENV)
     assert environment is not None
     assert len(environment.components) == 1
 
 
 def test_an_id_that_is_another_data_source_by_now_is_left_alone(world: World) -> None:
-    component = next(one for one in world.client.components() if one.name == component_name("a", ENV))
+    component = next(one for one in world.client.list_components() if one.name == format_component_name("a", ENV))
     other = world.client.create_component("older", ["theirs"])
-    world.registry.own(ME, "a", ENV, {"ghost": other.definitions[0].id})
+    world.registry.register(ME, "a", ENV, {"ghost": other.definitions[0].id})
     assert cli(world, "delete", "a", "--retention", 0)[0] == 0
     code, text = cli(world, "purge")
     assert code == 0, text
@@ -180,18 +180,18 @@ def test_what_was_put_into_the_emptied_component_stays_with_it(world: World, mon
     assert cli(world, "delete", "a", "--retention", 0)[0] == 0
     code, text = cli(world, "purge")
     assert (code, "deleted component" in text) == (0, False), text
-    assert [one.name for one in world.placed()[component_name("a", ENV)]] == ["new"]
+    assert [one.name for one in world.placed()[format_component_name("a", ENV)]] == ["new"]
 
 
 def test_a_server_that_cannot_delete_just_an_empty_component_keeps_it(
     world: World, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(ConfigDBClient, "server", lambda _client: ServerKind.MASTER)
+    monkeypatch.setattr(ConfigDBClient, "get_capabilities", lambda _client: ServerKind.MASTER)
     assert cli(world, "delete", "a", "--retention", 0)[0] == 0
     code, text = cli(world, "purge")
     assert code == 0, text
     assert "left component" in text
-    assert world.placed()[component_name("a", ENV)] == []
+    assert world.placed()[format_component_name("a", ENV)] == []
     assert cli(world, "repair")[1] == "all is in step\n"
 
 
@@ -212,15 +212,15 @@ def test_a_purge_by_a_clock_that_may_be_wrong_waits_for_a_word(world: World, mon
 
 def test_adopted(world: World) -> None:
     older = world.client.create_component("older", ["nova", "cinder"])
-    environment = world.client.environment(ENV)
+    environment = world.client.get_environment(ENV)
     assert environment is not None
     world.client.attach_component(environment, older.id)
     world.client.put_values(ENV, NODE, older.definitions[0].id, {"kept": 1})
     code, text = cli(world, "adopt", "c", "--env", ENV, "-r", "nova")
     assert code == 0, text
-    assert [one.name for one in world.placed()[component_name("c", ENV)]] == ["nova"]
+    assert [one.name for one in world.placed()[format_component_name("c", ENV)]] == ["nova"]
     assert [one.name for one in world.placed()["older"]] == ["cinder"]
-    assert world.client.values(ENV, NODE, older.definitions[0].id) == {"kept": 1}
+    assert world.client.get_values(ENV, NODE, older.definitions[0].id) == {"kept": 1}
     assert cli(world, "adopt", "c", "--env", ENV, "-r", "nova")[0] == 2
     assert cli(world, "adopt", "c", "--env", ENV)[0] == 0
     assert world.placed()["older"] == []
@@ -229,7 +229,7 @@ def test_adopted(world: World) -> None:
 def test_a_shared_component_is_not_adopted(world: World) -> None:
     older = world.client.create_component("older", ["nova"])
     world.client.create_environment(8, [older.id], ["nodes"])
-    environment = world.client.environment(ENV)
+    environment = world.client.get_environment(ENV)
     assert environment is not None
     world.client.attach_component(environment, older.id)
     code, text = cli(world, "adopt", "c", "--env", ENV)
@@ -241,15 +241,15 @@ def test_a_shared_component_is_not_adopted(world: World) -> None:
 )
 def test_a_service_killed_in_a_move_goes_on(world: World, step: str) -> None:
     """The worker is killed; the one that takes its place finishes what was cut off."""
-    with serving(world.state, "--workers", "1", CONFIGDB_SYNC_FAILPOINT=step) as (api, _):
+    with run_tenant_service(world.state, "--workers", "1", CONFIGDB_SYNC_FAILPOINT=step) as (api, _):
         try:
-            assert api.post(ResourcePath("a", ENV).move_url("b")).status == 303
+            assert api.post(ResourcePath("a", ENV).build_move_url("b")).status == 303
         except (IndexError, ValueError, OSError):
             assert step == "tenant-moved", "the answer had gone before"
-        until(lambda: world.registry.tenant("b").counts.size == 3)
-    with serving(world.state, "--workers", "1"):
-        until(lambda: len(world.placed().get(component_name("b", ENV), [])) == 3)
-        until(lambda: world.client.values(ENV, (), world.records)["tenant"] == "b")
+        until(lambda: world.registry.get_tenant("b").counts.size == 3)
+    with run_tenant_service(world.state, "--workers", "1"):
+        until(lambda: len(world.placed().get(format_component_name("b", ENV), [])) == 3)
+        until(lambda: world.client.get_values(ENV, (), world.records)["tenant"] == "b")
     world.whole("b")
 
 
@@ -261,25 +261,25 @@ def until(true: object) -> None:
 
 
 def test_the_service_purges_what_is_due(world: World) -> None:
-    with serving(world.state, "--retention", "0") as (api, _):
+    with run_tenant_service(world.state, "--retention", "0") as (api, _):
         assert api.delete(ResourcePath("a").url).status == 204
         until(lambda: api.get(ResourcePath("a").url).status == 404)
-        until(lambda: component_name("a", ENV) not in world.placed())
+        until(lambda: format_component_name("a", ENV) not in world.placed())
         assert api.put(ResourcePath("a").url).status == 201
 
 
 def test_configdb_away(world: World) -> None:
     """T2: 203 with the stored state; a move isn't begun while it isn't known whether it can be followed."""
     arguments = ("--configdb", "http://127.0.0.1:1", "--max-age", "0")
-    with serving(world.state, *arguments) as (api, _):
+    with run_tenant_service(world.state, *arguments) as (api, _):
         shown = api.get(ResourcePath("a").url)
         assert (shown.status, shown.json["resource_count"]) == (203, 3)
         assert api.get(ResourcePath("a", ENV).url).status == 203
         level = api.get(f"{ResourcePath('a', ENV, 'astute').url}?level=nodes=46")
         assert (level.status, "effective" in level.json) == (203, False)
         assert api.get(f"{ResourcePath('a').url}?fields=id").status == 200
-        assert api.get(ResourcePath("a").move_url("b")).status == 200, "the stored state"
-        assert api.post(ResourcePath("a").move_url("b")).status == 503
+        assert api.get(ResourcePath("a").build_move_url("b")).status == 200, "the stored state"
+        assert api.post(ResourcePath("a").build_move_url("b")).status == 503
         assert api.delete(ResourcePath("a").url).status == 204
         assert api.post(f"{ResourcePath('a').url}/action/recover").status == 204
     world.whole("a")
@@ -289,8 +289,8 @@ def test_configdb_away(world: World) -> None:
 def test_a_move_while_configdb_is_away_is_the_same_in_every_worker(world: World, before: str) -> None:
     """What the workers did before, and so remember of ConfigDB, changes nothing: 503, and nothing has moved."""
     configdb = subprocess.Popen(
-        command("configdb", "serve", "--listen", "127.0.0.1:0", "--auth", "none"),
-        env=environ(world.state),
+        build_command("configdb", "serve", "--listen", "127.0.0.1:0", "--auth", "none"),
+        env=build_environ(world.state),
         stdout=subprocess.PIPE,
         stderr=subprocess.DEVNULL,
         text=True,
@@ -300,20 +300,20 @@ def test_a_move_while_configdb_is_away_is_the_same_in_every_worker(world: World,
         url = re.search(r"http://127\.0\.0\.1:\d+\S*", configdb.stdout.readline())
         assert url is not None
         arguments = ("--configdb", url[0], "--workers", "2", "--drivers", "none")
-        with serving(world.state, *arguments) as (api, _):
+        with run_tenant_service(world.state, *arguments) as (api, _):
             if before == "reading":
                 target = f"{ResourcePath('a', ENV, 'astute').url}?level=nodes=46"
                 assert {api.get(target).status for _ in range(8)} == {200}
             if before == "moving":
                 for one, other in [("a", "b"), ("b", "a")] * 3:
-                    assert api.post(ResourcePath(one).move_url(other)).status == 303
+                    assert api.post(ResourcePath(one).build_move_url(other)).status == 303
             until(lambda: not world.registry.read(lambda one: one.execute(sa.select(tenant_schema.OUTBOX)).first()))
             configdb.terminate()
             configdb.wait(60)
-            answers = [api.post(ResourcePath("a").move_url("b")) for _ in range(6)]
+            answers = [api.post(ResourcePath("a").build_move_url("b")) for _ in range(6)]
             assert {(one.status, one.headers.get("retry-after")) for one in answers} == {(503, "5")}
             assert len({one.json["error"]["message"] for one in answers}) == 1
-            assert world.registry.tenant("a").counts.size == 3
+            assert world.registry.get_tenant("a").counts.size == 3
     finally:
         configdb.terminate()
         configdb.communicate(timeout=60)

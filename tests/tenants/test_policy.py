@@ -12,14 +12,14 @@ from pathlib import Path
 import pytest
 
 from configdb_sync.errors import SettingsError
-from configdb_sync.tenants import app, openapi, policy
+from configdb_sync.tenant_service import app, openapi, policy
+from configdb_sync.tenant_service.policy import RELOAD_SECONDS, Policy, rule_of
 from configdb_sync.tenants.paths import ResourcePath, Route, RouteKind, route
-from configdb_sync.tenants.policy import EVERY, Policy, rule_of
 from configdb_sync.web.access import Caller
 from tests.support.clocks import ManualClock
-from tests.tenants.support import called
+from tests.tenants.support import run_cli_command
 
-OPERATOR_RULE = policy.OPERATOR
+OPERATOR_RULE = policy.OPERATOR_RULE
 OPERATOR = Caller("ann", admin=False, roles=frozenset({"Admin"}))
 USER = Caller("bob", admin=False, project="p", roles=frozenset({"member"}))
 NOBODY = Caller("eve", admin=False)
@@ -39,31 +39,33 @@ def make_policy(path: Path | None = None, clock: ManualClock | None = None, role
 
 def test_by_default_operators_have_all_of_the_admin_endpoint_and_no_one_else_anything() -> None:
     told = make_policy()
-    for rule in (one.name for one in policy.rules() if one.name.startswith("admin:")):
-        assert told.allows(rule, OPERATOR, own=False), "roles compare without case"
+    for rule in (one.name for one in policy.build_default_rules() if one.name.startswith("admin:")):
+        assert told.is_allowed(rule, OPERATOR, is_owner=False), "roles compare without case"
         for caller in (USER, NOBODY):
-            assert not told.allows(rule, caller, own=False)
-            assert not told.allows(rule, caller, own=True)
+            assert not told.is_allowed(rule, caller, is_owner=False)
+            assert not told.is_allowed(rule, caller, is_owner=True)
 
 
 def test_by_default_a_tenants_user_reads_its_own_and_an_operator_no_more_than_that() -> None:
     told = make_policy()
     for rule in ("public:get", "public:get_values"):
-        assert told.asks_for_own(rule)
+        assert told.needs_ownership(rule)
         for caller in (OPERATOR, USER, NOBODY):
-            assert told.allows(rule, caller, own=True)
-            assert not told.allows(rule, caller, own=False)
+            assert told.is_allowed(rule, caller, is_owner=True)
+            assert not told.is_allowed(rule, caller, is_owner=False)
 
 
 def test_another_role_makes_the_operator() -> None:
     told = make_policy(role="cloud-admin")
-    assert told.allows("admin:move", Caller("x", admin=False, roles=frozenset({"cloud-admin"})), own=False)
-    assert not told.allows("admin:move", OPERATOR, own=False)
+    assert told.is_allowed("admin:move", Caller("x", admin=False, roles=frozenset({"cloud-admin"})), is_owner=False)
+    assert not told.is_allowed("admin:move", OPERATOR, is_owner=False)
 
 
 def test_the_metrics_have_a_role_of_their_own() -> None:
     reader = Caller("metrics", admin=False, roles=frozenset({policy.METRICS_ROLE}))
-    allowed = [one.name for one in policy.rules() if make_policy().allows(one.name, reader, own=False)]
+    allowed = [
+        one.name for one in policy.build_default_rules() if make_policy().is_allowed(one.name, reader, is_owner=False)
+    ]
     assert allowed == ["admin:metrics"]
 
 
@@ -71,18 +73,18 @@ def test_the_file_holds_over_the_defaults(tmp_path: Path) -> None:
     text = '"auditor": "role:auditor"\n"admin:audit": "rule:operator or rule:auditor"\n"admin:delete_tenant": "!"\n'
     told = make_policy(written(tmp_path, text))
     auditor = Caller("al", admin=False, roles=frozenset({"auditor"}))
-    assert told.allows("admin:audit", auditor, own=False)
-    assert not told.allows("admin:list_tenants", auditor, own=False)
-    assert not told.allows("admin:delete_tenant", OPERATOR, own=False)
-    assert told.allows("admin:put_tenant", OPERATOR, own=False)
-    assert not told.asks_for_own("admin:audit")
+    assert told.is_allowed("admin:audit", auditor, is_owner=False)
+    assert not told.is_allowed("admin:list_tenants", auditor, is_owner=False)
+    assert not told.is_allowed("admin:delete_tenant", OPERATOR, is_owner=False)
+    assert told.is_allowed("admin:put_tenant", OPERATOR, is_owner=False)
+    assert not told.needs_ownership("admin:audit")
 
 
 def test_a_rule_by_way_of_others_asks_for_own(tmp_path: Path) -> None:
     told = make_policy(written(tmp_path, '"mine": "rule:own_tenant"\n"admin:get": "rule:operator or rule:mine"\n'))
-    assert told.asks_for_own("admin:get")
-    assert told.allows("admin:get", USER, own=True)
-    assert not told.allows("admin:get", USER, own=False)
+    assert told.needs_ownership("admin:get")
+    assert told.is_allowed("admin:get", USER, is_owner=True)
+    assert not told.is_allowed("admin:get", USER, is_owner=False)
 
 
 @pytest.mark.parametrize(
@@ -116,9 +118,9 @@ def test_slips_are_refused_with_the_line(tmp_path: Path, text: str, line: int, w
     path = written(tmp_path, text)
     with pytest.raises(SettingsError) as error:
         make_policy(path)
-    assert f"{path}, line {line}: " in error.value.what
-    assert what in error.value.what
-    told = called("tenants", "policy", path)
+    assert f"{path}, line {line}: " in error.value.message
+    assert what in error.value.message
+    told = run_cli_command("tenants", "policy", path)
     assert (told.code, f"line {line}: " in told.err) == (2, True)
 
 
@@ -145,34 +147,34 @@ def test_a_strangers_file_is_refused(tmp_path: Path) -> None:
 def test_a_changed_file_holds_after_a_while_and_a_broken_one_never(tmp_path: Path) -> None:
     clock, path = ManualClock(), written(tmp_path, '"admin:get": "@"\n')
     told = make_policy(path, clock)
-    assert told.allows("admin:get", USER, own=False)
+    assert told.is_allowed("admin:get", USER, is_owner=False)
     written(tmp_path, '"admin:get": "!" \n')
-    clock.advance(EVERY / 2)
-    assert told.allows("admin:get", USER, own=False), "not looked at more often"
-    clock.advance(EVERY)
-    assert not told.allows("admin:get", OPERATOR, own=False)
+    clock.advance(RELOAD_SECONDS / 2)
+    assert told.is_allowed("admin:get", USER, is_owner=False), "not looked at more often"
+    clock.advance(RELOAD_SECONDS)
+    assert not told.is_allowed("admin:get", OPERATOR, is_owner=False)
     written(tmp_path, '"admin:get": "role:x or"\n')
-    clock.advance(EVERY)
-    assert not told.allows("admin:get", OPERATOR, own=False), "the rules before hold on"
+    clock.advance(RELOAD_SECONDS)
+    assert not told.is_allowed("admin:get", OPERATOR, is_owner=False), "the rules before hold on"
     written(tmp_path, "{}", 0o666)
-    clock.advance(EVERY)
-    assert not told.allows("admin:get", OPERATOR, own=False)
+    clock.advance(RELOAD_SECONDS)
+    assert not told.is_allowed("admin:get", OPERATOR, is_owner=False)
     written(tmp_path, "{}")
-    clock.advance(EVERY)
-    assert told.allows("admin:get", OPERATOR, own=False)
+    clock.advance(RELOAD_SECONDS)
+    assert told.is_allowed("admin:get", OPERATOR, is_owner=False)
 
 
 def test_answers_are_kept_but_not_without_end(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("configdb_sync.tenants.policy._MOST", 10)
+    monkeypatch.setattr("configdb_sync.tenant_service.policy._MAX_CACHED_DECISIONS", 10)
     told = make_policy()
     for number in range(100):
-        assert not told.allows("admin:get", Caller(f"user {number}", admin=False), own=False)
+        assert not told.is_allowed("admin:get", Caller(f"user {number}", admin=False), is_owner=False)
     assert len(told._rules.answers) <= 10
 
 
 def described() -> Mapping[tuple[str, str], set[str]]:
     found: dict[tuple[str, str], set[str]] = {}
-    for one in policy.rules():
+    for one in policy.build_default_rules():
         for operation in getattr(one, "operations", None) or []:
             found.setdefault((operation["path"], operation["method"]), set()).add(one.name)
     return found
@@ -199,19 +201,22 @@ def test_no_spelling_of_level_gets_round_its_rule() -> None:
 
 
 def test_the_sample_is_that_of_oslo_policys_own_tool_and_can_be_used(tmp_path: Path) -> None:
-    told = called("tenants", "policy")
+    told = run_cli_command("tenants", "policy")
     tool = Path(sys.executable).with_name("oslopolicy-sample-generator")
     command = [str(tool), "--namespace", policy.NAMESPACE]
     sample = subprocess.run(command, capture_output=True, text=True, check=True, timeout=60).stdout
     assert (told.code, told.out) == (0, sample)
     path = written(tmp_path, sample.replace('#"', '"'))
-    assert called("tenants", "policy", path).out == f"{path}: {len(policy.rules())} rules can be used\n"
+    assert (
+        run_cli_command("tenants", "policy", path).out
+        == f"{path}: {len(policy.build_default_rules())} rules can be used\n"
+    )
 
 
 def test_the_documents_example_can_be_used(tmp_path: Path) -> None:
     text = (Path(__file__).parents[2] / "docs/tenants.md").read_text(encoding="utf-8")
     path = written(tmp_path, re.findall(r"```yaml\n(.*?)```", text, re.DOTALL)[0])
-    assert called("tenants", "policy", path).code == 0
+    assert run_cli_command("tenants", "policy", path).code == 0
 
 
 ONE_PROJECT = Path(__file__).resolve().parents[2] / "examples/policy-one-project.yaml"
@@ -227,12 +232,12 @@ def test_operators_of_one_project_by_the_example(tmp_path: Path) -> None:
         Caller("bob", False, None, None, admin),
         Caller("cid", False, project, None, frozenset({"member"})),
     )
-    for rule in (OPERATOR_RULE, *(one.name for one in policy.rules() if one.name.startswith("admin:"))):
-        assert told.allows(rule, theirs, own=False)
+    for rule in (OPERATOR_RULE, *(one.name for one in policy.build_default_rules() if one.name.startswith("admin:"))):
+        assert told.is_allowed(rule, theirs, is_owner=False)
         for caller in (others, without, member):
-            assert not told.allows(rule, caller, own=False), (rule, caller)
-    assert make_policy().allows(OPERATOR_RULE, others, own=False), "by default the role on any project does"
-    assert told.allows("public:get", others, own=True), "the public endpoint is as before"
+            assert not told.is_allowed(rule, caller, is_owner=False), (rule, caller)
+    assert make_policy().is_allowed(OPERATOR_RULE, others, is_owner=False), "by default the role on any project does"
+    assert told.is_allowed("public:get", others, is_owner=True), "the public endpoint is as before"
 
 
 def test_the_documents_show_the_example() -> None:

@@ -15,7 +15,7 @@ from configdb_sync.tenants.registry import Registry, open_registry
 from configdb_sync.tenants.rows import ChangeInfo
 from tests.peers import proxies
 from tests.support.product import Product
-from tests.tenants.support import Api, called, public_port, serving
+from tests.tenants.support import Api, read_public_port, run_cli_command, run_tenant_service
 from tests.tenants.test_targets import GOOD
 
 NUMBERS = itertools.count(1)
@@ -36,8 +36,8 @@ class Behind:
 def behind(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Behind]:
     state = tmp_path_factory.mktemp("behind") / "state"
     arguments = ("--behind-proxy", "--public", "127.0.0.1:0", "--drivers", "none")
-    with serving(state, *arguments) as (admin, process):
-        found = Behind(admin, public_port(process), state)
+    with run_tenant_service(state, *arguments) as (admin, process):
+        found = Behind(admin, read_public_port(process), state)
         yield found
         found.registry.close()
 
@@ -47,16 +47,16 @@ def proxy(
     request: pytest.FixtureRequest, behind: Behind, tmp_path_factory: pytest.TempPathFactory
 ) -> Iterator[tuple[str, proxies.Proxy]]:
     kind = str(request.param)
-    reason = proxies.unavailable(kind)
+    reason = proxies.get_skip_reason(kind)
     if reason:
         pytest.skip(reason)
-    with proxies.running(kind, tmp_path_factory.mktemp(kind), behind.admin.port, behind.public) as found:
+    with proxies.run_proxy(kind, tmp_path_factory.mktemp(kind), behind.admin.port, behind.public) as found:
         yield kind, found
 
 
 @pytest.fixture
 def api(behind: Behind, proxy: tuple[str, proxies.Proxy]) -> Api:
-    return Api(proxy[1].admin, behind.admin.token, tls=True, proxy=proxy[0])
+    return Api(proxy[1].admin_port, behind.admin.token, tls=True, proxy=proxy[0])
 
 
 @pytest.fixture
@@ -69,8 +69,8 @@ def later() -> ChangeInfo:
 
 
 def test_check_says_that_all_is_well(proxy: tuple[str, proxies.Proxy]) -> None:
-    for port in (proxy[1].admin, proxy[1].public):
-        told = called("tenants", "check", f"https://127.0.0.1:{port}", "--state", "/nonexistent")
+    for port in (proxy[1].admin_port, proxy[1].public_port):
+        told = run_cli_command("tenants", "check", f"https://127.0.0.1:{port}", "--state", "/nonexistent")
         assert (told.code, told.err) == (0, "")
 
 
@@ -100,11 +100,11 @@ SPOILED: dict[str, dict[str, str]] = {
     ],
 )
 def test_check_finds_a_wrong_setting(behind: Behind, tmp_path: Path, kind: str, spoiled: str, what: str) -> None:
-    reason = proxies.unavailable(kind)
+    reason = proxies.get_skip_reason(kind)
     if reason:
         pytest.skip(reason)
-    with proxies.running(kind, tmp_path, behind.admin.port, behind.public, SPOILED[spoiled]) as found:
-        told = called("tenants", "check", f"https://127.0.0.1:{found.admin}", "--state", "/nonexistent")
+    with proxies.run_proxy(kind, tmp_path, behind.admin.port, behind.public, SPOILED[spoiled]) as found:
+        told = run_cli_command("tenants", "check", f"https://127.0.0.1:{found.admin_port}", "--state", "/nonexistent")
     assert (told.code, what in told.err) == (2, True), told.err
     assert "docs/tenants.md" in told.err
 
@@ -114,7 +114,7 @@ def test_ids_arrive_as_they_are_sent(api: Api, registry: Registry, tenant: str) 
     url = ResourcePath(tenant).url
     assert api.put(url).status in (201, 409)
     assert api.get(url).json["id"] == tenant
-    assert registry.tenant(tenant).id == tenant
+    assert registry.get_tenant(tenant).id == tenant
 
 
 @pytest.mark.parametrize("raw", ["..", ".", "%2E%2e", "a;b", "a+b", "resel\\sub", "[x]", "a=b&c", "'\"<>^`{|}"])
@@ -152,22 +152,22 @@ def test_what_is_refused_touches_nothing(api: Api, registry: Registry, raw: str)
         assert answer.status == 400
         refused_in_front = raw in {"%00", "%zz", "a#b", "\xe9"}
         assert refused_in_front or set(answer.json["error"]) == {"code", "title", "message", "request_id"}
-    assert registry.tenant("a").deleted is None
+    assert registry.get_tenant("a").deleted is None
 
 
 def test_two_long_ids_fit_in_one_request(api: Api, registry: Registry) -> None:
     env = next(NUMBERS)
     for tenant in LONG:
         assert api.put(ResourcePath(tenant).url).status in (201, 409)
-    registry.own(later(), LONG[0], env, {"plugins/x": None})
+    registry.register(later(), LONG[0], env, {"plugins/x": None})
     place = ResourcePath(LONG[0], env, "plugins/x")
-    assert len(place.move_url(LONG[1])) > 6100
-    shown = api.get(place.move_url(LONG[1]))
+    assert len(place.build_move_url(LONG[1])) > 6100
+    shown = api.get(place.build_move_url(LONG[1]))
     assert (shown.status, shown.headers["cache-control"]) == (200, "no-store, no-transform")
-    moved = api.post(place.move_url(LONG[1]), f"If-Match: {shown.etag}")
-    assert (moved.status, moved.headers["location"]) == (303, place.under(LONG[1]).url)
+    moved = api.post(place.build_move_url(LONG[1]), f"If-Match: {shown.etag}")
+    assert (moved.status, moved.headers["location"]) == (303, place.with_tenant(LONG[1]).url)
     gone = api.get(place.url)
-    assert (gone.status, gone.headers["location"]) == (301, place.under(LONG[1]).url)
+    assert (gone.status, gone.headers["location"]) == (301, place.with_tenant(LONG[1]).url)
 
 
 def test_a_line_beyond_the_limit_is_414_or_400_and_a_header_431_or_400(api: Api) -> None:
@@ -217,7 +217,7 @@ def test_bodies_with_expectations_and_in_chunks(api: Api) -> None:
     lines = [f"PUT {url} HTTP/1.1", "Host: x", f"X-Auth-Token: {api.token}", "Connection: close"]
     body = b'{"metadata": {"a": "b"}}'
     head = [*lines, "Content-Type: application/json", f"Content-Length: {len(body)}", "Expect: 100-continue", "", ""]
-    with api.connected() as connection:
+    with api.connect() as connection:
         connection.sendall("\r\n".join(head).encode())
         answer = connection.recv(65536)
         assert answer == b"HTTP/1.1 100 Continue\r\n\r\n"
@@ -225,13 +225,13 @@ def test_bodies_with_expectations_and_in_chunks(api: Api) -> None:
         assert connection.recv(65536).startswith(b"HTTP/1.1 201 ")
     chunked = "\r\n".join([*lines, "Content-Type: application/json", "Transfer-Encoding: chunked", "", ""]).encode()
     changed = body.replace(b'"b"', b'"c"')
-    assert api.raw(chunked + b"%x\r\n%s\r\n0\r\n\r\n" % (len(changed), changed)).status == 202
+    assert api.send_raw(chunked + b"%x\r\n%s\r\n0\r\n\r\n" % (len(changed), changed)).status == 202
     assert api.get(url).json["metadata"] == {"a": "c"}
     cut = "\r\n".join([*lines, "Content-Type: application/json", "Content-Length: 500", "", ""]).encode() + body
     if not api.tls:
-        assert api.raw(cut, shut=True).status == 400
+        assert api.send_raw(cut, half_close=True).status == 400
     both = "\r\n".join([*lines, "Content-Length: 3", "Transfer-Encoding: chunked", "", ""]).encode()
-    api.raw(both + b"0\r\n\r\nGET /healthz HTTP/1.1\r\nHost: x\r\n\r\n")
+    api.send_raw(both + b"0\r\n\r\nGET /healthz HTTP/1.1\r\nHost: x\r\n\r\n")
     assert api.get(url).json["metadata"] == {"a": "c"}
 
 
@@ -239,7 +239,7 @@ def test_a_slow_client_stops_no_other(api: Api) -> None:
     """More half-sent requests than the service has threads: the proxy keeps them."""
     head = f"PUT /v1.0/slow HTTP/1.1\r\nHost: x\r\nX-Auth-Token: {api.token}\r\nContent-Length: 100\r\n\r\n{{"
     with ThreadPoolExecutor(1) as pool:
-        slow = [api.connected() for _ in range(16)]
+        slow = [api.connect() for _ in range(16)]
         try:
             for each in slow:
                 each.__enter__().sendall(head.encode())
@@ -258,11 +258,11 @@ def test_the_endpoints_are_told_apart_and_clients_are_named(
     assert api.put(ResourcePath(tenant).url, "X-Forwarded-For: 6.6.6.6", "X-Forwarded-Port: 1").status == 201
     entry = api.get(f"{ResourcePath(tenant).url}/audit").json["entries"][0]
     assert entry["origin"] == "127.0.0.1"
-    user = Api(proxy[1].public, Product(behind.state)("tenants", "token", tenant).out.strip(), tls=True)
+    user = Api(proxy[1].public_port, Product(behind.state)("tenants", "token", tenant).out.strip(), tls=True)
     assert user.get(ResourcePath(tenant).url).status == 200
     assert user.get("/audit").status in (401, 404)
     assert user.put(ResourcePath(tenant).url, json={}).status == 405
-    assert Api(proxy[1].public, api.token, tls=True).get(ResourcePath(tenant).url).status == 401
+    assert Api(proxy[1].public_port, api.token, tls=True).get(ResourcePath(tenant).url).status == 401
 
 
 def test_forged_headers_pass_for_nothing(api: Api) -> None:
@@ -272,4 +272,4 @@ def test_forged_headers_pass_for_nothing(api: Api) -> None:
 
 @pytest.mark.parametrize("kind", proxies.KINDS)
 def test_the_document_has_settings_of_each(kind: str) -> None:
-    assert re.search(r"\b8083\b", proxies.settings(kind))
+    assert re.search(r"\b8083\b", proxies.read_documented_config(kind))

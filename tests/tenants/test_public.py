@@ -13,7 +13,7 @@ from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.registry import Registry, open_registry
 from configdb_sync.tenants.rows import ChangeInfo
 from tests.support.product import Product
-from tests.tenants.support import Api, public_port, serving
+from tests.tenants.support import Api, read_public_port, run_tenant_service
 
 TIMES = itertools.count(10**15)
 
@@ -32,7 +32,7 @@ class Both:
         self.registry = Registry(open_registry(f"sqlite:///{state / 'configdb-sync.sqlite'}"))
         for tenant in ("a", "b"):
             self.registry.put(change(), tenant, None)
-        self.registry.own(change(), "a", 1, {"kept": None, "gone": None})
+        self.registry.register(change(), "a", 1, {"kept": None, "gone": None})
         self.registry.move(change(), ResourcePath("a", 1, "gone"), "b")
 
     def user(self, tenant: str) -> Api:
@@ -43,8 +43,8 @@ class Both:
 @pytest.fixture(scope="module")
 def both(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Both]:
     state = tmp_path_factory.mktemp("public") / "state"
-    with serving(state, "--public", "127.0.0.1:0", "--drivers", "none") as (admin, process):
-        found = Both(admin, public_port(process), state)
+    with run_tenant_service(state, "--public", "127.0.0.1:0", "--drivers", "none") as (admin, process):
+        found = Both(admin, read_public_port(process), state)
         yield found
         found.registry.close()
 
@@ -92,14 +92,14 @@ def test_the_endpoints_take_each_their_own_token_alone(both: Both) -> None:
 def test_a_marked_tenant_is_gone_for_its_user(both: Both) -> None:
     both.registry.put(change(), "m", None)
     user = both.user("m")
-    both.registry.mark(change(), "m", 10**12)
+    both.registry.mark_deleted(change(), "m", 10**12)
     assert user.get("/v1.0/m").status == 410
 
 
 def test_every_usage_record_has_the_tenant(tmp_path: Path) -> None:
     """T14: also of what was refused; a file for its owner alone."""
     log = tmp_path / "usage.jsonl"
-    with serving(tmp_path / "state", "--drivers", "none", "--usage-log", str(log)) as (api, _):
+    with run_tenant_service(tmp_path / "state", "--drivers", "none", "--usage-log", str(log)) as (api, _):
         api.put("/v1.0/%2E%2E")
         api.get("/v1.0/a%20b")
         api.get("/v1.0/a%20b", "X-Auth-Token: wrong")

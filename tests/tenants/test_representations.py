@@ -9,12 +9,12 @@ from typing import Any
 
 import pytest
 
-from configdb_sync.tenants import representations
+from configdb_sync.tenant_service import representations
+from configdb_sync.tenant_service.representations import TenantUpdate
 from configdb_sync.tenants.registry import Registry, open_registry
-from configdb_sync.tenants.representations import TenantBody
 from configdb_sync.tenants.status import Status
-from configdb_sync.web.refusals import RefusalError
-from tests.tenants.support import ME, serving
+from configdb_sync.web.errors import HTTPError
+from tests.tenants.support import CHANGE_INFO, run_tenant_service
 
 
 @pytest.fixture
@@ -40,39 +40,39 @@ def test_every_change_is_seen_by_the_next_look(registry: Registry, elsewhere: Re
         before.append((found.etag, found.body))
         return json.loads(found.body)
 
-    elsewhere.put(ME, "a", None)
+    elsewhere.put(CHANGE_INFO, "a", None)
     assert seen()["metadata"] == {}
-    elsewhere.put(ME, "a", TenantBody({"key": "value"}, {}))
+    elsewhere.put(CHANGE_INFO, "a", TenantUpdate({"key": "value"}, {}))
     assert seen()["metadata"] == {"key": "value"}
-    elsewhere.own(ME, "a", 7, {"astute": None, "globals": None})
+    elsewhere.register(CHANGE_INFO, "a", 7, {"astute": None, "globals": None})
     assert seen()["resource_count"] == 2
-    elsewhere.tell(ME, 7, {"astute": (Status.ERROR, "broken")})
+    elsewhere.set_status(CHANGE_INFO, 7, {"astute": (Status.ERROR, "broken")})
     assert seen()["status"] == "ERROR"
-    elsewhere.settle_home(ME, 8, "a")
+    elsewhere.ensure_home(CHANGE_INFO, 8, "a")
     assert [one["environment"] for one in seen()["resources"]] == [7, 8]
-    elsewhere.mark(ME, "a", 1000)
-    with pytest.raises(RefusalError) as gone:
+    elsewhere.mark_deleted(CHANGE_INFO, "a", 1000)
+    with pytest.raises(HTTPError) as gone:
         look(registry, "a")
     assert gone.value.status == 410
-    elsewhere.recover(ME, "a")
+    elsewhere.recover(CHANGE_INFO, "a")
     found = look(registry, "a")
     assert (found.etag, found.body) == before[-1]
 
 
 def test_pages_and_tenants_are_told_apart(registry: Registry) -> None:
     for tenant in ("a", "A"):
-        registry.put(ME, tenant, None)
+        registry.put(CHANGE_INFO, tenant, None)
     for environment in (1, 2, 3):
-        registry.settle_home(ME, environment, "a")
+        registry.ensure_home(CHANGE_INFO, environment, "a")
     assert [len(look(registry, "a", limit).page.items) for limit in (1, 2, 100, 1)] == [1, 2, 3, 1]
     assert json.loads(look(registry, "A").body)["id"] == "A"
-    with pytest.raises(RefusalError) as missing:
+    with pytest.raises(HTTPError) as missing:
         look(registry, "b")
     assert missing.value.status == 404
 
 
 def test_what_is_large_is_not_kept(registry: Registry) -> None:
-    registry.put(ME, "large", TenantBody({f"key {number}": "x" * 1000 for number in range(20)}, {}))
+    registry.put(CHANGE_INFO, "large", TenantUpdate({f"key {number}": "x" * 1000 for number in range(20)}, {}))
     first, second = look(registry, "large"), look(registry, "large")
     assert first is not second
     assert first.body == second.body
@@ -80,12 +80,12 @@ def test_what_is_large_is_not_kept(registry: Registry) -> None:
 
 def test_what_another_process_writes_is_in_the_services_next_answer(tmp_path: Path) -> None:
     state = tmp_path / "state"
-    with serving(state, "--drivers", "none") as (api, _):
+    with run_tenant_service(state, "--drivers", "none") as (api, _):
         registry = Registry(open_registry(f"sqlite:///{state / 'configdb-sync.sqlite'}"))
         assert api.put("/v1.0/a").status == 201
         for number in range(20):
-            registry.put(ME, "a", TenantBody({"number": str(number)}, {}))
+            registry.put(CHANGE_INFO, "a", TenantUpdate({"number": str(number)}, {}))
             assert api.get("/v1.0/a").json["metadata"] == {"number": str(number)}
-            registry.own(ME, "a", number, {"astute": None})
+            registry.register(CHANGE_INFO, "a", number, {"astute": None})
             assert api.get("/v1.0/a").json["resource_count"] == number + 1
         registry.close()

@@ -12,34 +12,37 @@ from typing import Any
 import pytest
 
 from configdb_sync.errors import SettingsError
-from configdb_sync.tenants.proxy_check import probe
-from configdb_sync.tenants.service import TenantsService, check
+from configdb_sync.tenant_service.proxy_check import probe
+from configdb_sync.tenant_service.service import TenantsService, check_listeners
 from configdb_sync.web.access import OpenAccess
-from configdb_sync.web.service import GunicornOptions, Listen
+from configdb_sync.web.service import GunicornOptions, ListenAddress
 from tests.support.product import Product
-from tests.tenants.support import serving
+from tests.tenants.support import run_tenant_service
 
 
-def service(admin: Listen, public: Listen | None = None, **options: Any) -> TenantsService:
+def service(admin: ListenAddress, public: ListenAddress | None = None, **options: Any) -> TenantsService:
     return TenantsService(admin, OpenAccess, "sqlite:///x", public=public, **options)
 
 
 @pytest.mark.parametrize(
     ("told", "what"),
     [
-        (service(Listen("0.0.0.0", 1)), "in clear"),
-        (service(Listen("127.0.0.1", 1), Listen("10.0.0.1", 2)), "in clear"),
-        (service(Listen("127.0.0.1", 1), Listen("127.0.0.2", 1)), "the same port"),
-        (service(Listen("127.0.0.1", 1), unguarded=True, transport=GunicornOptions(behind_proxy=True)), "--auth none"),
+        (service(ListenAddress("0.0.0.0", 1)), "in clear"),
+        (service(ListenAddress("127.0.0.1", 1), ListenAddress("10.0.0.1", 2)), "in clear"),
+        (service(ListenAddress("127.0.0.1", 1), ListenAddress("127.0.0.2", 1)), "the same port"),
         (
-            service(Listen("127.0.0.1", 1), transport=GunicornOptions(certificate=Path("x"))),
+            service(ListenAddress("127.0.0.1", 1), unguarded=True, transport=GunicornOptions(behind_proxy=True)),
+            "--auth none",
+        ),
+        (
+            service(ListenAddress("127.0.0.1", 1), transport=GunicornOptions(certificate=Path("x"))),
             "both a certificate and a key",
         ),
     ],
 )
 def test_what_may_not_listen(told: TenantsService, what: str) -> None:
     with pytest.raises(SettingsError, match=what):
-        check(told)
+        check_listeners(told)
 
 
 @contextmanager
@@ -77,7 +80,7 @@ def test_a_way_that_decodes_targets_is_told(answer: bytes) -> None:
 
 
 def test_the_running_service_passes(tmp_path: Path) -> None:
-    with serving(tmp_path / "state") as (api, process):
+    with run_tenant_service(tmp_path / "state") as (api, process):
         told = Product(tmp_path / "state")("tenants", "check", f"http://127.0.0.1:{api.port}")
         assert (told.code, told.out) == (0, f"http://127.0.0.1:{api.port}: request targets arrive as they are sent\n")
         assert api.get("/healthz", "X-Auth-Token: ").json == {"status": "ok"}

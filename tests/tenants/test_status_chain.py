@@ -11,18 +11,18 @@ from pathlib import Path
 import pytest
 import sqlalchemy as sa
 
-from configdb_sync.clock import SystemClock
+from configdb_sync.common.clock import SystemClock
 from configdb_sync.errors import SettingsError, UnavailableError
 from configdb_sync.store import tenant_schema
 from configdb_sync.tenants.paths import ResourcePath
-from configdb_sync.tenants.queries import Located
+from configdb_sync.tenants.queries import ResourceLocation
 from configdb_sync.tenants.registry import Registry, open_registry
 from configdb_sync.tenants.rows import ChangeInfo, Resource
-from configdb_sync.tenants.status import Status, StatusCounts, cut
-from configdb_sync.tenants.status_chain import Chain
-from configdb_sync.tenants.status_drivers import DriverServices, StatusContext, StatusDriver, load
+from configdb_sync.tenants.status import Status, StatusCounts, truncate_details
+from configdb_sync.tenants.status_chain import DriverChain
+from configdb_sync.tenants.status_drivers import DriverServices, StatusContext, StatusDriver, load_drivers
 from tests.support.clocks import ManualClock
-from tests.tenants.fixtures import emptied
+from tests.tenants.fixtures import truncate_tables
 
 PLACE = ResourcePath("a", 1, "astute")
 TIMES = itertools.count(1)
@@ -40,13 +40,13 @@ def backend() -> str:
 @pytest.fixture
 def filled(registry: Registry) -> Registry:
     registry.put(change(), "a", None)
-    registry.own(change(), "a", 1, {"astute": 1, "globals": 2})
+    registry.register(change(), "a", 1, {"astute": 1, "globals": 2})
     return registry
 
 
 def stored(registry: Registry) -> Resource:
     _, found = registry.locate(PLACE)
-    assert isinstance(found, Located)
+    assert isinstance(found, ResourceLocation)
     assert found.resource is not None
     return found.resource
 
@@ -65,9 +65,9 @@ class Told(StatusDriver):
         return self.say(context)
 
 
-def chain(registry: Registry, *drivers: StatusDriver, max_age: float = 0.0) -> Chain:
+def chain(registry: Registry, *drivers: StatusDriver, max_age: float = 0.0) -> DriverChain:
     named = {f"driver {number}": driver for number, driver in enumerate(drivers)}
-    return Chain(registry, named, SystemClock(), max_age)
+    return DriverChain(registry, named, SystemClock(), max_age)
 
 
 def test_of_a_whole() -> None:
@@ -83,38 +83,38 @@ def test_of_a_whole() -> None:
 def test_all_transitions(filled: Registry, before: Status | None, after: Status | None) -> None:
     """S2."""
     for status in (before, after):
-        filled.tell(change(), 1, {"astute": (status, None)})
-    assert (stored(filled).status, filled.tenant("a").status) == (after, after)
+        filled.set_status(change(), 1, {"astute": (status, None)})
+    assert (stored(filled).status, filled.get_tenant("a").status) == (after, after)
 
 
 def test_details_are_cut_and_say_so(filled: Registry) -> None:
     """S3."""
-    filled.tell(change(), 1, {"astute": (Status.ERROR, "\U0001f600" * 5000)})
+    filled.set_status(change(), 1, {"astute": (Status.ERROR, "\U0001f600" * 5000)})
     details = stored(filled).details
     assert details is not None
     assert (len(details), details.endswith("(cut)")) == (4096, True)
-    assert cut("x" * 4096) == "x" * 4096
-    assert cut("a\0b") == "a\ufffdb"
+    assert truncate_details("x" * 4096) == "x" * 4096
+    assert truncate_details("a\0b") == "a\ufffdb"
 
 
 def test_each_is_told_what_the_one_before_left(filled: Registry) -> None:
     """S6."""
-    filled.tell(change(), 1, {"astute": (Status.BUILD, "x")}, "req-1")
-    first = Told(lambda context: context.told(Status.ACTIVE, "one"))
-    second = Told(lambda context: context.told(context.status, f"{context.details}, two"))
+    filled.set_status(change(), 1, {"astute": (Status.BUILD, "x")}, "req-1")
+    first = Told(lambda context: context.with_status(Status.ACTIVE, "one"))
+    second = Told(lambda context: context.with_status(context.status, f"{context.details}, two"))
     assert chain(filled, first, second).refresh(PLACE)
     assert (first.seen[0].status, first.seen[0].details, first.seen[0].run) == (Status.BUILD, "x", "req-1")
     assert (second.seen[0].status, second.seen[0].details) == (Status.ACTIVE, "one")
     assert (stored(filled).status, stored(filled).details) == (Status.ACTIVE, "one, two")
-    assert filled.tenant("a").status is Status.ACTIVE
+    assert filled.get_tenant("a").status is Status.ACTIVE
 
 
 def test_nothing_is_written_if_nothing_changed(filled: Registry) -> None:
     """S7."""
-    filled.tell(change(), 1, {"astute": (Status.ACTIVE, "x")})
-    before = (stored(filled), filled.tenant("a"))
+    filled.set_status(change(), 1, {"astute": (Status.ACTIVE, "x")})
+    before = (stored(filled), filled.get_tenant("a"))
     assert chain(filled, Told(lambda context: context)).refresh(PLACE)
-    assert (stored(filled), filled.tenant("a")) == before
+    assert (stored(filled), filled.get_tenant("a")) == before
 
 
 def test_at_most_once_in_a_while(filled: Registry) -> None:
@@ -133,11 +133,11 @@ def shared(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[tuple[Reg
     else:
         url = request.getfixturevalue("postgresql_url")
         database = open_registry(url)
-        emptied(database)
+        truncate_tables(database)
         database.close()
     found = Registry(open_registry(url))
     found.put(change(), "a", None)
-    found.own(change(), "a", 1, {"astute": 1})
+    found.register(change(), "a", 1, {"astute": 1})
     yield found, ManualClock(100_000)
     found.close()
 
@@ -146,7 +146,7 @@ def test_at_most_once_in_a_while_by_all_processes_together(shared: tuple[Registr
     """S6: each process has a chain of its own; who doesn't ask is told what came of it."""
     registry, clock = shared
     drivers = [Told(lambda context: context) for _ in range(3)]
-    chains = [Chain(registry, {"one": driver}, clock, 60) for driver in drivers]
+    chains = [DriverChain(registry, {"one": driver}, clock, 60) for driver in drivers]
 
     def asked() -> int:
         for each in chains:
@@ -160,12 +160,12 @@ def test_at_most_once_in_a_while_by_all_processes_together(shared: tuple[Registr
     clock.advance(2)
     assert asked() == 2
     clock.advance(50)
-    assert Chain(registry, {"one": drivers[0]}, clock, 60).refresh(PLACE), "a new process asks no sooner"
+    assert DriverChain(registry, {"one": drivers[0]}, clock, 60).refresh(PLACE), "a new process asks no sooner"
     assert asked() == 2
     clock.advance(11)
     assert asked() == 3
     clock.advance(-10_000)
-    assert Chain(registry, {"one": drivers[0]}, clock, 60).refresh(PLACE)
+    assert DriverChain(registry, {"one": drivers[0]}, clock, 60).refresh(PLACE)
     assert sum(len(driver.seen) for driver in drivers) == 4, "a clock that was put back stops nobody"
 
 
@@ -176,23 +176,23 @@ def test_all_processes_say_when_it_could_not_be_asked(shared: tuple[Registry, Ma
     def away(_context: StatusContext) -> StatusContext:
         raise UnavailableError("nobody answers")
 
-    first = Chain(registry, {"one": Told(away, local=False)}, clock, 60)
-    second = Chain(registry, {"one": Told(lambda context: context, local=False)}, clock, 60)
+    first = DriverChain(registry, {"one": Told(away, local=False)}, clock, 60)
+    second = DriverChain(registry, {"one": Told(lambda context: context, local=False)}, clock, 60)
     assert [first.refresh(PLACE), second.refresh(PLACE), second.refresh(PLACE)] == [False] * 3
     clock.advance(61)
     assert second.refresh(PLACE)
     clock.advance(30)
-    assert Chain(registry, {"one": Told(away, local=False)}, clock, 60).refresh(PLACE)
+    assert DriverChain(registry, {"one": Told(away, local=False)}, clock, 60).refresh(PLACE)
 
 
 def test_what_is_not_there_takes_no_turn_and_old_turns_are_dropped(shared: tuple[Registry, ManualClock]) -> None:
     registry, clock = shared
 
     def turns() -> int:
-        statement = sa.select(sa.func.count()).select_from(tenant_schema.STATUS_TURNS)
+        statement = sa.select(sa.func.count()).select_from(tenant_schema.STATUS_POLLS)
         return int(registry.read(lambda connection: connection.execute(statement).scalar_one()))
 
-    one = Chain(registry, {"one": Told(lambda context: context)}, clock, 60)
+    one = DriverChain(registry, {"one": Told(lambda context: context)}, clock, 60)
     for place in (ResourcePath("never"), ResourcePath("a", 2), ResourcePath("a", 1, "never")):
         assert one.refresh(place)
     assert turns() == 0
@@ -215,7 +215,7 @@ def test_a_failing_and_a_hanging_driver_fail_no_get(filled: Registry, caplog: py
         release.wait(30)
         return context
 
-    filled.tell(change(), 1, {"astute": (Status.ACTIVE, "x")})
+    filled.set_status(change(), 1, {"astute": (Status.ACTIVE, "x")})
     hanging = Told(hang, local=False)
     asking = chain(filled, Told(fail), hanging)
     with caplog.at_level(logging.WARNING):
@@ -230,8 +230,8 @@ def test_a_failing_and_a_hanging_driver_fail_no_get(filled: Registry, caplog: py
 
 def test_a_push_meanwhile_is_not_overwritten(filled: Registry) -> None:
     def push(context: StatusContext) -> StatusContext:
-        filled.tell(change(), 1, {"astute": (Status.ACTIVE, "pushed")})
-        return context.told(Status.ERROR, "older")
+        filled.set_status(change(), 1, {"astute": (Status.ACTIVE, "pushed")})
+        return context.with_status(Status.ERROR, "older")
 
     chain(filled, Told(push)).refresh(PLACE)
     assert stored(filled).details == "pushed"
@@ -242,7 +242,7 @@ def test_configdb_away_and_a_definition_gone(filled: Registry) -> None:
         raise UnavailableError("nobody answers")
 
     around = DriverServices(filled.database, away, SystemClock())  # type: ignore[arg-type]
-    asking = Chain(filled, load(["configdb"], around), SystemClock(), 0)
+    asking = DriverChain(filled, load_drivers(["configdb"], around), SystemClock(), 0)
     assert not asking.refresh(PLACE)
     assert not asking.refresh(ResourcePath("a", 1))
     assert stored(filled).status is None
@@ -251,4 +251,4 @@ def test_configdb_away_and_a_definition_gone(filled: Registry) -> None:
 def test_unknown_drivers_are_refused(filled: Registry) -> None:
     around = DriverServices(filled.database, lambda: None, SystemClock())  # type: ignore[arg-type, return-value]
     with pytest.raises(SettingsError, match=r"no status driver 'x'.*configdb, sync"):
-        load(["x"], around)
+        load_drivers(["x"], around)

@@ -11,17 +11,17 @@ from typing import Any
 
 import pytest
 
-from configdb_sync.clock import SystemClock
+from configdb_sync.common.clock import SystemClock
 from configdb_sync.errors import SettingsError
 from configdb_sync.tenants import status_drivers
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.registry import Registry, open_registry
 from configdb_sync.tenants.rows import ChangeInfo
 from configdb_sync.tenants.status import Status
-from configdb_sync.tenants.status_chain import Chain
-from configdb_sync.tenants.status_drivers import DriverServices, StatusContext, load
+from configdb_sync.tenants.status_chain import DriverChain
+from configdb_sync.tenants.status_drivers import DriverServices, StatusContext, load_drivers
 from tests.support.clocks import ManualClock
-from tests.tenants.support import serving
+from tests.tenants.support import run_tenant_service
 
 DOCUMENT = Path(__file__).parents[2] / "docs/tenants.md"
 CHANGE = ChangeInfo("test", "here", "req", 10**15)
@@ -85,7 +85,7 @@ def registry(tmp_path: Path) -> Iterator[Registry]:
 
 def fill(registry: Registry) -> None:
     registry.put(CHANGE, "a", None)
-    registry.own(CHANGE, "a", 1, {"astute": None, "plugins/x": None})
+    registry.register(CHANGE, "a", 1, {"astute": None, "plugins/x": None})
 
 
 def stored(registry: Registry) -> Any:
@@ -101,7 +101,7 @@ def test_the_documents_example(tmp_path: Path) -> None:
     line = entry.splitlines()[1].replace('"', "")
     package(folder, "cabling", code.replace("/var/lib/cabling", str(cables)), line)
     state = tmp_path / "state"
-    with serving(state, "--drivers", "sync,cabling", "--max-age", "0", PYTHONPATH=str(folder)) as (api, _):
+    with run_tenant_service(state, "--drivers", "sync,cabling", "--max-age", "0", PYTHONPATH=str(folder)) as (api, _):
         filled(state)
         assert api.get(ENVIRONMENT.url).json["status"] is None
         (cables / "1").touch()
@@ -121,7 +121,7 @@ def test_neither_a_hanging_nor_a_leaving_one_stops_the_service(tmp_path: Path) -
     folder, state = tmp_path / "packages", tmp_path / "state"
     package(folder, "hostile", HOSTILE, "hang = hostile:Plain\nleave = hostile:Leaving\nbehind = hostile:Behind")
     arguments = ("--drivers", "hang,leave,behind", "--max-age", "0", "--workers", "1", "--threads", "2")
-    with serving(state, *arguments, PYTHONPATH=str(folder)) as (api, process):
+    with run_tenant_service(state, *arguments, PYTHONPATH=str(folder)) as (api, process):
         filled(state)
         for _ in range(3):
             shown = api.get(PLACE.url)
@@ -177,11 +177,11 @@ WRONG: dict[str, tuple[Callable[[StatusContext], object], str]] = {
     "nothing": (lambda _: None, "NoneType"),
     "a status alone": (lambda _: Status.ERROR, "Status"),
     "a tuple": (lambda _: (Status.ERROR, "x"), "tuple"),
-    "a status's name": (lambda context: context.told("ERROR"), "str for a status"),  # type: ignore[arg-type]
-    "details of bytes": (lambda context: context.told(None, b"x"), "bytes for details"),  # type: ignore[arg-type]
-    "long details": (lambda context: context.told(None, "x" * 70_000), "70000 characters"),
+    "a status's name": (lambda context: context.with_status("ERROR"), "str for a status"),  # type: ignore[arg-type]
+    "details of bytes": (lambda context: context.with_status(None, b"x"), "bytes for details"),  # type: ignore[arg-type]
+    "long details": (lambda context: context.with_status(None, "x" * 70_000), "70000 characters"),
     "another place": (lambda _: StatusContext(ResourcePath("b", 1, "astute"), Status.ERROR, None), "another place"),
-    "another run": (lambda context: StatusContext(context.place, None, None, None, "run"), "more than status"),
+    "another run": (lambda context: StatusContext(context.path, None, None, None, "run"), "more than status"),
 }
 
 
@@ -190,8 +190,8 @@ def test_whatever_else_it_does_is_its_failure_alone(
     registry: Registry, name: str, caplog: pytest.LogCaptureFixture
 ) -> None:
     say, how = WRONG[name]
-    behind = Saying(lambda context: context.told(Status.ACTIVE, "said behind"))
-    chain = Chain(registry, {"odd": Saying(say), "behind": behind}, SystemClock(), 0.0)  # type: ignore[dict-item]
+    behind = Saying(lambda context: context.with_status(Status.ACTIVE, "said behind"))
+    chain = DriverChain(registry, {"odd": Saying(say), "behind": behind}, SystemClock(), 0.0)  # type: ignore[dict-item]
     with caplog.at_level(logging.WARNING):
         assert chain.refresh(PLACE)
     assert (stored(registry).status, stored(registry).details) == (Status.ACTIVE, "said behind")
@@ -210,8 +210,8 @@ def test_hung_ones_take_no_threads_of_others(registry: Registry) -> None:
         release.wait(60)
         return context
 
-    fine = Saying(lambda context: context.told(Status.ACTIVE, f"asked {len(asked)}"))
-    chain = Chain(registry, {"hung": Saying(hang), "fine": fine}, clock, 0.0)  # type: ignore[dict-item]
+    fine = Saying(lambda context: context.with_status(Status.ACTIVE, f"asked {len(asked)}"))
+    chain = DriverChain(registry, {"hung": Saying(hang), "fine": fine}, clock, 0.0)  # type: ignore[dict-item]
     before = threading.active_count()
     for _ in range(8):
         chain.refresh(PLACE)
@@ -230,10 +230,10 @@ def test_what_was_said_in_time_holds(registry: Registry) -> None:
     def say(context: StatusContext) -> object:
         if told:
             raise SystemExit
-        told.append(context.place)
-        return context.told(Status.BUILD, "told")
+        told.append(context.path)
+        return context.with_status(Status.BUILD, "told")
 
-    chain = Chain(registry, {"one": Saying(say)}, SystemClock(), 0.0)  # type: ignore[dict-item]
+    chain = DriverChain(registry, {"one": Saying(say)}, SystemClock(), 0.0)  # type: ignore[dict-item]
     assert chain.refresh(ENVIRONMENT)
     assert told == [PLACE]
     assert (stored(registry).status, chain.failures) == (Status.BUILD, {"one": 1})
@@ -278,4 +278,4 @@ def test_one_that_cannot_be_used_stops_the_start(
     monkeypatch.setattr(status_drivers, "_LOAD_SECONDS", 0.2)
     around = DriverServices(registry.database, lambda: None, SystemClock())  # type: ignore[arg-type, return-value]
     with pytest.raises(SettingsError, match=f"'odd' can't be loaded: .*{how}"):
-        load(["odd"], around)
+        load_drivers(["odd"], around)

@@ -10,15 +10,15 @@ from pathlib import Path
 import pytest
 
 from configdb_sync.api.embedded import connect_embedded
-from configdb_sync.clock import SystemClock
-from configdb_sync.names import component_name
+from configdb_sync.common.clock import SystemClock
+from configdb_sync.common.names import format_component_name
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.registry import Registry, open_registry
-from configdb_sync.tenants.rows import ChangeInfo, change_now
+from configdb_sync.tenants.rows import ChangeInfo, build_change_info
 from configdb_sync.tenants.status import Status
 from tests.support.processes import run
 from tests.support.product import Product
-from tests.tenants.support import Api, public_port, serving
+from tests.tenants.support import Api, read_public_port, run_tenant_service
 
 EXAMPLE = Path(__file__).parents[2] / "examples/small-cloud"
 ENV = 1
@@ -39,7 +39,7 @@ def registry(product: Product) -> Iterator[Registry]:
 
 
 def now() -> ChangeInfo:
-    return change_now(SystemClock(), "test", "here")
+    return build_change_info(SystemClock(), "test", "here")
 
 
 def status(registry: Registry, tenant: str, name: str) -> tuple[Status | None, str | None]:
@@ -59,13 +59,13 @@ def override(product: Product, source: str, assignment: str) -> int:
 
 def test_a_run_registers_what_it_makes(product: Product, cloud: Path, registry: Registry) -> None:
     assert sync(product, cloud, "--tenant", "Bob's") == 0
-    assert registry.tenant("Bob's").status is Status.ACTIVE
+    assert registry.get_tenant("Bob's").status is Status.ACTIVE
     assert status(registry, "Bob's", "astute") == (Status.ACTIVE, None)
-    home = registry.home(ENV)
+    home = registry.find_home(ENV)
     assert home is not None
     # The setting of a later run moves nothing.
     assert sync(product, cloud, "--tenant", "other") == 0
-    assert registry.home(ENV) == registry.tenant("Bob's")
+    assert registry.find_home(ENV) == registry.get_tenant("Bob's")
 
 
 def test_moved_data_sources_are_synchronised_for_their_new_owner(
@@ -87,7 +87,7 @@ def test_what_a_marked_tenant_owns_is_skipped_and_counts_as_failed(
     registry.put(now(), "b", None)
     registry.move(now(), ResourcePath("admin", ENV, "globals"), "b")
     assert override(product, "globals", "globals_new=1") == 0
-    registry.mark(now(), "b", 10**12)
+    registry.mark_deleted(now(), "b", 10**12)
     assert override(product, "astute", "new=1") == 0
     answer = product("sync", "--env", ENV, "--from", cloud)
     assert answer.code == 3
@@ -105,17 +105,17 @@ def test_after_the_purge_the_source_is_made_anew(product: Product, cloud: Path, 
     assert sync(product, cloud) == 0
     file = cloud / "node-2/etc/fuel/cluster/1/astute.yaml"
     assert "\ndebug: true" in file.read_text()
-    registry.mark(now(), "a", 0)
+    registry.mark_deleted(now(), "a", 0)
     assert product("tenants", "purge").code == 0
     assert sync(product, cloud, "--tenant", "second") == 0
-    home = registry.home(ENV)
+    home = registry.find_home(ENV)
     assert home is not None
     assert home.id == "second"
     assert "\ndebug: true" not in file.read_text()
     with connect_embedded(f"sqlite:///{product.state / 'configdb.sqlite'}") as client:
-        placed = {one.name: [each.name for each in one.definitions] for one in client.components()}
-    assert component_name("a", ENV) not in placed
-    assert "astute" in placed[component_name("second", ENV)]
+        placed = {one.name: [each.name for each in one.definitions] for one in client.list_components()}
+    assert format_component_name("a", ENV) not in placed
+    assert "astute" in placed[format_component_name("second", ENV)]
 
 
 def test_a_run_that_died_does_not_stay_build(product: Product, cloud: Path, registry: Registry) -> None:
@@ -126,7 +126,7 @@ def test_a_run_that_died_does_not_stay_build(product: Product, cloud: Path, regi
     done = run(product.state, "sync", "--env", ENV, "--from", cloud, CONFIGDB_SYNC_FAILPOINT="before-upload")
     assert done.returncode == -signal.SIGKILL
     assert status(registry, "admin", "astute")[0] is Status.BUILD
-    with serving(product.state, "--max-age", "0") as (api, _):
+    with run_tenant_service(product.state, "--max-age", "0") as (api, _):
         shown = api.get(ResourcePath("admin", ENV, "astute").url).json
         assert shown["status"] == "ERROR"
         assert "died" in shown["status_details"]
@@ -140,8 +140,8 @@ def test_values_through_the_tenants_path(product: Product, cloud: Path, registry
     assert sync(product, cloud) == 0
     registry.put(now(), "b", None)
     registry.move(now(), ResourcePath("admin", ENV, "globals"), "b")
-    with serving(product.state, "--drivers", "none", "--public", "127.0.0.1:0") as (api, process):
-        port = public_port(process)
+    with run_tenant_service(product.state, "--drivers", "none", "--public", "127.0.0.1:0") as (api, process):
+        port = read_public_port(process)
         url = f"{ResourcePath('admin', ENV, 'astute').url}?level=nodes=2"
         shown = api.get(url)
         assert (shown.status, shown.json["effective"]["uid"], shown.json["status"]) == (200, "2", "ACTIVE")

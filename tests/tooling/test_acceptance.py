@@ -19,13 +19,13 @@ from werkzeug.wrappers import Request, Response
 
 from tests.lab import nodes as lab_nodes
 from tests.lab.laboratory import Laboratory
-from tests.nailgun.conftest import make_small
+from tests.nailgun.conftest import create_small_nailgun
 from tests.nailgun.test_tls import self_signed
 from tests.support.fixtures import ROOT
 from tests.support.keystone import PASSWORD
-from tests.support.nailgun import Nailgun, serving
+from tests.support.nailgun import Nailgun, serve_nailgun
 from tests.support.product import Product
-from tests.support.trees import make_trees
+from tests.support.trees import create_node_trees
 
 sys.path.insert(0, str(ROOT / "script/support"))
 
@@ -63,27 +63,27 @@ class FakeMaster:
 
 @pytest.fixture
 def master(product: Product, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[FakeMaster]:
-    fake = FakeMaster(make_small())
+    fake = FakeMaster(create_small_nailgun())
     version = {"metadata": {"plugin_id": 1}, "configdb": {"value": "catalog"}}
     section = {"metadata": {"enabled": False, "chosen_id": 1, "versions": [version]}}
     fake.nailgun.attributes = {"editable": {"configdb-sync": section}}
     paths = ("/clusters/5/attributes", "/clusters/5/changes", "/transactions/14")
-    fake.nailgun.faults = dict.fromkeys(paths, fake.handle)
+    fake.nailgun.handlers = dict.fromkeys(paths, fake.handle)
     certificate, key = self_signed(tmp_path)
     monkeypatch.setattr(acceptance, "CERTIFICATE", str(certificate))
     monkeypatch.setattr(acceptance, "POLL_SECONDS", 0)
     monkeypatch.setenv("CONFIGDB_SYNC_STATE", str(product.state))
-    with serving(fake.nailgun, (certificate, key)):
+    with serve_nailgun(fake.nailgun, (certificate, key)):
         yield fake
 
 
 def install_mco(laboratory: Laboratory, directory: Path) -> None:
     """Create an ``mco`` command in ``directory`` that uses the laboratory's broker and knows its agents."""
-    daemon = lab_nodes.daemon()
+    daemon = lab_nodes.find_daemon()
     assert daemon is not None
     config = directory / "client.cfg"
-    config.write_text(f"{laboratory.config.read_text()}:{laboratory.folder}/nodes/plugins\n")
-    ruby = f"{lab_nodes.ruby()} -I{daemon.library or directory} -r{lab_nodes.AGENTS}/ruby3.rb"
+    config.write_text(f"{laboratory.config.read_text()}:{laboratory.directory}/nodes/plugins\n")
+    ruby = f"{lab_nodes.find_system_ruby()} -I{daemon.library or directory} -r{lab_nodes.AGENTS_DIR}/ruby3.rb"
     (directory / "mco").write_text(f'#!/bin/sh\nexec {ruby} {daemon.program.parents[1]}/bin/mco "$@" -c {config}\n')
     (directory / "mco").chmod(0o755)
 
@@ -95,7 +95,9 @@ def run_task(
     """Give the master one real node, ``mco`` and ``configdb-sync``. Returns a function that runs the plugin's task."""
     node_id, node = next(iter(laboratory.nodes.items()))
     master.nailgun.nodes = [master.nailgun.nodes[0] | {"id": int(node_id)}]
-    shutil.copytree(make_trees(tmp_path, node_id) / f"node-{node_id}/etc", node.etc, symlinks=True, dirs_exist_ok=True)
+    shutil.copytree(
+        create_node_trees(tmp_path, node_id) / f"node-{node_id}/etc", node.etc, symlinks=True, dirs_exist_ok=True
+    )
     install_mco(laboratory, tmp_path)
     monkeypatch.setenv("PATH", f"{tmp_path}:{Path(sys.executable).parent}:{os.environ['PATH']}")
     monkeypatch.setenv("CONFIGDB_SYNC_MCO_CONFIG", str(laboratory.config))
@@ -134,7 +136,7 @@ def test_a_deployment_without_the_task_fails(
 
 
 def test_stopped_nodes_fail_even_if_the_transaction_is_ready(master: FakeMaster) -> None:
-    master.deployments = [lambda: master.nailgun.all_are("stopped")]
+    master.deployments = [lambda: master.nailgun.set_all_statuses("stopped")]
     result = master.check("--yes", reply="")
     assert result.exit_code == 1
     assert "node 1 is stopped" in result.output

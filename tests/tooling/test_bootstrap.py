@@ -55,7 +55,7 @@ def finish(process: subprocess.Popen[str]) -> tuple[int, str]:
 
 
 def test_twice_at_once_then_again_then_with_another_lock(project: Path, one_package: tuple[Path, str]) -> None:
-    ours = packages.environ(one_package[0], PYTHONPATH="/nowhere", PIP_USER="1", PIP_TARGET="/nowhere")
+    ours = packages.build_environ(one_package[0], PYTHONPATH="/nowhere", PIP_USER="1", PIP_TARGET="/nowhere")
     both = [start(project, ours), start(project, ours, "dev")]
     assert [finish(each)[0] for each in both] == [0, 0]
     imported = subprocess.run(
@@ -85,16 +85,16 @@ def test_the_environment_stays_whichever_name_leads_to_its_python(
     shims.mkdir()
     (shims / "python3").symlink_to(Path(sys.executable).resolve())
     usual = f"{shims}:/usr/bin:/bin"
-    code, said = finish(start(project, packages.environ(one_package[0], PYTHON="", PATH=usual)))
+    code, said = finish(start(project, packages.build_environ(one_package[0], PYTHON="", PATH=usual)))
     assert code == 0, said
     within = f"{project}/.venv/bin:{usual}"
-    assert finish(start(project, packages.environ(one_package[0], PYTHON="", PATH=within))) == (0, "")
+    assert finish(start(project, packages.build_environ(one_package[0], PYTHON="", PATH=within))) == (0, "")
     real = str(Path(sys.executable).resolve())
-    assert finish(start(project, packages.environ(one_package[0], PYTHON=real))) == (0, "")
+    assert finish(start(project, packages.build_environ(one_package[0], PYTHON=real))) == (0, "")
 
 
 def test_the_old_environment_serves_until_the_new_one_is_whole(project: Path, one_package: tuple[Path, str]) -> None:
-    ours = packages.environ(one_package[0])
+    ours = packages.build_environ(one_package[0])
     assert finish(start(project, ours))[0] == 0
     lock = project / "requirements.txt"
     right = lock.read_text(encoding="utf-8")
@@ -151,14 +151,14 @@ def test_a_system_without_authorities_is_told_what_it_lacks(tmp_path: Path, monk
 def test_a_package_that_is_not_the_locked_one_is_refused(project: Path, one_package: tuple[Path, str]) -> None:
     wrong = re.sub(r"sha256:[0-9a-f]{64}", "sha256:" + 64 * "0", one_package[1])
     (project / "requirements.txt").write_text(wrong, encoding="utf-8")
-    code, said = finish(start(project, packages.environ(one_package[0])))
+    code, said = finish(start(project, packages.build_environ(one_package[0])))
     assert code == 1
     assert "could not install the packages" in said
     assert not list((project / ".venv").glob("stamp-*")), "or the next run would take it for whole"
 
 
 def test_a_named_python_must_do(project: Path, one_package: tuple[Path, str]) -> None:
-    code, said = finish(start(project, packages.environ(one_package[0], PYTHON="/bin/false")))
+    code, said = finish(start(project, packages.build_environ(one_package[0], PYTHON="/bin/false")))
     assert code == 1
     assert said == "PYTHON=/bin/false is not a Python 3.11 or later that runs\n"
 
@@ -173,12 +173,12 @@ def test_a_python_that_only_looks_like_one_is_passed_over(
         (shims / name).chmod(0o755)
     (shims / "python3.12").symlink_to(sys.executable)
     (project / "script/support/bootstrap.py").write_text("import sys; sys.exit(sys.executable)", encoding="utf-8")
-    environ = packages.environ(one_package[0], PYTHON="", PATH=f"{shims}:/usr/bin:/bin")
+    environ = packages.build_environ(one_package[0], PYTHON="", PATH=f"{shims}:/usr/bin:/bin")
     assert finish(start(project, environ)) == (1, f"{shims}/python3.12\n")
 
 
 def test_usage(project: Path, one_package: tuple[Path, str]) -> None:
-    code, said = finish(start(project, packages.environ(one_package[0]), "everything"))
+    code, said = finish(start(project, packages.build_environ(one_package[0]), "everything"))
     assert code == 2
     assert "usage" in said
 
@@ -213,7 +213,7 @@ def test_a_read_only_checkout_says_what_to_do(
     project: Path, one_package: tuple[Path, str], read_only: Callable[[], None], script: str
 ) -> None:
     read_only()
-    environ = packages.environ(one_package[0], PYTHONDONTWRITEBYTECODE="1")
+    environ = packages.build_environ(one_package[0], PYTHONDONTWRITEBYTECODE="1")
     done = subprocess.run(
         [project / "script" / script], env=environ, cwd="/", capture_output=True, text=True, check=False
     )
@@ -226,7 +226,7 @@ def test_what_is_made_already_serves_in_a_read_only_checkout(
     project: Path, one_package: tuple[Path, str], read_only: Callable[[], None]
 ) -> None:
     """Tests and linters write there; the product alone doesn't."""
-    environ = packages.environ(one_package[0], PYTHONDONTWRITEBYTECODE="1")
+    environ = packages.build_environ(one_package[0], PYTHONDONTWRITEBYTECODE="1")
     assert finish(start(project, environ, "dev"))[0] == 0
     read_only()
     assert finish(start(project, environ)) == (0, "")

@@ -40,7 +40,7 @@ def contents(top: Path) -> dict[str, bytes | str]:
 
 def find_environments() -> list[str]:
     """Return every directory of node trees in the fixtures; without fixtures, one name for the test to skip on."""
-    data = fixtures.data_folder()
+    data = fixtures.find_data_directory()
     if data is None:
         return ["no-fixtures"]
     return sorted({str(path.parents[2].relative_to(data)) for path in data.glob("**/node-*/etc/hiera")})

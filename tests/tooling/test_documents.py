@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from tests.support.documents import Command, commands, missing
+from tests.support.documents import Command, find_missing_line, parse_commands
 
 DOCUMENT = """# Title
 
@@ -27,7 +27,7 @@ $ not: a command
 
 
 def test_commands_stand_in_console_blocks() -> None:
-    assert commands(DOCUMENT) == [
+    assert parse_commands(DOCUMENT) == [
         Command("script/demo", 4, ("Plan for ...",)),
         Command("configdb-sync plan --env 1", 6, ()),
     ]
@@ -35,7 +35,7 @@ def test_commands_stand_in_console_blocks() -> None:
 
 def test_a_block_without_a_command_is_a_mistake() -> None:
     with pytest.raises(ValueError, match="line 2"):
-        commands("```console\nconfigdb-sync plan\n```\n")
+        parse_commands("```console\nconfigdb-sync plan\n```\n")
 
 
 @pytest.mark.parametrize(
@@ -50,4 +50,4 @@ def test_a_block_without_a_command_is_a_mistake() -> None:
     ],
 )
 def test_what_is_shown_was_printed_in_that_order(shown: list[str], expected: str | None) -> None:
-    assert missing(shown, "one\ntwo\nthree\n") == expected
+    assert find_missing_line(shown, "one\ntwo\nthree\n") == expected

@@ -90,7 +90,7 @@ def test_a_malformed_rule_is_named(tmp_path: Path, line: str) -> None:
     path = tmp_path / "skips.txt"
     path.write_text(f"always | * | *\n{line}\n", encoding="utf-8")
     with pytest.raises(pytest.UsageError, match=r"skips\.txt, line 2"):
-        skips.load(path)
+        skips.load_rules(path)
 
 
 @pytest.mark.parametrize(
@@ -105,12 +105,12 @@ def test_a_malformed_rule_is_named(tmp_path: Path, line: str) -> None:
     ],
 )
 def test_conditions(condition: str, version: tuple[int, int], *, expected: bool) -> None:
-    assert skips.known(condition)
-    assert skips.holds(condition, {"always", "no-root"}, version) is expected
+    assert skips.is_known_condition(condition)
+    assert skips.is_condition_met(condition, {"always", "no-root"}, version) is expected
 
 
 def test_whatever_needs_root_may_be_skipped_without_it() -> None:
-    rules = skips.load(ROOT / "tests/skips.txt")
+    rules = skips.load_rules(ROOT / "tests/skips.txt")
     needing = [path for path in (ROOT / "tests").rglob("test_*.py") if '"no root"' in path.read_text(encoding="utf-8")]
     assert len(needing) > 4
     for path in needing:

@@ -6,20 +6,20 @@ from pathlib import Path
 
 import pytest
 
-from configdb_sync.exits import Exit
+from configdb_sync.common.exit_codes import ExitCode
 from tests.support.product import Product
-from tests.support.trees import make_trees
+from tests.support.trees import create_node_trees
 
 
 @pytest.fixture
 def trees(tmp_path: Path) -> Path:
-    return make_trees(tmp_path / "trees", "1", "2")
+    return create_node_trees(tmp_path / "trees", "1", "2")
 
 
 @pytest.fixture
 def synced(product: Product, trees: Path) -> Product:
     """An environment in step."""
-    assert product("sync", "--env", 5, "--from", trees).code == Exit.OK
+    assert product("sync", "--env", 5, "--from", trees).code == ExitCode.OK
     product.requests.clear()
     return product
 

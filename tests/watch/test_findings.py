@@ -9,17 +9,23 @@ from typing import Any
 
 import pytest
 
-from configdb_sync.errors import AmbiguousError, BusError, NodeError, ProductError, UnavailableError, UnsafeError
-from configdb_sync.exits import Exit
+from configdb_sync.common.exit_codes import ExitCode
+from configdb_sync.errors import AmbiguousError, BusError, ConfigDBSyncError, NodeError, UnavailableError, UnsafeError
 from configdb_sync.overrides.node_data import RawAddress
 from configdb_sync.overrides.warnings import OverrideWarning, WarningKind
 from configdb_sync.store.approvals import UnsafeChange
 from configdb_sync.store.findings import Finding, FindingKind
-from configdb_sync.store.runs import PastRun
-from configdb_sync.sync.decide import Write
+from configdb_sync.store.runs import StoredRun
+from configdb_sync.sync.decision import FileAction
 from configdb_sync.sync.diff import LeafChange
 from configdb_sync.sync.plan import Digests, DocumentChange, EnvironmentChange, NodePlan, Plan
-from configdb_sync.watch.findings import exit_of_findings, of_error, of_plan, of_runs, settles
+from configdb_sync.watch.findings import (
+    build_error_finding,
+    build_recheck_filter,
+    collect_plan_findings,
+    collect_run_findings,
+    get_findings_exit_code,
+)
 from configdb_sync.watch.override_findings import OverrideFindings
 
 NOW = datetime(2026, 11, 30, 12, tzinfo=UTC)
@@ -35,7 +41,7 @@ def change(
     name: str, upload: Sequence[str] = (), written: Sequence[str] = (), *, first: bool = False
 ) -> DocumentChange:
     digests = Digests(None, "a", "a", "b", "b")
-    return DocumentChange(name, f"{name}.yaml", first, leaves(*upload), Write.NONE, leaves(*written), digests)
+    return DocumentChange(name, f"{name}.yaml", first, leaves(*upload), FileAction.NONE, leaves(*written), digests)
 
 
 def plan(*nodes: NodePlan, environment: EnvironmentChange = NOTHING, **more: Any) -> Plan:
@@ -48,7 +54,7 @@ def texts(found: Sequence[Finding]) -> list[str]:
 
 def test_a_document_that_differs_is_one_finding_with_its_keys() -> None:
     many = [f"key{number}" for number in range(1000)]
-    found = of_plan(
+    found = collect_plan_findings(
         plan(
             NodePlan("3", changes=(change("astute", ["nova.debug"], ["nova.debug", "a"]), change("globals", many))),
             NodePlan("4", changes=(change("globals", first=True),), unchanged=("astute",)),
@@ -65,18 +71,18 @@ def test_a_document_that_differs_is_one_finding_with_its_keys() -> None:
     assert found[0].changes[0].startswith("on the node: ~ nova.debug: ")
     assert found[1].changes[-1] == "and 980 more"
     assert found[0] == replace(found[0], changes=()), "how it differs is no part of what it is"
-    assert of_plan(plan(NodePlan("3"))) == []
+    assert collect_plan_findings(plan(NodePlan("3"))) == []
 
 
 def test_what_configdb_lacks_is_one_finding() -> None:
-    (found,) = of_plan(plan(environment=EnvironmentChange(True, "admin/5", ("astute", "globals"))))
+    (found,) = collect_plan_findings(plan(environment=EnvironmentChange(True, "admin/5", ("astute", "globals"))))
     assert texts([found]) == ["drift   2: ConfigDB lacks astute, globals"]
 
 
 def test_problems_of_a_node_are_one_finding_and_withheld_changes_another() -> None:
     change = UnsafeChange("3", "globals", "globals.yaml", ("a", "b"), 3, "x", "y")
     problems = (UnsafeError("it would"), NodeError("no answer", node="3"), NodeError("more\nlines", node="3"))
-    found = of_plan(plan(NodePlan("3", problems=problems, unsafe=(change,))))
+    found = collect_plan_findings(plan(NodePlan("3", problems=problems, unsafe=(change,))))
     assert texts(found) == [
         "withheld 3 globals 2: would remove 2 of 3 keys: withheld until someone approves it",
         "node-failed 3  2: node 3: no answer (and 1 more)",
@@ -96,15 +102,15 @@ def test_a_skipped_node_neither_hides_nor_settles_override_findings() -> None:
     assert not any(map(OverrideFindings(plan(NodePlan("1")), raw=raw).may_still_hold, findings))
 
 
-def past(outcome: str, days: float = 1) -> PastRun:
+def past(outcome: str, days: float = 1) -> StoredRun:
     counts = dict.fromkeys(("exit", "nodes", "uploads", "writes", "problems", "bytes"))
     about = {"number": 7, "started": NOW - timedelta(days=days), "finished": None, "outcome": outcome, "digest": None}
-    return PastRun("req-1", 5, "nodes", "ann", "h", 1, **about, **counts)  # type: ignore[arg-type]
+    return StoredRun("req-1", 5, "nodes", "ann", "h", 1, **about, **counts)  # type: ignore[arg-type]
 
 
-def runs(newest: PastRun | None, last: dict[str, datetime] | None = None) -> list[str]:
+def runs(newest: StoredRun | None, last: dict[str, datetime] | None = None) -> list[str]:
     done = {node: (last or {}).get(node) for node in ("10", "2")}
-    return [f"{one.kind} {one.node} {one.text}" for one in of_runs(5, newest, done, NOW, DAYS)]
+    return [f"{one.kind} {one.node} {one.text}" for one in collect_run_findings(5, newest, done, NOW, DAYS)]
 
 
 def test_runs_that_failed_or_are_missing() -> None:
@@ -122,25 +128,25 @@ def test_runs_that_failed_or_are_missing() -> None:
 @pytest.mark.parametrize(
     ("error", "kind", "code"),
     [
-        (UnavailableError("away"), FindingKind.CONFIGDB_AWAY, Exit.CONFIGDB),
-        (BusError("away"), FindingKind.NODES_AWAY, Exit.NODES),
-        (ProductError("odd"), FindingKind.NOT_WATCHED, Exit.PARTIAL),
+        (UnavailableError("away"), FindingKind.CONFIGDB_UNAVAILABLE, ExitCode.CONFIGDB),
+        (BusError("away"), FindingKind.NODES_UNAVAILABLE, ExitCode.NODES),
+        (ConfigDBSyncError("odd"), FindingKind.NOT_WATCHED, ExitCode.PARTIAL),
     ],
 )
-def test_a_peer_that_is_away(error: ProductError, kind: FindingKind, code: Exit) -> None:
-    found = of_error(5, error)
+def test_a_peer_that_is_away(error: ConfigDBSyncError, kind: FindingKind, code: ExitCode) -> None:
+    found = build_error_finding(5, error)
     assert (found.kind, found.text) == (kind, str(error))
-    assert exit_of_findings([found], error) is code
+    assert get_findings_exit_code([found], error) is code
 
 
 def test_what_could_not_be_looked_at_is_not_settled() -> None:
     drift = Finding(5, FindingKind.DRIFT, "", node="3", data_source="globals")
     other = Finding(5, FindingKind.DRIFT, "", node="3", data_source="astute")
-    away = Finding(5, FindingKind.NODES_AWAY, "")
+    away = Finding(5, FindingKind.NODES_UNAVAILABLE, "")
     failed = Finding(5, FindingKind.RUN_FAILED, "")
 
     def settled(found: Plan | None) -> list[Finding]:
-        return [one for one in (drift, other, away, failed) if settles(found)(one)]
+        return [one for one in (drift, other, away, failed) if build_recheck_filter(found)(one)]
 
     assert settled(None) == [away, failed]
     assert settled(plan(NodePlan("3", problems=(NodeError("no answer", node="3"),)))) == [away, failed]
@@ -150,16 +156,16 @@ def test_what_could_not_be_looked_at_is_not_settled() -> None:
 
 
 def test_the_exit_code_is_that_of_the_gravest() -> None:
-    def code(*kinds: FindingKind) -> Exit:
-        return exit_of_findings(Finding(5, kind, "") for kind in kinds)
+    def code(*kinds: FindingKind) -> ExitCode:
+        return get_findings_exit_code(Finding(5, kind, "") for kind in kinds)
 
-    assert code() is Exit.OK
-    assert code(FindingKind.DRIFT, FindingKind.RUN_MISSING) is Exit.DRIFT
-    assert code(FindingKind.DRIFT, FindingKind.WITHHELD) is Exit.UNSAFE
-    assert code(FindingKind.WITHHELD, FindingKind.NODE_FAILED) is Exit.PARTIAL
+    assert code() is ExitCode.OK
+    assert code(FindingKind.DRIFT, FindingKind.RUN_MISSING) is ExitCode.DRIFT
+    assert code(FindingKind.DRIFT, FindingKind.WITHHELD) is ExitCode.UNSAFE
+    assert code(FindingKind.WITHHELD, FindingKind.NODE_FAILED) is ExitCode.PARTIAL
 
 
 def test_an_identity_is_of_the_place_and_not_of_the_text() -> None:
     one = Finding(5, FindingKind.DRIFT, "a", node="3", data_source="globals")
-    assert one.identity == Finding(5, FindingKind.DRIFT, "b", node="3", data_source="globals", count=9).identity
-    assert one.identity != Finding(5, FindingKind.DRIFT, "a", node="globals", data_source="3").identity
+    assert one.id == Finding(5, FindingKind.DRIFT, "b", node="3", data_source="globals", count=9).id
+    assert one.id != Finding(5, FindingKind.DRIFT, "a", node="globals", data_source="3").id

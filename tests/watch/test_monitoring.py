@@ -13,9 +13,9 @@ from typing import Any
 import pytest
 import yaml
 
-from configdb_sync.store.findings import FindingKind, Findings, WatchRound
-from configdb_sync.store.gauges import GAUGES, gauges_text
-from configdb_sync.store.opening import open_store
+from configdb_sync.store.bootstrap import open_store
+from configdb_sync.store.findings import FindingKind, FindingStore, WatchRound
+from configdb_sync.store.gauges import GAUGES, render_gauges
 from tests.support.clocks import ManualClock
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -56,8 +56,8 @@ def test_prometheus_finds_no_fault_in_our_metrics(tmp_path: Path) -> None:
     clock = ManualClock()
     with closing(open_store(f"sqlite:///{tmp_path}/own.sqlite")) as database:
         now = clock.now()
-        Findings(database, clock).keep_round(WatchRound(5, now, now, "OK", complete=now))
-        assert promtool("check", "metrics", given=gauges_text(database, clock)) == ""
+        FindingStore(database, clock).save_round(WatchRound(5, now, now, "OK", complete=now))
+        assert promtool("check", "metrics", given=render_gauges(database, clock)) == ""
 
 
 @pytest.mark.parametrize("query", [*QUERIES, *OF_RULES])

@@ -16,12 +16,12 @@ from urllib.request import urlopen
 import pytest
 import yaml
 
-from configdb_sync.exits import Exit
-from tests.nailgun.conftest import make_small
-from tests.support.nailgun import at_work
-from tests.support.ports import free_port
+from configdb_sync.common.exit_codes import ExitCode
+from tests.nailgun.conftest import create_small_nailgun
+from tests.support.nailgun import serve_with_login
+from tests.support.ports import find_free_port
 from tests.support.product import Product
-from tests.tenants.support import Api, serving
+from tests.tenants.support import Api, run_tenant_service
 from tests.watch.conftest import by_hand
 from tests.watch.test_monitoring import QUERIES, RULES
 
@@ -70,7 +70,7 @@ def scraping(folder: Path, target: Api) -> Iterator[Prometheus]:
     every = {"scrape_interval": "1s", "evaluation_interval": "1s"}
     config = {"global": every, "rule_files": [str(RULES)], "scrape_configs": [job]}
     (folder / "prometheus.yml").write_text(yaml.safe_dump(config))
-    port, log = free_port(), folder / "prometheus.log"
+    port, log = find_free_port(), folder / "prometheus.log"
     command = ["prometheus", f"--config.file={folder / 'prometheus.yml'}", f"--storage.tsdb.path={folder / 'data'}"]
     with log.open("wb") as output:
         process = subprocess.Popen([*command, f"--web.listen-address=127.0.0.1:{port}"], stdout=output, stderr=output)
@@ -89,32 +89,36 @@ def scraping(folder: Path, target: Api) -> Iterator[Prometheus]:
 def test_a_change_by_hand_is_told_everywhere_and_cleared_everywhere(
     synced: Product, trees: Path, tmp_path: Path
 ) -> None:
-    nailgun = make_small()
+    nailgun = create_small_nailgun()
     nailgun.nodes[:] = nailgun.nodes[:2]
     (tmp_path / "metrics.token").write_text(TOKEN)
     (tmp_path / "metrics.token").chmod(0o600)
     more = ("--drivers", "none", "--metrics-token-file", str(tmp_path / "metrics.token"))
-    with at_work(nailgun), serving(synced.state, *more) as (api, _), scraping(tmp_path, api) as prometheus:
+    with (
+        serve_with_login(nailgun),
+        run_tenant_service(synced.state, *more) as (api, _),
+        scraping(tmp_path, api) as prometheus,
+    ):
 
-        def look() -> tuple[Exit, str, list[str]]:
-            code = Exit(synced("watch", "--env", 5, "--from", trees, "--nailgun", nailgun.url).code)
+        def look() -> tuple[ExitCode, str, list[str]]:
+            code = ExitCode(synced("watch", "--env", 5, "--from", trees, "--nailgun", nailgun.url).code)
             page = api.get("/status/environments/5/findings").body.decode()
             return code, page, [one["status"] for one in nailgun.notifications]
 
         code, page, told = look()
-        assert (code, "Nothing is open." in page, told) == (Exit.OK, True, [])
+        assert (code, "Nothing is open." in page, told) == (ExitCode.OK, True, [])
         prometheus.comes_to('configdb_sync_keys_drifted{environment="5"}', "0")
         by_hand(trees)
         code, page, told = look()
-        assert (code, "1 of 1 open findings" in page, told) == (Exit.DRIFT, True, ["unread"])
+        assert (code, "1 of 1 open findings" in page, told) == (ExitCode.DRIFT, True, ["unread"])
         prometheus.comes_to('configdb_sync_keys_drifted{environment="5"}', "1")
         prometheus.comes_to('ALERTS{alertname="ConfigDBSyncDrift",environment="5"}', "1")
         # All that the dashboard asks for has an answer now; what is about requests needs more of them.
         silent = [one for one in QUERIES if prometheus.value(one.replace("$environment", ".*")) is None]
         assert [one for one in silent if "rate(" not in one] == []
-        assert synced("sync", "--env", 5, "--from", trees).code == Exit.OK
+        assert synced("sync", "--env", 5, "--from", trees).code == ExitCode.OK
         code, page, told = look()
-        assert (code, "Nothing is open." in page, told) == (Exit.OK, True, ["read"])
+        assert (code, "Nothing is open." in page, told) == (ExitCode.OK, True, ["read"])
         assert "Settled in the last seven days" in page
         prometheus.comes_to('configdb_sync_keys_drifted{environment="5"}', "0")
         assert prometheus.value('up{job="configdb-sync"}') == "1"

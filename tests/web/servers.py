@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from tests.support.processes import environ
+from tests.support.processes import build_environ
 
 KINDS = ("configdb", "tenants")
 GRACE = 3.0
@@ -121,7 +121,7 @@ def serving(kind: str, folder: Path, certificate: tuple[Path, Path] | None, *arg
     if certificate is not None:
         words += ["--tls-cert", str(certificate[0]), "--tls-key", str(certificate[1])]
     with log.open("w") as file:
-        process = subprocess.Popen(words, env=environ(state), stdout=subprocess.PIPE, stderr=file, text=True)
+        process = subprocess.Popen(words, env=build_environ(state), stdout=subprocess.PIPE, stderr=file, text=True)
         try:
             assert process.stdout is not None
             found = _LISTENS.search(process.stdout.readline())

@@ -8,7 +8,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from configdb_sync.web.refusals import RefusalError
+from configdb_sync.web.errors import HTTPError
 from configdb_sync.web.requests import read_preconditions
 
 
@@ -17,7 +17,7 @@ def environ(name: str, value: str) -> dict[str, str]:
 
 
 def fails(name: str, value: str, digest: str = "T", *, written: bool = True) -> bool:
-    return not read_preconditions(environ(name, value)).hold(digest, exists=written)
+    return not read_preconditions(environ(name, value)).are_met(digest, exists=written)
 
 
 @pytest.mark.parametrize("value", ['"T"', ' "T" ', '"a","T"', '"a" ,, "T",', 'W/"a", "T"', '"a,b","T"'])
@@ -66,25 +66,25 @@ def test_the_star_asks_whether_it_was_ever_written() -> None:
 )
 @pytest.mark.parametrize("name", ["If-Match", "If-None-Match"])
 def test_a_malformed_header_is_400(name: str, value: str) -> None:
-    with pytest.raises(RefusalError) as caught:
+    with pytest.raises(HTTPError) as caught:
         read_preconditions(environ(name, value))
     assert caught.value.status == 400
 
 
 @given(st.text(st.characters(max_codepoint=255), max_size=20))
 def test_any_header_is_read_or_refused(value: str) -> None:
-    with contextlib.suppress(RefusalError):
+    with contextlib.suppress(HTTPError):
         read_preconditions(environ("If-Match", value))
 
 
 def test_no_header_is_no_condition() -> None:
     conditions = read_preconditions({})
-    assert conditions.hold("x", exists=False)
-    assert conditions.none_matches("x")
+    assert conditions.are_met("x", exists=False)
+    assert conditions.passes_if_none_match("x")
 
 
 def test_without_a_word_what_has_a_tag_exists() -> None:
     for value, holds in (("*", (True, False)), ('"T"', (True, False)), ('"a"', (False, False))):
         conditions = read_preconditions(environ("If-Match", value))
-        assert (conditions.matches("T", "U"), conditions.matches()) == holds
-    assert read_preconditions(environ("If-None-Match", "*")).none_matches()
+        assert (conditions.passes_if_match("T", "U"), conditions.passes_if_match()) == holds
+    assert read_preconditions(environ("If-None-Match", "*")).passes_if_none_match()

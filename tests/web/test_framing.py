@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from configdb_sync.web.framing import Arrived, Chunked, Sized, hopeless
+from configdb_sync.web.framing import BodyState, ChunkedBody, FixedLengthBody, is_invalid_head
 
 
 @given(
@@ -21,11 +21,11 @@ def test_a_chunked_body_ends_where_it_ends(
 ) -> None:
     whole = b"".join(b"%x%s\r\n%s\r\n" % (len(chunk), extension, chunk) for chunk in chunks)
     whole += b"0\r\n" + trailer + b"\r\n"
-    body = Chunked(10_000)
+    body = ChunkedBody(10_000)
     for cut in sorted(cuts):
         if cut < len(whole):
-            assert body.look(bytearray(whole[:cut])) is Arrived.PART
-    assert body.look(bytearray(whole + rest)) is Arrived.WHOLE
+            assert body.scan(bytearray(whole[:cut])) is BodyState.INCOMPLETE
+    assert body.scan(bytearray(whole + rest)) is BodyState.COMPLETE
     assert body.end == len(whole)
 
 
@@ -33,23 +33,23 @@ def test_a_chunked_body_ends_where_it_ends(
     "content", [b"zz\r\n", b"\r\n", b"-1\r\n", b"+1\r\n1\r\n", b"0x1\r\n", b"1\r\n12\r\n", b"1" * 9000, b"1 1\r\n"]
 )
 def test_broken_chunks(content: bytes) -> None:
-    assert Chunked(10_000).look(content) is Arrived.BROKEN
+    assert ChunkedBody(10_000).scan(content) is BodyState.MALFORMED
 
 
 def test_what_is_longer_than_the_limit_is_not_waited_for() -> None:
-    assert Sized(11, 10).look(b"") is Arrived.OVER
-    assert Chunked(10).look(b"b\r\n") is Arrived.OVER
-    assert Chunked(10).look(b"5\r\n12345\r\n6\r\n") is Arrived.OVER
-    assert Chunked(10**9).look(b"1\r\n1\r\n" * 100_001) is Arrived.OVER
+    assert FixedLengthBody(11, 10).scan(b"") is BodyState.TOO_LARGE
+    assert ChunkedBody(10).scan(b"b\r\n") is BodyState.TOO_LARGE
+    assert ChunkedBody(10).scan(b"5\r\n12345\r\n6\r\n") is BodyState.TOO_LARGE
+    assert ChunkedBody(10**9).scan(b"1\r\n1\r\n" * 100_001) is BodyState.TOO_LARGE
 
 
 @pytest.mark.parametrize("start", [b"", b"\r\n", b"GET", b"\r\nGET / HTTP/1.1\r\n", b"GET / HTTP/1.1\r\nX: \xff"])
 def test_a_start_that_may_become_a_request(start: bytes) -> None:
-    assert not hopeless(start, 1000)
+    assert not is_invalid_head(start, 1000)
 
 
 @pytest.mark.parametrize(
     "start", [b"\n", b"GET / HTTP/1.1\n", b"\x16\x03", b"G\xff", b"GET / HTTP/1.1\r\n" + b"x" * 999]
 )
 def test_a_start_that_may_not(start: bytes) -> None:
-    assert hopeless(start, 1000)
+    assert is_invalid_head(start, 1000)

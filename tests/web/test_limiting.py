@@ -9,16 +9,16 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from configdb_sync.clock import SystemClock
-from configdb_sync.web.access import LimitedAccess, TokenAccess, TokenBuckets, buckets
-from configdb_sync.web.refusals import RefusalError
+from configdb_sync.common.clock import SystemClock
+from configdb_sync.web.access import RateLimitedAccess, TokenAccess, TokenBuckets, create_buckets
+from configdb_sync.web.errors import HTTPError
 from tests.support.clocks import ManualClock
 
 
 def let_through(some: TokenBuckets, name: str) -> bool:
     try:
         some.take(name)
-    except RefusalError:
+    except HTTPError:
         return False
     return True
 
@@ -40,7 +40,7 @@ def test_it_says_when_to_come_back(rate: float, after: str) -> None:
     some = TokenBuckets(clock, rate, burst=1)
     some.take("a")
     for ask in (some.take, some.check):
-        with pytest.raises(RefusalError) as refusal:
+        with pytest.raises(HTTPError) as refusal:
             ask("a")
         assert refusal.value.status == 429
         assert refusal.value.headers == (("Retry-After", after),)
@@ -57,7 +57,7 @@ def test_asking_takes_nothing() -> None:
 
 
 def test_the_memory_is_bounded() -> None:
-    some = TokenBuckets(ManualClock(), 1, burst=1, most=5)
+    some = TokenBuckets(ManualClock(), 1, burst=1, max_buckets=5)
     for number in range(1000):
         some.take(f"client {number}")
     assert len(some._levels) == 5
@@ -65,8 +65,8 @@ def test_the_memory_is_bounded() -> None:
 
 
 def test_none_for_no_limit() -> None:
-    assert buckets(SystemClock(), 0) is None
-    few = buckets(ManualClock(), 0.1)
+    assert create_buckets(SystemClock(), 0) is None
+    few = create_buckets(ManualClock(), 0.1)
     assert few is not None
     assert let_through(few, "a")
 
@@ -79,7 +79,7 @@ def test_never_more_than_the_burst_and_the_rate_allow(steps: list[float], rate: 
     for step in steps:
         clock.advance(step)
         through += let_through(some, "a")
-    assert through <= burst + clock.passed * rate + 1e-6
+    assert through <= burst + clock.elapsed * rate + 1e-6
 
 
 def test_many_threads_at_once() -> None:
@@ -87,20 +87,20 @@ def test_many_threads_at_once() -> None:
     with ThreadPoolExecutor(8) as pool:
         found = list(pool.map(lambda _: let_through(some, "a"), range(400)))
     assert sum(found) == 50
-    with contextlib.suppress(RefusalError):
+    with contextlib.suppress(HTTPError):
         some.check("a")
 
 
-def limited(burst: float = 3) -> tuple[LimitedAccess, ManualClock]:
+def limited(burst: float = 3) -> tuple[RateLimitedAccess, ManualClock]:
     clock = ManualClock()
-    return LimitedAccess(TokenAccess("good"), TokenBuckets(clock, rate=1, burst=burst)), clock
+    return RateLimitedAccess(TokenAccess("good"), TokenBuckets(clock, rate=1, burst=burst)), clock
 
 
-def answered(access: LimitedAccess, token: str | None, address: str = "10.0.0.1") -> int:
+def answered(access: RateLimitedAccess, token: str | None, address: str = "10.0.0.1") -> int:
     environ = {"REMOTE_ADDR": address, **({} if token is None else {"HTTP_X_AUTH_TOKEN": token})}
     try:
-        access.caller(environ, None)
-    except RefusalError as refusal:
+        access.authenticate(environ, None)
+    except HTTPError as refusal:
         return refusal.status
     return 200
 

@@ -8,8 +8,8 @@ from typing import Any
 
 import pytest
 
-from configdb_sync.web.connections import Connection, Patience, Phase
-from configdb_sync.web.worker import RefusalLog, Worker
+from configdb_sync.web.connections import ClientTimeouts, Connection, Phase
+from configdb_sync.web.worker import RejectionLog, Worker
 
 MIB = 1024 * 1024
 
@@ -20,7 +20,7 @@ def worker() -> Any:
     found = object.__new__(Worker)
     found._connections, found.nr_conns = set(), 0
     found.lines = []
-    found._refusals = RefusalLog(found.lines.append)
+    found._rejections = RejectionLog(found.lines.append)
     found.app, found.cfg = SimpleNamespace(body_limit=MIB), SimpleNamespace(threads=4)
     return found
 
@@ -28,7 +28,7 @@ def worker() -> Any:
 def connection(worker: Any, size: int, phase: Phase) -> Connection:
     ours, theirs = socket.socketpair()
     theirs.close()
-    found = Connection(ours, ("10.0.0.9", 1), None, MIB, Patience(), phase, 0.0, bytearray(size))
+    found = Connection(ours, ("10.0.0.9", 1), None, MIB, ClientTimeouts(), phase, 0.0, bytearray(size))
     worker._connections.add(found)
     worker.nr_conns += 1
     return found
@@ -41,7 +41,7 @@ def test_who_holds_most_is_closed_when_it_is_too_much(worker: Any) -> None:
     busy = connection(worker, 41 * MIB, Phase.BUSY)
     worker._bound_memory()
     assert worker._connections == {small, busy}
-    assert (large.phase, large.held, worker.nr_conns) == (Phase.CLOSED, 0, 2)
+    assert (large.phase, large.buffered_bytes, worker.nr_conns) == (Phase.CLOSED, 0, 2)
     assert worker.lines == [
         "requests refused before the service saw them: 1 x closed, since too much came at once; the last from 10.0.0.9"
     ]

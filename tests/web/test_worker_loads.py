@@ -21,14 +21,14 @@ def test_who_has_more_waits_while_another_has_idle_threads(
     monkeypatch: pytest.MonkeyPatch, own: int, other: int | None, waits: bool
 ) -> None:
     loads = WorkerLoads()
-    loads.note(1000, other or 0)
+    loads.record(1000, other or 0)
     if other is None:
         loads.forget(1000)
     worker: Any = object.__new__(Worker)
     worker.app, worker.cfg = SimpleNamespace(loads=loads), SimpleNamespace(threads=4)
     worker.age, worker.nr_conns, worker._notified, worker.tmp = 1, own, 0.0, Mock()
     worker.notify()
-    assert loads.least() == (own if other is None else min(own, other))
+    assert loads.get_minimum() == (own if other is None else min(own, other))
     sleep, listener = Mock(), Mock(accept=Mock(side_effect=BlockingIOError))
     monkeypatch.setattr("configdb_sync.web.worker.time", SimpleNamespace(sleep=sleep, monotonic=time.monotonic))
     worker.accept(listener)

@@ -7,21 +7,21 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 
 from configdb_sync.errors import NodeError, NodeFileError
-from configdb_sync.mcollective.outcomes import ErrorReply, Missing, Outcome, Reply, Rpc
-from configdb_sync.nodes.node_files import shown
+from configdb_sync.mcollective.outcomes import ErrorReply, NoReply, Outcome, Reply, Rpc
+from configdb_sync.nodes.node_files import escape_name
 from configdb_sync.nodes.remote.command_output import CommandOutput, OutputError
 
-SHELL, EXECUTE = "execute_shell_command", "execute"
-UPLOADFILE, UPLOAD = "uploadfile", "upload"
+SHELL_AGENT, SHELL_ACTION = "execute_shell_command", "execute"
+UPLOAD_AGENT, UPLOAD_ACTION = "uploadfile", "upload"
 
-PATH_LIMIT = 256
-_REFUSED = re.compile(r"[`$;|<>]|&&")
+MAX_PATH_LENGTH = 256
+_UNSAFE_PATH_PATTERN = re.compile(r"[`$;|<>]|&&")
 
-UPLOAD_LIMIT = 1_500_000
+MAX_UPLOAD_BYTES = 1_500_000
 """Bytes of one upload: with its envelope a message stays below 2 MB."""
-WHOLE = "new"
+SINGLE_PART_NAME = "new"
 """The name of the part that is the whole content."""
-_FILLER = b"."
+_PADDING = b"."
 
 
 @dataclass(frozen=True)
@@ -33,14 +33,14 @@ class Agents:
 
     def run_all(self, command: str, identities: Sequence[str]) -> Iterator[tuple[str, CommandOutput | NodeError]]:
         """Have all nodes run a command; yield each one's output as it comes. Raises ``BusError``."""
-        for outcome in self.rpc.call(SHELL, EXECUTE, {"cmd": command}, identities, timeout=self.timeout):
-            yield outcome.identity, command_output(outcome)
+        for outcome in self.rpc.call(SHELL_AGENT, SHELL_ACTION, {"cmd": command}, identities, timeout=self.timeout):
+            yield outcome.identity, parse_command_output(outcome)
 
     def run_each(self, commands: dict[str, str]) -> Iterator[tuple[str, CommandOutput | NodeError]]:
         """Have each node run a command of its own. Raises ``BusError``."""
         requests = {identity: {"cmd": command} for identity, command in commands.items()}
-        for outcome in self.rpc.call_each(SHELL, EXECUTE, requests, timeout=self.timeout):
-            yield outcome.identity, command_output(outcome)
+        for outcome in self.rpc.call_each(SHELL_AGENT, SHELL_ACTION, requests, timeout=self.timeout):
+            yield outcome.identity, parse_command_output(outcome)
 
     def run(self, identity: str, command: str) -> CommandOutput:
         """Have one node run a command. Raises ``NodeError`` if its output didn't come, ``BusError``."""
@@ -61,25 +61,25 @@ class Agents:
             "group_owner": "root",
             "permissions": "0600",
         }
-        yield from self.rpc.call(UPLOADFILE, UPLOAD, data, identities, timeout=self.timeout)
+        yield from self.rpc.call(UPLOAD_AGENT, UPLOAD_ACTION, data, identities, timeout=self.timeout)
 
 
-def failure(outcome: Outcome) -> NodeError | None:
+def get_agent_error(outcome: Outcome) -> NodeError | None:
     """Return why an agent didn't do what it was asked for, None if it did."""
-    if isinstance(outcome, Missing):
-        return NodeError(f"doesn't answer: {outcome.hint}", node=outcome.identity)
+    if isinstance(outcome, NoReply):
+        return NodeError(f"doesn't answer: {outcome.reason}", node=outcome.identity)
     if isinstance(outcome, ErrorReply):
         return NodeError(
-            f"its agent failed: {shown(outcome.text) or 'no message'} (code {outcome.code})",
-            way_out="its own log, /var/log/mcollective.log, may say more",
+            f"its agent failed: {escape_name(outcome.text) or 'no message'} (code {outcome.code})",
+            hint="its own log, /var/log/mcollective.log, may say more",
             node=outcome.identity,
         )
     return None
 
 
-def command_output(outcome: Outcome) -> CommandOutput | NodeError:
+def parse_command_output(outcome: Outcome) -> CommandOutput | NodeError:
     """Return what a command printed, or why that is not known."""
-    found = failure(outcome)
+    found = get_agent_error(outcome)
     if found is not None or not isinstance(outcome, Reply):
         return found or NodeError("its answer can't be understood", node=outcome.identity)
     data = outcome.data
@@ -87,12 +87,12 @@ def command_output(outcome: Outcome) -> CommandOutput | NodeError:
         code = data.get("exit_code")
         if isinstance(code, bool) or not isinstance(code, int):
             raise OutputError("no exit code")
-        return CommandOutput(_bytes(data.get("stdout")), _bytes(data.get("stderr")), code)
+        return CommandOutput(_to_bytes(data.get("stdout")), _to_bytes(data.get("stderr")), code)
     except OutputError as error:
         return NodeError(f"its answer can't be understood: {error}", node=outcome.identity)
 
 
-def _bytes(value: object) -> bytes:
+def _to_bytes(value: object) -> bytes:
     if value is None:
         return b""
     if isinstance(value, str):
@@ -102,14 +102,14 @@ def _bytes(value: object) -> bytes:
     raise OutputError("an output that is no text")
 
 
-def check_upload(path: str) -> None:
+def check_upload_path(path: str) -> None:
     """Raise ``NodeFileError`` for a path that the agent ``uploadfile`` refuses (B19)."""
-    if len(path) > PATH_LIMIT:
+    if len(path) > MAX_PATH_LENGTH:
         raise NodeFileError(
-            f"can't be written: its path on the node is too long for the agent, which takes {PATH_LIMIT} characters, "
-            f"{PATH_LIMIT - 35} without the temporary file's name"
+            f"can't be written: its path on the node is too long for the agent, which takes {MAX_PATH_LENGTH} characters, "
+            f"{MAX_PATH_LENGTH - 35} without the temporary file's name"
         )
-    found = _REFUSED.search(path)
+    found = _UNSAFE_PATH_PATTERN.search(path)
     if found is not None:
         raise NodeFileError(f"can't be written: the agent takes no path with {found[0]} in it")
 
@@ -125,20 +125,20 @@ class UploadPart:
     content: bytes = field(repr=False)
 
 
-def parts(content: bytes, limit: int = UPLOAD_LIMIT) -> list[UploadPart]:
+def split_upload(content: bytes, limit: int = MAX_UPLOAD_BYTES) -> list[UploadPart]:
     """Return a content in parts that the agent ``uploadfile`` takes (B19); none for an empty one.
 
     The agent's own rule is ``^.+$``: it refuses content without any character besides line ends.
     """
     pieces = [content[place : place + limit] for place in range(0, len(content), limit)]
     if len(pieces) == 1 and content.strip(b"\n"):
-        return [UploadPart(WHOLE, content)]
+        return [UploadPart(SINGLE_PART_NAME, content)]
     return [
-        UploadPart(str(number), piece) if piece.strip(b"\n") else UploadPart(f"{number}p", piece + _FILLER)
+        UploadPart(str(number), piece) if piece.strip(b"\n") else UploadPart(f"{number}p", piece + _PADDING)
         for number, piece in enumerate(pieces, start=1)
     ]
 
 
-def names(found: list[UploadPart]) -> list[str]:
+def list_parts_to_join(found: list[UploadPart]) -> list[str]:
     """Return the names of the parts that the node has to put together: none for a single whole one."""
-    return [part.name for part in found if part.name != WHOLE]
+    return [part.name for part in found if part.name != SINGLE_PART_NAME]

@@ -16,24 +16,24 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from importlib.resources import files
 
-from configdb_sync.nodes.node_files import HIERA, HIERA_YAML, HIERA_YAML_LIMIT, NEW_MODE, NodeFile
+from configdb_sync.nodes.node_files import HIERA_DIR, HIERA_YAML_PATHS, MAX_HIERA_YAML_BYTES, NEW_FILE_MODE, NodeFile
 
-OUTPUT_LIMIT = 1_900_000
+MAX_OUTPUT_BYTES = 1_900_000
 """Characters that a reading command prints at most (a multiple of 4, as base64 is): a message stays below 2 MB."""
 
-PIECES_LIMIT = 1_300_000
+MAX_CHUNK_BATCH_BYTES = 1_300_000
 """Bytes in all that ``pieces`` may ask for: as base64, even if they can't be compressed, they fit in a message."""
 
-ARGUMENTS_LIMIT = 90_000
+MAX_ARGUMENT_BYTES = 90_000
 """Bytes that the names in one command may take: Linux allows 128 KiB for one argument of ``sh -c``, script included."""
 
-_KILL_AFTER = 5
-_ALONE = frozenset({"read", "pieces", "ruby"})
+_KILL_AFTER_SECONDS = 5
+_STANDALONE_SCRIPTS = frozenset({"read", "pieces", "ruby"})
 """Scripts that don't need what the others have in common."""
 
 
 @dataclass(frozen=True)
-class Piece:
+class FileChunk:
     """What to read of one file: ``length`` bytes from ``offset`` on."""
 
     path: str
@@ -42,81 +42,97 @@ class Piece:
 
 
 @dataclass(frozen=True)
-class Commands:
+class CommandBuilder:
     """Makes commands for nodes whose ``/`` is the folder ``root`` (only tests give one) and that end by themselves.
 
     ``limit`` is the most seconds that a command may take, ``file_limit`` the most bytes of a file that is read.
     """
 
-    limit: int = 60
-    file_limit: int = 32 << 20
+    timeout: int = 60
+    max_file_bytes: int = 32 << 20
     root: str = ""
 
     @property
-    def hiera(self) -> str:
+    def hiera_dir(self) -> str:
         """The hiera folder."""
-        return self.root + HIERA
+        return self.root + HIERA_DIR
 
     def read(self, folders: Sequence[bytes], *, contents: bool = True) -> str:
         """Return the command that prints the node's ``hiera.yaml`` and all settings files below ``folders``, or just
         lists these; see ``listing``."""
-        own = [self.root + path for path in HIERA_YAML]
+        own = [self.root + path for path in HIERA_YAML_PATHS]
         how = "cat" if contents else "true"
         # One byte more than the limit tells a file that is larger.
-        return self._command("read", self.file_limit, OUTPUT_LIMIT, how, HIERA_YAML_LIMIT + 1, *own, *folders)
+        return self._build_command(
+            "read", self.max_file_bytes, MAX_OUTPUT_BYTES, how, MAX_HIERA_YAML_BYTES + 1, *own, *folders
+        )
 
-    def pieces(self, pieces: Sequence[Piece]) -> str:
+    def read_chunks(self, pieces: Sequence[FileChunk]) -> str:
         """Return the command that prints pieces of files; see ``pieces``."""
         arguments = [argument for piece in pieces for argument in (piece.path, piece.offset, piece.length)]
-        return self._command("pieces", *arguments)
+        return self._build_command("pieces", *arguments)
 
-    def replace_begin(self, file: NodeFile, temporary: str, parts: Sequence[str], link: str = "") -> str:
+    def begin_replace(self, file: NodeFile, temporary: str, parts: Sequence[str], link: str = "") -> str:
         """Return the command that makes ready to replace a file; with ``link`` only if that path leads to it too."""
-        return self._command("replace-begin", *self._read_as(file), temporary, link and self.root + link, *parts)
+        return self._build_command(
+            "replace-begin", *self._build_file_arguments(file), temporary, link and self.root + link, *parts
+        )
 
-    def replace_end(self, file: NodeFile, new: str, temporary: str, parts: Sequence[str]) -> str:
+    def finish_replace(self, file: NodeFile, new: str, temporary: str, parts: Sequence[str]) -> str:
         """Return the command that puts the content with the sha256 ``new`` in place of the file."""
-        return self._command("replace-end", *self._read_as(file), new, temporary, *parts)
+        return self._build_command("replace-end", *self._build_file_arguments(file), new, temporary, *parts)
 
-    def create_begin(self, path: str, temporary: str, writable: Sequence[str], parts: Sequence[str]) -> str:
+    def begin_create(self, path: str, temporary: str, writable: Sequence[str], parts: Sequence[str]) -> str:
         """Return the command that makes ready to create a file at one of the places ``writable`` or below it."""
         places = [self.root + place for place in writable]
-        return self._command("create-begin", self.hiera, path, temporary, len(places), *places, *parts)
+        return self._build_command("create-begin", self.hiera_dir, path, temporary, len(places), *places, *parts)
 
-    def create_end(self, folder: str, path: str, new: str, temporary: str, parts: Sequence[str]) -> str:
+    def finish_create(self, folder: str, path: str, new: str, temporary: str, parts: Sequence[str]) -> str:
         """Return the command that puts the content of sha256 ``new`` in the folder that ``create_begin`` named."""
-        return self._command("create-end", folder, self.hiera, path, new, f"{NEW_MODE:04o}", temporary, *parts)
+        return self._build_command(
+            "create-end", folder, self.hiera_dir, path, new, f"{NEW_FILE_MODE:04o}", temporary, *parts
+        )
 
     def remove(self, file: NodeFile) -> str:
         """Return the command that removes a file."""
-        return self._command("remove", self.hiera, file.path, self.root + file.target, file.sha256)
+        return self._build_command("remove", self.hiera_dir, file.path, self.root + file.target, file.sha256)
 
     def discard(self, folder: str, temporary: str, path: str) -> str:
         """Return the command that removes what a write left in ``folder`` (as it is on the machine)."""
-        return self._command("discard", folder, temporary, self.hiera, path)
+        return self._build_command("discard", folder, temporary, self.hiera_dir, path)
 
-    def ruby(self, program: bytes, *arguments: str) -> str:
+    def run_ruby(self, program: bytes, *arguments: str) -> str:
         """Return the command that runs a Ruby program. Like all commands it shows in the node's list of processes."""
-        return self._command("ruby", base64.b64encode(gzip.compress(program, mtime=0)), *arguments)
+        return self._build_command("ruby", base64.b64encode(gzip.compress(program, mtime=0)), *arguments)
 
-    def _read_as(self, file: NodeFile) -> tuple[str, str, str]:
-        return f"{self.hiera}/{file.path}", self.root + file.target, file.sha256
+    def _build_file_arguments(self, file: NodeFile) -> tuple[str, str, str]:
+        return f"{self.hiera_dir}/{file.path}", self.root + file.target, file.sha256
 
-    def _command(self, name: str, *arguments: str | bytes | int) -> str:
+    def _build_command(self, name: str, *arguments: str | bytes | int) -> str:
         texts = [one.decode("utf-8") if isinstance(one, bytes) else str(one) for one in arguments]
-        words = ["timeout", "-k", str(_KILL_AFTER), str(self.limit), "sh", "-c", script(name), name, *texts]
+        words = [
+            "timeout",
+            "-k",
+            str(_KILL_AFTER_SECONDS),
+            str(self.timeout),
+            "sh",
+            "-c",
+            load_script(name),
+            name,
+            *texts,
+        ]
         return shlex.join(words)
 
 
-def letters(name: str) -> int:
+def measure_argument(name: str) -> int:
     """Return how many bytes a name takes in a command: a quote in it takes five."""
     return len(shlex.quote(name).encode()) + 1
 
 
 @functools.cache
-def script(name: str) -> str:
+def load_script(name: str) -> str:
     """Return a script as it is sent: without comments and indents, with what it has in common with others."""
     folder = files(__package__) / "scripts"
-    names = ["environment", name] if name in _ALONE else ["environment", "common", name]
+    names = ["environment", name] if name in _STANDALONE_SCRIPTS else ["environment", "common", name]
     text = "".join((folder / f"{one}.sh").read_text(encoding="utf-8") for one in names)
     return re.sub(r"^(?:[ ]+|[ ]*#.*\n|\n)", "", text, flags=re.MULTILINE)

@@ -5,12 +5,12 @@ from __future__ import annotations
 from alembic import context
 from sqlalchemy import MetaData
 
-from configdb_sync.store.schema import NAMING
+from configdb_sync.store.schema import NAMING_CONVENTION
 
 context.configure(
     connection=context.config.attributes["connection"],
     version_table=context.config.attributes["version_table"],
-    target_metadata=MetaData(naming_convention=NAMING),
+    target_metadata=MetaData(naming_convention=NAMING_CONVENTION),
     render_as_batch=True,
 )
 with context.begin_transaction():

@@ -6,14 +6,14 @@ import functools
 from dataclasses import asdict
 from typing import Any
 
-from configdb_sync.errors import ProductError
-from configdb_sync.jsonvalues import OUTPUT_VERSION
+from configdb_sync.common.jsonvalues import OUTPUT_VERSION
+from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.store.approvals import UnsafeChange
-from configdb_sync.store.runs import PastRun
+from configdb_sync.store.runs import StoredRun
 from configdb_sync.sync.diff import change_json
-from configdb_sync.sync.folder_documents import OverrideMove
+from configdb_sync.sync.directory_documents import OverrideMove
 from configdb_sync.sync.plan import DocumentChange, EnvironmentChange, NodePlan, Plan
-from configdb_sync.sync.report import Report, exit_of_plan
+from configdb_sync.sync.report import Report, get_plan_exit_code
 
 
 def plan_json(plan: Plan) -> dict[str, Any]:
@@ -28,7 +28,7 @@ def plan_json(plan: Plan) -> dict[str, Any]:
         "configdb": _environment(plan.change),
         "nodes": [_node(node) for node in plan.nodes],
         "warnings": [warning.to_json() for warning in plan.warnings],
-        "exit": int(exit_of_plan(plan)),
+        "exit": int(get_plan_exit_code(plan)),
     }
 
 
@@ -61,12 +61,12 @@ def report_json(report: Report) -> dict[str, Any]:
     }
 
 
-def problem_json(problem: ProductError) -> dict[str, Any]:
+def problem_json(problem: ConfigDBSyncError) -> dict[str, Any]:
     """Return an error's facts; ``kind`` is the name of its class."""
     return {
         "kind": type(problem).__name__.removesuffix("Error"),
-        "what": problem.what,
-        "way_out": problem.way_out,
+        "what": problem.message,
+        "hint": problem.hint,
         "node": problem.node,
         "data_source": problem.data_source,
         "file": problem.file,
@@ -95,19 +95,22 @@ def _node(node: NodePlan) -> dict[str, Any]:
         "unsafe": [_unsafe(change) for change in node.unsafe],
         "warnings": [warning.to_json() for warning in node.warnings],
         "moves": [_move(move) for move in node.moves],
-        "held": [{"folder": one.folder, "key": one.stem, "level": one.place, "why": one.why} for one in node.held],
+        "held": [
+            {"folder": one.directory, "key": one.stem, "level": one.level_path, "why": one.reason}
+            for one in node.stranded
+        ],
     }
 
 
 def _move(move: OverrideMove) -> dict[str, Any]:
     return {
-        "folder": move.folder,
+        "folder": move.directory,
         "key": move.stem,
-        "level": move.place,
+        "level": move.source_path,
         "data_source": move.data_source,
-        "to_level": move.destination,
+        "to_level": move.target_path,
         "keys": list(move.content),
-        "left_out": list(move.left_out),
+        "left_out": list(move.omitted_keys),
     }
 
 
@@ -118,7 +121,7 @@ def _document(change: DocumentChange) -> dict[str, Any]:
     return {
         "data_source": change.data_source,
         "file": change.path,
-        "first": change.first,
+        "first": change.is_first_upload,
         "uploads": change.uploads,
         "upload": [_shared_change_json(one) for one in change.upload],
         "write": change.write.value,
@@ -128,10 +131,15 @@ def _document(change: DocumentChange) -> dict[str, Any]:
 
 
 def _unsafe(change: UnsafeChange) -> dict[str, Any]:
-    return {"data_source": change.data_source, "file": change.path, "removes": list(change.lost), "of": change.of}
+    return {
+        "data_source": change.data_source,
+        "file": change.path,
+        "removes": list(change.removed_keys),
+        "of": change.total_keys,
+    }
 
 
-def run_json(run: PastRun) -> dict[str, Any]:
+def run_json(run: StoredRun) -> dict[str, Any]:
     """Return a run as JSON values."""
     facts = {"run": run.identity, **asdict(run)}
     del facts["identity"]

@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 
-from configdb_sync.sync.decide import Write
+from configdb_sync.sync.decision import FileAction
 from configdb_sync.sync.diff import LeafChange
 from configdb_sync.sync.plan import DocumentChange, NodePlan
-from configdb_sync.sync.render.wording import change_text
+from configdb_sync.sync.render.wording import format_leaf_change
 
-RENDER = "update the rendered overrides in ConfigDB"
-TO_WRITE = {Write.REPLACE: "write", Write.CREATE: "write the new file", Write.REMOVE: "remove"}
+RENDER_ACTION = "update the rendered overrides in ConfigDB"
+WRITE_ACTIONS = {FileAction.REPLACE: "write", FileAction.CREATE: "write the new file", FileAction.REMOVE: "remove"}
 
 
 @dataclass
@@ -29,32 +29,32 @@ class ChangeGroup:
     def add(self, node: str, changes: Iterable[LeafChange]) -> None:
         """Add a node with its changes."""
         self.nodes.append(node)
-        for text in dict.fromkeys(map(change_text, changes)):
+        for text in dict.fromkeys(map(format_leaf_change, changes)):
             self.changes.setdefault(text, []).append(node)
 
     @property
-    def most_frequent(self) -> list[tuple[str, list[str]]]:
+    def ranked_changes(self) -> list[tuple[str, list[str]]]:
         """The changes, those of the most nodes first; of all of the group's nodes without naming them."""
         ranked = sorted(self.changes.items(), key=lambda change: -len(change[1]))
         return [(text, [] if len(nodes) == len(self.nodes) else nodes) for text, nodes in ranked]
 
 
-def change_groups(nodes: Iterable[NodePlan]) -> list[ChangeGroup]:
+def group_changes(nodes: Iterable[NodePlan]) -> list[ChangeGroup]:
     """Return what is to happen with the nodes, by document and action, in the order in which they come."""
     groups: dict[tuple[str, str], ChangeGroup] = {}
     for node in nodes:
         for document in node.changes:
-            for name, action, changes in _actions(document):
+            for name, action, changes in _list_actions(document):
                 groups.setdefault((name, action), ChangeGroup(name, action)).add(node.node, changes)
     return list(groups.values())
 
 
-def _actions(document: DocumentChange) -> Iterator[tuple[str, str, Sequence[LeafChange]]]:
-    if document.uploads and document.first:
+def _list_actions(document: DocumentChange) -> Iterator[tuple[str, str, Sequence[LeafChange]]]:
+    if document.uploads and document.is_first_upload:
         yield document.data_source, "upload, the first time", ()
     elif document.uploads:
         yield document.data_source, "upload", document.upload
-    if document.renders and document.write is Write.NONE:
-        yield document.data_source, RENDER, ()
-    if document.write is not Write.NONE:
-        yield document.path, TO_WRITE[document.write], document.written
+    if document.renders and document.write is FileAction.NONE:
+        yield document.data_source, RENDER_ACTION, ()
+    if document.write is not FileAction.NONE:
+        yield document.path, WRITE_ACTIONS[document.write], document.written

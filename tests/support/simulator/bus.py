@@ -7,16 +7,16 @@ import itertools
 from collections.abc import Callable
 from dataclasses import dataclass, field
 
-from configdb_sync.clock import Clock
+from configdb_sync.common.clock import Clock
 from configdb_sync.mcollective.broker import BrokerConnection
 from configdb_sync.mcollective.bus_settings import BusSettings, Destination
 from configdb_sync.mcollective.envelope import decode, encode
 from configdb_sync.mcollective.transport import Message
-from tests.support.simulator.nodes import Sending, SimulatedNodes
+from tests.support.simulator.nodes import OutgoingReply, SimulatedNodes
 
-_SLICE = 0.2
-_READY = "simulator-ready"
-_EXPIRATION = "4294967000"
+_POLL_SECONDS = 0.2
+_READY_KEY = "simulator-ready"
+_EXPIRATION_MILLISECONDS = "4294967000"
 
 
 @dataclass
@@ -26,8 +26,8 @@ class Simulator:
     settings: BusSettings
     nodes: SimulatedNodes
     clock: Clock
-    _later: list[tuple[float, int, str, Sending]] = field(default_factory=list)
-    _order: itertools.count[int] = field(default_factory=itertools.count)
+    _delayed_replies: list[tuple[float, int, str, OutgoingReply]] = field(default_factory=list)
+    _sequence: itertools.count[int] = field(default_factory=itertools.count)
 
     def run(self, stopped: Callable[[], bool], ready: Callable[[], None]) -> None:
         """Be the nodes until ``stopped`` says so; ``ready`` is called once they can be asked."""
@@ -39,45 +39,45 @@ class Simulator:
             for agent in ("discovery", "execute_shell_command", "uploadfile"):
                 link.subscribe(f"/exchange/{collective}_broadcast/{agent}", f"broadcast-{agent}")
             # What comes back from here shows that the broker has taken all subscriptions before it.
-            own = f"/exchange/{collective}_directed/{_READY}"
-            link.subscribe(own, _READY)
+            own = f"/exchange/{collective}_directed/{_READY_KEY}"
+            link.subscribe(own, _READY_KEY)
             link.send(Destination(own, {}), b"ready")
             while (message := link.receive(self.settings.bounds.connect)) is not None:
-                if message.destination.endswith(_READY):
+                if message.destination.endswith(_READY_KEY):
                     break
-                self._answer(link, message)
+                self._handle_request(link, message)
             ready()
             while not stopped():
                 self._send_due(link)
-                message = link.receive(self._wait())
+                message = link.receive(self._get_wait_seconds())
                 if message is not None:
-                    self._answer(link, message)
+                    self._handle_request(link, message)
         finally:
             link.close()
 
-    def _wait(self) -> float:
-        if not self._later:
-            return _SLICE
-        return min(_SLICE, max(0.0, self._later[0][0] - self.clock.monotonic()))
+    def _get_wait_seconds(self) -> float:
+        if not self._delayed_replies:
+            return _POLL_SECONDS
+        return min(_POLL_SECONDS, max(0.0, self._delayed_replies[0][0] - self.clock.monotonic()))
 
     def _send_due(self, link: BrokerConnection) -> None:
-        while self._later and self._later[0][0] <= self.clock.monotonic():
-            _, _, reply_to, sending = heapq.heappop(self._later)
+        while self._delayed_replies and self._delayed_replies[0][0] <= self.clock.monotonic():
+            _, _, reply_to, sending = heapq.heappop(self._delayed_replies)
             self._send(link, reply_to, sending)
 
-    def _answer(self, link: BrokerConnection, message: Message) -> None:
+    def _handle_request(self, link: BrokerConnection, message: Message) -> None:
         if message.body is None or not message.reply_to:
             return
         place, _, key = message.destination.rpartition("/")
         identity = key if place.endswith("_directed") else None
-        raw = decode(message.body, wrapped=self.settings.base64)
-        for sending in self.nodes.answer(raw, identity, int(self.clock.now().timestamp())):
-            if sending.after:
-                due = self.clock.monotonic() + sending.after
-                heapq.heappush(self._later, (due, next(self._order), message.reply_to, sending))
+        raw = decode(message.body, use_base64=self.settings.base64)
+        for sending in self.nodes.handle_request(raw, identity, int(self.clock.now().timestamp())):
+            if sending.delay:
+                due = self.clock.monotonic() + sending.delay
+                heapq.heappush(self._delayed_replies, (due, next(self._sequence), message.reply_to, sending))
             else:
                 self._send(link, message.reply_to, sending)
 
-    def _send(self, link: BrokerConnection, reply_to: str, sending: Sending) -> None:
-        headers = {"expiration": _EXPIRATION, "mc_sender": sending.sender}
-        link.send(Destination(reply_to, headers), encode(sending.body, wrapped=self.settings.base64))
+    def _send(self, link: BrokerConnection, reply_to: str, sending: OutgoingReply) -> None:
+        headers = {"expiration": _EXPIRATION_MILLISECONDS, "mc_sender": sending.sender}
+        link.send(Destination(reply_to, headers), encode(sending.body, use_base64=self.settings.base64))

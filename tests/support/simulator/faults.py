@@ -38,7 +38,7 @@ class FaultKind(StrEnum):
     """Its commands print so many bytes."""
 
 
-_NUMBERS = {
+_ARGUMENT_RANGES = {
     FaultKind.DELAY: (0.0, 86400.0),
     FaultKind.CODE: (1.0, 5.0),
     FaultKind.EXIT: (0.0, 255.0),
@@ -55,34 +55,34 @@ class Fault:
     name: str = ""
 
 
-def parse(words: Iterable[str]) -> dict[str, Fault]:
+def parse_faults(words: Iterable[str]) -> dict[str, Fault]:
     """Return faults by identity from words like ``7=silent`` and ``8,9=delay:2.5``. Raises ``SettingsError``."""
     found: dict[str, Fault] = {}
     for word in words:
         identities, equals, text = word.partition("=")
         if not equals or not identities:
-            raise SettingsError(f"{word!r} is no fault of a node", way_out="write NODE=KIND, as in 7=silent")
-        found |= dict.fromkeys(identities.split(","), one(text))
+            raise SettingsError(f"{word!r} is no fault of a node", hint="write NODE=KIND, as in 7=silent")
+        found |= dict.fromkeys(identities.split(","), parse_fault(text))
     return found
 
 
-def one(text: str) -> Fault:
+def parse_fault(text: str) -> Fault:
     """Return the fault that a text like ``delay:2.5`` names. Raises ``SettingsError``."""
     word, _, value = text.partition(":")
     try:
         kind = FaultKind(word)
     except ValueError:
         known = ", ".join(FaultKind)
-        raise SettingsError(f"{text!r} is no kind of fault", way_out=f"there are: {known}") from None
-    if kind in _NUMBERS:
-        low, high = _NUMBERS[kind]
+        raise SettingsError(f"{text!r} is no kind of fault", hint=f"there are: {known}") from None
+    if kind in _ARGUMENT_RANGES:
+        low, high = _ARGUMENT_RANGES[kind]
         try:
             number = float(value)
         except ValueError:
             number = low - 1
         if not low <= number <= high:
-            raise SettingsError(f"{text!r}: {kind} takes a number", way_out=f"give one from {low:g} to {high:g}")
+            raise SettingsError(f"{text!r}: {kind} takes a number", hint=f"give one from {low:g} to {high:g}")
         return Fault(kind, number)
     if (kind is FaultKind.FOREIGN) != bool(value):
-        raise SettingsError(f"{text!r} is no kind of fault", way_out="only foreign takes a name: foreign:8")
+        raise SettingsError(f"{text!r} is no kind of fault", hint="only foreign takes a name: foreign:8")
     return Fault(kind, name=value)

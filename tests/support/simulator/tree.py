@@ -9,7 +9,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 
-_LINKS = 40
+_MAX_LINKS = 40
 
 
 @dataclass(frozen=True)
@@ -25,7 +25,7 @@ class File:
 
 
 @dataclass(frozen=True)
-class Folder:
+class Directory:
     """A folder."""
 
     mode: int = 0o755
@@ -43,7 +43,7 @@ class Link:
     inode: int = 0
 
 
-Entry = File | Folder | Link
+Entry = File | Directory | Link
 
 
 class Tree:
@@ -51,44 +51,46 @@ class Tree:
 
     def __init__(self, base: Mapping[str, Entry]) -> None:
         self.base = base
-        self._own: dict[str, Entry | None] = {}
+        self._changes: dict[str, Entry | None] = {}
         self._clock = 1_000_000
 
     @property
-    def touched(self) -> bool:
+    def is_modified(self) -> bool:
         """Whether anything was ever changed in it."""
-        return bool(self._own)
+        return bool(self._changes)
 
     def tick(self) -> int:
         """Return a number that was never given before: a time of change, or an inode."""
         self._clock += 1
         return self._clock
 
-    def look(self, path: str) -> Entry | None:
+    def get_entry(self, path: str) -> Entry | None:
         """Return what is at ``path``, links not followed."""
-        return self._own[path] if path in self._own else self.base.get(path)
+        return self._changes[path] if path in self._changes else self.base.get(path)
 
     def put(self, path: str, entry: Entry) -> None:
         """Put something at ``path``, whose folder is there and is no link."""
-        self._own[path] = entry
+        self._changes[path] = entry
 
-    def drop(self, path: str) -> None:
+    def remove(self, path: str) -> None:
         """Take away what is at ``path``, and all below it."""
-        for inner in [path, *self._below(path)]:
-            self._own[inner] = None
+        for inner in [path, *self._list_descendants(path)]:
+            self._changes[inner] = None
 
     def move(self, source: str, target: str) -> None:
         """Rename what is at ``source``, which is no folder."""
-        entry = self.look(source)
+        entry = self.get_entry(source)
         assert entry is not None
         self.put(target, entry)
-        self._own[source] = None
+        self._changes[source] = None
 
-    def names(self, folder: str) -> list[str]:
+    def list_names(self, folder: str) -> list[str]:
         """Return the names in a folder, in order."""
-        return sorted(path[len(folder) + 1 :] for path in self._below(folder) if "/" not in path[len(folder) + 1 :])
+        return sorted(
+            path[len(folder) + 1 :] for path in self._list_descendants(folder) if "/" not in path[len(folder) + 1 :]
+        )
 
-    def real(self, path: str) -> str | None:
+    def resolve(self, path: str) -> str | None:
         """Return where a path leads, links followed, as ``readlink -f`` does: its last name may be missing."""
         links, done = 0, "/"
         ahead = path.strip("/").split("/")
@@ -100,15 +102,15 @@ class Tree:
                 done = posixpath.dirname(done)
                 continue
             here = posixpath.join(done, step)
-            entry = self.look(here)
+            entry = self.get_entry(here)
             if isinstance(entry, Link):
                 links += 1
-                if links > _LINKS:
+                if links > _MAX_LINKS:
                     return None
                 if entry.target.startswith("/"):
                     done = "/"
                 ahead = [*entry.target.split("/"), *ahead]
-            elif isinstance(entry, Folder) or not any(ahead):
+            elif isinstance(entry, Directory) or not any(ahead):
                 done = here
             else:
                 return None
@@ -116,23 +118,25 @@ class Tree:
 
     def find(self, path: str) -> Entry | None:
         """Return what is at ``path``, links followed."""
-        real = self.real(path)
-        return Folder() if real == "/" else None if real is None else self.look(real)
+        real = self.resolve(path)
+        return Directory() if real == "/" else None if real is None else self.get_entry(real)
 
-    def files(self) -> Iterator[tuple[str, Entry]]:
+    def iter_entries(self) -> Iterator[tuple[str, Entry]]:
         """Yield all there is, by path."""
-        for path in sorted({*self.base, *self._own}):
-            entry = self.look(path)
+        for path in sorted({*self.base, *self._changes}):
+            entry = self.get_entry(path)
             if entry is not None:
                 yield path, entry
 
-    def _below(self, folder: str) -> list[str]:
+    def _list_descendants(self, folder: str) -> list[str]:
         start = folder.rstrip("/") + "/"
-        found = [path for path in (*self.base, *self._own) if path.startswith(start) and self.look(path) is not None]
+        found = [
+            path for path in (*self.base, *self._changes) if path.startswith(start) and self.get_entry(path) is not None
+        ]
         return list(dict.fromkeys(found))
 
 
-def load(top: Path) -> dict[str, Entry]:
+def load_tree(top: Path) -> dict[str, Entry]:
     """Return the tree of one node that lies below ``top`` on disk, as a base. Raises OSError."""
     found: dict[str, Entry] = {}
     number = 0
@@ -140,19 +144,19 @@ def load(top: Path) -> dict[str, Entry]:
         for name in sorted([*folders, *files]):
             number += 1
             path = Path(folder, name)
-            entry = _entry(path, number)
+            entry = _load_entry(path, number)
             if entry is not None:
                 found["/" + str(path.relative_to(top))] = entry
     return found
 
 
-def _entry(path: Path, number: int) -> Entry | None:
+def _load_entry(path: Path, number: int) -> Entry | None:
     state = path.lstat()
     mode = stat.S_IMODE(state.st_mode)
     if stat.S_ISLNK(state.st_mode):
         return Link(str(path.readlink()), number)
     if stat.S_ISDIR(state.st_mode):
-        return Folder(mode, state.st_uid, state.st_gid, 0, number)
+        return Directory(mode, state.st_uid, state.st_gid, 0, number)
     if stat.S_ISREG(state.st_mode):
         return File(path.read_bytes(), mode, state.st_uid, state.st_gid, 0, number)
     return None
@@ -178,11 +182,11 @@ glance:
 """
 
 
-def made(identity: str, env: int) -> dict[str, Entry]:
+def build_sample_tree(identity: str, env: int) -> dict[str, Entry]:
     """Return the tree of a node of environment ``env``, with the links of Fuel 9."""
     cluster = f"/etc/fuel/cluster/{env}"
     folders = ("/etc", "/etc/hiera", "/etc/fuel", "/etc/fuel/cluster", cluster)
-    found: dict[str, Entry] = {path: Folder(inode=number) for number, path in enumerate(folders, start=2)}
+    found: dict[str, Entry] = {path: Directory(inode=number) for number, path in enumerate(folders, start=2)}
     found["/etc/hiera/astute.yaml"] = Link("/etc/astute.yaml", 10)
     found["/etc/astute.yaml"] = Link(f"{cluster}/astute.yaml", 11)
     found[f"{cluster}/astute.yaml"] = File(_ASTUTE.format(identity=identity, env=env).encode(), 0o640, inode=12)

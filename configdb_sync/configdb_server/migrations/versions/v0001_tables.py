@@ -13,37 +13,40 @@ branch_labels = None
 depends_on = None
 
 
-def _id() -> sa.types.TypeEngine[int]:
+def _build_id_type() -> sa.types.TypeEngine[int]:
     return sa.BigInteger().with_variant(sa.Integer, "sqlite")
 
 
-def _key() -> sa.Column[int]:
-    return sa.Column("id", _id(), primary_key=True)
+def _build_id_column() -> sa.Column[int]:
+    return sa.Column("id", _build_id_type(), primary_key=True)
 
 
-def _environment(**more: Any) -> sa.Column[int]:
+def _build_environment_column(**more: Any) -> sa.Column[int]:
     target = sa.ForeignKey("environments.id", ondelete="CASCADE")
     return sa.Column("environment_id", sa.BigInteger, target, nullable=False, **more)
 
 
-def _to(target: str) -> sa.ForeignKey:
+def _build_foreign_key(target: str) -> sa.ForeignKey:
     return sa.ForeignKey(target, ondelete="CASCADE")
 
 
-def _text(name: str) -> sa.Column[str]:
+def _build_text_column(name: str) -> sa.Column[str]:
     return sa.Column(name, sa.Text, nullable=False)
 
 
 def upgrade() -> None:
     """Make all tables in an empty database."""
     op.create_table(
-        "components", _key(), sa.Column("name", sa.Text, nullable=False, unique=True), sqlite_autoincrement=True
+        "components",
+        _build_id_column(),
+        sa.Column("name", sa.Text, nullable=False, unique=True),
+        sqlite_autoincrement=True,
     )
     op.create_table(
         "resource_definitions",
-        _key(),
-        sa.Column("component_id", _id(), _to("components.id")),
-        _text("name"),
+        _build_id_column(),
+        sa.Column("component_id", _build_id_type(), _build_foreign_key("components.id")),
+        _build_text_column("name"),
         sa.Column("content", sa.Text, nullable=False, server_default="null"),
         sa.UniqueConstraint("component_id", "name"),
         sqlite_autoincrement=True,
@@ -51,26 +54,26 @@ def upgrade() -> None:
     op.create_table("environments", sa.Column("id", sa.BigInteger, primary_key=True, autoincrement=False))
     op.create_table(
         "environment_components",
-        _environment(primary_key=True),
-        sa.Column("component_id", _id(), _to("components.id"), primary_key=True, index=True),
+        _build_environment_column(primary_key=True),
+        sa.Column("component_id", _build_id_type(), _build_foreign_key("components.id"), primary_key=True, index=True),
     )
     op.create_table(
         "hierarchy_levels",
-        _key(),
-        _environment(),
-        _text("name"),
+        _build_id_column(),
+        _build_environment_column(),
+        _build_text_column("name"),
         sa.Column("position", sa.Integer, nullable=False),
         sa.UniqueConstraint("environment_id", "name"),
         sqlite_autoincrement=True,
     )
-    _documents()
+    _create_document_tables()
 
 
-def _documents() -> None:
+def _create_document_tables() -> None:
     op.create_table(
         "contents",
         sa.Column("address", sa.String(64), primary_key=True),
-        _text("digest"),
+        _build_text_column("digest"),
         sa.Column("body", sa.LargeBinary, nullable=False),
         sa.Column("key_digests", sa.LargeBinary, nullable=False),
     )
@@ -80,32 +83,34 @@ def _documents() -> None:
             op.execute(f"ALTER TABLE contents ALTER COLUMN {column} SET STORAGE EXTERNAL")
     op.create_table(
         "documents",
-        _key(),
-        _environment(),
-        sa.Column("definition_id", _id(), _to("resource_definitions.id"), nullable=False, index=True),
-        _text("level"),
-        _text("level_value"),
-        *(column for kind in ("values", "overrides") for column in _half(kind)),
+        _build_id_column(),
+        _build_environment_column(),
+        sa.Column(
+            "definition_id", _build_id_type(), _build_foreign_key("resource_definitions.id"), nullable=False, index=True
+        ),
+        _build_text_column("level"),
+        _build_text_column("level_value"),
+        *(column for kind in ("values", "overrides") for column in _build_document_columns(kind)),
         sa.UniqueConstraint("environment_id", "definition_id", "level", "level_value"),
         sqlite_autoincrement=True,
     )
     op.create_index("ix_documents_place", "documents", ["environment_id", "level", "level_value"])
     op.create_table(
         "versions",
-        sa.Column("document_id", _id(), _to("documents.id"), primary_key=True),
+        sa.Column("document_id", _build_id_type(), _build_foreign_key("documents.id"), primary_key=True),
         sa.Column("kind", sa.String(9), primary_key=True),
         sa.Column("number", sa.Integer, primary_key=True, autoincrement=False),
         sa.Column("content", sa.String(64), sa.ForeignKey("contents.address"), nullable=False, index=True),
         sa.Column("time", sa.BigInteger, nullable=False),
-        _text("author"),
+        _build_text_column("author"),
         sa.Column("run", sa.Text),
         sa.Column("comment", sa.Text),
     )
 
 
-def _half(kind: str) -> list[sa.Column[Any]]:
+def _build_document_columns(kind: str) -> list[sa.Column[Any]]:
     return [
         sa.Column(f"{kind}_version", sa.Integer, nullable=False, server_default="0"),
-        _text(f"{kind}_digest"),
+        _build_text_column(f"{kind}_digest"),
         sa.Column(f"{kind}_content", sa.String(64)),
     ]

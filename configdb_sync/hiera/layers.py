@@ -1,0 +1,171 @@
+"""In which order Puppet on a node reads its data sources: documents become layers of its hierarchy (U24). Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+
+from configdb_sync.common.jsonvalues import Document, Json
+from configdb_sync.common.names import LevelPath
+from configdb_sync.hiera.data_source_config import list_data_sources
+from configdb_sync.hiera.data_sources import SUFFIX, DataSource, NodeMap, map_node
+from configdb_sync.hiera.hierarchy import Hierarchy
+from configdb_sync.hiera.layouts import Layout, NodeFacts, detect_layout, extract_facts
+from configdb_sync.hiera.lookup import Layer
+
+BASE_SOURCES = tuple(dict.fromkeys(name.removesuffix(SUFFIX) for layout in Layout for name in layout.base_files))
+_CALLER_VARIABLES = {
+    "override/class/*": "calling_class",
+    "override/module/*": "calling_module",
+    "class/*": "calling_class",
+    "module/*": "calling_module",
+}
+"""Families of which Hiera reads a single file: the one of the class or module that asks."""
+
+
+def is_caller_specific(data_source: str) -> bool:
+    """Return whether Hiera reads a data source only for one Puppet class or module."""
+    return f"{data_source.rpartition('/')[0]}/*" in _CALLER_VARIABLES
+
+
+def identify_node(documents: Mapping[str, Document]) -> tuple[Layout, NodeFacts]:
+    """Return a node's layout and facts from its documents by data source. Raises ``NodeError``."""
+    base_files = {name + SUFFIX: documents[name] for name in BASE_SOURCES if documents.get(name)}
+    layout = detect_layout(base_files)
+    return layout, extract_facts(layout, base_files)
+
+
+@dataclass(frozen=True)
+class SourceOrder:
+    """A node's data sources: ``hierarchy`` has those that Hiera reads, the first match first."""
+
+    facts: NodeFacts
+    hierarchy: tuple[str, ...]
+    data_sources: tuple[str, ...]
+
+
+@dataclass(frozen=True)
+class PuppetCaller:
+    """Who looks a key up: the Puppet class and module, None if it is none in particular."""
+
+    calling_class: str | None = None
+    calling_module: str | None = None
+
+    @property
+    def variables(self) -> dict[str, str]:
+        """The variables of Hiera that name it."""
+        found = {"calling_class": self.calling_class, "calling_module": self.calling_module}
+        return {name: value for name, value in found.items() if value is not None}
+
+
+NO_CALLER = PuppetCaller()
+
+
+@dataclass(frozen=True)
+class NodeSettings:
+    """One node's layers, the one that Hiera asks first coming first, and what it knows of the node.
+
+    ``node``: the value of its level. ``layers``: by data source's name, those that have any data. ``unread``: those
+    that no level of the hierarchy reads. ``notes``: what is not followed of the node's own hierarchy.
+    """
+
+    node: str
+    levels: LevelPath
+    layers: tuple[Layer, ...] = field(repr=False)
+    variables: Mapping[str, Json] = field(repr=False)
+    unused_layers: tuple[Layer, ...] = field(default=(), repr=False)
+    notes: tuple[str, ...] = ()
+
+    @property
+    def all_layers(self) -> tuple[Layer, ...]:
+        """The layers, and behind them those that Hiera does not read."""
+        return (*self.layers, *self.unused_layers)
+
+    @property
+    def documents(self) -> dict[str, Document]:
+        """The effective data by data source, whether Hiera reads it or not."""
+        return {layer.name: layer.document for layer in self.all_layers}
+
+    def select_key(self, key: str) -> dict[str, Document]:
+        """Return the effective data of one top-level key alone, by data source."""
+        return {layer.name: {key: layer.document[key]} for layer in self.all_layers if key in layer.document}
+
+
+@dataclass(frozen=True)
+class LayerBuilder:
+    """How documents become layers: data sources beside the default ones, who asks, and the hierarchy.
+
+    ``hierarchy``: one that holds for all nodes, whatever their own is. None: each node's own, else the default order.
+    """
+
+    data_sources: Sequence[Json] = ()
+    hierarchy: Hierarchy | None = None
+    caller: PuppetCaller = NO_CALLER
+
+    def build(
+        self, node: str, levels: LevelPath, documents: Mapping[str, Document], node_hierarchy: Hierarchy | None = None
+    ) -> NodeSettings:
+        """Return a node's layers from its effective data by data source; ``own`` is its hierarchy, if known. Pure.
+
+        Raises ``NodeError`` if the data has no base file that tells who the node is.
+        """
+        there = {name: document for name, document in documents.items() if document}
+        order = self.order_sources(there, node_hierarchy)
+        layers = tuple(Layer(name, there[name]) for name in order.hierarchy)
+        unread = tuple(Layer(name, there[name]) for name in sorted(there.keys() - set(order.hierarchy)))
+        notes = node_hierarchy.notes if node_hierarchy is not None and self.hierarchy is None else ()
+        return NodeSettings(
+            node, levels, layers, {**_build_fact_variables(order.facts), **self.caller.variables}, unread, notes
+        )
+
+    def order_sources(self, documents: Mapping[str, Document], node_hierarchy: Hierarchy | None = None) -> SourceOrder:
+        """Return the order in which a node reads the data sources of ``documents``, including the empty ones.
+
+        ``own`` is the node's hierarchy, if known. Raises ``NodeError`` if the base documents do not identify a node.
+        """
+        layout, facts = identify_node(documents)
+        sources = list_data_sources(layout, facts.scope, self.data_sources)
+        node_map = map_node(sources, facts.scope, [name + SUFFIX for name in documents])
+        hierarchy = self.hierarchy or node_hierarchy
+        if hierarchy is None:
+            names = list(self._iter_default_order(sources, node_map))
+        else:
+            paths = hierarchy.resolve_paths({**_build_fact_variables(facts), **self.caller.variables})
+            names = [name for path in paths if (name := node_map.get_data_source(path + SUFFIX)) is not None]
+        return SourceOrder(
+            facts,
+            tuple(name for name in dict.fromkeys(names) if name in documents),
+            tuple(name for name in node_map.sources if name in documents),
+        )
+
+    def build_from_files(
+        self, node: str, files: Mapping[str, Document], node_hierarchy: Hierarchy | None = None
+    ) -> NodeSettings:
+        """Return a node's layers from its files by path below ``/etc/hiera``; ``own`` is its hierarchy, if known. Pure.
+
+        Raises ``NodeError``.
+        """
+        layout = detect_layout(files)
+        facts = extract_facts(layout, {path: files[path] for path in layout.base_files if path in files})
+        found = map_node(list_data_sources(layout, facts.scope, self.data_sources), facts.scope, files)
+        documents = {found.files[path]: files[path] for path in files if path in found.files}
+        return self.build(node, (), documents, node_hierarchy)
+
+    def _iter_default_order(self, sources: Sequence[DataSource], found: NodeMap) -> Iterator[str]:
+        for source in sources:
+            if not source.is_family:
+                yield source.name
+            elif source.path in _CALLER_VARIABLES:
+                asker = self.caller.variables.get(_CALLER_VARIABLES[source.path])
+                yield from [] if asker is None else [f"{source.directory}/{asker}"]
+            else:
+                yield from sorted(name for name in found.sources if name.rpartition("/")[0] == source.directory)
+
+
+def _build_fact_variables(node: NodeFacts) -> dict[str, Json]:
+    """Return the facts of Facter that the base files tell."""
+    known = {"fqdn": node.fqdn, "hostname": node.hostname}
+    if node.fqdn is not None:
+        known["domain"] = node.fqdn.partition(".")[2]
+    plain = {name: value for name, value in known.items() if value is not None}
+    return {**plain, "facts": plain}

@@ -1,0 +1,1 @@
+"""The tenant REST API and the status page."""

@@ -1,0 +1,129 @@
+"""Small environments whose ConfigDB an older plugin filled (``lcm``), and the product at work on them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+import yaml
+
+from configdb_sync.api.embedded import connect_embedded
+from configdb_sync.common.names import LevelPath
+from configdb_sync.configdb.client import ConfigDBClient
+from configdb_sync.configdb.connect import connect
+from configdb_sync.configdb.model import ChangeAuthor
+from tests.support import lcm
+from tests.support.product import Product, snapshot_contents
+from tests.support.trees import create_node_tree
+
+FQDN = "node-1.example.com"
+FILES: dict[str, dict[str, Any]] = {
+    "plugins/ldap": {"ldap": {"url": "ldap://own", "page": 0}, "more": 1},
+    "plugins/backup": {"backup": {"on": True}},
+    "override/plugins": {"tuning": {"a": 1}},
+    "override/common": {"common": 1},
+    f"override/node/{FQDN}": {"debug": True, "nova": {"debug": True}},
+    "override/configuration/cluster": {"configuration": {"nova_config": {"x": 1}}},
+    "override/configuration/role": {"configuration": {"nova_config": {"y": 1}}},
+    f"override/configuration/{FQDN}": {"configuration": {"nova_config": {"z": 1}}},
+    "class/one": {"c": 1},
+    "override/class/two": {"d": 1},
+}
+DIRECTORY_ENTRIES = [
+    ("plugins", "ldap", "plugins/ldap"),
+    ("override", "plugins", "override/plugins"),
+    ("override/node", FQDN, "override/node"),
+    ("override/configuration", "cluster", "override/configuration/cluster"),
+    ("override/configuration", FQDN, "override/configuration/node"),
+    ("class", "one", "class/one"),
+    ("override/class", "two", "override/class/two"),
+]
+"""A folder's document, a key in it, and the data source of that file."""
+DIRECTORIES = ("plugins", "override", "override/node", "override/configuration", "class", "override/class")
+
+
+@dataclass
+class LcmCloud:
+    """Nodes, and a ConfigDB that an older plugin filled from them."""
+
+    product: Product
+    trees: Path
+    env: int
+    url: str | None = None
+
+    @property
+    def server_options(self) -> tuple[str, ...]:
+        return () if self.url is None else ("--configdb", self.url)
+
+    @contextmanager
+    def open_client(self, author: str | None = None, comment: str | None = None) -> Iterator[ConfigDBClient]:
+        self.product.state.mkdir(mode=0o700, exist_ok=True)
+        database = f"sqlite:///{self.product.state}/configdb.sqlite"
+        writer = ChangeAuthor(None, author, comment)
+        with connect(self.url, author=writer) if self.url else connect_embedded(database, author=writer) as client:
+            yield client
+
+    def upload(self) -> LcmCloud:
+        with self.open_client() as client:
+            lcm.upload_trees(client, self.env, self.trees)
+        return self
+
+    def sync(self, *more: object) -> Any:
+        return self.product("sync", "--env", self.env, "--from", self.trees, *self.server_options, *more)
+
+    def sync_json(self, *more: object) -> Any:
+        return self.sync("--format", "json", *more).json
+
+    def plan(self, *more: object) -> Any:
+        return self.product("plan", "--env", self.env, "--from", self.trees, *self.server_options, *more)
+
+    def put_overrides(self, data_source: str, document: dict[str, Any], node: str | None = "1", **who: str) -> None:
+        with self.open_client(**who) as client:
+            client.put_overrides(self.env, build_levels(node), self.get_definition_id(client, data_source), document)
+
+    def get_overrides(self, data_source: str, node: str | None = "1") -> dict[str, Any]:
+        with self.open_client() as client:
+            return client.get_overrides(self.env, build_levels(node), self.get_definition_id(client, data_source))
+
+    def get_values(self, data_source: str, node: str = "1") -> dict[str, Any]:
+        with self.open_client() as client:
+            return client.get_values(self.env, build_levels(node), self.get_definition_id(client, data_source))
+
+    def get_definition_id(self, client: ConfigDBClient, data_source: str) -> int:
+        environment = client.get_environment(self.env)
+        assert environment is not None
+        return client.get_definitions(environment)[data_source].id
+
+    def read_file(self, path: str, node: str = "1") -> Any:
+        found = self.trees / f"node-{node}/etc/hiera/{path}.yaml"
+        return yaml.safe_load(found.read_text()) if found.exists() else None
+
+    def list_paths(self) -> set[str]:
+        return {str(path.relative_to(self.trees)) for path in self.trees.rglob("*.yaml")}
+
+    def assert_idle(self) -> None:
+        """A second run does nothing anywhere, and has nothing to say."""
+        before = snapshot_contents(self.trees)
+        self.product.pop_writes()
+        found = self.sync_json()
+        assert (found["exit"], found["uploads"], found["writes"]) == (0, 0, 0), found
+        assert not any(node["moves"] or node["problems"] for node in found["nodes"])
+        assert self.product.pop_writes() == []
+        assert snapshot_contents(self.trees) == before
+
+
+def build_levels(node: str | None) -> LevelPath:
+    return () if node is None else (("nodes", node),)
+
+
+def create_lcm_cloud(product: Product, folder: Path, env: int = 5, url: str | None = None, *nodes: str) -> LcmCloud:
+    for node in nodes or ("1",):
+        own = {
+            name.replace(FQDN, f"node-{node}.example.com").replace("/", "__"): yaml.safe_dump(values)
+            for name, values in FILES.items()
+        }
+        create_node_tree(folder / "trees", node, env, **own)
+    return LcmCloud(product, folder / "trees", env, url)
