@@ -22,7 +22,7 @@ LIMIT_S = 180
 
 
 @pytest.fixture(scope="session")
-def wheels(tmp_path_factory: pytest.TempPathFactory) -> Path:
+def wheels(needs_package_index: None, tmp_path_factory: pytest.TempPathFactory) -> Path:
     return packages.download(ROOT / "requirements.txt", tmp_path_factory.mktemp("wheels"))
 
 

@@ -15,7 +15,6 @@ from pathlib import Path
 import man_page
 import peers
 import plugin_runtime
-import run_tests
 
 ROOT = Path(__file__).resolve().parents[2]
 PROGRAMS = ("rpm", "rpmbuild", "createrepo_c", "dpkg-scanpackages")
@@ -172,7 +171,7 @@ def main() -> int:
             print("The plugin's files are valid.")
             return 0
         print(plugin_runtime.describe_python(os.environ))
-        run_tests.set_path(peers.obtain(ROOT / ".cache", peers.PACKAGING))
+        peers.install(["rpm"], base=())
         print(build(arguments.folder.resolve()))
     except (PackageError, plugin_runtime.BuildError, OSError) as error:
         print(f"plugin: {error}", file=sys.stderr)

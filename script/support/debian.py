@@ -21,14 +21,14 @@ KEYRING = "/usr/share/keyrings/debian-archive-keyring.gpg"
 WHEELS = Path("usr/share/python-wheels")
 
 
-def here() -> bool:
+def has_apt() -> bool:
     """Tell whether this machine has apt at all."""
     return shutil.which("apt-get") is not None and shutil.which("dpkg-deb") is not None
 
 
 def is_system_python(python: str) -> bool:
     """Tell whether ``python`` is the distribution's own, for which it has packages."""
-    return here() and Path(python).resolve().parent == Path("/usr/bin").resolve()
+    return has_apt() and Path(python).resolve().parent == Path("/usr/bin").resolve()
 
 
 def install(packages: Sequence[str]) -> bool:
@@ -50,7 +50,7 @@ def unpack(packages: Sequence[str], cache: Path, destination: Path) -> bool:
 
     ``cache`` keeps apt's lists and the downloaded files. Tells whether all were unpacked.
     """
-    if not here():
+    if not has_apt():
         return False
     print(f"unpacking Debian packages below {destination}: {' '.join(packages)}", file=sys.stderr, flush=True)
     options = _own_folders(cache)
@@ -69,7 +69,7 @@ def unpack(packages: Sequence[str], cache: Path, destination: Path) -> bool:
     )
 
 
-def codename() -> str:
+def read_codename() -> str:
     """Return the name of this machine's release, empty if it says none."""
     try:
         text = Path("/etc/os-release").read_text(encoding="utf-8")
@@ -85,7 +85,7 @@ def mirror(sources: str) -> str:
     return found[0] if found else MIRROR
 
 
-def unpack_from(release: str, packages: Sequence[str], cache: Path, destination: Path) -> bool:
+def unpack_from_release(release: str, packages: Sequence[str], cache: Path, destination: Path) -> bool:
     """Unpack just these packages of another release below ``destination``; tell whether all were."""
     print(f"unpacking packages of {release} below {destination}: {' '.join(packages)}", file=sys.stderr, flush=True)
     lists = [Path("/etc/apt/sources.list"), *sorted(Path("/etc/apt/sources.list.d").glob("*"))]
@@ -158,7 +158,7 @@ def _update(options: Sequence[str]) -> None:
 
 
 def _apt(command: Sequence[str], folder: Path | None = None) -> bool:
-    if not here():
+    if not has_apt():
         return False
     done = subprocess.run(
         [*command, "-o", f"Acquire::http::Timeout={TIMEOUT_S}", "-o", f"Acquire::https::Timeout={TIMEOUT_S}"],

@@ -53,7 +53,7 @@ def start(commands: dict[str, list[str | Path]] | None = None, root: Path = ROOT
     return started
 
 
-def finish(linters: list[Linter]) -> bool:
+def wait_for_all(linters: list[Linter]) -> bool:
     """Wait for the linters; tell whether all found nothing, and name those that did."""
     failed = [linter.name for linter in linters if linter.failed()]
     if failed:
@@ -62,4 +62,4 @@ def finish(linters: list[Linter]) -> bool:
 
 
 if __name__ == "__main__":
-    sys.exit(not finish(start()))
+    sys.exit(not wait_for_all(start()))

@@ -1,4 +1,4 @@
-"""The programs that tests run against, as far as this machine lets us have them. Standard library only."""
+"""Installs the external programs that tests run against, called peers. Standard library only."""
 
 from __future__ import annotations
 
@@ -7,150 +7,189 @@ import re
 import shlex
 import shutil
 import sys
-from collections.abc import Sequence
+from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
 import debian
 
+CACHE = Path(__file__).resolve().parents[2] / ".cache"
+
 
 @dataclass(frozen=True)
-class Peer:
-    """A program, the Debian package that has it, and where it lies if not on PATH (newest version last)."""
+class Program:
+    """An executable, its Debian package, and a glob for its directory.
 
-    program: str
-    package: str
-    folders: str | None = None
-
-    def folder(self, top: Path) -> Path | None:
-        """Return the folder below ``top`` (a file system's root) that holds the program, None if it isn't there."""
-        found = [path.parent for path in top.glob(f"{self.folders or 'usr/bin'}/{self.program}")]
-        return max(found, key=_version, default=None)
-
-
-PEERS = (
-    Peer("git", "git"),
-    Peer("ruby", "ruby"),
-    Peer("ruby-parse", "ruby-whitequark-parser"),
-    Peer("hiera", "hiera"),
-    Peer("puppet", "puppet-agent"),
-    Peer("openssl", "openssl"),
-    Peer("initdb", "postgresql", "usr/lib/postgresql/*/bin"),
-    Peer("chromium", "chromium"),
-    Peer("chromedriver", "chromium-driver"),
-    Peer("nginx", "nginx", "usr/sbin"),
-    Peer("haproxy", "haproxy", "usr/sbin"),
-    Peer("promtool", "prometheus"),
-)
-PACKAGING = (
-    Peer("rpm", "rpm"),
-    Peer("rpmbuild", "rpm"),
-    Peer("createrepo_c", "createrepo-c"),
-    Peer("dpkg-scanpackages", "dpkg-dev"),
-)
-"""What the Fuel plugin is built with."""
-MASTER = (
-    Peer("systemd-analyze", "systemd"),
-    Peer("logrotate", "logrotate", "usr/sbin"),
-)
-"""What the services' files on a master are tried with; unpacked without root they don't find their own parts."""
-
-# Where Debian has Ruby's own library, that of its packages, and their gems; Perl's library and that of its packages.
-RUBY = ("usr/lib/ruby/[0-9]*", "usr/lib/*/ruby/[0-9]*", "usr/lib/ruby/vendor_ruby", "usr/lib/*/ruby/vendor_ruby/[0-9]*")
-GEMS = ("usr/share/rubygems-integration/*", "usr/lib/*/rubygems-integration/*", "usr/lib/ruby/gems/[0-9]*")
-PERL = ("usr/share/perl5", "usr/share/perl/[0-9]*", "usr/lib/*/perl/[0-9]*", "usr/lib/*/perl5/[0-9]*")
-PATHS = {"LD_LIBRARY_PATH", "RUBYLIB", "GEM_PATH", "PERL5LIB"}
-
-
-def obtain(cache: Path, peers: Sequence[Peer] = PEERS) -> list[Path]:
-    """Return the folders to put on PATH, after installing or unpacking what is missing.
-
-    What can't be had is left out and said so; the tests that need it are skipped with their own reason.
+    A program that is not ``relocatable`` only works if root installs it.
     """
-    missing = [peer for peer in peers if not _here(peer)]
-    unpacked = cache / "peers"
+
+    name: str
+    package: str
+    directory: str = "usr/bin"
+    relocatable: bool = True
+
+    def find_directory(self, root: Path) -> Path | None:
+        """Return the directory of the program's newest version below a file system root, or None."""
+        directories = [path.parent for path in root.glob(f"{self.directory}/{self.name}")]
+        return max(directories, key=_parse_version, default=None)
+
+    def is_installed(self) -> bool:
+        return shutil.which(self.name) is not None or self.find_directory(Path("/")) is not None
+
+
+BASE_PROGRAMS = (
+    Program("git", "git"),
+    Program("openssl", "openssl"),
+    Program("ruby", "ruby"),
+    Program("ruby-parse", "ruby-whitequark-parser"),
+    Program("hiera", "hiera"),
+)
+"""The programs that any test may use without declaring them."""
+
+PEERS: dict[str, tuple[Program, ...]] = {
+    "browser": (Program("chromium", "chromium"), Program("chromedriver", "chromium-driver")),
+    "haproxy": (Program("haproxy", "haproxy", "usr/sbin"),),
+    "logrotate": (Program("logrotate", "logrotate", "usr/sbin", relocatable=False),),
+    "mcollective": (Program("rabbitmq-server", "rabbitmq-server", "usr/sbin", relocatable=False),),
+    "nginx": (Program("nginx", "nginx", "usr/sbin"),),
+    "postgresql": (Program("initdb", "postgresql", "usr/lib/postgresql/*/bin"),),
+    "prometheus": (Program("prometheus", "prometheus"), Program("promtool", "prometheus")),
+    "puppet": (Program("puppet", "puppet-agent"),),
+    "rpm": (
+        Program("rpm", "rpm"),
+        Program("rpmbuild", "rpm"),
+        Program("createrepo_c", "createrepo-c"),
+        Program("dpkg-scanpackages", "dpkg-dev"),
+    ),
+    "systemd": (Program("systemd-analyze", "systemd", relocatable=False),),
+    # These come from PyPI or conda-forge, and the first test that uses one downloads it.
+    "keystone": (),
+    "node-ruby": (),
+    "schemathesis": (),
+    "tuning-box": (),
+    # Any other download.
+    "package-index": (),
+}
+"""The Debian programs of each peer. ``tests/peers/selection.py`` explains how a test declares its peers."""
+
+# Debian dropped MCollective after this release. Its packages are pure Ruby and also run on later ones.
+MCOLLECTIVE_RELEASE = "bookworm"
+MCOLLECTIVE_PACKAGES = ("mcollective", "mcollective-common", "mcollective-client", "ruby-stomp", "ruby-systemu")
+
+RUBY_DIRECTORIES = (
+    "usr/lib/ruby/[0-9]*",
+    "usr/lib/*/ruby/[0-9]*",
+    "usr/lib/ruby/vendor_ruby",
+    "usr/lib/*/ruby/vendor_ruby/[0-9]*",
+)
+GEM_DIRECTORIES = ("usr/share/rubygems-integration/*", "usr/lib/*/rubygems-integration/*", "usr/lib/ruby/gems/[0-9]*")
+PERL_DIRECTORIES = ("usr/share/perl5", "usr/share/perl/[0-9]*", "usr/lib/*/perl/[0-9]*", "usr/lib/*/perl5/[0-9]*")
+SEARCH_PATH_VARIABLES = {"LD_LIBRARY_PATH", "RUBYLIB", "GEM_PATH", "PERL5LIB"}
+
+
+def install(names: Collection[str], base: Sequence[Program] = BASE_PROGRAMS) -> None:
+    """Install the named peers and the ``base`` programs if they are missing, and add them to ``PATH``."""
+    directories = install_programs([*base, *(program for name in names for program in PEERS[name])], CACHE)
+    if "mcollective" in names:
+        _install_mcollective(CACHE)
+    # On Debian, the sbin directories are only on root's PATH.
+    os.environ["PATH"] = _join_paths([*directories, os.environ.get("PATH", os.defpath), "/usr/sbin", "/sbin"])
+
+
+def install_programs(programs: Sequence[Program], cache: Path) -> list[Path]:
+    """Install missing programs, or without root unpack them below ``cache``. Return the directories for ``PATH``.
+
+    A program that cannot be installed only causes a warning; the tests that need it are skipped.
+    """
+    missing = [program for program in programs if not program.is_installed()]
+    root = cache / "peers"
     if missing and os.geteuid() == 0:
-        debian.install(_packages(missing))
-    elif any(peer.folder(unpacked) is None for peer in missing):
-        debian.unpack(_packages(missing), cache, unpacked)
-    folders = []
-    for peer in peers:
-        if shutil.which(peer.program):
+        debian.install(_list_packages(missing))
+    elif to_unpack := [program for program in missing if program.relocatable and not program.find_directory(root)]:
+        debian.unpack(_list_packages(to_unpack), cache, root)
+    directories = []
+    for program in programs:
+        if shutil.which(program.name):
             continue
-        if own := peer.folder(Path("/")):
-            folders.append(own)
-        elif peer.folder(unpacked):
-            folders.append(_wrapper(peer, unpacked, cache / "bin"))
+        if system_directory := program.find_directory(Path("/")):
+            directories.append(system_directory)
+        elif program.relocatable and program.find_directory(root):
+            directories.append(_write_wrappers(program, root, cache / "bin"))
         else:
-            print(
-                f"{peer.program} can't be had here; tests that need it are skipped",
-                file=sys.stderr,
-                flush=True,
-            )
-    return list(dict.fromkeys(folders))
+            print(f"warning: cannot install {program.name}", file=sys.stderr, flush=True)
+    return list(dict.fromkeys(directories))
 
 
-def _packages(peers: Sequence[Peer]) -> list[str]:
-    return list(dict.fromkeys(peer.package for peer in peers))
+def _install_mcollective(cache: Path) -> None:
+    destination = cache / "mcollective"
+    is_installed = any((root / "usr/sbin/mcollectived").exists() for root in (Path("/"), destination))
+    if is_installed or os.geteuid() != 0 or not debian.has_apt():
+        return
+    if debian.read_codename() == MCOLLECTIVE_RELEASE:
+        debian.install(MCOLLECTIVE_PACKAGES)
+    else:
+        debian.unpack_from_release(MCOLLECTIVE_RELEASE, MCOLLECTIVE_PACKAGES, cache, destination)
 
 
-def _here(peer: Peer) -> bool:
-    return shutil.which(peer.program) is not None or peer.folder(Path("/")) is not None
+def _list_packages(programs: Sequence[Program]) -> list[str]:
+    return sorted({program.package for program in programs})
 
 
-def _version(folder: Path) -> list[int]:
-    return [int(number) for number in re.findall(r"\d+", str(folder))]
+def _parse_version(directory: Path) -> list[int]:
+    return [int(number) for number in re.findall(r"\d+", str(directory))]
 
 
-def _wrapper(peer: Peer, top: Path, folder: Path) -> Path:
-    """Make scripts that run the programs beside an unpacked one with what was unpacked with it."""
-    folder.mkdir(exist_ok=True)
-    source = peer.folder(top)
+def _write_wrappers(program: Program, root: Path, destination: Path) -> Path:
+    """Write a script that runs an unpacked program with its unpacked libraries, and return ``destination``.
+
+    Outside ``usr/bin`` the program's siblings get one too, such as ``pg_ctl`` next to ``initdb``.
+    """
+    destination.mkdir(exist_ok=True)
+    source = program.find_directory(root)
     assert source is not None
-    settings = "".join(_setting(name, value) for name, value in _environ(top).items())
-    names = [path.name for path in source.iterdir()] if peer.folders else [peer.program]
-    for name in names:
-        script = folder / name
-        program = shlex.quote(str(source / name))
-        script.write_text(f'#!/bin/sh\n{settings}exec {_interpreter(source / name)}{program} "$@"\n')
-        script.chmod(0o755)
-    return folder
+    exports = "".join(_format_export(name, value) for name, value in _build_environ(root).items())
+    for executable in [source / program.name] if program.directory == "usr/bin" else source.iterdir():
+        # The #! line of a Ruby script may name an interpreter that is not installed.
+        command = ["ruby", str(executable)] if _is_ruby_script(executable) else [str(executable)]
+        wrapper = destination / executable.name
+        wrapper.write_text(f'#!/bin/sh\n{exports}exec {shlex.join(command)} "$@"\n')
+        wrapper.chmod(0o755)
+    return destination
 
 
-def _environ(top: Path) -> dict[str, str]:
-    """Return the variables by which programs unpacked below ``top`` find their own libraries and settings."""
-    libraries = sorted({path.parent for path in top.glob("usr/lib/**/*.so*")})
-    compiled = [path.parent for path in sorted(top.glob("usr/lib/**/rbconfig.rb"))]
-    values = {
-        "LD_LIBRARY_PATH": _joined([path for path in libraries if path.name.endswith("-linux-gnu")]),
-        "RUBYLIB": _joined([*compiled, *_found(top, RUBY)]),
-        # Ending so, it adds to the places where Ruby looks by itself.
-        "GEM_PATH": _joined(_found(top, GEMS)) + ":",
-        "PERL5LIB": _joined(_found(top, PERL)),
-        "RPM_CONFIGDIR": str(top / "usr/lib/rpm"),
+def _build_environ(root: Path) -> dict[str, str]:
+    """Return the variables that point programs unpacked below ``root`` to their libraries and configuration."""
+    library_directories = sorted({path.parent for path in root.glob("usr/lib/**/*.so*")})
+    ruby_extensions = [path.parent for path in sorted(root.glob("usr/lib/**/rbconfig.rb"))]
+    environ = {
+        "LD_LIBRARY_PATH": _join_paths(path for path in library_directories if path.name.endswith("-linux-gnu")),
+        "RUBYLIB": _join_paths([*ruby_extensions, *_expand_globs(root, RUBY_DIRECTORIES)]),
+        # The trailing colon keeps Ruby's default directories.
+        "GEM_PATH": _join_paths(_expand_globs(root, GEM_DIRECTORIES)) + ":",
+        "PERL5LIB": _join_paths(_expand_globs(root, PERL_DIRECTORIES)),
+        "RPM_CONFIGDIR": str(root / "usr/lib/rpm"),
     }
-    if (settings := top / "etc/ssl/openssl.cnf").exists():
-        values["OPENSSL_CONF"] = str(settings)
-    return values
+    if (openssl_config := root / "etc/ssl/openssl.cnf").exists():
+        environ["OPENSSL_CONF"] = str(openssl_config)
+    return environ
 
 
-def _setting(name: str, value: str) -> str:
-    """Return a line of a shell that sets a variable, unless the caller did; a path is added to the caller's."""
-    if name in PATHS:
+def _format_export(name: str, value: str) -> str:
+    """Return a shell line that appends to a search path, or gives any other variable a default."""
+    if name in SEARCH_PATH_VARIABLES:
         return f'export {name}="${{{name}:+${{{name}%:}}:}}"{shlex.quote(value)}\n'
     return f'[ -n "${{{name}:-}}" ] || export {name}={shlex.quote(value)}\n'
 
 
-def _interpreter(program: Path) -> str:
-    """Return what a script of Ruby is run by: its own first line may name a Ruby that isn't there."""
-    with program.open("rb") as file:
-        first = file.readline(100)
-    return "ruby " if first.startswith(b"#!") and b"ruby" in first else ""
+def _is_ruby_script(path: Path) -> bool:
+    with path.open("rb") as file:
+        first_line = file.readline(100)
+    return first_line.startswith(b"#!") and b"ruby" in first_line
 
 
-def _found(top: Path, patterns: Sequence[str]) -> list[Path]:
-    return [path for pattern in patterns for path in sorted(top.glob(pattern))]
+def _expand_globs(root: Path, patterns: Sequence[str]) -> list[Path]:
+    return [path for pattern in patterns for path in sorted(root.glob(pattern))]
 
 
-def _joined(paths: list[Path]) -> str:
-    return ":".join(map(str, paths))
+def _join_paths(paths: Iterable[str | Path]) -> str:
+    return os.pathsep.join(map(str, paths))

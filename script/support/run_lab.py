@@ -1,21 +1,17 @@
-"""Gets the peers that a laboratory is made of, then becomes it. Standard library only."""
+"""Installs RabbitMQ and MCollective, then runs the laboratory. Standard library only."""
 
 from __future__ import annotations
 
 import os
 import sys
 
-import bus
 import peers
-import run_tests
 
 
 def main() -> None:
-    # Nodes that are simulated on a broker of one's own need none of them.
-    if not any(word.startswith("--mco-config") for word in sys.argv[1:]):
-        run_tests.set_path(peers.obtain(run_tests.ROOT / ".cache"))
-        bus.obtain(run_tests.ROOT / ".cache")
-    os.chdir(run_tests.ROOT)
+    # Simulated nodes on an existing broker need no local programs.
+    if not any(argument.startswith("--mco-config") for argument in sys.argv[1:]):
+        peers.install(["mcollective"])
     os.execv(sys.executable, [sys.executable, "-m", "tests.lab", *sys.argv[1:]])
 
 

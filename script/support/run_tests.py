@@ -1,44 +1,41 @@
-"""Gets the peers that tests need, then runs pytest, and the linters beside it. Standard library only."""
+"""Installs the peers of the selected tests, then runs pytest and the linters in parallel. Standard library only."""
 
 from __future__ import annotations
 
 import os
 import subprocess
 import sys
-from pathlib import Path
+import tempfile
+from collections.abc import Sequence
 
-import bus
 import linters
 import peers
 
-ROOT = Path(__file__).resolve().parents[2]
+PYTEST = (sys.executable, "-m", "pytest")
 
 
-def set_path(folders: list[Path]) -> None:
-    """Have these folders searched for programs first."""
-    path = [*map(str, folders), os.environ.get("PATH", os.defpath)]
-    # Debian keeps root's programs apart from a user's, and a bare environment names neither.
-    os.environ["PATH"] = os.pathsep.join([*path, "/usr/sbin", "/sbin"])
+def list_required_peers(pytest_arguments: Sequence[str]) -> list[str]:
+    """Collect the selected tests and return the names of their peers.
+
+    This also compiles the test modules once for all workers. Collection errors are left to the real run to report.
+    """
+    with tempfile.NamedTemporaryFile("r") as file:
+        command = [*PYTEST, "--collect-only", "-qq", f"--peers-file={file.name}", *pytest_arguments]
+        subprocess.run(command, capture_output=True, check=False)
+        return file.read().split()
 
 
-def main() -> int:
-    """Run the tests that the arguments name; without any, all of them and the linters. Return the exit code."""
-    master = peers.MASTER if os.geteuid() == 0 else ()
-    set_path(peers.obtain(ROOT / ".cache", (*peers.PEERS, *peers.PACKAGING, *master)))
-    bus.obtain(ROOT / ".cache")
-    sys.stdout.flush()
-    # Without it each process of the tests, and there are hundreds, would compile all its modules anew.
+def main(arguments: Sequence[str]) -> int:
+    # Otherwise every subprocess of the tests would compile its modules again.
     os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
-    # Three workers for two cores (tests/conftest.py); a file's tests stay with one, which starts the peers that they
-    # share. `-n 0` for none.
-    workers = ["-n", "auto", "--dist", "loadfile"]
-    command = [sys.executable, "-m", "pytest", *workers, *sys.argv[1:]]
-    if set(sys.argv[1:]) - {"--long"}:
-        os.execv(sys.executable, command)
-    started = linters.start()
-    tests = subprocess.call(command)
-    return tests if linters.finish(started) else tests or 1
+    suite = "integration" if "--integration" in arguments else "default"
+    pytest_arguments = [f"--suite={suite}", *(argument for argument in arguments if argument != "--integration")]
+    peers.install([])  # before the linters start: one of them needs git
+    running_linters = linters.start(linters.COMMANDS) if set(arguments) <= {"--long"} else []
+    peers.install(list_required_peers(pytest_arguments), base=())
+    exit_code = subprocess.call([*PYTEST, "-n", "auto", "--dist", "loadfile", *pytest_arguments])
+    return exit_code if linters.wait_for_all(running_linters) else exit_code or 1
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    sys.exit(main(sys.argv[1:]))

@@ -10,7 +10,7 @@ from tests.peers import tuning_box
 
 
 @pytest.fixture(scope="session")
-def legacy_url(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
+def legacy_url(needs_tuning_box: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
     """The address of PyPI's tuning-box 0.1.0, mounted as in Nailgun."""
     reason = tuning_box.get_skip_reason()
     if reason:

@@ -13,11 +13,13 @@ from pathlib import Path
 
 import pytest
 
+from tests.peers.selection import check_declared
 from tests.support.fixtures import ROOT
 
 
 def build_node_environ() -> dict[str, str]:
     """Return environment variables under which ``ruby`` is a node's, in the C locale of MCollective's commands."""
+    check_declared("node-ruby")
     return {"PATH": f"{_install_ruby() / 'bin'}:{os.defpath}", "LC_ALL": "C", "HOME": str(Path.home())}
 
 

@@ -10,7 +10,7 @@ from tests.lab.laboratory import Laboratory, find_missing_prerequisite, run_labo
 
 
 @pytest.fixture(scope="session")
-def shared_laboratory() -> Iterator[Laboratory]:
+def shared_laboratory(needs_mcollective: None) -> Iterator[Laboratory]:
     """Give a laboratory of four nodes. Use ``laboratory``, which mends what a test has broken."""
     reason = find_missing_prerequisite()
     if reason is not None:

@@ -43,7 +43,11 @@ class Master:
 
 @pytest.fixture(params=RELEASES)
 def master(
-    request: pytest.FixtureRequest, keystone: peer.Keystone, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    needs_nginx: None,
+    request: pytest.FixtureRequest,
+    keystone: peer.Keystone,
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
 ) -> Iterator[Master]:
     """A master of each line of Fuel; a login is in the variables, with Keystone's address that leads to https."""
     reason = proxies.get_skip_reason("nginx")

@@ -29,7 +29,7 @@ CANARY = "CANARY-7f3"
 
 
 @pytest.fixture(scope="module")
-def lab() -> Iterator[Laboratory]:
+def lab(needs_mcollective: None) -> Iterator[Laboratory]:
     fixtures.require_data()
     why = laboratory.find_missing_prerequisite()
     if why is not None:

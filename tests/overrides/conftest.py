@@ -25,7 +25,7 @@ def server(request: pytest.FixtureRequest) -> str:
 
 
 @pytest.fixture(scope="session")
-def tuning_box_server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[str, Path]]:
+def tuning_box_server(needs_tuning_box: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[str, Path]]:
     """The URL and database of a tuning-box that tests may empty."""
     if reason := tuning_box.get_skip_reason():
         pytest.skip(reason)

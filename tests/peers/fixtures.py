@@ -1,4 +1,4 @@
-"""Peers that all tests of a run share, each started by the first that wants it."""
+"""Peers that are started on first use and shared by all tests of a worker."""
 
 from __future__ import annotations
 
@@ -6,11 +6,21 @@ from collections.abc import Iterator
 
 import pytest
 
-from tests.peers import keystone as peer
+from tests.peers import postgresql
+from tests.peers.keystone import Keystone, run_server
 
 
 @pytest.fixture(scope="session")
-def keystone(tmp_path_factory: pytest.TempPathFactory) -> Iterator[peer.Keystone]:
-    """A real Keystone. What a test adds stays: it takes names and a region of its own."""
-    with peer.run_server(tmp_path_factory.mktemp("keystone")) as found:
-        yield found
+def keystone(needs_keystone: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Keystone]:
+    """A real Keystone. It is never reset, so each test must use unique names and regions."""
+    with run_server(tmp_path_factory.mktemp("keystone")) as server:
+        yield server
+
+
+@pytest.fixture(scope="session")
+def cluster(needs_postgresql: None) -> Iterator[postgresql.Cluster]:
+    """A PostgreSQL cluster in which tests create their databases."""
+    if reason := postgresql.get_skip_reason():
+        pytest.skip(reason)
+    with postgresql.run_cluster() as server:
+        yield server

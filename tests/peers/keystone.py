@@ -191,6 +191,8 @@ def run_server(directory: Path, script: str = __file__) -> Iterator[Keystone]:
 def _prepare_template() -> Path:
     """Return a folder with an empty database and keys, made if it isn't there."""
 
+    from tests.peers import virtualenvs
+
     interpreter = install()
     folder = interpreter.parents[1] / "prepared"
     with folder.with_suffix(".lock").open("w") as lock:

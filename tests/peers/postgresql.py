@@ -12,6 +12,8 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+from tests.peers.selection import check_declared
+
 START_TIMEOUT_SECONDS = 60
 USER = "postgres"
 
@@ -66,6 +68,7 @@ def run_cluster(
 ) -> Iterator[Cluster]:
     """Yield a cluster of one's own in a folder ``below``, gone afterwards. ``durable`` has it wait for the disk as real
     ones do. ``tls``: port, certificate and key with which it also answers on loopback, where it admits nobody."""
+    check_declared("postgresql")
     binaries = find_bin_directory()
     assert binaries is not None
     # A socket's path may have 107 characters: pytest's folders are too deep.

@@ -8,6 +8,8 @@ import sys
 from collections.abc import Sequence
 from pathlib import Path
 
+from tests.peers.selection import check_declared
+
 CACHE = Path(__file__).resolve().parents[2] / ".cache"
 TIMEOUT_SECONDS = 600.0
 
@@ -17,6 +19,7 @@ def ensure_virtualenv(name: str, requirements: Sequence[str]) -> Path:
 
     Raises ``RuntimeError`` if it can't be made.
     """
+    check_declared(name)
     folder = CACHE / f"{name}-{sys.version_info.major}.{sys.version_info.minor}"
     python = folder / "bin/python"
     CACHE.mkdir(exist_ok=True)

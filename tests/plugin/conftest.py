@@ -35,7 +35,7 @@ if str(SUPPORT) not in sys.path:
 
 
 @pytest.fixture(scope="session")
-def rpm(tmp_path_factory: pytest.TempPathFactory) -> Path:
+def rpm(needs_rpm: None, tmp_path_factory: pytest.TempPathFactory) -> Path:
     """The plugin, built as ``script/plugin`` builds it without variables."""
     import build_plugin
 
@@ -67,7 +67,7 @@ def master(installed: Jail) -> Jail:
 
 
 @pytest.fixture(scope="package")
-def broker() -> Iterator[Laboratory]:
+def broker(needs_mcollective: None) -> Iterator[Laboratory]:
     """A broker without nodes."""
     why = laboratory.find_missing_prerequisite()
     if why is not None:

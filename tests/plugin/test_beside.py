@@ -25,7 +25,7 @@ Small = Callable[[str], Path]
 
 
 @pytest.fixture(scope="module")
-def small(tmp_path_factory: pytest.TempPathFactory) -> Small:
+def small(needs_rpm: None, tmp_path_factory: pytest.TempPathFactory) -> Small:
     """Give ``small(version)``: a package with the real scripts, a command that says its version, and no Python."""
     import build_plugin
 

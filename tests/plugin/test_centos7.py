@@ -156,6 +156,7 @@ def test_settings_and_variables_win_over_the_systems_ca_store(
     assert UNTRUSTED in master.run(f"{plan} --configdb-ca /tmp/unrelated.pem 2>&1").stdout
 
 
+@pytest.mark.needs("postgresql")
 def test_postgresql_is_verified_against_the_systems_ca_store(master: Jail, authority: Authority) -> None:
     """psycopg's wheel has its own OpenSSL, with its own default paths."""
     if reason := postgresql.get_skip_reason():

@@ -44,7 +44,7 @@ def write_package(directory: Path, version: str, glibc: str) -> dict[str, Any]:
 
 
 @pytest.fixture
-def cache(tmp_path: Path) -> Path:
+def cache(needs_package_index: None, tmp_path: Path) -> Path:
     """A cache that holds py-rattler and no downloads."""
     (tmp_path / "cache").mkdir()
     (tmp_path / "cache/rattler").symlink_to(conda_packages.install_rattler(ROOT / ".cache"))
@@ -103,6 +103,7 @@ def test_a_failed_renewal_keeps_the_pins(lock_file: Path, channel: Path, cache: 
     assert lock_file.read_text() == pins
 
 
+@pytest.mark.needs("rpm")
 def test_a_failed_download_ends_the_build_with_one_message(
     cache: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
 ) -> None:

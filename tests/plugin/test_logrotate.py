@@ -23,6 +23,7 @@ def records(folder: Path) -> list[str]:
     return found
 
 
+@pytest.mark.needs("logrotate")
 def test_no_line_is_lost_and_nothing_restarted(tmp_path: Path) -> None:
     program = shutil.which("logrotate")
     if program is None:

@@ -83,7 +83,7 @@ def test_what_passes_by_the_api_is_trimmed_or_refused(name: str) -> None:
 
 
 @pytest.fixture(scope="module")
-def driver(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Any]:
+def driver(needs_browser: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Any]:
     reason = browser.get_skip_reason()
     if reason:
         pytest.skip(reason)

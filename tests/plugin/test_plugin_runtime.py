@@ -64,6 +64,7 @@ def test_the_lock_is_read_for_the_python_that_is_meant() -> None:
     assert locked_for(lock, "3.13") == lock.replace(" ; python_full_version >= '3.13'", "")
 
 
+@pytest.mark.needs("package-index")
 def test_the_libraries_for_every_python_run_on_centos_7(tmp_path: Path) -> None:
     """Every native file in the wheels of the lock file: nothing above glibc 2.17, or the C++ library of its time."""
     for version in plugin_runtime.PYTHONS.split():

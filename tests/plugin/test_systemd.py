@@ -23,7 +23,7 @@ services:
 
 
 @pytest.fixture
-def machine(master: Jail) -> Iterator[Machine]:
+def machine(needs_systemd: None, master: Jail) -> Iterator[Machine]:
     with machines.running(master) as found:
         yield found
 

@@ -64,6 +64,7 @@ def test_a_unit_holds_what_centos_7_knows_and_what_it_may_leave_out(service: str
 
 
 @pytest.mark.parametrize("service", UNITS)
+@pytest.mark.needs("systemd")
 def test_systemd_finds_no_fault_in_it(service: str, tmp_path: Path) -> None:
     if shutil.which("systemd-analyze") is None:
         pytest.skip("systemd-analyze is not installed here")
@@ -91,6 +92,7 @@ def test_systemd_finds_no_fault_in_it(service: str, tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("timer", TIMERS.values())
+@pytest.mark.needs("systemd")
 def test_a_timer_holds_what_centos_7_knows_and_systemd_finds_no_fault_in_it(timer: str, tmp_path: Path) -> None:
     text = (ROOT / "services" / timer).read_text(encoding="ascii")
     found = re.findall(r"^(\w+)=(.*)$", text, flags=re.MULTILINE)

@@ -253,6 +253,7 @@ def test_real_environments_with_all_peers(
 
 
 @pytest.mark.long
+@pytest.mark.needs("mcollective")
 def test_real_nodes(
     master: Jail, nailguns: Nailguns, keystone: peer.Keystone, environment: Callable[[int], Path]
 ) -> None:

@@ -41,7 +41,7 @@ SOON = 6 * SLOW
 
 
 @pytest.fixture(scope="module")
-def lab() -> Iterator[Laboratory]:
+def lab(needs_mcollective: None) -> Iterator[Laboratory]:
     """Give a broker without daemons."""
     why = laboratory.find_missing_prerequisite()
     if why is not None:

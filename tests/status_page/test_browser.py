@@ -39,7 +39,7 @@ PATIENCE = 60
 
 
 @pytest.fixture(scope="module")
-def driver(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Chrome]:
+def driver(needs_browser: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Chrome]:
     reason = browser.get_skip_reason()
     if reason:
         pytest.skip(reason)

@@ -40,7 +40,7 @@ COUNTERS = sa.Table("counters", sa.MetaData(), sa.Column("name", sa.Text, primar
 
 
 @pytest.fixture
-def pair() -> Iterator[standby.ReplicatedPair]:
+def pair(needs_postgresql: None) -> Iterator[standby.ReplicatedPair]:
     reason = postgresql.get_skip_reason()
     if reason:
         pytest.skip(reason)

@@ -20,7 +20,7 @@ LIMIT_S = 120
 
 
 @pytest.fixture(scope="session")
-def one_package(tmp_path_factory: pytest.TempPathFactory) -> tuple[Path, str]:
+def one_package(needs_package_index: None, tmp_path_factory: pytest.TempPathFactory) -> tuple[Path, str]:
     """A folder with one package, and its lines of the lock file."""
     text = (ROOT / "requirements.txt").read_text(encoding="utf-8")
     lines = re.search(r"^setuptools==(?:.*\\\n)+.*\n", text, flags=re.MULTILINE)

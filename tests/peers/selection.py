@@ -1,0 +1,135 @@
+"""A pytest plugin that splits the tests into the default suite and the integration suite.
+
+A test is an integration test if it needs one of the peers in ``script/support/peers.py``. It declares this in one of
+three ways:
+
+* It has a marker such as ``@pytest.mark.needs("puppet")``.
+* One of its fixtures requests ``needs_<peer>``, as in ``def cluster(needs_postgresql: None)``.
+* One of its parameters is in ``PARAMETER_PEERS``, as in ``params=["sqlite", "postgresql"]``.
+
+The ``integration`` marker, the programs to install and the skip for a missing program all follow from the declaration.
+A test that uses a peer without declaring it fails, even if the peer is installed.
+"""
+
+from __future__ import annotations
+
+import subprocess
+import sys
+from collections.abc import Generator, Iterable, Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+sys.path.append(str(Path(__file__).resolve().parents[2] / "script/support"))  # for the benchmarks and script/lab
+
+from peers import PEERS
+
+PARAMETER_PEERS = frozenset({"postgresql", "tuning-box", "nginx", "haproxy", "node-ruby"})
+
+_PEER_BY_FIXTURE = {f"needs_{peer.replace('-', '_')}": peer for peer in PEERS}
+_PEER_BY_PROGRAM = {program.name: peer for peer, programs in PEERS.items() for program in programs}
+_running_tests: list[pytest.Item] = []
+
+for _fixture_name in _PEER_BY_FIXTURE:
+    globals()[_fixture_name] = pytest.fixture(lambda: None, name=_fixture_name, scope="session")
+
+
+def get_declared_peers(item: pytest.Item) -> set[str]:
+    """Return the names of the peers that a test declares."""
+    peers = {peer for marker in item.iter_markers("needs") for peer in marker.args}
+    if unknown := peers - PEERS.keys():
+        raise pytest.UsageError(f"{item.nodeid} needs unknown peers: {', '.join(sorted(unknown))}")
+    parameters = item.callspec.params.values() if hasattr(item, "callspec") else ()
+    peers |= PARAMETER_PEERS & {value for value in parameters if isinstance(value, str)}
+    return peers | _get_fixture_peers(getattr(item, "fixturenames", ()))
+
+
+def check_declared(peer: str) -> None:
+    """Fail the running test unless it declares ``peer``. Does nothing outside a test, such as in a benchmark."""
+    if _running_tests and peer not in get_declared_peers(_running_tests[-1]):
+        pytest.fail(f'the test uses {peer} without declaring it; add @pytest.mark.needs("{peer}")')
+
+
+def _get_fixture_peers(fixture_names: Iterable[str]) -> set[str]:
+    return {_PEER_BY_FIXTURE[name] for name in fixture_names if name in _PEER_BY_FIXTURE}
+
+
+def _check_command(command: list[str]) -> None:
+    """Fail the running test if a command line starts an undeclared peer."""
+    if peer := _PEER_BY_PROGRAM.get(Path(command[0]).name):
+        check_declared(peer)
+    # Other peers use pip to install themselves.
+    if command[1:3] == ["-m", "pip"] and _running_tests and not get_declared_peers(_running_tests[-1]):
+        check_declared("package-index")
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption("--suite", choices=("default", "integration"), help="run only one of the two suites")
+    parser.addoption("--long", action="store_true", help="also run the tests that are marked long")
+    parser.addoption("--peers-file", type=Path, help="write the peers of the selected tests to this file")
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    config.addinivalue_line("markers", "needs(*peers): uses these external programs")
+    config.addinivalue_line("markers", "integration: added automatically to every test that needs a peer")
+    config.addinivalue_line("markers", "long: takes minutes, and runs only with --long or -m long")
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    include_long = config.getoption("--long") or "long" in config.getoption("-m")
+    selected, deselected = [], []
+    for item in items:
+        suite = "integration" if get_declared_peers(item) else "default"
+        if suite == "integration":
+            item.add_marker("integration")
+        if config.getoption("--suite") in {None, suite} and (include_long or not item.get_closest_marker("long")):
+            selected.append(item)
+        else:
+            deselected.append(item)
+    config.hook.pytest_deselected(items=deselected)
+    items[:] = selected
+
+
+def pytest_collection_finish(session: pytest.Session) -> None:
+    if path := session.config.getoption("--peers-file"):
+        path.write_text("\n".join(sorted({peer for item in session.items for peer in get_declared_peers(item)})))
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object]:
+    _running_tests.append(item)
+    try:
+        return (yield)
+    finally:
+        _running_tests.pop()
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtest_setup(item: pytest.Item) -> None:
+    for peer in sorted(get_declared_peers(item)):
+        for program in PEERS[peer]:
+            if not program.is_installed():
+                pytest.skip(f"{program.name} is not installed")
+
+
+@pytest.fixture(autouse=True)
+def _check_dynamic_fixtures(request: pytest.FixtureRequest) -> Iterator[None]:
+    """Catch a test that calls ``getfixturevalue`` for a peer that an earlier test has started."""
+    yield
+    for peer in _get_fixture_peers(request.fixturenames):
+        check_declared(peer)
+
+
+@pytest.fixture(autouse=True, scope="session")
+def _check_subprocesses() -> Iterator[None]:
+    original_init = subprocess.Popen.__init__
+
+    def checked_init(self: subprocess.Popen[Any], args: Any, *positional: Any, **options: Any) -> None:
+        _check_command([str(word) for word in args] if isinstance(args, list | tuple) else str(args).split())
+        original_init(self, args, *positional, **options)
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(subprocess.Popen, "__init__", checked_init)
+        yield

@@ -1,0 +1,109 @@
+"""A pytest plugin that shares start-up work between the thousands of commands that run in one test process.
+
+None of it applies to PostgreSQL or to subprocesses, which therefore still run the unpatched code.
+"""
+
+from __future__ import annotations
+
+import functools
+import gc
+import os
+import shutil
+import tempfile
+from collections.abc import Callable, Iterator
+from typing import Any
+
+import pytest
+import sqlalchemy
+
+from configdb_sync.store import bootstrap
+from configdb_sync.store.encryption import get_cipher
+
+RAM_DISK = "/dev/shm"
+MIN_RAM_DISK_BYTES = 2 << 30
+GC_THRESHOLD = 50_000
+
+
+class SharedStatementCache:
+    """A ``compiled_cache`` for all engines. SQLAlchemy's keys start with the dialect, which is new for each engine."""
+
+    def __init__(self) -> None:
+        self._statements: dict[tuple[Any, ...], object] = {}
+
+    def get(self, key: tuple[Any, ...]) -> object:
+        return self._statements.get(self._generalize(key))
+
+    def __setitem__(self, key: tuple[Any, ...], statement: object) -> None:
+        self._statements[self._generalize(key)] = statement
+
+    @staticmethod
+    def _generalize(key: tuple[Any, ...]) -> tuple[Any, ...]:
+        # A compiled statement keeps using the cipher of the engine that compiled it.
+        cipher = get_cipher(key[0])
+        return (cipher.description, *key[1:]) if cipher.keyring is None else key
+
+
+def share_statements(create_engine: Callable[..., sqlalchemy.Engine]) -> Callable[..., sqlalchemy.Engine]:
+    """Wrap ``create_engine`` so that SQLite engines compile each statement only once."""
+    cache: Any = SharedStatementCache()
+
+    @functools.wraps(create_engine)
+    def wrapper(*args: Any, **options: Any) -> sqlalchemy.Engine:
+        engine = create_engine(*args, **options)
+        if engine.name == "sqlite":
+            engine.update_execution_options(compiled_cache=cache)
+        return engine
+
+    return wrapper
+
+
+def replay_migrations(upgrade: Callable[..., None]) -> Callable[..., None]:
+    """Wrap ``upgrade`` so that Alembic runs for the first new SQLite database, and later ones replay its SQL."""
+    recordings: dict[object, list[str]] = {}
+
+    @functools.wraps(upgrade)
+    def wrapper(connection: sqlalchemy.Connection, tables: bootstrap.TableSet, *args: Any) -> None:
+        driver: Any = connection.connection.driver_connection
+        if connection.dialect.name != "sqlite" or sqlalchemy.inspect(connection).has_table(tables.version_table):
+            upgrade(connection, tables, *args)
+        elif tables in recordings:
+            for statement in recordings[tables]:
+                connection.exec_driver_sql(statement).close()
+        else:
+            statements: list[str] = []
+            driver.set_trace_callback(statements.append)
+            upgrade(connection, tables, *args)
+            driver.set_trace_callback(None)
+            recordings[tables] = statements
+
+    return wrapper
+
+
+def is_ram_disk_usable() -> bool:
+    """Return whether the RAM disk is large enough, and supports executables and extended attributes."""
+    try:
+        with tempfile.NamedTemporaryFile(dir=RAM_DISK) as file:
+            os.setxattr(file.name, "user.test", b"")
+    except OSError:
+        return False
+    return shutil.disk_usage(RAM_DISK).free >= MIN_RAM_DISK_BYTES and not os.statvfs(RAM_DISK).f_flag & os.ST_NOEXEC
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    gc.set_threshold(GC_THRESHOLD)
+    # Every commit and every written file waits for fsync. The integration tests install too much to keep it in memory.
+    if config.getoption("--suite") == "default" and "TMPDIR" not in os.environ and is_ram_disk_usable():
+        os.environ.setdefault("PYTEST_DEBUG_TEMPROOT", RAM_DISK)
+
+
+def pytest_collection_finish() -> None:
+    # The collected tests live until the end, so the garbage collector need not scan them.
+    gc.freeze()
+
+
+@pytest.fixture(autouse=True, scope="session")
+def _share_database_setup() -> Iterator[None]:
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(sqlalchemy, "create_engine", share_statements(sqlalchemy.create_engine))
+        patch.setattr(bootstrap, "_upgrade", replay_migrations(bootstrap._upgrade))
+        yield
