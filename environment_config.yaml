@@ -33,7 +33,7 @@ attributes:
         description: Give the address below.
       - data: embedded
         label: On this master, without a service
-        description: A database in the plugin's state folder. Nothing else needs to be installed.
+        description: A database in the plugin's state directory. Nothing else needs to be installed.
     restrictions: &off
       - condition: "settings:configdb-sync.metadata.enabled != true"
         action: hide

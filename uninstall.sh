@@ -1,4 +1,4 @@
-# Run by rpm when the plugin is taken away, not when it is upgraded. The state folder and the settings stay.
+# Run by rpm when the plugin is taken away, not when it is upgraded. The state directory and the settings stay.
 plugin=/var/www/nailgun/plugins/%{name}
 used=$(readlink /usr/bin/configdb-sync)
 # Another version that lies beside this one, the newest of them.
@@ -11,8 +11,8 @@ if [ -n "$other" ]; then
     fi
 else
     # The links in the Fuel UI, where Nailgun can still be asked; nothing of this may stop the removal.
-    for folder in /etc/fuel/cluster/*/ /var/lib/fuel/configs/*/; do
-        environment=$(basename "$folder")
+    for directory in /etc/fuel/cluster/*/ /var/lib/fuel/configs/*/; do
+        environment=$(basename "$directory")
         case "$environment" in
             ''|*[!0-9]*) ;;
             *) timeout 30 "$plugin/deployment_scripts/configdb-sync" dashboard-link --remove --env "$environment" \

@@ -30,8 +30,8 @@ VARIANTS = 200
 def measure(full: bool) -> Iterator[Measure]:
     """Give the ratios to PyYAML and to a node alone; the limits hold for 200 nodes."""
     nodes = _nodes_asked() or (FULL if full else QUICK)
-    with tempfile.TemporaryDirectory() as folder:
-        root = Path(folder)
+    with tempfile.TemporaryDirectory() as directory:
+        root = Path(directory)
         write_environment(root / "one", nodes, 5)
         yield from _of_tree(root / "one", nodes)
         peak = _peak(root / "one")

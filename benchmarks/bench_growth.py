@@ -23,9 +23,9 @@ LISTED = 75
 def _runs(nodes: int) -> tuple[Cost, Cost]:
     """Return what a first and a second sync of so many nodes cost."""
     with tempfile.TemporaryDirectory() as name:
-        folder = Path(name)
-        write_environment(folder / "trees", nodes, ENV, listed=LISTED)
-        arguments = ("sync", "--env", str(ENV), "--from", str(folder / "trees"), "--state", str(folder / "state"))
+        directory = Path(name)
+        write_environment(directory / "trees", nodes, ENV, listed=LISTED)
+        arguments = ("sync", "--env", str(ENV), "--from", str(directory / "trees"), "--state", str(directory / "state"))
         return cost(*COMMAND, *arguments), cost(*COMMAND, *arguments)
 
 

@@ -109,12 +109,12 @@ def counting(target: str) -> Iterator[Counting]:
 class Node:
     """Node 1 of an environment, with a Hiera for its files and one for ConfigDB."""
 
-    def __init__(self, folder: Path, url: str, token: Path) -> None:
-        self._folder = folder
-        self._settings = folder / "settings.yaml"
+    def __init__(self, directory: Path, url: str, token: Path) -> None:
+        self._directory = directory
+        self._settings = directory / "settings.yaml"
         self._settings.touch(0o600)
-        self._server = {"url": url, "auth": "token", "token_file": str(token), "cache": str(folder / "cache")}
-        hiera = folder / "trees/node-1/etc/hiera"
+        self._server = {"url": url, "auth": "token", "token_file": str(token), "cache": str(directory / "cache")}
+        hiera = directory / "trees/node-1/etc/hiera"
         documents = [yaml.load(path.read_bytes(), yaml.CSafeLoader) for path in sorted(hiera.rglob("*.yaml"))]
         self._keys = sorted({key for document in documents for key in document})
         self._scope = {"::fqdn": next(one["fqdn"] for one in documents if "fqdn" in one)}
@@ -125,7 +125,7 @@ class Node:
                 ":yaml": {":datadir": str(hiera)},
                 ":configdb": {":config": str(self._settings)},
             }
-            (folder / f"{backend}.yaml").write_text(yaml.safe_dump(whole))
+            (directory / f"{backend}.yaml").write_text(yaml.safe_dump(whole))
         self.live(300)
 
     def live(self, seconds: int) -> None:
@@ -135,11 +135,11 @@ class Node:
 
     def forget(self) -> None:
         """Take the cache away."""
-        shutil.rmtree(self._folder / "cache", ignore_errors=True)
+        shutil.rmtree(self._directory / "cache", ignore_errors=True)
 
     def run(self, backend: str, lookups: int = LOOKUPS) -> float:
         """Look up in a process of its own; return the seconds of the lookups, without Ruby's start."""
-        config = str(self._folder / f"{backend}.yaml")
+        config = str(self._directory / f"{backend}.yaml")
         asked = {"config": config, "keys": self._keys, "scope": self._scope, "lookups": lookups}
         done = subprocess.run(
             ["ruby", "-I", str(LIBRARY), "-e", SCRIPT],
@@ -173,16 +173,27 @@ def measure(full: bool) -> Iterable[Measure]:
         return
     nodes = FULL if full else QUICK
     with tempfile.TemporaryDirectory() as temporary:
-        folder = Path(temporary)
-        write_environment(folder / "trees", nodes, ENVIRONMENT)
+        directory = Path(temporary)
+        write_environment(directory / "trees", nodes, ENVIRONMENT)
         for other in range(2, nodes + 1):
-            shutil.rmtree(folder / f"trees/node-{other}")
-        state = folder / "state"
+            shutil.rmtree(directory / f"trees/node-{other}")
+        state = directory / "state"
         with serving(state) as server, counting(server[1]) as way:
-            sync = (*COMMAND, "sync", "--env", str(ENVIRONMENT), "--from", str(folder / "trees"), "--state", str(state))
+            sync = (
+                *COMMAND,
+                "sync",
+                "--env",
+                str(ENVIRONMENT),
+                "--from",
+                str(directory / "trees"),
+                "--state",
+                str(state),
+            )
             subprocess.run([*sync, *server], check=True, stdout=subprocess.DEVNULL)
             token = state / "configdb.token"
-            yield from _of(Node(folder, way.url, token), way, _data_sources(server[1], token.read_text().strip()), full)
+            yield from _of(
+                Node(directory, way.url, token), way, _data_sources(server[1], token.read_text().strip()), full
+            )
 
 
 def _of(node: Node, way: Counting, sources: int, full: bool) -> Iterator[Measure]:

@@ -49,8 +49,8 @@ def measure(full: bool) -> Iterable[Measure]:
         print(f"bench_mcollective: {why}", file=sys.stderr)
         return
     count, timeout = (1000, 60) if full else (200, 15)
-    with tempfile.TemporaryDirectory() as folder:
-        trees = Path(folder)
+    with tempfile.TemporaryDirectory() as directory:
+        trees = Path(directory)
         write_environment(trees, ENVIRONMENT, 1)
         with laboratory.run_laboratory() as lab:
             yield from _daemons(lab, trees)

@@ -64,7 +64,7 @@ def served(port: int, token: str, rounds: int) -> Measure:
     return Measure(f"page of {MANY} nodes to one of {FEW}", many / few, "times", 10, note)
 
 
-def anew(state: Path, rounds: int) -> Measure:
+def again(state: Path, rounds: int) -> Measure:
     """Return the same where nothing was worked out before: as after each run."""
     url = StateDirectory(state).database_url
     registry = Registry(open_registry(url, connections=2))
@@ -91,13 +91,13 @@ def anew(state: Path, rounds: int) -> Measure:
 LEVELS = (("nodes", "%{uid}"),)
 
 
-def painted(port: int, token: str, folder: Path) -> Iterator[Measure]:
+def painted(port: int, token: str, directory: Path) -> Iterator[Measure]:
     """Yield when a browser first shows something of each page."""
     missing = browser.get_skip_reason()
     if missing:
         yield Measure("first paint not measured", 0, "", note=missing)
         return
-    with browser.run_browser(folder) as driver:
+    with browser.run_browser(directory) as driver:
         base = f"http://127.0.0.1:{port}"
         driver.get(f"{base}/status")
         field = driver.find_element("name", "token")
@@ -129,7 +129,7 @@ def measure(full: bool) -> Iterable[Measure]:
             token = (state / "tenants.token").read_text().strip()
             yield served(port, token, rounds)
             yield from painted(port, token, Path(top) / "profile")
-        yield anew(state, rounds)
+        yield again(state, rounds)
 
 
 if __name__ == "__main__":

@@ -130,15 +130,15 @@ class Peer:
 
 
 @contextlib.contextmanager
-def ours(url: str, folder: Path) -> Iterator[Peer]:
+def ours(url: str, directory: Path) -> Iterator[Peer]:
     """Run ``configdb serve`` with a token."""
-    token = folder / "token"
+    token = directory / "token"
     token.touch(0o600)
     token.write_text("a-token-for-the-benchmark")
     command = [
         *SERVE,
         "--state",
-        str(folder / "state"),
+        str(directory / "state"),
         "--listen",
         "127.0.0.1:0",
         "--configdb-database",
@@ -159,19 +159,21 @@ def ours(url: str, folder: Path) -> Iterator[Peer]:
 
 
 @contextlib.contextmanager
-def theirs(url: str, folder: Path) -> Iterator[Peer]:
+def theirs(url: str, directory: Path) -> Iterator[Peer]:
     """Run tuning-box 0.1.0 under gunicorn with two workers."""
     python = tuning_box.install()
     environ = {name: value for name, value in os.environ.items() if not name.startswith("PYTHON")}
     if subprocess.run([python, "-c", "import gunicorn"], check=False, capture_output=True, env=environ).returncode:
         command = [sys.executable, "-m", "pip", "--python", str(python), "install", "-q", "gunicorn"]
         subprocess.run(command, check=True, timeout=120, env=environ)
-    (folder / "launcher.py").write_text(LAUNCHER.format(url=url))
-    subprocess.run([python, "-W", "ignore", "launcher.py", "create"], check=True, cwd=folder, env=environ, timeout=60)
+    (directory / "launcher.py").write_text(LAUNCHER.format(url=url))
+    subprocess.run(
+        [python, "-W", "ignore", "launcher.py", "create"], check=True, cwd=directory, env=environ, timeout=60
+    )
     port = find_free_port()
     options = ["-w", "2", "-b", f"127.0.0.1:{port}", "--log-level", "error", "--no-control-socket"]
     server: list[str | Path] = [python, "-W", "ignore", "-m", "gunicorn", *options, "launcher:app"]
-    process = subprocess.Popen(server, cwd=folder, env=environ)
+    process = subprocess.Popen(server, cwd=directory, env=environ)
     try:
         deadline = time.monotonic() + 60
         while time.monotonic() < deadline and process.poll() is None:
@@ -196,7 +198,7 @@ def compare(one: tuple[Peer, Shape], other: tuple[Peer, Shape], *, full: bool) -
 
 
 def waits(below: str) -> float:
-    """Return how long the disk of a folder takes to write something down, in seconds: every commit waits for that."""
+    """Return how long the disk of a directory takes to write something down, in seconds: every commit waits for that."""
     with tempfile.NamedTemporaryFile(dir=below) as file:
         times = []
         for _ in range(30):
@@ -209,16 +211,16 @@ def waits(below: str) -> float:
 
 
 def against(below: str, where: str, full: bool) -> Iterator[Measure]:
-    """Yield the comparison on a PostgreSQL below a folder.
+    """Yield the comparison on a PostgreSQL below a directory.
 
     Each PUT waits for the disk, more the more others use it, and the two servers wait differently: the ratio goes with
     the disk. In memory it is that of the work itself.
     """
     with contextlib.ExitStack() as stack:
-        folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
+        directory = Path(stack.enter_context(tempfile.TemporaryDirectory()))
         cluster = stack.enter_context(postgresql.run_cluster(durable=True, parent_directory=below))
-        mine = stack.enter_context(ours(cluster.create("ours"), folder))
-        box = stack.enter_context(theirs(cluster.create("theirs"), folder))
+        mine = stack.enter_context(ours(cluster.create("ours"), directory))
+        box = stack.enter_context(theirs(cluster.create("theirs"), directory))
         mine.prepare()
         box.prepare()
         for name, size in SIZES.items():

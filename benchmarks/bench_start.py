@@ -19,13 +19,13 @@ LIBRARIES = "import click, os, sqlalchemy.dialects.sqlite, werkzeug, yaml; os._e
 """The floor for a command on the embedded ConfigDB: it loads the libraries and does nothing."""
 
 
-def least_cpu(folder: Path, rounds: int) -> dict[str, float]:
+def least_cpu(directory: Path, rounds: int) -> dict[str, float]:
     """Return the CPU seconds of commands by title: the least of some rounds, in which they take turns."""
-    write_environment(folder / "trees", 20, ENV)
-    where = ("--env", str(ENV), "--state", str(folder / "state"))
-    idle = (*COMMAND, "sync", "--env", str(ENV), "--from", str(folder / "trees"), "--state", str(folder / "idle"))
+    write_environment(directory / "trees", 20, ENV)
+    where = ("--env", str(ENV), "--state", str(directory / "state"))
+    idle = (*COMMAND, "sync", "--env", str(ENV), "--from", str(directory / "trees"), "--state", str(directory / "idle"))
     cost(*idle)
-    cost(*COMMAND, "sync", "--from", str(folder / "trees"), *where)
+    cost(*COMMAND, "sync", "--from", str(directory / "trees"), *where)
     helps = {name: (*COMMAND, name, "--help") for commands in COMMANDS.values() for name in commands}
     slowest = max(helps.values(), key=lambda command: min(cost(*command).cpu for _ in range(2)))
     found: dict[str, list[float]] = {}

@@ -53,18 +53,20 @@ def _sync(trees: Path, state: Path, *more: str) -> tuple[str, ...]:
     return ("sync", *options)
 
 
-def _first_sync(folder: Path, nodes: int, rounds: int) -> Iterator[Measure]:
-    trees = folder / "trees"
+def _first_sync(directory: Path, nodes: int, rounds: int) -> Iterator[Measure]:
+    trees = directory / "trees"
     write_environment(trees, nodes, ENV)
-    recorded = folder / "requests"
-    with serving(folder / "recording") as where:
-        timed(sys.executable, "-m", "benchmarks.recording", str(recorded), *_sync(trees, folder / "recording", *where))
+    recorded = directory / "requests"
+    with serving(directory / "recording") as where:
+        timed(
+            sys.executable, "-m", "benchmarks.recording", str(recorded), *_sync(trees, directory / "recording", *where)
+        )
     ours, bare = [], []
     for number in range(rounds):
-        state = folder / f"ours-{number}"
+        state = directory / f"ours-{number}"
         with serving(state) as where:
             ours.append(timed(*COMMAND, *_sync(trees, state, *where)))
-        with serving(folder / f"bare-{number}") as where:
+        with serving(directory / f"bare-{number}") as where:
             client = (sys.executable, "-m", "benchmarks.bare_client", str(trees), str(recorded), where[1], where[3])
             bare.append(timed(*client, PARALLEL))
     ratio = statistics.median(one / other for one, other in zip(ours, bare, strict=True))
@@ -79,12 +81,12 @@ def _seconds(*arguments: str) -> float:
     return found
 
 
-def _second_sync(folder: Path, nodes: int, rounds: int) -> Iterator[Measure]:
-    trees = folder / "trees"
+def _second_sync(directory: Path, nodes: int, rounds: int) -> Iterator[Measure]:
+    trees = directory / "trees"
     write_environment(trees, nodes, ENV)
     times = []
     for number in range(rounds):
-        arguments = _sync(trees, folder / f"state-{number}")
+        arguments = _sync(trees, directory / f"state-{number}")
         first = _seconds(*arguments)
         times.append((min(_seconds(*arguments) for _ in range(3)), first))
     name = f"second sync of {nodes} nodes, nothing changed / first (embedded)"
@@ -92,22 +94,22 @@ def _second_sync(folder: Path, nodes: int, rounds: int) -> Iterator[Measure]:
     yield Measure(name, second / first, "", 0.14, f"{second:.2f} s against {first:.2f} s, by the reports", goal=0.08)
 
 
-def _other_server(folder: Path, nodes: int) -> Iterator[Measure]:
+def _other_server(directory: Path, nodes: int) -> Iterator[Measure]:
     """Count and time the requests to a server that has no digests, against the necessary ones one after another.
 
     Nearly all of the time is the server's CPU, so the floor is a bare client with as many connections as a run has.
     """
-    trees, needed, token, no_trees = (folder / name for name in ("trees", "needed", "token", "none"))
+    trees, needed, token, no_trees = (directory / name for name in ("trees", "needed", "token", "none"))
     write_environment(trees, nodes, ENV)
     token.write_text("none")
     server = f"{nodes} nodes, tuning-box 0.1.0"
     with postgresql.run_cluster() as cluster:
-        with theirs(cluster.create("recorded"), folder) as peer:
-            arguments = _sync(trees, folder / "recorded", "--configdb", peer.url)
+        with theirs(cluster.create("recorded"), directory) as peer:
+            arguments = _sync(trees, directory / "recorded", "--configdb", peer.url)
             sent = []
             for name in ("first", "second"):
-                timed(sys.executable, "-m", "benchmarks.recording", str(folder / name), *arguments)
-                sent.append([json.loads(line) for line in (folder / name).read_text().splitlines()])
+                timed(sys.executable, "-m", "benchmarks.recording", str(directory / name), *arguments)
+                sent.append([json.loads(line) for line in (directory / name).read_text().splitlines()])
         documents = [one for one in sent[0] if one[0] == "PUT" and "/nodes/" in one[1]]
         note = f"{len(documents)} documents"
         yield Measure(f"requests of a first sync of {server}", len(sent[0]), "", 2 * len(documents) + 10, note)
@@ -123,20 +125,20 @@ def _other_server(folder: Path, nodes: int) -> Iterator[Measure]:
                 sys.executable, "-m", "benchmarks.bare_client", str(no_trees), str(requests), url, str(token), parallel
             )
 
-        with theirs(cluster.create("serial"), folder) as peer:
+        with theirs(cluster.create("serial"), directory) as peer:
             serial = bare(peer.url, needed, "1")
-        with theirs(cluster.create("floor"), folder) as floor, theirs(cluster.create("ours"), folder) as peer:
-            command = (*COMMAND, *_sync(trees, folder / "ours", "--configdb", peer.url))
+        with theirs(cluster.create("floor"), directory) as floor, theirs(cluster.create("ours"), directory) as peer:
+            command = (*COMMAND, *_sync(trees, directory / "ours", "--configdb", peer.url))
             first = timed(*command), bare(floor.url, needed, PARALLEL)
-            second = timed(*command), bare(floor.url, folder / "second", PARALLEL)
+            second = timed(*command), bare(floor.url, directory / "second", PARALLEL)
     for name, (took, least), goal in (("first", first, 0.5), ("second", second, 0.25)):
         note = f"{took:.1f} s against {serial:.1f} s; the floor is {least / serial:.2f}"
         yield Measure(f"{name} sync of {server} / a PUT and a GET a document", took / serial, "", None, note, goal)
         yield Measure(f"{name} sync of {server} / the floor", took / least, "times", 2, f"against {least:.1f} s")
 
 
-def _large(folder: Path, nodes: int) -> Iterator[Measure]:
-    trees, state = folder / "trees", folder / "state"
+def _large(directory: Path, nodes: int) -> Iterator[Measure]:
+    trees, state = directory / "trees", directory / "state"
     write_environment(trees, nodes, ENV)
     options = ("--env", str(ENV), "--from", str(trees), "--state", str(state), "--parallel", PARALLEL)
     first, plan = cost(*COMMAND, "sync", *options), cost(*COMMAND, "plan", *options)
@@ -160,7 +162,7 @@ def _large(folder: Path, nodes: int) -> Iterator[Measure]:
     took = (time.perf_counter() - begin) / sum(path.stat().st_size for path in sample)
     whole = took * sum(path.stat().st_size for path in trees.glob("node-*/etc/hiera/**/*.yaml"))
     note = f"{plan.seconds:.2f} s, the start of Python included, against {whole:.1f} s"
-    yield Measure(f"plan of {nodes} nodes in step / parsing with CSafeLoader", 100 * plan.seconds / whole, "%", 8, note)
+    yield Measure(f"plan of {nodes} nodes in sync / parsing with CSafeLoader", 100 * plan.seconds / whole, "%", 8, note)
 
 
 if __name__ == "__main__":

@@ -62,7 +62,7 @@ def listening(command: Iterable[str], environ: dict[str, str] | None = None) -> 
             server.wait(30)
 
 
-def served(folder: Path, url: str, what: str, full: bool) -> Iterator[Measure]:
+def served(directory: Path, url: str, what: str, full: bool) -> Iterator[Measure]:
     """Yield the rates of GETs of a tenant with Keystone's tokens as parts of hello-world's and of Keystone's own.
 
     All under the same server with two workers and in turn, in slices that are short beside whatever else the machine
@@ -72,14 +72,14 @@ def served(folder: Path, url: str, what: str, full: bool) -> Iterator[Measure]:
     for number in range(TENANTS):
         registry.put(change(), f"tenant {number}", None)
     registry.close()
-    state = folder / f"served-{what}"
+    state = directory / f"served-{what}"
     state.mkdir(mode=0o700)
     runs, slices, seconds = (5, 6, 0.3) if full else (3, 5, 0.3)
     with contextlib.ExitStack() as stack:
-        (folder / f"keystone-{what}").mkdir()
+        (directory / f"keystone-{what}").mkdir()
         server = str(Path(__file__).with_name("keystone_server.py"))
         os.environ["CONFIGDB_SYNC_PACKAGES"] = sysconfig.get_path("purelib")
-        theirs = stack.enter_context(keystone.run_server(folder / f"keystone-{what}", server))
+        theirs = stack.enter_context(keystone.run_server(directory / f"keystone-{what}", server))
         command = (*SERVE, "--state", str(state), "--database", url, "--auth", "keystone", *WITHIN)
         hello, hello_pid = stack.enter_context(listening(HELLO))
         mine, pid = stack.enter_context(listening(command, {**os.environ, **theirs.environ}))
@@ -273,12 +273,12 @@ def measure(full: bool) -> Iterable[Measure]:
     """Yield all of it: SQLite, and PostgreSQL beside it."""
     many = 1_000_000 if full else 50_000
     with contextlib.ExitStack() as stack:
-        folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
+        directory = Path(stack.enter_context(tempfile.TemporaryDirectory()))
 
         def sqlite(title: str) -> str:
-            return f"sqlite:///{folder / title}.sqlite"
+            return f"sqlite:///{directory / title}.sqlite"
 
-        yield from served(folder, sqlite("served"), "sqlite", full)
+        yield from served(directory, sqlite("served"), "sqlite", full)
         yield from scaled(sqlite, many, "sqlite")
         yield from moved(sqlite("moved"), "sqlite")
         missing = postgresql.get_skip_reason()
@@ -286,7 +286,7 @@ def measure(full: bool) -> Iterable[Measure]:
             yield Measure("PostgreSQL not measured", 0, "", note=missing)
             return
         cluster = stack.enter_context(postgresql.run_cluster(durable=True))
-        yield from served(folder, cluster.create("served"), "postgresql", full)
+        yield from served(directory, cluster.create("served"), "postgresql", full)
         yield from scaled(cluster.create, many, "postgresql")
         yield from moved(cluster.create("moved"), "postgresql")
 

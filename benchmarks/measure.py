@@ -29,7 +29,7 @@ class Measure:
 
     @property
     def within(self) -> bool:
-        """Tell whether the limit, if there is one, was kept."""
+        """Return whether the limit, if there is one, was kept."""
         return self.limit is None or self.value <= self.limit
 
     @property

@@ -1,4 +1,4 @@
-"""ConfigDB plugin for OpenStack Fuel: keeps the nodes' settings and ConfigDB in step."""
+"""ConfigDB plugin for OpenStack Fuel: keeps the nodes' settings and ConfigDB in sync."""
 
 from typing import TYPE_CHECKING
 

@@ -71,7 +71,7 @@ class SettingsError(ConfigDBSyncError):
 
 @dataclass(eq=False)
 class StateError(ConfigDBSyncError):
-    """The state folder or the product's own database can't be used. It always has a way out."""
+    """The state directory or the product's own database can't be used. It always has a way out."""
 
     hint: str = field()
 

@@ -28,7 +28,7 @@ def wheels(needs_package_index: None, tmp_path_factory: pytest.TempPathFactory) 
 
 @pytest.fixture(scope="session")
 def clone(tmp_path_factory: pytest.TempPathFactory, wheels: Path) -> Path:
-    """The project's files in another folder, set up to run and no more."""
+    """The project's files in another directory, set up to run and no more."""
     top = tmp_path_factory.mktemp("clone") / "configdb-sync"
     for name in ("configdb_sync", "docs", "examples", "script", "benchmarks"):
         shutil.copytree(ROOT / name, top / name, symlinks=True, ignore=shutil.ignore_patterns("__pycache__"))
@@ -41,7 +41,7 @@ def clone(tmp_path_factory: pytest.TempPathFactory, wheels: Path) -> Path:
 
 @pytest.fixture
 def machine(clone: Path, wheels: Path, tmp_path: Path) -> Iterator[dict[str, str]]:
-    """The environment of a user who has nothing yet; the project's folder is as it was afterwards."""
+    """The environment of a user who has nothing yet; the project's directory is as it was afterwards."""
     there = set(clone.iterdir())
     mine = {name: value for name, value in os.environ.items() if not name.startswith(("CONFIGDB_SYNC_", "OS_"))}
     mine |= {f"GIT_{role}_{what}": "ann@example.com" for role in ("AUTHOR", "COMMITTER") for what in ("NAME", "EMAIL")}

@@ -99,8 +99,8 @@ def by_login_variable(name: str, value: Any) -> tuple[Any, str]:
 
 
 def by_cloud(name: str, value: Any) -> tuple[Any, str]:
-    with tempfile.TemporaryDirectory() as folder:
-        file = Path(folder) / "clouds.yaml"
+    with tempfile.TemporaryDirectory() as directory:
+        file = Path(directory) / "clouds.yaml"
         auth = {"auth_url": GOOD["auth_url"], name: value}
         file.write_text(yaml.dump({"clouds": {"x": {"auth": auth}}}, allow_unicode=False), encoding="utf-8")
         found = clouds.read({"OS_CLOUD": "x", "OS_CLIENT_CONFIG_FILE": str(file)})
@@ -108,8 +108,8 @@ def by_cloud(name: str, value: Any) -> tuple[Any, str]:
 
 
 def _file(content: Mapping[str, Any]) -> Settings:
-    with tempfile.TemporaryDirectory() as folder:
-        file = Path(folder) / "settings.yaml"
+    with tempfile.TemporaryDirectory() as directory:
+        file = Path(directory) / "settings.yaml"
         file.touch(mode=0o600)
         file.write_text(yaml.dump(content, allow_unicode=False), encoding="utf-8")
         return read_settings({}, {}, file)

@@ -1,4 +1,4 @@
-"""The state folder (architecture, State)."""
+"""The state directory (architecture, State)."""
 
 from __future__ import annotations
 
@@ -68,7 +68,7 @@ OTHER = 12345
 
 @needs_root
 def test_a_link_of_another_user_leads_nowhere(tmp_path: Path) -> None:
-    """Neither one in the folder's own place, nor one on the way to it; this user's own are followed."""
+    """Neither one in the directory's own place, nor one on the way to it; this user's own are followed."""
     (tmp_path / "real").mkdir(mode=0o700)
     (tmp_path / "way").symlink_to(".")
     (tmp_path / "link").symlink_to("real")
@@ -101,7 +101,7 @@ def test_links_in_a_circle_are_an_error(tmp_path: Path) -> None:
         (OTHER, 0, 0o755, False),
     ],
 )
-def test_nobody_else_may_put_another_folder_in_its_place(
+def test_nobody_else_may_put_another_directory_in_its_place(
     tmp_path: Path, owner: int, group: int, mode: int, safe: bool
 ) -> None:
     parent = tmp_path / "parent"
@@ -136,7 +136,7 @@ def test_a_file_of_secrets_is_this_users_or_roots(tmp_path: Path) -> None:
 
 @needs_root
 def test_other_files_that_root_goes_by(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """The usage log is appended to, and `clouds.yaml` of the working folder says where a password goes."""
+    """The usage log is appended to, and `clouds.yaml` of the working directory says where a password goes."""
     (tmp_path / "link").symlink_to("elsewhere.log")
     os.lchown(tmp_path / "link", OTHER, 0)
     with pytest.raises(SettingsError, match=f"link of user {OTHER}"):

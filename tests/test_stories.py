@@ -1,4 +1,4 @@
-"""docs/stories.md runs as it is printed, in a folder that has the examples and nothing else (U24-U28).
+"""docs/stories.md runs as it is printed, in a directory that has the examples and nothing else (U24-U28).
 
 Commands of the product alone run in this process, whose clock the document may put forward; all others in a shell.
 """

@@ -16,14 +16,14 @@ from configdb_sync.overrides.storage import OverrideStorage
 
 
 def load_dump(
-    session: Session, folder: Path, environment_id: int | None, *, overwrite: bool, comment: str | None
+    session: Session, directory: Path, environment_id: int | None, *, overwrite: bool, comment: str | None
 ) -> tuple[int, LoadResult]:
     """Write a dump into ConfigDB, and return the environment's ID (by default the dump's) with the result.
 
     Raises the errors of ``dump.read`` and ``EnvironmentImport.load``.
     """
     documents: Iterable[DumpEntry]
-    outline, documents = dump.read(folder, session.keyring)
+    outline, documents = dump.read(directory, session.keyring)
     if environment_id is not None:
         outline = dump.renumber(outline, environment_id)
     with session.open_client(comment=comment) as client:

@@ -89,7 +89,7 @@ class Session:
 
     @functools.cached_property
     def state(self) -> StateDirectory:
-        """The state folder, made if it does not exist."""
+        """The state directory, made if it does not exist."""
         return open_state(locate_state(self.settings.state, os.environ, is_root=os.geteuid() == 0))
 
     @functools.cached_property

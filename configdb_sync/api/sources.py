@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from configdb_sync.nailgun.client import NailgunClient
 
 MCOLLECTIVE = "mcollective"
-"""The value of ``--from`` for the nodes themselves. A folder of that name is ``./mcollective``."""
+"""The value of ``--from`` for the nodes themselves. A directory of that name is ``./mcollective``."""
 
 NAILGUN = "nailgun"
 """The value of ``--from`` for Nailgun's deployment data."""
@@ -69,7 +69,7 @@ def find_last_source(session: Session, environment_id: int) -> str | Path:
 def open_source(
     session: Session, source: str | Path, options: RunOptions, on_note: Callable[[str], None] | None = None
 ) -> Iterator[NodeSource]:
-    """Yield the nodes of an environment from ``mcollective``, ``nailgun``, or a folder of node trees.
+    """Yield the nodes of an environment from ``mcollective``, ``nailgun``, or a directory of node trees.
 
     If the settings name Nailgun, it says which nodes there are (U4). Raises ``SettingsError``, ``NailgunError``,
     ``AccessError``, ``EnvironmentMismatchError`` if Nailgun has no such environment.

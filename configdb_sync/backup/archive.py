@@ -162,9 +162,9 @@ def _add_member(tar: tarfile.TarFile, name: str, source: IO[bytes], size: int) -
 
 
 def unpack(path: Path, directory: Path) -> Manifest:
-    """Unpack a backup into a folder and return its manifest.
+    """Unpack a backup into a directory and return its manifest.
 
-    The folder then holds plain files with names of ``PARTS``, each as the manifest says. Raises ``StateError`` for
+    The directory then holds plain files with names of ``PARTS``, each as the manifest says. Raises ``StateError`` for
     anything else in the archive, ``SettingsError`` for one that is open to others.
     """
     try:

@@ -37,7 +37,7 @@ _LOCK_FILE_PATTERN = re.compile(r"environment-(\d+)\.lock")
 @dataclass(frozen=True)
 class StateFiles:
     """Where the parts of the state are, by their names in a backup: ``databases`` are SQLite's files, ``secrets`` the
-    small files of the state folder, ``elsewhere`` the addresses (without a password) of other databases. ``key_file``
+    small files of the state directory, ``elsewhere`` the addresses (without a password) of other databases. ``key_file``
     encrypts the databases, and is no part of a backup."""
 
     databases: Mapping[str, Path]
@@ -84,7 +84,7 @@ def create_backup(path: Path, files: StateFiles, now: datetime) -> Manifest:
 def restore_backup(
     path: Path, directory: Path, files: StateFiles, *, replace: bool, wait: float, clock: Clock
 ) -> Manifest:
-    """Restore the state (``folder`` and ``files``) from a backup; return the backup's manifest.
+    """Restore the state (``directory`` and ``files``) from a backup; return the backup's manifest.
 
     Nothing is changed before the whole archive is checked. Each database is written over in one transaction, so
     services may go on. With a key file the databases are encrypted, whether or not those in the backup are. Raises
@@ -141,11 +141,11 @@ def _prepare_database(path: Path, name: str, files: StateFiles) -> None:
 
 
 @contextlib.contextmanager
-def _lock_all_environments(folder: Path, wait: float, clock: Clock) -> Iterator[None]:
+def _lock_all_environments(directory: Path, wait: float, clock: Clock) -> Iterator[None]:
     with contextlib.ExitStack() as stack:
-        for entry in sorted(folder.iterdir()):
+        for entry in sorted(directory.iterdir()):
             if lock := _LOCK_FILE_PATTERN.fullmatch(entry.name):
-                stack.enter_context(acquire_file_lock(folder, int(lock[1]), wait, clock))
+                stack.enter_context(acquire_file_lock(directory, int(lock[1]), wait, clock))
         yield
 
 

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from configdb_sync.backup.state_copy import StateFiles
 
 _FILE = click.Path(dir_okay=False, path_type=Path)
-_FOLDER = click.Path(file_okay=False, path_type=Path)
+_DIRECTORY = click.Path(file_okay=False, path_type=Path)
 
 
 @command("backup", example="configdb-sync backup /var/backups/configdb-sync.tgz")
@@ -87,11 +87,11 @@ def _name_others(manifest: Manifest, what: str, tool: str) -> None:
     help="For tuning-box 0.1.0, which cannot list its levels: also read this level. Repeat it.",
 )
 @click.option("--encrypt", is_flag=True, help="Encrypt the files with the first key of the key file.")
-@click.argument("folder", type=_FOLDER)
-def dump(session: Session, *, environment: int, levels: tuple[str, ...], encrypt: bool, folder: Path) -> None:
+@click.argument("directory", type=_DIRECTORY)
+def dump(session: Session, *, environment: int, levels: tuple[str, ...], encrypt: bool, directory: Path) -> None:
     """Export an environment to files.
 
-    Writes all values and overrides into FOLDER, which must be new or empty. The files are readable only by their owner.
+    Writes all values and overrides into DIRECTORY, which must be new or empty. The files are readable only by their owner.
     Without --encrypt they contain passwords in clear text.
     """
     from configdb_sync.api.config import Config
@@ -102,13 +102,13 @@ def dump(session: Session, *, environment: int, levels: tuple[str, ...], encrypt
     with session.open_client() as client:
         places = [Config(environment, session).resolve_level(text) for text in levels]
         source = dumps.EnvironmentExport(client, environment, places)
-        writer = dumps.DumpWriter(folder, session.keyring if encrypt else None)
+        writer = dumps.DumpWriter(directory, session.keyring if encrypt else None)
         count = 0
         for stored in source.iter_documents():
             writer.write_entry(stored)
             count += 1
         writer.write_outline(source.outline)
-    click.echo(f"environment {environment}: {count} documents are in {folder}.")
+    click.echo(f"environment {environment}: {count} documents are in {directory}.")
 
 
 @command("load", example="configdb-sync load /var/backups/environment-1 --replace")
@@ -116,13 +116,13 @@ def dump(session: Session, *, environment: int, levels: tuple[str, ...], encrypt
 @env_option("Number of the environment, if not that of the dump.", min_id=0, required=False)
 @click.option("--replace", is_flag=True, help="Overwrite documents that exist and differ.")
 @comment_option
-@click.argument("folder", type=_FOLDER)
-def load(session: Session, *, environment: int | None, replace: bool, comment: str | None, folder: Path) -> None:
+@click.argument("directory", type=_DIRECTORY)
+def load(session: Session, *, environment: int | None, replace: bool, comment: str | None, directory: Path) -> None:
     """Import an environment from a dump.
 
-    Writes the dump in FOLDER into ConfigDB, and makes the environment if it does not exist.
+    Writes the dump in DIRECTORY into ConfigDB, and makes the environment if it does not exist.
     """
     from configdb_sync.api.dumps import load_dump
 
-    environment, result = load_dump(session, folder, environment, overwrite=replace, comment=comment)
+    environment, result = load_dump(session, directory, environment, overwrite=replace, comment=comment)
     click.echo(f"environment {environment}: {result.written} documents written, {result.unchanged} unchanged.")

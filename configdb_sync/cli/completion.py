@@ -72,7 +72,7 @@ class _Line:
         return environment_id
 
     def _require(self, url: str | None, name: str) -> None:
-        """Raise ``LookupError`` if the database isn't there yet: a setting's URL, else a file in the state folder."""
+        """Raise ``LookupError`` if the database isn't there yet: a setting's URL, else a file in the state directory."""
         from configdb_sync.settings.state_directory import locate_state
         from configdb_sync.store.engine import parse_database_url
 

@@ -74,7 +74,7 @@ class Check:
 def doctor(session: Session, *, environment: int | None, form: str) -> ExitCode:
     """Show all settings and test every connection.
 
-    Shows each setting with its origin, then tests each peer. Changes nothing except the state folder.
+    Shows each setting with its origin, then tests each peer. Changes nothing except the state directory.
     """
     environment = environment or session.settings.env
     if environment is not None:
@@ -128,7 +128,7 @@ def _shown(name: str, value: Any) -> str:
 def _checks(session: Session, environment: int | None) -> Iterator[Check]:
     used = _uses_bus(session)
     tests: dict[str, Callable[[], str | None]] = {
-        "state folder": lambda: str(session.state.path),
+        "state directory": lambda: str(session.state.path),
         "database": lambda: _database(session),
         "Keystone": lambda: _keystone(session),
         "ConfigDB": lambda: _configdb(session, environment),
@@ -212,7 +212,7 @@ def _nailgun(session: Session, environment: int | None) -> str | None:
 
 
 def _uses_bus(session: Session) -> bool:
-    """Tell whether the settings name MCollective's, or Fuel's are in their usual place."""
+    """Return whether the settings name MCollective's, or Fuel's are in their usual place."""
     settings = session.settings
     if settings.origins["mco_config"] != "default":
         return True

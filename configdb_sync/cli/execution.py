@@ -56,10 +56,10 @@ class ResultWriter:
             return
         detect_format(self.report)
         if self.report.is_dir():
-            raise SettingsError(f"the report {self.report} can't be written: it is a folder", hint=_ANOTHER)
+            raise SettingsError(f"the report {self.report} can't be written: it is a directory", hint=_ANOTHER)
         if not os.access(self.report.absolute().parent, os.W_OK | os.X_OK):
             raise SettingsError(
-                f"the report {self.report} can't be written: its folder does not exist or is not writable",
+                f"the report {self.report} can't be written: its directory does not exist or is not writable",
                 hint=_ANOTHER,
             )
 

@@ -50,7 +50,7 @@ def _set_level(context: click.Context, logger: logging.Logger, level: int) -> No
 
 
 def is_quiet() -> bool:
-    """Tell whether ``--quiet`` was given to the command at work, or to a group that it is in."""
+    """Return whether ``--quiet`` was given to the command at work, or to a group that it is in."""
     context = click.get_current_context(silent=True)
     return context is not None and bool(context.meta.get(_QUIET_META_KEY))
 

@@ -54,7 +54,7 @@ def hiera_backend() -> None:
     default="mcollective",
     show_default=True,
     metavar="mcollective|DIR",
-    help="Reach the nodes over MCollective, or use a folder of node trees.",
+    help="Reach the nodes over MCollective, or use a directory of node trees.",
 )
 @selection_options
 @click.option("--dry-run", is_flag=True, help="Show what would be removed; change nothing.")

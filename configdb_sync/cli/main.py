@@ -99,7 +99,7 @@ class LazyGroup(CommandGroup):
 @click.group(cls=LazyGroup, context_settings={"help_option_names": ["-h", "--help"], "max_content_width": 110})
 @click.version_option(__version__, prog_name="configdb-sync")
 def cli() -> None:
-    """Keep the settings of OpenStack Fuel nodes and ConfigDB in step."""
+    """Keep the settings of OpenStack Fuel nodes and ConfigDB in sync."""
 
 
 def main(arguments: list[str] | None = None) -> None:
@@ -118,7 +118,7 @@ def main(arguments: list[str] | None = None) -> None:
         error.show()
         sys.exit(ExitCode.USAGE)
     except UnicodeEncodeError:
-        # Names of files may be any bytes: the errors about their folders name them. Anything else must be text.
+        # Names of files may be any bytes: the errors about their directories name them. Anything else must be text.
         given = sys.argv[1:] if arguments is None else arguments
         odd = [argument for argument in given if not is_valid_unicode(argument)]
         if not odd:

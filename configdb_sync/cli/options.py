@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 
 F = TypeVar("F", bound=Callable[..., Any])
 
-_FILE_IN_STATE = "a file in the state folder"
+_FILE_IN_STATE = "a file in the state directory"
 _SETTING_HELP: Mapping[str, Mapping[str, tuple[str | None, str] | tuple[str, str, str]]] = {
     "Run": {
         "tenant": ("ID", "Tenant that owns new environments."),
@@ -49,7 +49,7 @@ _SETTING_HELP: Mapping[str, Mapping[str, tuple[str | None, str] | tuple[str, str
         "keep_versions": ("N", "Number of versions to keep of each document if ConfigDB keeps none."),
     },
     "State and database": {
-        "state": ("DIR", "State folder (mode 0700): databases, tokens, keys, locks."),
+        "state": ("DIR", "State directory (mode 0700): databases, tokens, keys, locks."),
         "database": ("URL", "Database for runs, records and tenants.", _FILE_IN_STATE),
         "key_file": ("FILE", "File with the keys that encrypt the databases.", "no encryption"),
     },
@@ -256,7 +256,7 @@ _source_option = target_option(
     "--from",
     "source",
     metavar="mcollective|DIR|nailgun",
-    help="Read the nodes over MCollective, a folder of node trees (node-<id>/etc/hiera/...), or Nailgun's data."
+    help="Read the nodes over MCollective, a directory of node trees (node-<id>/etc/hiera/...), or Nailgun's data."
     "  [default: the source of the last sync]",
 )
 level_option = target_option(

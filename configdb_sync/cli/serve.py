@@ -99,7 +99,7 @@ def configdb() -> None:
 @with_service_options("configdb")
 @_default_option("--listen", "127.0.0.1:8082", str, "HOST:PORT", "Address to listen on; port 0 takes any free one.")
 @_auth_option
-@file_option("--token-file", text="File with the token, mode 0600.  [default: made in the state folder]")
+@file_option("--token-file", text="File with the token, mode 0600.  [default: made in the state directory]")
 @_default_option("--write-role", "admin", str, "ROLE", "With keystone: role that may read and write.")
 @click.option("--read-role", metavar="ROLE", help="With keystone: role that may only read.")
 @_metrics_token_option
@@ -180,7 +180,7 @@ def serve(
 @_auth_option
 @_default_option("--admin-role", "admin", str, "ROLE", "With keystone: role of operators.")
 @click.option("--public-cloud", metavar="NAME", help="Login in clouds.yaml for the public endpoint's tokens.")
-@file_option("--token-file", text="File with the admin token, mode 0600.  [default: made in the state folder]")
+@file_option("--token-file", text="File with the admin token, mode 0600.  [default: made in the state directory]")
 @_default_option("--retention", 30, click.FloatRange(0), "DAYS", "How long a deleted tenant can be recovered.")
 @_default_option("--listed", 100, click.IntRange(0), "N", "Longest list in the answer of a move action.")
 @_default_option("--drivers", "sync,configdb", str, "LIST", "Status drivers in the order of their use; none for none.")

@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 SYSTEMD = Systemd()
 
 _DONE = {
-    UnitStep.WRITE: "its unit was given the folders that it writes to",
+    UnitStep.WRITE: "its unit was given the directories that it writes to",
     UnitStep.REMOVE: "its unit is as installed again",
     UnitStep.ENABLE: "starts with the machine from now on",
     UnitStep.DISABLE: "no longer starts with the machine",
@@ -193,7 +193,7 @@ def _services() -> Iterator[_Service]:
             drop_ins[units.UNITS[name]] = units.render_service_drop_in(name, _written(settings, session, options))
         except ValueError as error:
             raise SettingsError(
-                f"services.{name} would write to a folder whose name contains {error}", hint="name another folder"
+                f"services.{name} would write to a directory whose name contains {error}", hint="name another directory"
             ) from None
         yield _Service(name, session, is_enabled(name, section), {**used, **options}, told, drop_ins)
 
@@ -215,7 +215,7 @@ def _timer(options: Mapping[str, Any]) -> str | None:
 
 
 def _written(settings: Settings, session: Session, options: Mapping[str, Any]) -> Iterator[Path]:
-    """Yield the folders that a service writes to."""
+    """Yield the directories that a service writes to."""
     from configdb_sync.store.engine import parse_database_url
 
     yield session.state.path
@@ -310,7 +310,7 @@ def _fits(kind: click.ParamType[Any]) -> Callable[[Any], Any]:
 
 
 def is_enabled(service: str, section: Mapping[str, Any]) -> bool:
-    """Tell whether a section of the settings file enables its service. Raises ``SettingsError``."""
+    """Return whether a section of the settings file enables its service. Raises ``SettingsError``."""
     value = section.get(ENABLED, False)
     if not isinstance(value, bool):
         raise SettingsError(f"services.{service}.{ENABLED} is not valid", hint="give true or false")

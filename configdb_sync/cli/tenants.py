@@ -377,7 +377,7 @@ def repair_command(session: Session) -> None:
                 done.append(OutboxResult(environment, (), str(error)))
     _report(done)
     if not any(one.actions or one.failure for one in done):
-        click.echo("all is in step")
+        click.echo("all is in sync")
 
 
 def _report(done: list[OutboxResult]) -> None:
@@ -388,7 +388,7 @@ def _report(done: list[OutboxResult]) -> None:
     failed = [one for one in done if one.failure is not None]
     if failed:
         raise SettingsError(
-            f"environment {failed[0].environment} in ConfigDB is not in step yet: {failed[0].failure}",
+            f"environment {failed[0].environment} in ConfigDB is not in sync yet: {failed[0].failure}",
             hint="the registry is right; run `configdb-sync tenants repair` when ConfigDB can be reached",
         )
 

@@ -44,7 +44,7 @@ TENANT_NAMES = frozenset(
 """Steps of the tenants' transitions: the registry's transaction, then what follows in ConfigDB."""
 
 TAKEOVER_NAMES = frozenset({"override-copied", "override-confirmed", "override-moved", "override-replaced"})
-"""Steps of moving an override out of a folder's document; the last one where it stays in the same document."""
+"""Steps of moving an override out of a directory's document; the last one where it stays in the same document."""
 
 RULES_NAMES = frozenset({"rules-written", "render-announced", "render-written"})
 """Steps of changing rules and of rendering them. The last two are passed for each node and document."""

@@ -155,7 +155,7 @@ class ObjectReader:
 
 
 def _is_member_end(text: str, place: int) -> bool:
-    """Tell whether a member of an object may end here: a text that begins like another number isn't that number."""
+    """Return whether a member of an object may end here: a text that begins like another number isn't that number."""
     place = _skip_whitespace(text, place)
     return text[place : place + 1] in {",", "}"}
 
@@ -229,7 +229,7 @@ def dumps_canonical(value: Json) -> str:
 
 
 def is_json_equal(first: Json, second: Json) -> bool:
-    """Tell whether two values are equal type for type (``1`` is not ``1.0`` or ``true``), key order aside."""
+    """Return whether two values are equal type for type (``1`` is not ``1.0`` or ``true``), key order aside."""
     if first is second:
         return True
     if type(first) is not type(second):
@@ -253,7 +253,7 @@ def _has_same_types(first: Json, second: Json) -> bool:
 
 
 def is_valid_unicode(text: str) -> bool:
-    """Tell whether a text can be written in UTF-8: it holds no half of a surrogate pair.
+    """Return whether a text can be written in UTF-8: it holds no half of a surrogate pair.
 
     Such halves come from JSON's ``\\ud800``, and from arguments and names of files that are no UTF-8.
     """

@@ -1,7 +1,7 @@
 """What is secret in a cloud's settings, and how it is shown instead (U3, U20, Y20).
 
 A leaf is secret if a key on its way down is named like a secret, or if its text looks like one. It shows as a
-short HMAC under a key of the state folder: equal secrets look equal, and nobody without the key can try passwords.
+short HMAC under a key of the state directory: equal secrets look equal, and nobody without the key can try passwords.
 """
 
 from __future__ import annotations
@@ -46,13 +46,13 @@ Path = tuple[str, ...]
 
 @functools.lru_cache(maxsize=4096)  # the patterns are slow, and all nodes have the same few hundred names
 def is_secret_name(name: str) -> bool:
-    """Tell whether everything below a key of this name is secret."""
+    """Return whether everything below a key of this name is secret."""
     plain = _CAMEL_CASE_BOUNDARY.sub("_", name)  # apiKey is api_key
     return _SECRET_NAME.search(plain) is not None and _METADATA_SUFFIX.search(plain) is None
 
 
 def is_secret_path(path: Sequence[str]) -> bool:
-    """Tell whether any key on the way is named like a secret."""
+    """Return whether any key on the way is named like a secret."""
     return any(map(is_secret_name, path))
 
 

@@ -16,7 +16,7 @@ _MAX_TEXT_BYTES = 64 << 20  # The largest request body that the embedded server 
 
 
 def has_trusted_owner(file_stat: os.stat_result) -> bool:
-    """Tell whether a file, folder or link belongs to this user or to root."""
+    """Return whether a file, directory or link belongs to this user or to root."""
     return file_stat.st_uid in {0, os.geteuid()}
 
 
@@ -100,7 +100,7 @@ def _build_read_error(path: Path, description: str, error: OSError, hint: str) -
 def find_path_risk(path: Path) -> str | None:
     """Return how another user can say where an absolute path leads, as far as it exists; None if nobody can.
 
-    A link of another user leads to it, or a folder on the way is one in which others may rename what is in it.
+    A link of another user leads to it, or a directory on the way is one in which others may rename what is in it.
     """
     here, left, links = Path("/"), [*path.parts[1:]], 0
     while left:
@@ -130,9 +130,9 @@ def find_path_risk(path: Path) -> str | None:
 
 
 def _is_writable_by_others(directory_stat: os.stat_result) -> bool:
-    """Tell whether another user may rename what is in a folder. In a sticky one only an entry's owner may."""
+    """Return whether another user may rename what is in a directory. In a sticky one only an entry's owner may."""
     if not has_trusted_owner(directory_stat):
-        # The folder's own owner may, which a user must live with, and root need not.
+        # The directory's own owner may, which a user must live with, and root need not.
         return os.geteuid() == 0
     by_group = directory_stat.st_mode & stat.S_IWGRP and directory_stat.st_gid not in {0, os.getegid()}
     return bool((by_group or directory_stat.st_mode & stat.S_IWOTH) and not directory_stat.st_mode & stat.S_ISVTX)

@@ -41,7 +41,7 @@ def describe_cause(error: BaseException) -> str:
 
 
 def is_permanent(error: BaseException) -> bool:
-    """Tell whether a failure of TLS would come again: what is wrong are certificates or settings, not the line."""
+    """Return whether a failure of TLS would come again: what is wrong are certificates or settings, not the line."""
     found = _find_ssl_error(error)
     known = _OLD_PROTOCOL_REASONS | _PLAINTEXT_REASONS | _CLIENT_CERTIFICATE_REASONS | _CIPHER_REASONS
     return isinstance(found, ssl.SSLCertVerificationError) or (found is not None and found.reason in known)

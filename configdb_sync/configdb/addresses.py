@@ -70,7 +70,7 @@ class Addresses:
                 ) from None
 
     def starts_with(self, levels: Levels) -> bool:
-        """Tell whether ``levels`` are the first of these, with templates that mean the same."""
+        """Return whether ``levels`` are the first of these, with templates that mean the same."""
         return _parse_templates(levels) == self._templates[: len(levels)]
 
     @cached_property
@@ -120,7 +120,7 @@ class Addresses:
         return None if own is None else own[0][1]
 
     def is_node_value(self, text: str) -> bool:
-        """Tell whether a text could be the value of some node's level."""
+        """Return whether a text could be the value of some node's level."""
         parts = self._templates[-1][1].parts
         shapes = {**_FACT_PATTERNS, "deployment_id": str(self.environment)}
         pattern = "".join(

@@ -72,7 +72,7 @@ class ConfigDBClient:
         return self._connection.get_capabilities()
 
     def probe_capabilities(self) -> ServerKind:
-        """Return which server this is; asked anew, whatever it was before. Raises as ``server``, and if it is away."""
+        """Return which server this is; asked again, whatever it was before. Raises as ``server``, and if it is away."""
         return self._connection.probe_capabilities()
 
     # Components, definitions and environments

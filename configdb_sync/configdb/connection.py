@@ -57,7 +57,7 @@ class ServerConnection:
             return self._kind
 
     def probe_capabilities(self) -> ServerKind:
-        """Return which server this is; asked anew, whatever it was before. Raises as ``kind``, and if it is away."""
+        """Return which server this is; asked again, whatever it was before. Raises as ``kind``, and if it is away."""
         kind = self._asked_kind()
         if kind is ServerKind.LEGACY:
             # 0.1.0 has no such list, and neither has what is no ConfigDB.

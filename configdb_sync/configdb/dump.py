@@ -1,6 +1,6 @@
 """A whole environment: read from a server, written into another, and kept in files for their owner alone.
 
-A dump is a folder of ``environment.json`` and one file for each data source at each place.
+A dump is a directory of ``environment.json`` and one file for each data source at each place.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ from configdb_sync.store.encryption import ColumnCipher
 from configdb_sync.store.keyring import Keyring
 
 FORMAT_VERSION = 1
-_DUMP_HINT = "name a folder that `configdb-sync dump` wrote"
+_DUMP_HINT = "name a directory that `configdb-sync dump` wrote"
 OUTLINE_FILE = "environment.json"
 
 
@@ -237,18 +237,18 @@ def _iter_level_paths(environment: StoredEnvironment, listed: Mapping[str, Seque
 
 
 class DumpWriter:
-    """Writes a dump into a folder that isn't there yet or is empty; with ``keyring`` encrypted (U30)."""
+    """Writes a dump into a directory that isn't there yet or is empty; with ``keyring`` encrypted (U30)."""
 
     def __init__(self, directory: Path, keyring: Keyring | None = None) -> None:
-        """Make the folder. Raises ``SettingsError`` if it can't be made or holds something."""
+        """Make the directory. Raises ``SettingsError`` if it can't be made or holds something."""
         try:
             directory.mkdir(mode=0o700, parents=True, exist_ok=True)
             if any(directory.iterdir()):
-                raise SettingsError(f"{directory} isn't empty", hint="name a new folder")
+                raise SettingsError(f"{directory} isn't empty", hint="name a new directory")
             directory.chmod(0o700)
         except OSError as error:
             raise SettingsError(
-                f"the folder {directory} can't be used: {error.strerror}", hint="name another folder"
+                f"the directory {directory} can't be used: {error.strerror}", hint="name another directory"
             ) from error
         self._directory = directory
         self._keyring = keyring
@@ -282,11 +282,11 @@ class DumpWriter:
             with os.fdopen(handle, "wb") as file:
                 file.write(text if self._keyring is None else self._keyring.encrypt(text))
         except OSError as error:
-            raise SettingsError(f"{path} can't be written: {error.strerror}", hint="name a new folder") from error
+            raise SettingsError(f"{path} can't be written: {error.strerror}", hint="name a new directory") from error
 
 
 class DumpFiles:
-    """The documents of a dump; each iteration reads the files anew, one at a time.
+    """The documents of a dump; each iteration reads the files again, one at a time.
 
     Raises ``DocumentError`` for a file that isn't of a dump.
     """
@@ -300,7 +300,7 @@ class DumpFiles:
 
 
 def read(directory: Path, keyring: Keyring | None = None) -> tuple[Outline, DumpFiles]:
-    """Return a dump of a folder; all its files are read once, so that a broken one is found before anything is sent.
+    """Return a dump of a directory; all its files are read once, so that a broken one is found before anything is sent.
 
     Raises ``SettingsError`` if there is no dump, ``DocumentError`` for a file that isn't of one, ``StateError`` for one
     that is encrypted with a key that isn't in ``keyring``.

@@ -37,7 +37,7 @@ def get(document: Document, path: KeyPath) -> Json:
 
 
 def has_key(document: Document, path: KeyPath) -> bool:
-    """Tell whether there is a value at ``path``."""
+    """Return whether there is a value at ``path``."""
     try:
         get(document, path)
     except NoSuchKeyError:

@@ -67,7 +67,7 @@ def quoted(value: object, limit: int = 200) -> str:
 
 
 def is_id(number: int) -> bool:
-    """Tell whether a database can hold such an id; all others are simply not there."""
+    """Return whether a database can hold such an id; all others are simply not there."""
     return 0 <= number <= MAX_ID
 
 

@@ -40,7 +40,7 @@ class Half:
 
     @property
     def empty(self) -> bool:
-        """Tell whether it is ``{}``, written or not."""
+        """Return whether it is ``{}``, written or not."""
         return self.digest == EMPTY_DIGEST
 
 

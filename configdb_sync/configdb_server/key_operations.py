@@ -27,7 +27,7 @@ class KeyPathError(ConfigDBError):
 
 
 def is_paths(value: Json) -> TypeGuard[list[list[Json]]]:
-    """Tell whether a body is a list of lists."""
+    """Return whether a body is a list of lists."""
     return isinstance(value, list) and all(isinstance(path, list) for path in value)
 
 

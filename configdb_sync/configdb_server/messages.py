@@ -192,7 +192,7 @@ def refuse_twice(names: Sequence[str], what: str) -> None:
 
 
 def reachable(name: str) -> bool:
-    """Tell whether a URL can name it: it has no line ends, no empty segments, and none that clients resolve."""
+    """Return whether a URL can name it: it has no line ends, no empty segments, and none that clients resolve."""
     return name.splitlines() == [name] and {"", ".", ".."}.isdisjoint(name.split("/"))
 
 

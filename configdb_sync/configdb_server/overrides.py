@@ -136,7 +136,7 @@ class LevelDigests:
     overrides: Mapping[str, str]
 
     def has(self, key: str) -> bool:
-        """Tell whether it says anything of a key."""
+        """Return whether it says anything of a key."""
         return key in self.values or key in self.overrides
 
 

@@ -45,11 +45,11 @@ DEFAULT_DATA_SOURCES: Mapping[Layout, tuple[DataSource, ...]] = {
 }
 """The data sources of each layout, in Hiera's order.
 
-Two are the source document's (``docs/decisions/which-files-are-data-sources.md``): ``override/configuration``, a folder
+Two are the source document's (``docs/decisions/which-files-are-data-sources.md``): ``override/configuration``, a directory
 on nodes, and ``override/hostname`` for ``override/<hostname>.yaml``.
 """
 
-_SYNTAX_HINT = 'an entry is a name, "name=path", {"name": ..., "path": ...}, a family "folder/*", or "-name"'
+_SYNTAX_HINT = 'an entry is a name, "name=path", {"name": ..., "path": ...}, a family "directory/*", or "-name"'
 _DEFAULT_NAMES = frozenset(source.name for sources in DEFAULT_DATA_SOURCES.values() for source in sources)
 
 

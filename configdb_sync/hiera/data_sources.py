@@ -21,7 +21,7 @@ class DataSource:
     """One data source, or a family of them.
 
     ``path`` is below ``/etc/hiera``, without ``.yaml``, with placeholders (``override/node/%{fqdn}``). A
-    family has the same name and path, ``plugins/*``: every file right in that folder is a data source whose
+    family has the same name and path, ``plugins/*``: every file right in that directory is a data source whose
     name is its path.
     """
 
@@ -30,12 +30,12 @@ class DataSource:
 
     @property
     def is_family(self) -> bool:
-        """Whether it stands for every file of a folder."""
+        """Whether it stands for every file of a directory."""
         return self.path == "*" or self.path.endswith("/*")
 
     @property
     def directory(self) -> str:
-        """The folder of a family, ``plugins`` for ``plugins/*``, empty for ``*``."""
+        """The directory of a family, ``plugins`` for ``plugins/*``, empty for ``*``."""
         return self.path[:-2]
 
     @property
@@ -70,9 +70,9 @@ def find_path_problem(path: str) -> str | None:
     problem = _pick_first_problem(
         (_has_invalid_segment(steps), "is no path below /etc/hiera"),
         (_has_invalid_characters(path), "holds control characters or a backslash"),
-        (any("*" in step for step in steps), "has a * in another place than at the end, after a folder"),
+        (any("*" in step for step in steps), "has a * in another place than at the end, after a directory"),
         (path.endswith(SUFFIX), f"ends in {SUFFIX}, which is added to it"),
-        (family and "%{" in path, "is a family with a placeholder; families are plain folders"),
+        (family and "%{" in path, "is a family with a placeholder; families are plain directories"),
     )
     if problem is None:
         try:
@@ -108,8 +108,8 @@ class NodeMap:
 
     ``sources``: name to path, for every declared data source that has a path on this node (the file itself may be
     missing) and for every member of a family that was seen. ``undeclared``: files of no data source. ``faults``: files
-    in a family's folder that can't be data sources, by path. ``notes``: by name, why a declared data source has no path
-    on this node. ``families``: the folders of the families. ``declared``: all declared names.
+    in a family's directory that can't be data sources, by path. ``notes``: by name, why a declared data source has no path
+    on this node. ``families``: the directories of the families. ``declared``: all declared names.
     """
 
     sources: Mapping[str, str]
@@ -194,9 +194,9 @@ def _rank_by_specificity(source: DataSource) -> tuple[int, int]:
 
 
 def _is_family_member(path: str, families: frozenset[str]) -> bool:
-    folder, _, file = path.rpartition("/")
+    directory, _, file = path.rpartition("/")
     # A hidden file is an editor's or a copy's: it is reported as undeclared.
-    return folder in families and file.endswith(SUFFIX) and file != SUFFIX and not file.startswith(".")
+    return directory in families and file.endswith(SUFFIX) and file != SUFFIX and not file.startswith(".")
 
 
 def _find_member_problem(name: str, declared: frozenset[str]) -> str | None:

@@ -195,7 +195,7 @@ class HieraReader:
 
 
 def _has_single_key(block: Block) -> bool:
-    """Tell whether a block holds one key once, so that its first line is the key's."""
+    """Return whether a block holds one key once, so that its first line is the key's."""
     return len(block.entries) == 1 and not block.duplicates
 
 

@@ -83,9 +83,9 @@ def _parse_version3(whole: Mapping[str, Json], levels: list[Json]) -> Hierarchy:
     if not _BACKENDS.intersection(name for name in backends if isinstance(name, str)):
         raise DocumentError("reads no files: yaml is not among its backends")
     settings = whole.get("yaml")
-    folder = settings.get(":datadir", settings.get("datadir")) if isinstance(settings, dict) else None
-    if isinstance(folder, str) and "yaml" in backends and folder.rstrip("/") != HIERA_DATADIR:
-        raise DocumentError(f"reads files of {folder}, not of {HIERA_DATADIR}")
+    directory = settings.get(":datadir", settings.get("datadir")) if isinstance(settings, dict) else None
+    if isinstance(directory, str) and "yaml" in backends and directory.rstrip("/") != HIERA_DATADIR:
+        raise DocumentError(f"reads files of {directory}, not of {HIERA_DATADIR}")
     texts = [level for level in levels if isinstance(level, str)]
     if len(texts) < len(levels):
         notes.append("levels that are not text are left out")
@@ -104,11 +104,11 @@ def _parse_version5(whole: Mapping[str, Json], levels: list[Json]) -> Hierarchy:
         other = any(key in level for key in ("lookup_key", "data_dig", "hiera3_backend"))
         texts = None if other else _list_locations(level)
         function = entry.get("data_hash", "yaml_data")
-        folder = entry.get("datadir")
+        directory = entry.get("datadir")
         if function not in _FUNCTIONS or texts is None:
             notes.append(f"the entry {name} is not followed: it reads something other than named YAML files")
-        elif function == "yaml_data" and (not isinstance(folder, str) or folder.rstrip("/") != HIERA_DATADIR):
-            notes.append(f"the entry {name} is not followed: it reads files of {folder}, not of {HIERA_DATADIR}")
+        elif function == "yaml_data" and (not isinstance(directory, str) or directory.rstrip("/") != HIERA_DATADIR):
+            notes.append(f"the entry {name} is not followed: it reads files of {directory}, not of {HIERA_DATADIR}")
         else:
             found += texts
     return Hierarchy(tuple(found), tuple(notes))

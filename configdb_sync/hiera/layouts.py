@@ -49,7 +49,7 @@ def detect_layout(paths: Collection[str]) -> Layout:
 
 
 def would_change_layout(path: str, layout: Layout) -> bool:
-    """Tell whether a new file at ``path`` would give a node of this layout the other one."""
+    """Return whether a new file at ``path`` would give a node of this layout the other one."""
     return detect_layout({*layout.base_files, path}) is not layout
 
 

@@ -62,12 +62,12 @@ def expand(template: PathTemplate, facts: Mapping[str, Json]) -> str:
         parts[place] = _format_fact(parts[place], facts)
     path = "".join(parts)
     if any(step in {"", ".", ".."} for step in path.split("/")):
-        raise ValueError(f"{template} would leave its folder on this node")
+        raise ValueError(f"{template} would leave its directory on this node")
     return path
 
 
 def has_control_characters(text: str) -> bool:
-    """Tell whether ``text`` holds control characters, line ends or surrogates."""
+    """Return whether ``text`` holds control characters, line ends or surrogates."""
     return any(unicodedata.category(char) in _CONTROL_CATEGORIES for char in text)
 
 

@@ -9,7 +9,7 @@ Rules:
   top, a key that is taken out), the whole of the node's text is kept under the key ``""`` (``WHOLE``), alone. A
   top-level key that is itself empty is never kept any other way, so the two can't be confused.
 * A kept text belongs to its key and to what was written then: it counts as long as just that text stands there,
-  wherever the key is by now and whatever the node did to others. Else the node wrote the key anew (or the file, for a
+  wherever the key is by now and whatever the node did to others. Else the node wrote the key again (or the file, for a
   whole text), and what stands there now is its own.
 * Types that JSON lacks come from the node's own text at the same place, then from the file's present text, then from
   the given marks; the rule is in ``marks``.
@@ -53,7 +53,7 @@ class OriginalText:
         return cls(text, (_hash_text(replacement),))
 
     def is_replaced_by(self, text: str) -> bool:
-        """Tell whether ``text``, which stands in its place now, is one that we wrote there."""
+        """Return whether ``text``, which stands in its place now, is one that we wrote there."""
         return _hash_text(text) in self.replacement_digests
 
 
@@ -184,7 +184,7 @@ class _KeyRenderer:
         )
 
     def matches_target(self, found: HieraDocument, before: Mapping[str, Json], written: set[str]) -> bool:
-        """Tell whether a document holds the target: written keys with the types meant, others with those before."""
+        """Return whether a document holds the target: written keys with the types meant, others with those before."""
         if not _has_values(found, self.target):
             return False
         marks = found.get_type_marks()

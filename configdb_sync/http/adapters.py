@@ -1,6 +1,6 @@
 """Adapters for requests: calls that end in time, and no secret in clear to a peer that offers TLS (S05, U12).
 
-A socket's time limit starts anew with each byte received, so a peer that sends a byte now and then could delay a call
+A socket's time limit starts again with each byte received, so a peer that sends a byte now and then could delay a call
 for ever. Here every read of an answer, headers included, gets at most the rest of the call's total time.
 """
 

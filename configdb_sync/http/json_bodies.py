@@ -35,7 +35,7 @@ def encode(document: dict[str, Json]) -> bytes:
 
 
 def is_json(answer: HttpResponse) -> bool:
-    """Tell whether the answer calls its body JSON."""
+    """Return whether the answer calls its body JSON."""
     kind = answer.headers.get("content-type", "").partition(";")[0].strip().lower()
     return kind == "application/json" or (kind.startswith("application/") and kind.endswith("+json"))
 

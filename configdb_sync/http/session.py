@@ -104,7 +104,7 @@ def _is_transient(status: int | None, *, retry_on_conflict: bool) -> bool:
 
 
 def is_ambiguous(status: int | None) -> bool:
-    """Tell whether a change may have been made although the attempt failed (S07): the connection was lost, or a gateway
+    """Return whether a change may have been made although the attempt failed (S07): the connection was lost, or a gateway
     answered."""
     return status in {None, 502, 504}
 

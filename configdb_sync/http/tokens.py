@@ -63,7 +63,7 @@ class RenewableToken:
 
 
 def from_file(path: Path) -> RenewableToken:
-    """Return the token of a file, read anew when it was refused (the file may have been changed meanwhile)."""
+    """Return the token of a file, read again when it was refused (the file may have been changed meanwhile)."""
     return RenewableToken(lambda: _read_token_file(path))
 
 

@@ -51,7 +51,7 @@ def get_host(url: str) -> str:
 
 
 def is_loopback(url: str) -> bool:
-    """Tell whether the address is on this machine."""
+    """Return whether the address is on this machine."""
     return _LOOPBACK.fullmatch(get_host(url)) is not None
 
 

@@ -109,7 +109,7 @@ def get_master_defaults(environ: Mapping[str, str], master_hosts: Collection[str
 def read(environ: Mapping[str, str]) -> Cloud:
     """Return the cloud that the environment's variables name; a variable goes before the file.
 
-    ``OS_CLOUD`` picks one of ``clouds.yaml`` (``OS_CLIENT_CONFIG_FILE``, the working folder, ``~/.config/openstack``,
+    ``OS_CLOUD`` picks one of ``clouds.yaml`` (``OS_CLIENT_CONFIG_FILE``, the working directory, ``~/.config/openstack``,
     ``/etc/openstack``; ``secure.yaml`` beside it is laid over it). Raises ``SettingsError``.
     """
     named = environ.get("OS_CLOUD")
@@ -188,7 +188,7 @@ def _find_clouds_file(environ: Mapping[str, str]) -> Path:
     if found is None:
         raise SettingsError("OS_CLOUD is set, but there is no clouds.yaml", hint="name it with OS_CLIENT_CONFIG_FILE")
     if not has_trusted_owner(found.stat()):
-        # The working folder may belong to anybody. Whoever writes this file decides which Keystone gets the password.
+        # The working directory may belong to anybody. Whoever writes this file decides which Keystone gets the password.
         raise SettingsError(f"{found} belongs to another user", hint="name another with OS_CLIENT_CONFIG_FILE")
     return found
 

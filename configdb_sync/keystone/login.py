@@ -335,7 +335,7 @@ def _translate_error(where: str, error: faults.ClientException) -> UnavailableEr
 
 
 def _is_foreign_response(error: faults.ClientException) -> bool:
-    """Tell whether something answered, but not as Keystone does. keystoneauth raises ``MissingAuthPlugin`` if a server
+    """Return whether something answered, but not as Keystone does. keystoneauth raises ``MissingAuthPlugin`` if a server
     wants a login before it lists its versions."""
     foreign = (faults.DiscoveryFailure, faults.HTTPClientError, faults.InvalidResponse, faults.MissingAuthPlugin)
     return isinstance(error, foreign)

@@ -107,7 +107,7 @@ def _user_steps(api: KeystoneApi, wanted: Registration, name: str, domain_id: st
 
 
 def _needs_password(api: KeystoneApi, user: KeystoneObject, wanted: Registration) -> bool:
-    """Tell whether a user is to get the password that is given; it was asked whether it has it already."""
+    """Return whether a user is to get the password that is given; it was asked whether it has it already."""
     if user.get("enabled", True) is False:
         raise AccessError(f"user {wanted.user!r} is disabled", hint="enable it: `openstack user set --enable`")
     if wanted.password is None or api.takes(user, wanted.password):
@@ -213,7 +213,7 @@ class KeystoneApi:
         return True
 
     def takes(self, user: KeystoneObject, password: str) -> bool:
-        """Tell whether a user has this password."""
+        """Return whether a user has this password."""
         plugin = v3.Password(self._base, user_id=str(user["id"]), password=password, unscoped=True)
 
         def taken() -> bool:

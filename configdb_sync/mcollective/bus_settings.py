@@ -262,8 +262,8 @@ def _parse_tls(options: _ClientConfig, place: int) -> BrokerTLS:
 
 def _read_all_options(file: Path) -> dict[str, str]:
     values = {name.removeprefix("plugin."): value for name, value in _read_option_file(file)}
-    folder = file.parent / "plugin.d"
-    for more in sorted(folder.glob("*.cfg")) if folder.is_dir() else ():
+    directory = file.parent / "plugin.d"
+    for more in sorted(directory.glob("*.cfg")) if directory.is_dir() else ():
         values |= {f"{more.stem}.{name}": value for name, value in _read_option_file(more)}
     return values
 

@@ -150,7 +150,7 @@ def build_ping() -> bytes:
 
 
 def is_pong(body: bytes) -> bool:
-    """Tell whether a body answers ``ping``."""
+    """Return whether a body answers ``ping``."""
     try:
         return bool(unwrap_strings(loads(body, _ENVELOPE_LIMITS)) == PONG.content)
     except MarshalError:

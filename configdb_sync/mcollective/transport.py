@@ -110,7 +110,7 @@ def create_tls_context(tls: BrokerTLS) -> ssl.SSLContext:
 
 
 def _wait_until_ready(sock: socket.socket, event: int, seconds: float) -> bool:
-    """Tell whether ``sock`` got ready for reading or writing within ``seconds``."""
+    """Return whether ``sock`` got ready for reading or writing within ``seconds``."""
     poll = select.poll()
     poll.register(sock, event)
     return bool(poll.poll(max(0.0, seconds) * 1000))
@@ -287,7 +287,7 @@ class PollingTransport(BaseTransport):  # type: ignore[misc]
         self.close()
 
     def is_connected(self) -> bool:
-        """Tell whether we are logged in and the socket is open."""
+        """Return whether we are logged in and the socket is open."""
         return self._socket is not None and bool(self.connected)
 
     def _process_chunk(self, chunk: bytes) -> None:

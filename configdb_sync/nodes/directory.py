@@ -1,7 +1,7 @@
-"""Nodes as a folder of trees, ``<root>/node-<id>/etc/hiera/...``, as ``rsync`` copies them from nodes.
+"""Nodes as a directory of trees, ``<root>/node-<id>/etc/hiera/...``, as ``rsync`` copies them from nodes.
 
 The identity is the text after ``node-`` as it stands. It has to be the fact ``uid``, so ``node-07`` is the
-node ``07`` and contradicts a ``uid`` of 7. Whatever else is beside these folders is no node. A ``node-...``
+node ``07`` and contradicts a ``uid`` of 7. Whatever else is beside these directories is no node. A ``node-...``
 that is a symbolic link is listed and then fails: to skip it in silence would leave a node out.
 """
 
@@ -33,7 +33,7 @@ from configdb_sync.nodes.writable import ASTUTE_LINK, parse_writable_setting
 from configdb_sync.settings.loader import DEFAULT_WRITABLE
 
 _NODE_PREFIX = "node-"
-_LAYOUT_HINT = "a folder with node-<id>/etc/hiera in it is expected"
+_LAYOUT_HINT = "a directory with node-<id>/etc/hiera in it is expected"
 
 
 class DirectoryNodes:
@@ -59,11 +59,11 @@ class DirectoryNodes:
 
     @property
     def location(self) -> str:
-        """``directory:`` and the absolute path of the folder."""
+        """``directory:`` and the absolute path of the directory."""
         return f"{DIRECTORY_LOCATION_PREFIX}{escape_name(str(self._root))}"
 
     def list_ids(self) -> Sequence[str]:
-        """Return the ids of all ``node-<id>`` folders, ``2`` before ``10``; ``SettingsError`` for none."""
+        """Return the ids of all ``node-<id>`` directories, ``2`` before ``10``; ``SettingsError`` for none."""
         root = escape_name(str(self._root))
         try:
             with os.scandir(self._root) as entries:
@@ -76,7 +76,7 @@ class DirectoryNodes:
         except OSError as error:
             raise SettingsError(f"{root} can't be used: {error.strerror}", hint=_LAYOUT_HINT) from error
         if not names:
-            raise SettingsError(f"{root} holds no node-<id> folders", hint=_LAYOUT_HINT)
+            raise SettingsError(f"{root} holds no node-<id> directories", hint=_LAYOUT_HINT)
         return sorted((escape_name(name.removeprefix(_NODE_PREFIX)) for name in names), key=natural_sort_key)
 
     def read(self, identities: Sequence[str]) -> Iterator[NodeSnapshot | NodeError]:
@@ -101,7 +101,7 @@ class DirectoryNodes:
                 return build_node_file(path, place.target, content, tree_writing.replace(place.dir_fd, live, content))
 
     def remove(self, identity: str, expected: NodeFile) -> None:
-        """Remove the file, and the folders that were made for it and are empty now."""
+        """Remove the file, and the directories that were made for it and are empty now."""
         with self._open_tree(identity) as tree, annotate_file_errors(identity, expected.path, "removed"):
             node_files.check_path(expected.path)
             with self._open_unchanged_file(tree, expected.path, expected) as (place, live):

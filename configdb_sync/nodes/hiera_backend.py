@@ -21,7 +21,7 @@ from configdb_sync.nodes.remote.command_output import CommandOutput, describe_co
 from configdb_sync.nodes.remote.commands import CommandBuilder
 
 RUBY_LIBRARY_DIR = Path("deployment_scripts/puppet/configdb/lib/configdb_hiera")
-"""Where the Ruby code is, below the folder that holds this package."""
+"""Where the Ruby code is, below the directory that holds this package."""
 
 _RUBY_FILES = (
     "errors",
@@ -67,14 +67,14 @@ class RemovalResult:
     other_environment: int | None = None
 
 
-def build_removal_program(folder: Path) -> bytes:
-    """Return the Ruby program; ``folder`` holds this package. Raises ``SettingsError`` if the code isn't there."""
+def build_removal_program(directory: Path) -> bytes:
+    """Return the Ruby program; ``directory`` holds this package. Raises ``SettingsError`` if the code isn't there."""
     try:
-        parts = [(folder / RUBY_LIBRARY_DIR / f"{name}.rb").read_bytes() for name in _RUBY_FILES]
+        parts = [(directory / RUBY_LIBRARY_DIR / f"{name}.rb").read_bytes() for name in _RUBY_FILES]
     except OSError as error:
         raise SettingsError(
             f"the Hiera backend's code isn't here: {error.filename}: {error.strerror}",
-            hint="use configdb-sync of the plugin or of its source folder",
+            hint="use configdb-sync of the plugin or of its source directory",
         ) from error
     return b"\n".join([*parts, _RUBY_ENTRY_POINT.encode()])
 
@@ -99,11 +99,11 @@ def remove_in_trees(
     for identity in identities:
         tree = root / f"node-{identity}"
         if not is_printable_name(identity) or "/" in identity or tree.is_symlink() or not tree.is_dir():
-            yield NodeError(f"{escape_name(str(tree))} is no folder of a node", node=identity)
+            yield NodeError(f"{escape_name(str(tree))} is no directory of a node", node=identity)
             continue
         command = [ruby, "-", str(tree), *order.arguments]
         try:
-            done = subprocess.run(  # noqa: S603  # our own program; a folder's name is an argument of it
+            done = subprocess.run(  # noqa: S603  # our own program; a directory's name is an argument of it
                 command, input=code, capture_output=True, check=False, timeout=_LOCAL_TIMEOUT_SECONDS
             )
         except subprocess.TimeoutExpired:

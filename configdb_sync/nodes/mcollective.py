@@ -155,7 +155,7 @@ class MCollectiveNodes:
             return writer.replace(path, content, expected, self._writable)
 
     def remove(self, identity: str, expected: NodeFile) -> None:
-        """Remove the file, and the folders that were made for it and are empty now."""
+        """Remove the file, and the directories that were made for it and are empty now."""
         with annotate_file_errors(identity, expected.path, "removed"), _translate_bus_errors("removed"):
             check_path(expected.path)
             self._writable.check(expected.target)
@@ -239,5 +239,5 @@ def _count_files(node_id: str, output: CommandOutput) -> int:
     if not listing.targets.get(HIERA_DIR.encode()):
         raise build_missing_hiera_error(node_id, listing.hiera_yaml)
     if listing.unlistable:
-        raise OutputError(f"{len(listing.unlistable)} folders below {HIERA_DIR} can't be read")
+        raise OutputError(f"{len(listing.unlistable)} directories below {HIERA_DIR} can't be read")
     return len(listing.digests)

@@ -1,6 +1,6 @@
 """A node's files as the rest of the product sees them, and what every way to reach nodes must do.
 
-Paths are POSIX paths below the node's hiera folder (``override/plugins.yaml`` is ``/etc/hiera/override/plugins.yaml``);
+Paths are POSIX paths below the node's hiera directory (``override/plugins.yaml`` is ``/etc/hiera/override/plugins.yaml``);
 they come from nodes and are hostile until checked.
 """
 
@@ -21,7 +21,7 @@ from typing import Protocol
 from configdb_sync.errors import FileChangedError, NodeError, NodeFileError, NotDeployedError
 
 HIERA_DIR = "/etc/hiera"
-"""The folder of the settings files on a node."""
+"""The directory of the settings files on a node."""
 
 HIERA_YAML_PATHS = ("/etc/puppetlabs/puppet/hiera.yaml", "/etc/puppet/hiera.yaml", "/etc/hiera.yaml")
 """Where a node's own ``hiera.yaml`` is: the first of these that is a file. It is read, and never written."""
@@ -42,7 +42,7 @@ _UNPRINTABLE_CATEGORIES = frozenset({"Cc", "Cs", "Zl", "Zp"})
 class ReadLimits:
     """How much of a node is read at most; what is beyond is reported and never loaded.
 
-    ``file`` and ``node`` are bytes; ``entries`` and ``depth`` count what is below the hiera folder (Fuel has tens of
+    ``file`` and ``node`` are bytes; ``entries`` and ``depth`` count what is below the hiera directory (Fuel has tens of
     entries, two levels deep). Over the bus alone: ``stream`` is the most bytes that one answer unpacks to, ``tries``
     how often a file that changes meanwhile is read, ``requests`` the most commands.
     """
@@ -77,7 +77,7 @@ class NodeFile:
 class NodeSnapshot:
     """What was read of one node. ``faults`` holds what could not be read, by path.
 
-    A path in ``faults`` that ends in ``/`` is a folder that could not be listed: a file below it may exist, so do not
+    A path in ``faults`` that ends in ``/`` is a directory that could not be listed: a file below it may exist, so do not
     take it for missing. Odd characters in these paths are escaped. No path is in both mappings.
 
     ``hiera_yaml`` is the node's ``hiera.yaml``, None if there is none that can be read; that is no fault.
@@ -89,10 +89,10 @@ class NodeSnapshot:
     hiera_yaml: bytes | None = field(default=None, repr=False, kw_only=True)
 
     def find_error(self, path: str) -> NodeFileError | None:
-        """Return why the file ``path``, or a folder above it, could not be read; None if all were read."""
+        """Return why the file ``path``, or a directory above it, could not be read; None if all were read."""
         steps = path.split("/")
-        folders = ("/".join(steps[:count]) + "/" for count in range(1, len(steps)))
-        return next((self.errors[place] for place in (path, *folders) if place in self.errors), None)
+        directories = ("/".join(steps[:count]) + "/" for count in range(1, len(steps)))
+        return next((self.errors[place] for place in (path, *directories) if place in self.errors), None)
 
 
 @dataclass(frozen=True)
@@ -142,7 +142,7 @@ class Nodes(Protocol):
 
 @functools.lru_cache(maxsize=1024)
 def is_printable_name(name: str) -> bool:
-    """Tell whether a name is UTF-8 without control characters, line ends and backslashes.
+    """Return whether a name is UTF-8 without control characters, line ends and backslashes.
 
     Backslashes are out so that a name as ``shown`` is never another file's plain name.
     """
@@ -165,7 +165,7 @@ def _escape_char(char: str) -> str:
 
 
 def check_path(path: str) -> None:
-    """Raise ``NodeFileError`` (without node and file) unless ``path`` can be a settings file below the hiera folder."""
+    """Raise ``NodeFileError`` (without node and file) unless ``path`` can be a settings file below the hiera directory."""
     steps = path.split("/")
     if not is_printable_name(path) or not path.endswith(YAML_SUFFIX) or any(step in {"", ".", ".."} for step in steps):
         raise NodeFileError(f"can't be a settings file below {HIERA_DIR}")
@@ -205,8 +205,8 @@ ERRNO_HINTS = {
     errno.EPERM: "run as root or as the owner of the tree, and look for an immutable flag (lsattr)",
     errno.ENOSPC: "free space on its file system",
     errno.EDQUOT: "raise the quota or free space",
-    errno.ELOOP: "its links lead in a circle, or a folder was replaced by a link just now",
-    errno.ENOTDIR: "a part of its path is no folder",
+    errno.ELOOP: "its links lead in a circle, or a directory was replaced by a link just now",
+    errno.ENOTDIR: "a part of its path is no directory",
 }
 """What to do about an error of the system, by its number."""
 

@@ -1,7 +1,7 @@
-"""A node's folder tree, walked so that nothing outside it is ever opened (``docs/node-files.md``, Reading).
+"""A node's directory tree, walked so that nothing outside it is ever opened (``docs/node-files.md``, Reading).
 
-Every path is walked folder by folder on open descriptors. This module alone reads and follows links, and ``..`` goes
-back on the descriptors it came by. So neither a link, nor ``..``, nor someone who moves folders at the same time can
+Every path is walked directory by directory on open descriptors. This module alone reads and follows links, and ``..`` goes
+back on the descriptors it came by. So neither a link, nor ``..``, nor someone who moves directories at the same time can
 lead out of the tree: at worst the walk fails.
 """
 
@@ -30,7 +30,7 @@ _LINK_TEXT_PATTERN = re.compile(r"[\w./@%+=,~-]+")
 
 @dataclass(frozen=True)
 class ResolvedPath:
-    """Where a path leads: ``name`` in the open folder ``folder``, the absolute path ``target`` on the node.
+    """Where a path leads: ``name`` in the open directory ``directory``, the absolute path ``target`` on the node.
 
     ``found`` is the state of what is there (never a symbolic link), None if nothing is. ``linked`` says that the path's
     last name is a symbolic link; with a ``found`` of None it is a dangling one.
@@ -49,22 +49,22 @@ class ResolvedPath:
 
     @property
     def is_directory(self) -> bool:
-        """Whether a folder is there."""
+        """Whether a directory is there."""
         return self.file_stat is not None and stat.S_ISDIR(self.file_stat.st_mode)
 
 
 class NodeTree:
-    """One node's tree; ``top`` is a descriptor of the folder that is ``/`` on the node, not closed here."""
+    """One node's tree; ``top`` is a descriptor of the directory that is ``/`` on the node, not closed here."""
 
     def __init__(self, top: int) -> None:
         self._root_fd = top
 
     @contextmanager
     def resolve(self, path: str) -> Iterator[ResolvedPath]:
-        """Yield where the absolute node path ``path`` leads, links followed; its folder is open until then.
+        """Yield where the absolute node path ``path`` leads, links followed; its directory is open until then.
 
         A regular file that holds nothing but the text of a link, as in copies without symbolic links, is
-        followed like that link. Raises OSError: ENOENT for a missing folder on the way, ELOOP for too
+        followed like that link. Raises OSError: ENOENT for a missing directory on the way, ELOOP for too
         many links, ENOTDIR, EACCES.
         """
         with _DirectoryStack(self._root_fd) as steps:
@@ -80,7 +80,7 @@ class NodeTree:
 
     @contextmanager
     def open_directory(self, path: str) -> Iterator[OpenDirectory]:
-        """Yield the folder that ``path`` leads to, open until then. Raises OSError as ``at`` does."""
+        """Yield the directory that ``path`` leads to, open until then. Raises OSError as ``at`` does."""
         with _DirectoryStack(self._root_fd) as steps:
             place = _walk(steps, path)
             if place.name != ".":
@@ -94,7 +94,7 @@ class NodeTree:
 
 
 class OpenDirectory:
-    """An open folder, whose entries are found without another walk."""
+    """An open directory, whose entries are found without another walk."""
 
     def __init__(self, tree: NodeTree, path: str, steps: _DirectoryStack) -> None:
         self._tree = tree
@@ -103,12 +103,12 @@ class OpenDirectory:
 
     @property
     def descriptor(self) -> int:
-        """The folder itself."""
+        """The directory itself."""
         return self._stack.dir_fd
 
     @contextmanager
     def resolve(self, name: str) -> Iterator[ResolvedPath]:
-        """Yield where a name in the folder leads, as ``NodeTree.at`` does for its path."""
+        """Yield where a name in the directory leads, as ``NodeTree.at`` does for its path."""
         found = lstat_or_none(self.descriptor, name)
         if found is not None and stat.S_ISREG(found.st_mode):
             place = ResolvedPath(self.descriptor, name, self._stack.build_path(name), found, is_symlink=False)
@@ -120,7 +120,7 @@ class OpenDirectory:
 
 
 class _DirectoryStack:
-    """The open folders from the tree's top to where a walk stands."""
+    """The open directories from the tree's top to where a walk stands."""
 
     def __init__(self, top: int) -> None:
         self._root_fd = top
@@ -177,7 +177,7 @@ def _walk(steps: _DirectoryStack, path: str) -> ResolvedPath:
             steps.push(part)
         else:
             return ResolvedPath(steps.dir_fd, part, steps.build_path(part), found, linked)
-    # The path ends on a folder that was stepped into already: the top, or a link's "..".
+    # The path ends on a directory that was stepped into already: the top, or a link's "..".
     return ResolvedPath(steps.dir_fd, ".", steps.build_path("."), os.fstat(steps.dir_fd), linked)
 
 
@@ -185,10 +185,10 @@ def _has_components(steps: Iterable[str]) -> bool:
     return any(step not in {"", "."} for step in steps)
 
 
-def lstat_or_none(folder: int, name: str) -> os.stat_result | None:
-    """Return the state of a name in an open folder, a link's own; None if nothing is there."""
+def lstat_or_none(directory: int, name: str) -> os.stat_result | None:
+    """Return the state of a name in an open directory, a link's own; None if nothing is there."""
     try:
-        return os.stat(name, dir_fd=folder, follow_symlinks=False)
+        return os.stat(name, dir_fd=directory, follow_symlinks=False)
     except FileNotFoundError:
         return None
 

@@ -1,4 +1,4 @@
-"""Reads one node's tree: every ``*.yaml`` below the hiera folder, each one read or a fault.
+"""Reads one node's tree: every ``*.yaml`` below the hiera directory, each one read or a fault.
 
 A file is read whole: bounded, never a device, never half of a write that is in progress.
 """
@@ -81,9 +81,9 @@ def _read_up_to(descriptor: int, most: int) -> bytes:
 
 
 def read_tree(tree: NodeTree, identity: str, limits: ReadLimits) -> NodeSnapshot:
-    """Return what lies below the node's hiera folder, and its ``hiera.yaml``.
+    """Return what lies below the node's hiera directory, and its ``hiera.yaml``.
 
-    A fault's key that ends in ``/`` is a folder that could not be listed. Raises ``NodeError`` if the hiera folder
+    A fault's key that ends in ``/`` is a directory that could not be listed. Raises ``NodeError`` if the hiera directory
     itself can't be listed.
     """
     reading = _TreeReader(tree, identity, limits)
@@ -128,11 +128,11 @@ class _TreeReader:
         self.errors[file] = error
 
     def read_directory(self, prefix: str, above: tuple[_Inode, ...]) -> None:
-        """Read what lies in a folder and below it; ``above`` are the folders that it lies in."""
+        """Read what lies in a directory and below it; ``above`` are the directories that it lies in."""
         try:
-            with self._tree.open_directory(f"{HIERA_DIR}/{prefix}") as folder:
-                names, inode = self._list_directory(folder.descriptor, above)
-                self._read_files(folder, prefix, [name for name, _ in names if name.endswith(YAML_SUFFIX)])
+            with self._tree.open_directory(f"{HIERA_DIR}/{prefix}") as directory:
+                names, inode = self._list_directory(directory.descriptor, above)
+                self._read_files(directory, prefix, [name for name, _ in names if name.endswith(YAML_SUFFIX)])
         except (OSError, NodeFileError) as error:
             if prefix:
                 self.record_error(prefix, error)
@@ -141,7 +141,7 @@ class _TreeReader:
                 raise node_files.build_missing_hiera_error(self._node_id, _read_hiera_yaml(self._tree)) from error
             why = node_files.describe_os_error(error) if isinstance(error, OSError) else error.message
             raise NodeError(
-                f"{HIERA_DIR} can't be listed: {why}", hint="a node needs this folder", node=self._node_id
+                f"{HIERA_DIR} can't be listed: {why}", hint="a node needs this directory", node=self._node_id
             ) from error
         for name, mode in names:
             path = prefix + name
@@ -153,40 +153,40 @@ class _TreeReader:
                 else:
                     self.record_error(path + "/", NodeFileError(UNPRINTABLE_NAME_MESSAGE))
 
-    def _list_directory(self, folder: int, above: tuple[_Inode, ...]) -> tuple[list[tuple[str, int]], _Inode]:
-        """Return the names in a folder with their modes, and its inode. Raises ``NodeFileError`` if it is too much."""
-        names = sorted(os.listdir(folder))
+    def _list_directory(self, directory: int, above: tuple[_Inode, ...]) -> tuple[list[tuple[str, int]], _Inode]:
+        """Return the names in a directory with their modes, and its inode. Raises ``NodeFileError`` if it is too much."""
+        names = sorted(os.listdir(directory))
         self._entry_count += len(names)
         if self._entry_count > self._limits.entries:
             raise NodeFileError(f"holds more than {self._limits.entries} entries", hint="check what fills it")
-        found = os.fstat(folder)
+        found = os.fstat(directory)
         inode = (found.st_dev, found.st_ino)
         if inode in above:
-            raise NodeFileError("is a link to a folder that it lies in")
+            raise NodeFileError("is a link to a directory that it lies in")
         if len(above) > self._limits.depth:
-            raise NodeFileError(f"lies more than {self._limits.depth} folders deep")
-        return [(name, _get_mode(folder, name)) for name in names], inode
+            raise NodeFileError(f"lies more than {self._limits.depth} directories deep")
+        return [(name, _get_mode(directory, name)) for name in names], inode
 
     def _is_directory_link(self, path: str) -> bool:
-        """Tell whether a link not named ``*.yaml`` leads to a folder, or to nothing, where one may have been."""
+        """Return whether a link not named ``*.yaml`` leads to a directory, or to nothing, where one may have been."""
         try:
             with self._tree.resolve(f"{HIERA_DIR}/{path}") as place:
                 return place.is_directory or place.file_stat is None
         except OSError:
             return True
 
-    def _read_files(self, folder: OpenDirectory, prefix: str, names: Sequence[str]) -> None:
+    def _read_files(self, directory: OpenDirectory, prefix: str, names: Sequence[str]) -> None:
         for name in names:
             path = prefix + name
             try:
                 if not is_printable_name(path):
                     raise NodeFileError(UNPRINTABLE_NAME_MESSAGE)
-                self.files[path] = self._read_file(folder, path, name)
+                self.files[path] = self._read_file(directory, path, name)
             except (NodeFileError, OSError) as error:
                 self.record_error(path, error)
 
-    def _read_file(self, folder: OpenDirectory, path: str, name: str) -> NodeFile:
-        with folder.resolve(name) as place:
+    def _read_file(self, directory: OpenDirectory, path: str, name: str) -> NodeFile:
+        with directory.resolve(name) as place:
             with open_regular_file(place) as descriptor:
                 content, found = read_stable_content(descriptor, self._limits.file_bytes)
             if len(content) > self._remaining_bytes:
@@ -195,6 +195,6 @@ class _TreeReader:
             return node_files.build_node_file(path, place.target, content, found)
 
 
-def _get_mode(folder: int, name: str) -> int:
-    found = lstat_or_none(folder, name)
+def _get_mode(directory: int, name: str) -> int:
+    found = lstat_or_none(directory, name)
     return 0 if found is None else found.st_mode

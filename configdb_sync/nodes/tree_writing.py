@@ -1,9 +1,9 @@
-"""Replaces, creates and removes a file in an open folder, and the folders made for it (W01, W02, R3).
+"""Replaces, creates and removes a file in an open directory, and the directories made for it (W01, W02, R3).
 
 A reader at any moment finds the old file or the new one. The new content is written to a temporary file of mode
-0600 in the same folder, gets the old file's attributes, is checked and renamed. A killed run leaves such a
-temporary file, whose name no Hiera reads; the next write to the folder removes it. A folder that was made for a file
-holds an empty file ``.configdb-sync.folder``, so that a new master too knows whose it is.
+0600 in the same directory, gets the old file's attributes, is checked and renamed. A killed run leaves such a
+temporary file, whose name no Hiera reads; the next write to the directory removes it. A directory that was made for a file
+holds an empty file ``.configdb-sync.directory``, so that a new master too knows whose it is.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ from configdb_sync.nodes.tree_reading import read_stable_content
 
 STALE_TEMP_FILE_SECONDS = 600.0
 """Seconds after which a temporary file can't belong to a write in progress."""
-MARKER_FILE = ".configdb-sync.folder"
+MARKER_FILE = ".configdb-sync.directory"
 
 _TEMP_NAME_PATTERN = re.compile(r"\.configdb-sync\.[0-9a-f]{16}\.tmp")
 _ACL_XATTR = "system.posix_acl_access"
@@ -54,7 +54,7 @@ def inspect_file(descriptor: int, name: str, limit: int) -> OpenFile:
     return OpenFile(descriptor, name, found, hashlib.sha256(content).hexdigest())
 
 
-def replace(folder: int, live: OpenFile, content: bytes) -> os.stat_result:
+def replace(directory: int, live: OpenFile, content: bytes) -> os.stat_result:
     """Put ``content`` in place of ``live``, with its owner, group, mode, labels; return the new file's state.
 
     Raises ``FileChangedError`` if the file isn't ``live`` any more, ``NodeFileError`` or OSError for what
@@ -62,67 +62,67 @@ def replace(folder: int, live: OpenFile, content: bytes) -> os.stat_result:
     """
     if live.file_stat.st_nlink > 1:
         raise build_hard_link_error(live.file_stat.st_nlink)
-    with _create_temp_file(folder) as (temporary, descriptor):
+    with _create_temp_file(directory) as (temporary, descriptor):
         _write_all(descriptor, content)
         _set_owner(descriptor, live.file_stat.st_uid, live.file_stat.st_gid)
         _copy_xattrs(descriptor, live.descriptor)
         os.fchmod(descriptor, stat.S_IMODE(live.file_stat.st_mode))
         os.fsync(descriptor)
         _verify_content(descriptor, content)
-        _check_unchanged(folder, live)
-        os.rename(temporary, live.name, src_dir_fd=folder, dst_dir_fd=folder)
-        _fsync_directory(folder)
+        _check_unchanged(directory, live)
+        os.rename(temporary, live.name, src_dir_fd=directory, dst_dir_fd=directory)
+        _fsync_directory(directory)
         return os.fstat(descriptor)
 
 
-def create(folder: int, name: str, content: bytes, mode: int) -> os.stat_result:
-    """Create a file, owned as its folder is where this process may give files away; return its state.
+def create(directory: int, name: str, content: bytes, mode: int) -> os.stat_result:
+    """Create a file, owned as its directory is where this process may give files away; return its state.
 
     Raises ``FileChangedError`` if something has that name already, even if it came this very moment.
     """
-    with _create_temp_file(folder) as (temporary, descriptor):
+    with _create_temp_file(directory) as (temporary, descriptor):
         _write_all(descriptor, content)
-        _inherit_owner(descriptor, folder)
+        _inherit_owner(descriptor, directory)
         os.fchmod(descriptor, mode)
         os.fsync(descriptor)
         _verify_content(descriptor, content)
         try:
             # Unlike a rename, a link never replaces.
-            os.link(temporary, name, src_dir_fd=folder, dst_dir_fd=folder, follow_symlinks=False)
+            os.link(temporary, name, src_dir_fd=directory, dst_dir_fd=directory, follow_symlinks=False)
         except FileExistsError as error:
             raise build_already_exists_error() from error
-        os.unlink(temporary, dir_fd=folder)
-        _fsync_directory(folder)
+        os.unlink(temporary, dir_fd=directory)
+        _fsync_directory(directory)
         return os.fstat(descriptor)
 
 
-def remove(folder: int, live: OpenFile) -> None:
+def remove(directory: int, live: OpenFile) -> None:
     """Remove ``live``. Raises ``FileChangedError`` if the file isn't that any more."""
-    _check_unchanged(folder, live)
-    os.unlink(live.name, dir_fd=folder)
-    _fsync_directory(folder)
+    _check_unchanged(directory, live)
+    os.unlink(live.name, dir_fd=directory)
+    _fsync_directory(directory)
 
 
-def remove_stale_temp_files(folder: int, now: float, beside: os.stat_result | None) -> None:
+def remove_stale_temp_files(directory: int, now: float, beside: os.stat_result | None) -> None:
     """Remove temporary files of killed runs, older than ``LEFTOVER_AGE`` at ``now`` (seconds, epoch).
 
     One that is a second name of the file ``beside``, left between a creation's last two steps, goes at once.
     Failures are ignored: a leftover is harmless.
     """
-    for name in os.listdir(folder):
+    for name in os.listdir(directory):
         if not _TEMP_NAME_PATTERN.fullmatch(name):
             continue
         with contextlib.suppress(OSError):
-            found = os.stat(name, dir_fd=folder, follow_symlinks=False)
+            found = os.stat(name, dir_fd=directory, follow_symlinks=False)
             twin = beside is not None and (found.st_dev, found.st_ino) == (beside.st_dev, beside.st_ino)
             if stat.S_ISREG(found.st_mode) and (twin or now - found.st_mtime > STALE_TEMP_FILE_SECONDS):
-                os.unlink(name, dir_fd=folder)
+                os.unlink(name, dir_fd=directory)
 
 
 def create_directories(tree: NodeTree, path: str, check: Callable[[str], None]) -> None:
-    """Make each missing folder between the node's hiera folder and the file ``path`` below it.
+    """Make each missing directory between the node's hiera directory and the file ``path`` below it.
 
-    They get owner, group and mode of the folder that they are made in. ``check`` gets the absolute path of each and
+    They get owner, group and mode of the directory that they are made in. ``check`` gets the absolute path of each and
     raises if it mustn't be made. Raises ``NodeFileError`` (without node and file) if
     something else is in the way, OSError otherwise.
     """
@@ -131,13 +131,13 @@ def create_directories(tree: NodeTree, path: str, check: Callable[[str], None]) 
             if place.is_directory:
                 continue
             if place.file_stat is not None or place.is_symlink:
-                raise NodeFileError(f"can't be created: {place.target} is in the way and is no folder")
+                raise NodeFileError(f"can't be created: {place.target} is in the way and is no directory")
             check(place.target)
             _create_directory(place)
 
 
 def prune_directories(tree: NodeTree, path: str) -> None:
-    """Remove the folders above the file ``path`` that this product made and that are empty again."""
+    """Remove the directories above the file ``path`` that this product made and that are empty again."""
     for parent in reversed(_list_parents(path)):
         try:
             with tree.resolve(parent) as place:
@@ -167,30 +167,30 @@ def _create_directory(place: ResolvedPath) -> None:
 
 
 def _remove_marked_directory(place: ResolvedPath) -> bool:
-    folder = os.open(place.name, DIRECTORY_OPEN_FLAGS, dir_fd=place.dir_fd)
+    directory = os.open(place.name, DIRECTORY_OPEN_FLAGS, dir_fd=place.dir_fd)
     try:
-        if os.listdir(folder) != [MARKER_FILE]:  # noqa: PTH208  a descriptor, no path
+        if os.listdir(directory) != [MARKER_FILE]:  # noqa: PTH208  a descriptor, no path
             return False
-        os.unlink(MARKER_FILE, dir_fd=folder)
+        os.unlink(MARKER_FILE, dir_fd=directory)
     finally:
-        os.close(folder)
+        os.close(directory)
     os.rmdir(place.name, dir_fd=place.dir_fd)
     _fsync_directory(place.dir_fd)
     return True
 
 
 @contextlib.contextmanager
-def _create_temp_file(folder: int) -> Iterator[tuple[str, int]]:
+def _create_temp_file(directory: int) -> Iterator[tuple[str, int]]:
     name = f".configdb-sync.{secrets.token_hex(8)}.tmp"
     flags = os.O_RDWR | os.O_CREAT | os.O_EXCL | os.O_NOFOLLOW | os.O_CLOEXEC
-    descriptor = os.open(name, flags, 0o600, dir_fd=folder)
+    descriptor = os.open(name, flags, 0o600, dir_fd=directory)
     try:
         yield name, descriptor
     finally:
         os.close(descriptor)
         # Gone already after a rename. What can't be removed now is a leftover for the next write.
         with contextlib.suppress(OSError):
-            os.unlink(name, dir_fd=folder)
+            os.unlink(name, dir_fd=directory)
 
 
 def _write_all(descriptor: int, content: bytes) -> None:
@@ -205,10 +205,10 @@ def _verify_content(descriptor: int, content: bytes) -> None:
         raise NodeFileError("reads back differently from what was written", hint="check the node's disk")
 
 
-def _check_unchanged(folder: int, live: OpenFile) -> None:
-    """Raise ``FileChangedError`` unless the name in ``folder`` is still ``live``, state and content."""
+def _check_unchanged(directory: int, live: OpenFile) -> None:
+    """Raise ``FileChangedError`` unless the name in ``directory`` is still ``live``, state and content."""
     try:
-        now = os.stat(live.name, dir_fd=folder, follow_symlinks=False)
+        now = os.stat(live.name, dir_fd=directory, follow_symlinks=False)
         content, found = read_stable_content(live.descriptor, live.file_stat.st_size)
     except (FileNotFoundError, NodeFileError) as error:
         raise build_changed_error() from error
@@ -222,9 +222,9 @@ def _get_stat_signature(found: os.stat_result) -> tuple[int, ...]:
     return (*place, found.st_mode, found.st_uid, found.st_gid, found.st_size, found.st_mtime_ns)
 
 
-def _inherit_owner(descriptor: int, folder: int) -> None:
-    """Give a new file or folder its folder's owner and group if this process may; otherwise leave it."""
-    parent = os.fstat(folder)
+def _inherit_owner(descriptor: int, directory: int) -> None:
+    """Give a new file or directory its directory's owner and group if this process may; otherwise leave it."""
+    parent = os.fstat(directory)
     with contextlib.suppress(PermissionError):
         _chown(descriptor, parent.st_uid, parent.st_gid)
 
@@ -256,7 +256,7 @@ def _copy_xattrs(descriptor: int, like: int) -> None:
         except PermissionError as error:
             raise NodeFileError(f"its attribute {name} can't be kept: {error.strerror}", hint="run as root") from error
     if _ACL_XATTR in present and _ACL_XATTR not in wanted:
-        # A folder's default list gave it to the new file; the old one had none.
+        # A directory's default list gave it to the new file; the old one had none.
         os.removexattr(descriptor, _ACL_XATTR)
 
 
@@ -280,12 +280,12 @@ def _read_xattrs(descriptor: int) -> dict[str, bytes]:
     return found
 
 
-def _fsync_directory(folder: int) -> None:
-    """Have the disk hold an open folder's names as they are now (R3). Raises OSError if the disk fails."""
+def _fsync_directory(directory: int) -> None:
+    """Have the disk hold an open directory's names as they are now (R3). Raises OSError if the disk fails."""
     try:
-        os.fsync(folder)
+        os.fsync(directory)
     except OSError as error:
         if error.errno not in {errno.EINVAL, errno.ENOTSUP, errno.ENOSYS}:
             raise
-        # A file system that can't sync one folder alone syncs all that it has.
+        # A file system that can't sync one directory alone syncs all that it has.
         os.sync()

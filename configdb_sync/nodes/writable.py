@@ -25,11 +25,11 @@ class WritablePaths:
     setting: tuple[str, ...] = ()
 
     def allows(self, target: str) -> bool:
-        """Tell whether a file may be written, whatever links to it; ``target`` is where links lead."""
+        """Return whether a file may be written, whatever links to it; ``target`` is where links lead."""
         return any(target == place or target.startswith(f"{place}/") for place in self.paths)
 
     def allows_via_astute_link(self, target: str) -> bool:
-        """Tell whether a file may be written if ``BASE`` leads to it."""
+        """Return whether a file may be written if ``BASE`` leads to it."""
         return any(
             len(target) > len(before) + len(after)
             and target.startswith(before)

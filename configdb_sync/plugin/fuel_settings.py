@@ -101,15 +101,15 @@ class Master:
         return frozenset(str(host).lower() for host in hosts if host)
 
     def find_plugin_directory(self, package: Path) -> Path | None:
-        """Return the folder of the installed plugin: ``package``'s (this product) own, else the newest."""
+        """Return the directory of the installed plugin: ``package``'s (this product) own, else the newest."""
         plugins = self.root / "var/www/nailgun/plugins"
         if package.parent.parent == plugins:
             return package.parent
         return max(plugins.glob(f"{PLUGIN_NAME}-*"), key=_parse_version, default=None)
 
-    def read_defaults(self, folder: Path) -> PluginSection:
-        """Return the defaults in a plugin folder's ``environment_config.yaml``. Raises ``SettingsError``."""
-        path = folder / "environment_config.yaml"
+    def read_defaults(self, directory: Path) -> PluginSection:
+        """Return the defaults in a plugin directory's ``environment_config.yaml``. Raises ``SettingsError``."""
+        path = directory / "environment_config.yaml"
         attributes = _get_mapping(path, _read_yaml_keys(path, ("attributes",)), "attributes")
         if not attributes:
             raise SettingsError(f"{path} has no attributes", hint="install the plugin again")
@@ -181,8 +181,8 @@ def _ensure_mapping(value: Any) -> Mapping[str, Any]:
     return value if isinstance(value, dict) else {}
 
 
-def _parse_version(folder: Path) -> list[int]:
-    return [int(number) for number in re.findall(r"\d+", folder.name)]
+def _parse_version(directory: Path) -> list[int]:
+    return [int(number) for number in re.findall(r"\d+", directory.name)]
 
 
 _FAILURE_POLICY_ATTRIBUTES = {
@@ -292,8 +292,8 @@ def load_plugin_layers(
     if section is None and not staged:
         return ()
     own = [] if section is None else [_build_section_layer(section, address)]
-    folder = master.find_plugin_directory(package)
-    defaults = [] if folder is None else [_build_section_layer(master.read_defaults(folder), address)]
+    directory = master.find_plugin_directory(package)
+    defaults = [] if directory is None else [_build_section_layer(master.read_defaults(directory), address)]
     asked = []
     if fetch_from_nailgun is not None and not (staged and own):
         found = fetch_from_nailgun([*own, *defaults])

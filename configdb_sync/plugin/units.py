@@ -30,7 +30,7 @@ TIMERS = {"watch": "configdb-sync-watch.timer"}
 
 
 def render_service_drop_in(service: str, written: Iterable[Path]) -> str | None:
-    """Return the drop-in that lets a unit's service write into these folders, None if it may already.
+    """Return the drop-in that lets a unit's service write into these directories, None if it may already.
 
     Raises ``ValueError`` for a path that no unit file can hold.
     """
@@ -56,7 +56,7 @@ def render_timer_drop_in(seconds: float) -> str:
 def compute_fingerprint(key: bytes, told: Mapping[str, Any], contents: Mapping[str, bytes]) -> str:
     """Return a text that changes with the settings that a service is started with and with the files that they name.
 
-    ``key``: of the state folder, since a password can be guessed from a bare digest.
+    ``key``: of the state directory, since a password can be guessed from a bare digest.
     """
     files = {name: hashlib.sha256(content).hexdigest() for name, content in contents.items()}
     body = json.dumps([told, files], sort_keys=True, default=str)
@@ -129,7 +129,7 @@ class ServiceError(ConfigDBSyncError):
 
 @dataclass(frozen=True)
 class Systemd:
-    """systemd below ``root``, its units' changes in ``folder`` there."""
+    """systemd below ``root``, its units' changes in ``directory`` there."""
 
     root: Path = Path("/")
     unit_directory: str = "etc/systemd/system"
@@ -143,7 +143,7 @@ class Systemd:
             )
 
     def is_enabled(self, unit: str) -> bool:
-        """Tell whether a unit starts with the machine."""
+        """Return whether a unit starts with the machine."""
         return self._call_systemctl("is-enabled", "--quiet", unit).returncode == 0
 
     def get_active_state(self, unit: str) -> str:
@@ -151,7 +151,7 @@ class Systemd:
         return self._get_property("ActiveState", unit)
 
     def is_installed(self, unit: str) -> bool:
-        """Tell whether systemd knows the unit."""
+        """Return whether systemd knows the unit."""
         return self._get_property("LoadState", unit) == "loaded"
 
     def read_drop_in(self, unit: str) -> str | None:

@@ -29,14 +29,14 @@ class Pattern:
     exact: bool = False
 
     def matches_key(self, path: KeyPath) -> bool:
-        """Tell whether the path ends as the pattern says."""
+        """Return whether the path ends as the pattern says."""
         if len(path) < len(self.parts):
             return False
         ends = path[len(path) - len(self.parts) :]
         return all(_compile_glob(part).fullmatch(name) for part, name in zip(self.parts, ends, strict=True))
 
     def matches_value(self, path: KeyPath, value: Json, masker: Masker) -> bool:
-        """Tell whether the value is the one looked for. A secret is compared as a whole, never by a glob: that would
+        """Return whether the value is the one looked for. A secret is compared as a whole, never by a glob: that would
         tell it letter by letter."""
         if self.value is None:
             return True

@@ -33,7 +33,7 @@ _HOST = re.compile(r"[A-Za-z0-9]([A-Za-z0-9._-]{0,252}[A-Za-z0-9])?")
 _URL_SETTING = re.compile(r"configdb|nailgun|.*_url", re.IGNORECASE)
 
 CLUSTERS_DIRECTORY = "/etc/fuel/cluster"
-"""Where Fuel keeps a folder for each environment, on nodes and on the master."""
+"""Where Fuel keeps a directory for each environment, on nodes and on the master."""
 ENV_PLACEHOLDER = "<env>"
 """In ``writable``: the environment's number."""
 ROLE_PLACEHOLDER = "<role>"
@@ -55,7 +55,7 @@ def parse_optional_setting(origin: str, values: Mapping[str, Any], name: str, pa
 
 
 def is_empty(value: Any) -> bool:
-    """Tell whether a value counts as not given."""
+    """Return whether a value counts as not given."""
     return value is None or (isinstance(value, str) and not value.strip())
 
 
@@ -83,7 +83,7 @@ def parse_secret(value: Any) -> str:
 
 
 def parse_path(value: Any) -> Path:
-    """Return the path of a file or folder."""
+    """Return the path of a file or directory."""
     return Path(parse_string(value))
 
 
@@ -220,7 +220,7 @@ def create_choices_parser(allowed: tuple[str, ...]) -> Callable[[Any], tuple[str
 def parse_writable_paths(value: Any) -> tuple[str, ...]:
     """Return the places on a node where files may be written, without slashes at their ends.
 
-    A place that holds folders of several environments is refused: below ``/etc/fuel/cluster`` it names ``<env>``.
+    A place that holds directories of several environments is refused: below ``/etc/fuel/cluster`` it names ``<env>``.
     """
     found = tuple(place.rstrip("/") for place in parse_name_list(value))
     for place in found:
@@ -241,7 +241,7 @@ def parse_writable_paths(value: Any) -> tuple[str, ...]:
         )
         if inside or f"{CLUSTERS_DIRECTORY}/".startswith(f"{place}/"):
             raise ValueError(
-                f"{place!r} holds files of other environments: give {CLUSTERS_DIRECTORY}/{ENV_PLACEHOLDER}, and folders beside /etc/fuel"
+                f"{place!r} holds files of other environments: give {CLUSTERS_DIRECTORY}/{ENV_PLACEHOLDER}, and directories beside /etc/fuel"
             )
     if not found:
         raise ValueError("give at least one absolute path")

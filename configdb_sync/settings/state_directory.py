@@ -1,4 +1,4 @@
-"""The state folder: where the product keeps its databases, token, masking key and locks.
+"""The state directory: where the product keeps its databases, token, masking key and locks.
 
 Everything in it is for its owner alone. Nothing is created before it is needed.
 """
@@ -21,7 +21,7 @@ SYSTEM_STATE_PATH = Path("/var/lib/configdb-sync")
 
 @dataclass(frozen=True)
 class StateDirectory:
-    """A state folder that exists, belongs to this user and has mode 0700."""
+    """A state directory that exists, belongs to this user and has mode 0700."""
 
     path: Path
 
@@ -78,7 +78,7 @@ class StateDirectory:
 
 
 def locate_state(configured_path: str | None, environ: Mapping[str, str], *, is_root: bool) -> Path:
-    """Return the path of the state folder by ``--state``, ``CONFIGDB_SYNC_STATE``, or the user's default.
+    """Return the path of the state directory by ``--state``, ``CONFIGDB_SYNC_STATE``, or the user's default.
 
     Raises ``StateError`` if none of them is there: no flag, not root and no HOME.
     """
@@ -93,14 +93,14 @@ def locate_state(configured_path: str | None, environ: Mapping[str, str], *, is_
     home = environ.get("HOME")
     if home:
         return Path(home) / ".local/state/configdb-sync"
-    raise StateError("no state folder: HOME is not set", hint="name one with --state DIR")
+    raise StateError("no state directory: HOME is not set", hint="name one with --state DIR")
 
 
 def open_state(path: Path) -> StateDirectory:
-    """Create the folder if it isn't there and return it.
+    """Create the directory if it isn't there and return it.
 
     Raises ``StateError`` if it can't be made, belongs to another user, is open to others, or another user could
-    replace it: its path leads through their link, or through a folder in which they may rename entries.
+    replace it: its path leads through their link, or through a directory in which they may rename entries.
     """
     try:
         _check_path_safety(path)
@@ -109,16 +109,16 @@ def open_state(path: Path) -> StateDirectory:
         found = path.stat()
     except OSError as error:
         raise StateError(
-            f"the state folder {path} can't be used: {error.strerror}", hint="name another with --state DIR"
+            f"the state directory {path} can't be used: {error.strerror}", hint="name another with --state DIR"
         ) from error
     if found.st_uid != os.geteuid():
         raise StateError(
-            f"the state folder {path} belongs to user {found.st_uid}, not to {os.geteuid()}",
+            f"the state directory {path} belongs to user {found.st_uid}, not to {os.geteuid()}",
             hint="run as its owner, or name another with --state DIR",
         )
     if stat.S_IMODE(found.st_mode) & 0o077:
         raise StateError(
-            f"the state folder {path} is open to others (mode {stat.S_IMODE(found.st_mode):04o}); it holds passwords",
+            f"the state directory {path} is open to others (mode {stat.S_IMODE(found.st_mode):04o}); it holds passwords",
             hint=f"chmod 0700 {path}",
         )
     return StateDirectory(path)
@@ -126,7 +126,7 @@ def open_state(path: Path) -> StateDirectory:
 
 def _check_path_safety(path: Path) -> None:
     if why := find_path_risk(path):
-        raise StateError(f"the state folder {path} is unsafe: {why}", hint="name another with --state DIR")
+        raise StateError(f"the state directory {path} is unsafe: {why}", hint="name another with --state DIR")
 
 
 def _read_or_create_secret(path: Path) -> bytes:

@@ -99,7 +99,7 @@ class Approvals:
         self._database.write(work)
 
     def _has_rows(self, where: sa.ColumnElement[bool]) -> bool:
-        """Tell whether there is a row; most runs find none, and write nothing."""
+        """Return whether there is a row; most runs find none, and write nothing."""
         query = sa.select(WITHHELD.c.digest).where(where).limit(1)
         return self._database.read(lambda connection: connection.execute(query).first()) is not None
 

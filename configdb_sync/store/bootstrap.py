@@ -27,7 +27,7 @@ _LOG = logging.getLogger(__name__)
 
 @dataclass(frozen=True)
 class TableSet:
-    """The tables of one database: the folder with the ``versions`` of their migrations, the newest of them, the table
+    """The tables of one database: the directory with the ``versions`` of their migrations, the newest of them, the table
     that holds the current one's name, and those of the tables whose contents can be encrypted (U30)."""
 
     migrations_directory: Path
@@ -80,7 +80,7 @@ def open_and_migrate(
 
 
 def is_schema_current(url: str, tables: TableSet, *, description: str) -> bool:
-    """Tell whether the database at a URL has the newest tables; it stays as it is. Raises ``StateError``."""
+    """Return whether the database at a URL has the newest tables; it stays as it is. Raises ``StateError``."""
     with contextlib.closing(Database(url, description=description, outage_timeout=0)) as database:
         return _read_schema_version(database, tables) == tables.head
 

@@ -84,7 +84,7 @@ def count_values_by_key(database: Database, tables: TableSet) -> Mapping[str | N
 
 
 def is_key_unused(connection: Connection, tables: TableSet, key: EncryptionKey) -> bool:
-    """Tell whether nothing is encrypted with a key; nothing will be until the transaction ends."""
+    """Return whether nothing is encrypted with a key; nothing will be until the transaction ends."""
     if connection.dialect.name == "postgresql":
         names = ", ".join(table.name for table in tables.encrypted_tables)
         connection.exec_driver_sql(f"LOCK TABLE {names} IN SHARE ROW EXCLUSIVE MODE")

@@ -104,7 +104,7 @@ class _TrackedWrite(Generic[Result]):
         self.results.append(self.work(connection))
 
     def is_committed(self, connection: Connection) -> bool:
-        """Tell whether an attempt was committed; its result is then the last one."""
+        """Return whether an attempt was committed; its result is then the last one."""
         query = sa.select(COMMITS.c.attempt).where(COMMITS.c.token == self.token)
         found = connection.execute(query).scalar()
         if found is None:
@@ -120,7 +120,7 @@ class Database:
     more): ``StateError`` unless its user has a better one. ``patience`` is for how many seconds to wait for a
     PostgreSQL that went away. With ``signed`` a write whose connection is lost at COMMIT is found again
     (``COMMITS``, which must be there). The URL may name the keys that contents are encrypted with (``encryption``);
-    ``settle`` asks the database anew whether they are.
+    ``settle`` asks the database again whether they are.
     """
 
     track_commits = False
@@ -184,7 +184,7 @@ class Database:
                 if snapshot and not self.is_postgresql:
                     connection.exec_driver_sql("BEGIN")
                 result = work(connection)
-                # At a ROLLBACK psycopg drops its prepared statements, and PostgreSQL plans each of them anew.
+                # At a ROLLBACK psycopg drops its prepared statements, and PostgreSQL plans each of them again.
                 connection.commit()
                 return result
 

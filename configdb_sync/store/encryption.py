@@ -86,7 +86,7 @@ _KEYED_PREFIX = "k"
 
 
 def is_keyed(address: str) -> bool:
-    """Tell whether an address was made with a key."""
+    """Return whether an address was made with a key."""
     return address.startswith(_KEYED_PREFIX)
 
 

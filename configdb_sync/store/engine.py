@@ -98,7 +98,7 @@ def format_hosts(url: sqlalchemy.URL) -> str:
 
 
 def has_multiple_hosts(url: sqlalchemy.URL) -> bool:
-    """Tell whether a URL names several servers."""
+    """Return whether a URL names several servers."""
     return "," in format_hosts(url)
 
 
@@ -150,7 +150,7 @@ def _create_sqlite_file(path: Path, description: str) -> None:
             pass
     except OSError as error:
         raise StateError(
-            f"{description} {path} can't be used: {error.strerror}", hint="name a file in a folder that is there"
+            f"{description} {path} can't be used: {error.strerror}", hint="name a file in a directory that is there"
         ) from None
 
 
@@ -196,7 +196,7 @@ def _discard_standby_connection(context: ExceptionContext) -> None:
 
 
 def is_connection_error(error: DBAPIError) -> bool:
-    """Tell whether PostgreSQL's error says that the server, or the way to it, is away for now."""
+    """Return whether PostgreSQL's error says that the server, or the way to it, is away for now."""
     state: str | None = getattr(error.orig, "sqlstate", None)
     if error.connection_invalidated or (state is None and isinstance(error, OperationalError)):
         return True

@@ -51,7 +51,7 @@ RESOLVED_BY_RUNS = frozenset(
         *(FindingKind.OVERRIDE_EXPIRED, FindingKind.RUN_FAILED, FindingKind.RUN_MISSING),
     }
 )
-"""What a run settles of the nodes that are in step after it; what is about the whole, if all are."""
+"""What a run settles of the nodes that are in sync after it; what is about the whole, if all are."""
 
 
 @dataclass(frozen=True)

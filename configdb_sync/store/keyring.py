@@ -134,7 +134,7 @@ class Keyring:
 
 
 def is_encrypted(content: bytes) -> bool:
-    """Tell whether bytes are sealed."""
+    """Return whether bytes are sealed."""
     return content.startswith(MAGIC)
 
 
@@ -192,7 +192,7 @@ def create_key_file(path: Path) -> EncryptionKey:
         with create_private_file(path) as file:
             file.write(key.text + b"\n")
     except OSError as error:
-        hint = "`keys add` adds a key to one" if path.exists() else "name a file in a folder that is there"
+        hint = "`keys add` adds a key to one" if path.exists() else "name a file in a directory that is there"
         raise SettingsError(f"the key file {path} can't be made: {error.strerror}", hint=hint) from None
     return key
 
@@ -239,14 +239,14 @@ def _lock_for_update(path: Path) -> Iterator[Callable[[Sequence[EncryptionKey]],
             temporary.unlink(missing_ok=True)
 
     try:
-        folder = os.open(path.parent, os.O_RDONLY | os.O_DIRECTORY)
+        directory = os.open(path.parent, os.O_RDONLY | os.O_DIRECTORY)
         try:
-            fcntl.flock(folder, fcntl.LOCK_EX)
+            fcntl.flock(directory, fcntl.LOCK_EX)
             yield replace
-            os.fsync(folder)
+            os.fsync(directory)
         finally:
-            os.close(folder)
+            os.close(directory)
     except OSError as error:
         raise SettingsError(
-            f"the key file {path} can't be changed: {error.strerror}", hint="put it into a folder of this user"
+            f"the key file {path} can't be changed: {error.strerror}", hint="put it into a directory of this user"
         ) from None

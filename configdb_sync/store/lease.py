@@ -33,13 +33,13 @@ readers that don't wait."""
 RENEW_INTERVAL_SECONDS = 15.0
 _LEASE_POLL_SECONDS = 1.0
 _LOCK_POLL_SECONDS = 0.2
-_LOCK_HINT = "name another state folder with --state DIR"
+_LOCK_HINT = "name another state directory with --state DIR"
 _MAX_RECORDED_HOLDERS = 8
 _MAX_LOCK_FILE_BYTES = 4096
 
 
 def process_exists(pid: int) -> bool:
-    """Tell whether there is a process of this number on this machine."""
+    """Return whether there is a process of this number on this machine."""
     try:
         os.kill(pid, 0)
     except ProcessLookupError:
@@ -203,7 +203,7 @@ def lock_environment(
 def acquire_file_lock(
     directory: Path, environment: int, wait: float, clock: Clock, run: str = ""
 ) -> Iterator[frozenset[str]]:
-    """Hold the environment's lock in the state folder; wait at most ``wait`` seconds for it.
+    """Hold the environment's lock in the state directory; wait at most ``wait`` seconds for it.
 
     Yields the identities of the last runs that held it before: whoever holds it knows that those are over. ``run``
     is the identity that later holders get. Raises ``BusyError`` if another run still holds it when the wait is

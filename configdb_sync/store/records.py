@@ -34,7 +34,7 @@ class Record:
     ``values`` is the digest of the document last uploaded. ``files`` are the sha256 of the contents that the file
     may have (None: no file): one, or two while a write is unconfirmed. ``kept`` is the node's own text of what
     we replaced (``HieraDocument.rewritten``), ``marks`` the types that JSON lacks in it. ``created``: the file
-    is there for an override alone. ``unsettled`` are the keys that were ambiguous: they are judged anew each time.
+    is there for an override alone. ``unsettled`` are the keys that were ambiguous: they are judged again each time.
     ``restored``: it comes from a backup, and what happened to the file since isn't known.
     """
 

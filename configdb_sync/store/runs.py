@@ -233,7 +233,7 @@ class LocalProcesses:
     exists: Callable[[int], bool] = process_exists
 
     def may_be_running(self, host: str, pid: int) -> bool:
-        """Tell whether the process may still be at work; of other hosts only their lease tells."""
+        """Return whether the process may still be at work; of other hosts only their lease tells."""
         return host != self.host or self.exists(pid)
 
 

@@ -72,7 +72,7 @@ def pack_document(document: Document) -> PackedDocument:
 
 
 def is_external_change(last_digest: str | None, current_digest: str) -> bool:
-    """Tell whether someone else changed a document.
+    """Return whether someone else changed a document.
 
     ``last`` is the digest that our last version left (None: there is none), ``found`` that of the document now.
     """

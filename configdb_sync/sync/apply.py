@@ -294,7 +294,7 @@ class _NodeApplier:
         )
 
     def _build_fingerprint(self) -> NodeFingerprint | None:
-        """Return the fingerprint of a node in step: nothing was to be done, or all of it is done and verified."""
+        """Return the fingerprint of a node in sync: nothing was to be done, or all of it is done and verified."""
         plan, stored = self.work.plan, self.work.remote
         if self.work.files_digest is None or stored is None or plan.details is None or self.ledger_changed:
             return None

@@ -72,7 +72,7 @@ class NodeValues:
 
 
 def needs_stored_values(file: ParsedFile | None, record: Record | None) -> bool:
-    """Tell whether ConfigDB's own documents must be asked what the node means: no record, or keys open in it."""
+    """Return whether ConfigDB's own documents must be asked what the node means: no record, or keys open in it."""
     return file is not None and (record is None or bool(record.ambiguous_keys))
 
 
@@ -186,7 +186,7 @@ def decide(
 
 
 def _is_passthrough(file: ParsedFile, meant: NodeValues, above: Sequence[LevelDocuments], overrides: Document) -> bool:
-    """Tell whether nothing lies over the file's data or under it: nearly every document, and worth the short way."""
+    """Return whether nothing lies over the file's data or under it: nearly every document, and worth the short way."""
     return bool(meant.values) and meant.values is file.values and not overrides and not any(map(any, above))
 
 

@@ -145,7 +145,7 @@ def _format_status(result: DeploymentResult) -> str:
 
 def _suggest_next_step(report: Report) -> str:
     if report.exit is ExitCode.OK:
-        return "all in step, nothing to do"
+        return "all in sync, nothing to do"
     if report.unsafe_digest:
         return (
             f"changes were withheld as unsafe: look at `configdb-sync plan --env {report.environment}`, allow exactly"

@@ -100,7 +100,7 @@ class HiddenDigests:
     leaves: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
 
     def has_written_leaf(self, path: LeafPath, leaf: Json) -> bool:
-        """Tell whether we wrote this leaf there."""
+        """Return whether we wrote this leaf there."""
         return hash_value(leaf) in self.leaves.get(dumps_canonical(list(path)), ())
 
 

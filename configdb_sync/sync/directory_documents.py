@@ -1,8 +1,8 @@
-"""Documents that hold a whole folder, as fuel-plugin-lcm's uploader fills ConfigDB (U31).
+"""Documents that hold a whole directory, as fuel-plugin-lcm's uploader fills ConfigDB (U31).
 
-There a file right in ``/etc/hiera`` is a data source of its own. All files of a folder are one document instead: the
-data source has the folder's name, each key is a file's name without ``.yaml``, and its value is the file's content.
-``docs/decisions/folder-documents.md`` says how such a document is told from a single file's. Pure.
+There a file right in ``/etc/hiera`` is a data source of its own. All files of a directory are one document instead: the
+data source has the directory's name, each key is a file's name without ``.yaml``, and its value is the file's content.
+``docs/decisions/directory-documents.md`` says how such a document is told from a single file's. Pure.
 """
 
 from __future__ import annotations
@@ -23,9 +23,9 @@ _UNIQUE_FACTS = frozenset({"fqdn", "hostname", "uid"})
 
 @dataclass(frozen=True)
 class OverrideMove:
-    """The override of one file in a folder's document, to be moved to the file's own data source.
+    """The override of one file in a directory's document, to be moved to the file's own data source.
 
-    It stands at the key ``stem`` of ``folder`` at the level ``source``; ``content`` goes to ``data_source`` at
+    It stands at the key ``stem`` of ``directory`` at the level ``source``; ``content`` goes to ``data_source`` at
     ``target``. ``left_out``: keys of the file's stored values that it leaves out. As long as it stood for the whole
     file they were away; an override of single keys can't take any away.
     """
@@ -57,7 +57,7 @@ class OverrideMove:
 
 @dataclass(frozen=True)
 class StrandedOverride:
-    """An override in a folder's document that stays there and reaches no node, and why."""
+    """An override in a directory's document that stays there and reaches no node, and why."""
 
     directory: str
     stem: str
@@ -67,9 +67,9 @@ class StrandedOverride:
 
 @dataclass(frozen=True)
 class DirectoryDocuments:
-    """The folders' documents of one environment, as one node has the folders.
+    """The directories' documents of one environment, as one node has the directories.
 
-    ``names``: the data sources that are folders. ``shared``: data sources whose file is another one on each node, with
+    ``names``: the data sources that are directories. ``shared``: data sources whose file is another one on each node, with
     the facts that name it. ``files``: the node's files.
     """
 
@@ -78,43 +78,43 @@ class DirectoryDocuments:
     template_facts: Mapping[str, tuple[str, ...]]
     files: frozenset[str]
 
-    def get_data_source(self, folder: str, stem: str) -> str | None:
-        """Return the data source of a file of a folder, None if it is none's."""
-        return self.node_map.get_data_source(f"{folder}/{stem}{SUFFIX}") if stem and "/" not in stem else None
+    def get_data_source(self, directory: str, stem: str) -> str | None:
+        """Return the data source of a file of a directory, None if it is none's."""
+        return self.node_map.get_data_source(f"{directory}/{stem}{SUFFIX}") if stem and "/" not in stem else None
 
     def locate(self, data_source: str) -> tuple[str, str] | None:
-        """Return the folder's document that has a data source's file, and its key there; None if there is none."""
+        """Return the directory's document that has a data source's file, and its key there; None if there is none."""
         path = self.node_map.get_path(data_source)
-        folder, _, file = (path or "").rpartition("/")
-        return (folder, file.removesuffix(SUFFIX)) if folder in self.names else None
+        directory, _, file = (path or "").rpartition("/")
+        return (directory, file.removesuffix(SUFFIX)) if directory in self.names else None
 
-    def is_also_file(self, folder: str) -> bool:
-        """Tell whether a folder's name is that of a single file's data source too (``override/configuration``)."""
-        return self.node_map.get_path(folder) is not None
+    def is_also_file(self, directory: str) -> bool:
+        """Return whether a directory's name is that of a single file's data source too (``override/configuration``)."""
+        return self.node_map.get_path(directory) is not None
 
-    def has_file(self, folder: str) -> bool:
-        """Tell whether the node has the single file of that name."""
-        return self.node_map.get_path(folder) in self.files
+    def has_file(self, directory: str) -> bool:
+        """Return whether the node has the single file of that name."""
+        return self.node_map.get_path(directory) in self.files
 
-    def _is_file_inside(self, folder: str) -> bool:
-        """Tell whether the single file of that name lies in the folder itself (``override/node/<fqdn>.yaml``)."""
-        return (self.node_map.get_path(folder) or "").startswith(f"{folder}/")
+    def _is_file_inside(self, directory: str) -> bool:
+        """Return whether the single file of that name lies in the directory itself (``override/node/<fqdn>.yaml``)."""
+        return (self.node_map.get_path(directory) or "").startswith(f"{directory}/")
 
-    def is_directory_document(self, folder: str, values: Document) -> bool:
-        """Tell by the values of a document that no record of ours is of whether it holds a folder's files."""
-        if not self.is_also_file(folder):
+    def is_directory_document(self, directory: str, values: Document) -> bool:
+        """Tell by the values of a document that no record of ours is of whether it holds a directory's files."""
+        if not self.is_also_file(directory):
             return bool(values)
         if not values or not all(_is_file_content(value) for value in values.values()):
             return False
-        return not self._is_file_inside(folder) or all(self._is_node_file(folder, stem) for stem in values)
+        return not self._is_file_inside(directory) or all(self._is_node_file(directory, stem) for stem in values)
 
-    def _is_node_file(self, folder: str, stem: str) -> bool:
-        """Tell whether a key is a file of a folder that has one file for each node: this node's, or another's FQDN."""
-        return self.get_data_source(folder, stem) is not None or "." in stem
+    def _is_node_file(self, directory: str, stem: str) -> bool:
+        """Return whether a key is a file of a directory that has one file for each node: this node's, or another's FQDN."""
+        return self.get_data_source(directory, stem) is not None or "." in stem
 
     def classify_overrides(
         self,
-        folder: str,
+        directory: str,
         level: LevelPath,
         overrides: Document,
         *,
@@ -125,20 +125,20 @@ class DirectoryDocuments:
         """Return what is to be moved of a document's overrides at one level, and what can't be.
 
         Whatever is neither is the single file's own. ``uploaded`` are the values at the node's level ``node`` if they
-        are a folder's; ``hidden`` are keys that a deeper level has too.
+        are a directory's; ``hidden`` are keys that a deeper level has too.
         """
         moves: list[OverrideMove] = []
         held: list[StrandedOverride] = []
         for stem, content in overrides.items():
-            data_source = self.get_data_source(folder, stem)
+            data_source = self.get_data_source(directory, stem)
             if data_source is None:
-                if self._is_stranded(folder, stem, content, uploaded):
+                if self._is_stranded(directory, stem, content, uploaded):
                     held.append(
                         StrandedOverride(
-                            folder,
+                            directory,
                             stem,
                             format_level_path(level),
-                            f"no data source is the file {folder}/{stem}{SUFFIX}",
+                            f"no data source is the file {directory}/{stem}{SUFFIX}",
                         )
                     )
                 continue
@@ -148,19 +148,19 @@ class DirectoryDocuments:
             elif not content:
                 why = "it makes the file empty, which an override of single keys can't do"
             if why or not isinstance(content, dict):
-                held.append(StrandedOverride(folder, stem, format_level_path(level), why or ""))
+                held.append(StrandedOverride(directory, stem, format_level_path(level), why or ""))
                 continue
             before = uploaded.get(stem)
             left_out = tuple(key for key in before if key not in content) if isinstance(before, dict) else ()
-            moves.append(OverrideMove(folder, stem, data_source, level, target, content, left_out))
+            moves.append(OverrideMove(directory, stem, data_source, level, target, content, left_out))
         return moves, held
 
-    def _is_stranded(self, folder: str, stem: str, content: Json, uploaded: Document) -> bool:
-        if not self.is_also_file(folder) or stem in uploaded:
+    def _is_stranded(self, directory: str, stem: str, content: Json, uploaded: Document) -> bool:
+        if not self.is_also_file(directory) or stem in uploaded:
             return True
-        if self._is_file_inside(folder):
+        if self._is_file_inside(directory):
             return isinstance(content, dict) and "." in stem
-        return not self.has_file(folder) and (bool(uploaded) or isinstance(content, dict))
+        return not self.has_file(directory) and (bool(uploaded) or isinstance(content, dict))
 
     def _choose_target(
         self, data_source: str, level: LevelPath, node: LevelPath, *, hidden: bool
@@ -178,13 +178,13 @@ class DirectoryDocuments:
 def detect_directory_documents(
     mapped: NodeMap, sources: Iterable[DataSource], files: Collection[str], definitions: Collection[str]
 ) -> DirectoryDocuments | None:
-    """Return the folders' documents that an environment has, by the names of its data sources; None if it has none.
+    """Return the directories' documents that an environment has, by the names of its data sources; None if it has none.
 
-    The sign is a data source that is a folder on this node and can't be a file: we never make one. Where one is, other
-    data sources with a folder's name may hold a folder too.
+    The sign is a data source that is a directory on this node and can't be a file: we never make one. Where one is, other
+    data sources with a directory's name may hold a directory too.
     """
-    folders = {path.rpartition("/")[0] for path in [*mapped.sources.values(), *files]} | mapped.families
-    names = frozenset(name for name in definitions if name in folders)
+    directories = {path.rpartition("/")[0] for path in [*mapped.sources.values(), *files]} | mapped.families
+    names = frozenset(name for name in definitions if name in directories)
     if not any(mapped.get_path(name) is None for name in names):
         return None
     shared = {source.name: source.template.facts for source in sources if not source.is_family}
@@ -192,7 +192,7 @@ def detect_directory_documents(
 
 
 def normalize_content(value: Json) -> dict[str, Json]:
-    """Return the content of a file in a folder's document; an empty file stands there as null or false."""
+    """Return the content of a file in a directory's document; an empty file stands there as null or false."""
     return value if isinstance(value, dict) else {}
 
 

@@ -46,7 +46,7 @@ class SourceDocument:
 class DocumentWork:
     """One document with the decision on it and all that carrying it out takes.
 
-    ``aside``: keys of its overrides that are files of a folder (``folder_documents``), which the decision
+    ``aside``: keys of its overrides that are files of a directory (``directory_documents``), which the decision
     leaves out. ``inherited_marks``: the type marks of blocks that rendering copied from another file.
     """
 
@@ -67,7 +67,7 @@ class NodeWork:
 
     ``outdated``: the data sources of which another environment has newer records. ``fresh``: nothing was ever uploaded
     of this node. ``files``: the digest of its files if the run may remember the node's fingerprint. ``moves``:
-    overrides to be moved out of folders' documents before anything else. ``hierarchy``: the node's, as JSON, None if
+    overrides to be moved out of directories' documents before anything else. ``hierarchy``: the node's, as JSON, None if
     it is unknown. ``rendering``: the result of applying ``rule_set``, or None if no override concerns the node.
     """
 

@@ -65,7 +65,7 @@ class DocumentChange:
 class NodePlan:
     """What is to happen with one node. ``problems`` are the documents (or the node) that can't be worked on.
 
-    ``moves`` and ``held``: overrides in folders' documents that are to be moved, and that stay (``folder_documents``).
+    ``moves`` and ``held``: overrides in directories' documents that are to be moved, and that stay (``directory_documents``).
     ``skipped``: the node was not examined, and ``notes`` says why. ``details``: its names and roles, if known.
     """
 

@@ -159,9 +159,9 @@ class NodePlanner:
         plan = PlanBuilder.from_map(read.node_id, facts.fqdn, mapped)
         own, elsewhere = run.records.load(read.node_id), run.records.load_from_other_environments(read.node_id)
         if run.source is None:
-            folders = detect_directory_documents(mapped, sources, paths, run.remote.data_sources)
-            if folders is not None:
-                remote = TakeoverNode(remote, folders, own or remote.get_records())
+            directories = detect_directory_documents(mapped, sources, paths, run.remote.data_sources)
+            if directories is not None:
+                remote = TakeoverNode(remote, directories, own or remote.get_records())
                 plan.moves, plan.stranded = remote.moves, remote.stranded
                 plan.notes += remote.notes
         order = _read_hierarchy(read, plan)

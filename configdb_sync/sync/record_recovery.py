@@ -114,7 +114,7 @@ def _merge_foreign_record(subject: SourceDocument, former: Record, sha256: str) 
 
     If the file is as that environment left it, it is what the record says. Else the keys that still show its
     writing, and those that were ambiguous there, are ambiguous: the node may have taken its files along, or have been
-    installed anew with such values. So are those that show the writing of this environment from before.
+    installed again with such values. So are those that show the writing of this environment from before.
 
     A record that came of digests alone names no files: it may be the older one of the two.
     """

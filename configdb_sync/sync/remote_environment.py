@@ -91,7 +91,7 @@ class RemoteEnvironment:
             raise EnvironmentMismatchError(
                 f"environment {self._environment_id} keeps its nodes at {addresses.format_levels(recorded)},"
                 f" the settings say {addresses.format_levels(self._addresses.levels)}; nothing was changed",
-                hint=f"use --levels '{addresses.format_levels(recorded)}'; to begin anew at other places, first run"
+                hint=f"use --levels '{addresses.format_levels(recorded)}'; to begin again at other places, first run"
                 f" `configdb-sync config del --env {self._environment_id} -r {RECORDS_DATA_SOURCE} --key levels`",
             )
 
@@ -185,7 +185,7 @@ class RemoteEnvironment:
         return tuple(self._definitions)
 
     def is_innermost(self, levels: LevelPath) -> bool:
-        """Tell whether a level is that of single nodes."""
+        """Return whether a level is that of single nodes."""
         return 0 < len(levels) == len(self._level_names)
 
     def get_definition_id(self, data_source: str) -> int | None:
@@ -247,7 +247,7 @@ class RemoteEnvironment:
             self.register()
 
     def can_sync(self, data_sources: Iterable[str]) -> bool:
-        """Tell whether no data source's tenant is marked for deletion."""
+        """Return whether no data source's tenant is marked for deletion."""
         return all(self._has_active_owner(name) for name in data_sources)
 
     def _has_active_owner(self, data_source: str) -> bool:

@@ -1,6 +1,6 @@
 """What ConfigDB holds of one node's documents, fetched no more than needed.
 
-Where ConfigDB has documents that hold a whole folder (U31), each file's part of them is shown as the file's own data
+Where ConfigDB has documents that hold a whole directory (U31), each file's part of them is shown as the file's own data
 source, and overrides as they will be once they are moved.
 """
 
@@ -50,22 +50,22 @@ class RemoteNode:
 
     @property
     def move_targets(self) -> tuple[str, ...]:
-        """The data sources that overrides are to be moved to (``RemoteNodeWithFolders``)."""
+        """The data sources that overrides are to be moved to (``RemoteNodeWithDirectories``)."""
         return ()
 
     def get_directory_keys(self, _data_source: str) -> frozenset[str]:
-        """Return the keys of a data source's overrides that aren't its own (``RemoteNodeWithFolders``)."""
+        """Return the keys of a data source's overrides that aren't its own (``RemoteNodeWithDirectories``)."""
         return frozenset()
 
     def check_conflicts(self, data_source: str) -> None:
-        """Raise ``AmbiguousError`` if overrides contradict each other (``RemoteNodeWithFolders``)."""
+        """Raise ``AmbiguousError`` if overrides contradict each other (``RemoteNodeWithDirectories``)."""
 
     def is_directory_only(self, _data_source: str) -> bool:
-        """Tell whether a document is none of a file (``RemoteNodeWithFolders``)."""
+        """Return whether a document is none of a file (``RemoteNodeWithDirectories``)."""
         return False
 
     def has_lost_record(self, _data_source: str, _document: HieraDocument, *, unknown: bool, unrecorded: bool) -> bool:
-        """Tell whether there may be something of ours in a file that we have no record of.
+        """Return whether there may be something of ours in a file that we have no record of.
 
         ``unknown``: there is no record of the node at all; ``unrecorded``: and it has values in ConfigDB.
         """
@@ -158,7 +158,7 @@ class RemoteNode:
         return self._records
 
     def is_consistent_with(self, records: dict[str, Json], hierarchy: Json = None) -> bool:
-        """Tell whether ConfigDB keeps just these of our records, or none at all.
+        """Return whether ConfigDB keeps just these of our records, or none at all.
 
         ``hierarchy``: the node's, which it may keep beside them, None if it is unknown.
         """
@@ -171,7 +171,7 @@ class RemoteNode:
         return not self.get_records() or is_json_equal(self.get_records(), records)
 
     def is_hierarchy_outdated(self, hierarchy: Json, records: dict[str, Json]) -> bool:
-        """Tell whether ConfigDB could keep the node's hierarchy, and has another one or none.
+        """Return whether ConfigDB could keep the node's hierarchy, and has another one or none.
 
         ``records`` are probably kept beside it: if so, the digest tells.
         """
@@ -244,7 +244,7 @@ def _compute_record_digests(records: dict[str, Json], hierarchy: Json) -> list[s
 
 
 class _DirectoryOverrides(NamedTuple):
-    """A node's overrides in folders' documents; moves that contradict another override with the keys that do."""
+    """A node's overrides in directories' documents; moves that contradict another override with the keys that do."""
 
     moves: tuple[OverrideMove, ...]
     stranded: tuple[StrandedOverride, ...]
@@ -252,44 +252,47 @@ class _DirectoryOverrides(NamedTuple):
 
 
 class TakeoverNode(RemoteNode):
-    """ConfigDB's documents at one node's level, seen through its folders' documents.
+    """ConfigDB's documents at one node's level, seen through its directories' documents.
 
-    ``recorded`` are the data sources that we have a record of: what is stored of these is ours, no folder's. Nothing is
+    ``recorded`` are the data sources that we have a record of: what is stored of these is ours, no directory's. Nothing is
     changed; ``moves`` says what is to be.
     """
 
-    def __init__(self, stored: RemoteNode, folders: DirectoryDocuments, recorded: Collection[str]) -> None:
+    def __init__(self, stored: RemoteNode, directories: DirectoryDocuments, recorded: Collection[str]) -> None:
         vars(self).update(vars(stored))  # what was fetched already stays known
-        self.directories = folders
+        self.directories = directories
         self._documents: dict[str, HieraDocument] = {}
         self._recorded = recorded
         self._pending_sources = (
-            set() if recorded else {name for name in folders.node_map.sources if folders.locate(name)}
+            set() if recorded else {name for name in directories.node_map.sources if directories.locate(name)}
         )
 
     def probe_effective(self, _data_source: str, _in_step: str | None) -> None:
-        """Ask nothing: here a data source's documents are made of its folder's too."""
+        """Ask nothing: here a data source's documents are made of its directory's too."""
 
-    def _get_directory_values(self, folder: str) -> dict[str, Json]:
-        """Return the values at the node's level if they are a folder's, else ``{}``."""
-        single = self.directories.is_also_file(folder)
-        if folder not in self.directories.names or (single and folder in self._recorded):
+    def _get_directory_values(self, directory: str) -> dict[str, Json]:
+        """Return the values at the node's level if they are a directory's, else ``{}``."""
+        single = self.directories.is_also_file(directory)
+        if directory not in self.directories.names or (single and directory in self._recorded):
             return {}
-        values = self.get_raw_values(folder)
-        return values if self.directories.is_directory_document(folder, values) else {}
+        values = self.get_raw_values(directory)
+        return values if self.directories.is_directory_document(directory, values) else {}
 
     @cached_property
     def _directory_overrides(self) -> _DirectoryOverrides:
         found: list[OverrideMove] = []
         held: list[StrandedOverride] = []
-        for folder in sorted(self.directories.names):
-            raw = [*(overrides for _, overrides in super().get_outer_levels(folder)), super().get_overrides(folder)]
-            uploaded = self._get_directory_values(folder) if any(raw) else {}
+        for directory in sorted(self.directories.names):
+            raw = [
+                *(overrides for _, overrides in super().get_outer_levels(directory)),
+                super().get_overrides(directory),
+            ]
+            uploaded = self._get_directory_values(directory) if any(raw) else {}
             hidden = set(uploaded)
             for depth in reversed(range(len(raw))):
                 level = self.levels[:depth]
                 moves, kept = self.directories.classify_overrides(
-                    folder, level, raw[depth], uploaded=uploaded, node=self.levels, hidden=hidden
+                    directory, level, raw[depth], uploaded=uploaded, node=self.levels, hidden=hidden
                 )
                 found += moves
                 held += kept
@@ -317,7 +320,7 @@ class TakeoverNode(RemoteNode):
 
     @property
     def stranded(self) -> tuple[StrandedOverride, ...]:
-        """The overrides in folders' documents that stay there."""
+        """The overrides in directories' documents that stay there."""
         return self._directory_overrides.stranded
 
     @property
@@ -330,18 +333,18 @@ class TakeoverNode(RemoteNode):
         )
 
     def check_conflicts(self, data_source: str) -> None:
-        """Raise ``AmbiguousError`` if a data source and its folder's document override a key differently."""
+        """Raise ``AmbiguousError`` if a data source and its directory's document override a key differently."""
         for move, keys in self._directory_overrides.conflicts:
             if move.data_source == data_source:
                 raise AmbiguousError(
-                    f"{', '.join(keys)}: overridden at {move.target_path}, and otherwise in the document of the folder"
+                    f"{', '.join(keys)}: overridden at {move.target_path}, and otherwise in the document of the directory"
                     f" {move.directory} (key {move.stem}, at {move.source_path}); neither was changed, nor the file",
                     hint="remove one of the two overrides with `configdb-sync config rm-override`",
                     data_source=data_source,
                 )
 
     def get_directory_keys(self, data_source: str) -> frozenset[str]:
-        """Return the keys of a data source's overrides that are files of the folder of that name."""
+        """Return the keys of a data source's overrides that are files of the directory of that name."""
         standing: list[OverrideMove | StrandedOverride] = [
             *(move for move, _ in self._directory_overrides.conflicts),
             *self.moves,
@@ -350,7 +353,7 @@ class TakeoverNode(RemoteNode):
         return frozenset(one.stem for one in standing if one.directory == data_source)
 
     def is_directory_only(self, data_source: str) -> bool:
-        """Tell whether a document is a folder's and nothing else: no run sends it or makes a file of it."""
+        """Return whether a document is a directory's and nothing else: no run sends it or makes a file of it."""
         if self.directories.has_file(data_source) or not self._get_directory_values(data_source):
             return False
         return not self.get_overrides(data_source) and not any(
@@ -359,7 +362,7 @@ class TakeoverNode(RemoteNode):
 
     @property
     def notes(self) -> list[str]:
-        """What a plan says of folders' documents with files that no run has uploaded by themselves yet."""
+        """What a plan says of directories' documents with files that no run has uploaded by themselves yet."""
         found: dict[str, list[str]] = {}
         for name in sorted(self._pending_sources):
             home = (
@@ -370,13 +373,13 @@ class TakeoverNode(RemoteNode):
             if home is not None and home[1] in self._get_directory_values(home[0]):
                 found.setdefault(home[0], []).append(name)
         return [
-            f"taking over from fuel-plugin-lcm: {folder} holds the files of a folder; as data sources of their own they"
+            f"taking over from fuel-plugin-lcm: {directory} holds the files of a directory; as data sources of their own they"
             f" are {', '.join(names)}"
-            for folder, names in sorted(found.items())
+            for directory, names in sorted(found.items())
         ]
 
     def has_lost_record(self, data_source: str, document: HieraDocument, *, unknown: bool, unrecorded: bool) -> bool:
-        """Judge each document by itself, and by its folder's document too.
+        """Judge each document by itself, and by its directory's document too.
 
         Where there is no record of the node at all, a document that ConfigDB holds nothing of, by any name, has one
         side alone, the node's. Where there are some, this document may have failed in the first run: then an override
@@ -393,7 +396,7 @@ class TakeoverNode(RemoteNode):
         return bool(self.get_values(data_source) or self.get_effective(data_source))
 
     def get_values(self, data_source: str) -> dict[str, Json]:
-        """Return the values at the node's level: the data source's own, else its part of the folder's document.
+        """Return the values at the node's level: the data source's own, else its part of the directory's document.
 
         Once a run has dealt with the file, that part tells nothing of it any more.
         """

@@ -38,7 +38,7 @@ class NodeReport:
     """What was done with one node: its plan, which of the data sources in it were sent and written, and which
     overrides were ``moved``.
 
-    ``unchanged``: its fingerprint for the next run, if it is in step. ``bytes``: how many were sent as values, and
+    ``unchanged``: its fingerprint for the next run, if it is in sync. ``bytes``: how many were sent as values, and
     written into files.
     """
 

@@ -208,7 +208,7 @@ class Run:
 class RunSession:
     """One run and its surroundings.
 
-    ``folder`` is the state folder, where the lock lies. ``wait``: seconds to wait for another run, at most. ``keep``:
+    ``directory`` is the state directory, where the lock lies. ``wait``: seconds to wait for another run, at most. ``keep``:
     how many runs of the environment are remembered.
     """
 

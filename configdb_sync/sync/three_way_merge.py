@@ -21,7 +21,7 @@ LeafPath: TypeAlias = tuple[str, ...]
 
 
 def is_same_slot(one: JsonOrAbsent, other: JsonOrAbsent) -> bool:
-    """Tell whether two slots hold the same: both absent, or values that are ``same``."""
+    """Return whether two slots hold the same: both absent, or values that are ``same``."""
     if one is ABSENT or other is ABSENT:
         return one is other
     return is_json_equal(one, other)
@@ -75,7 +75,7 @@ def _merge(values: JsonOrAbsent, ours: Sequence[JsonOrAbsent], found: JsonOrAbse
 
 
 def _has_written_leaf(own: JsonOrAbsent, values: JsonOrAbsent, found: JsonOrAbsent) -> bool:
-    """Tell whether ``found`` still shows a leaf that was ours alone: one of ``own`` that ``values`` doesn't have.
+    """Return whether ``found`` still shows a leaf that was ours alone: one of ``own`` that ``values`` doesn't have.
 
     Where ``own`` has no such leaf (an override that only leaves things out) all its leaves count.
     """

@@ -87,7 +87,7 @@ def refuse_body(environ: Environ) -> None:
 
 
 def wants_xml(environ: Environ) -> bool:
-    """Tell whether Accept prefers XML to JSON; without a word JSON is given."""
+    """Return whether Accept prefers XML to JSON; without a word JSON is given."""
     best = {"xml": 0.0, "json": 0.0}
     accept = environ.get("HTTP_ACCEPT") or "*/*"
     for part in accept.split(","):

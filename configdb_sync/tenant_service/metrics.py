@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from prometheus_client import Counter, Histogram
 
 
-FOLDER = "PROMETHEUS_MULTIPROC_DIR"
+DIRECTORY = "PROMETHEUS_MULTIPROC_DIR"
 OTHER, NONE = "/other", "/none"
 """Labels for the tenants beyond the limit, and for no tenant: no tenant ID contains a slash."""
 
@@ -51,12 +51,12 @@ class _Sums:
 
 @contextmanager
 def create_metrics_directory() -> Iterator[Path]:
-    """Create the folder that the workers share; it is deleted with the process that created it.
+    """Create the directory that the workers share; it is deleted with the process that created it.
 
     Call it before any worker starts and before prometheus_client is imported.
     """
     made, owner = Path(tempfile.mkdtemp(prefix="configdb-sync-metrics-")), os.getpid()
-    os.environ[FOLDER] = str(made)
+    os.environ[DIRECTORY] = str(made)
     try:
         yield made
     finally:

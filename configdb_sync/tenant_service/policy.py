@@ -189,11 +189,11 @@ class Policy:
         self._checked_at = clock.monotonic()
 
     def needs_ownership(self, rule: str) -> bool:
-        """Tell whether the rule depends on whether the tenant is the caller's own."""
+        """Return whether the rule depends on whether the tenant is the caller's own."""
         return rule in self._get_rules().owning
 
     def is_allowed(self, rule: str, caller: Caller, *, is_owner: bool) -> bool:
-        """Tell whether a rule allows a caller's request. ``own``: the requested tenant is the caller's own."""
+        """Return whether a rule allows a caller's request. ``own``: the requested tenant is the caller's own."""
         now = self._get_rules()
         question = (rule, caller.name, caller.roles, caller.project, is_owner)
         answer = now.answers.get(question)

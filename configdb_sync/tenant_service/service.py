@@ -178,7 +178,7 @@ def _endpoint(
 
 
 class _PrivateFileHandler(WatchedFileHandler):
-    """A log file that is its owner's alone, the one too that is made anew after it was rotated away."""
+    """A log file that is its owner's alone, the one too that is made again after it was rotated away."""
 
     def _open(self) -> TextIOWrapper:
         handle = os.open(self.baseFilename, os.O_CREAT | os.O_APPEND | os.O_WRONLY | os.O_CLOEXEC, 0o600)
@@ -192,7 +192,7 @@ def open_usage_log(path: Path) -> None:
     """
     try:
         if why := find_path_risk(path.absolute()):
-            raise SettingsError(f"the usage log {path} is unsafe: {why}", hint="choose another folder")
+            raise SettingsError(f"the usage log {path} is unsafe: {why}", hint="choose another directory")
         path.touch(mode=0o600)
         handler = _PrivateFileHandler(path, encoding="ascii", delay=False)
     except OSError as error:

@@ -73,7 +73,7 @@ class Outbox:
         lease = Lease(self.registry.database, "outbox", holder, host, self.clock, _has_exited, trust_expiry=True)
         other = lease.try_acquire()
         if other is not None:
-            raise BusyError(f"{other.holder} is bringing ConfigDB in step", hint="it will be done by that one")
+            raise BusyError(f"{other.holder} is bringing ConfigDB in sync", hint="it will be done by that one")
         with lease.keep_alive():
             return self._process_entries(lease)
 
@@ -114,7 +114,7 @@ class Outbox:
         return OutboxResult(row.environment, tuple(actions), failure)
 
     def reconcile(self, environment: int) -> list[str]:
-        """Bring one environment in step and return what was done; repeat while the registry changes."""
+        """Bring one environment in sync and return what was done; repeat while the registry changes."""
         done: list[str] = []
         while True:
             desired = self.registry.read(lambda connection: read_desired_owners(connection, environment))

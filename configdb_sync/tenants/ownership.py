@@ -49,7 +49,7 @@ def ensure_home(work: RegistryTransaction, environment: int, tenant: str) -> Ten
 
 
 def is_registered(connection: Connection, environment: int, sources: Mapping[str, int | None]) -> bool:
-    """Tell whether ``register`` would change nothing: there is a home, and all data sources are known by these IDs."""
+    """Return whether ``register`` would change nothing: there is a home, and all data sources are known by these IDs."""
     if find_home(connection, environment) is None:
         return False
     known = dict(list_owned(connection, environment, sources))

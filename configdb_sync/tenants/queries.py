@@ -241,7 +241,7 @@ def _moved(connection: Connection, holding: Holding) -> Moved:
 
 
 def is_former_owner(connection: Connection, tenant: int, resource: Resource) -> bool:
-    """Tell whether a tenant owned a data source that it doesn't own now.
+    """Return whether a tenant owned a data source that it doesn't own now.
 
     It owned it by itself, or as part of an environment that was moved after the data source entered it (``cut``).
     """

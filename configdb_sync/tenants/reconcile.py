@@ -1,4 +1,4 @@
-"""Brings ConfigDB in step with the registry, one environment at a time, always in the same order.
+"""Brings ConfigDB in sync with the registry, one environment at a time, always in the same order.
 
 The owner's component is created, then attached to the environment, then the definitions are moved into it: each
 definition is in the environment at any time, so readers see a correct state before and after. All steps can be

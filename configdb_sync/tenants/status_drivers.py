@@ -90,7 +90,7 @@ class StatusDriver:
 
 
 class SyncDriver(StatusDriver):
-    """What the runs recorded: in progress, in step, failed; and that a run died (S8)."""
+    """What the runs recorded: in progress, in sync, failed; and that a run died (S8)."""
 
     def __init__(self, surroundings: DriverServices) -> None:
         super().__init__(surroundings)
@@ -190,7 +190,7 @@ def load_drivers(names: Sequence[str], surroundings: DriverServices) -> dict[str
         except _DriverLoadError as fault:
             raise SettingsError(
                 f"the status driver {name!r} can't be loaded: {fault}",
-                hint="install its package anew, or leave it out",
+                hint="install its package again, or leave it out",
             ) from fault.__cause__
     return drivers
 

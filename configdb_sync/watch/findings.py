@@ -140,7 +140,7 @@ def _describe_change(change: DocumentChange) -> tuple[str, int]:
         texts.append(f"changed on the node: {abbreviate_names(map(format_key, sorted(on_node)))}")
     if written - on_node:
         texts.append(f"to be written to the node: {abbreviate_names(map(format_key, sorted(written - on_node)))}")
-    return "; ".join(texts) or "the file is to be written anew", count
+    return "; ".join(texts) or "the file is to be written again", count
 
 
 def _format_change_lines(change: DocumentChange) -> Iterator[str]:
@@ -167,7 +167,7 @@ def _find_problems(plan: Plan) -> Iterator[Finding]:
 
 
 def is_unreadable(node: NodePlan) -> bool:
-    """Tell whether a node as a whole couldn't be looked at."""
+    """Return whether a node as a whole couldn't be looked at."""
     return any(one.data_source is None for one in node.problems)
 
 

@@ -101,7 +101,7 @@ def check_token(environ: Environ, token: str, realm: str = "tenants") -> None:
 
 
 def has_token(environ: Environ, token: str | None) -> bool:
-    """Tell whether a request has this token; not if there is none."""
+    """Return whether a request has this token; not if there is none."""
     try:
         check_token(environ, token or "")
     except HTTPError:
@@ -215,7 +215,7 @@ class KeystoneAccess:
 
     Nothing of the request's own headers is believed: who calls is read from what keystonemiddleware puts into a blank
     request with the token. Its verdict is kept in a bounded cache: a token that was revoked is believed for at most
-    ten seconds; checking each anew costs Keystone 7 ms. Safe for several threads.
+    ten seconds; checking each again costs Keystone 7 ms. Safe for several threads.
     """
 
     def __init__(self, login: Cloud, role: str | None, clock: Clock, *, name: str) -> None:

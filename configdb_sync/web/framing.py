@@ -25,7 +25,7 @@ class BodyState(Enum):
 
 
 def is_invalid_head(start: bytes | bytearray, limit: int) -> bool:
-    """Tell whether no request can come of bytes without the end of a head: it is too long, or its lines are no HTTP."""
+    """Return whether no request can come of bytes without the end of a head: it is too long, or its lines are no HTTP."""
     line = start.find(b"\r\n", 2)
     first = bytes(start if line < 0 else start[:line])
     return (

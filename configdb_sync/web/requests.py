@@ -139,7 +139,7 @@ class Preconditions:
     none_match: EntityTags | None = None
 
     def passes_if_match(self, *current: str, exists: bool | None = None) -> bool:
-        """Tell whether If-Match lets the request through."""
+        """Return whether If-Match lets the request through."""
         if self.match is None:
             return True
         if self.match.any:
@@ -147,7 +147,7 @@ class Preconditions:
         return not self.match.strong.isdisjoint(current)
 
     def passes_if_none_match(self, *current: str, exists: bool | None = None) -> bool:
-        """Tell whether If-None-Match lets the request through; a read that it doesn't is answered with 304."""
+        """Return whether If-None-Match lets the request through; a read that it doesn't is answered with 304."""
         if self.none_match is None:
             return True
         if self.none_match.any:
@@ -155,7 +155,7 @@ class Preconditions:
         return (self.none_match.strong | self.none_match.weak).isdisjoint(current)
 
     def are_met(self, *current: str, exists: bool | None = None) -> bool:
-        """Tell whether both let a change through."""
+        """Return whether both let a change through."""
         return self.passes_if_match(*current, exists=exists) and self.passes_if_none_match(*current, exists=exists)
 
     def check(self, *current: str) -> None:
@@ -173,7 +173,7 @@ def read_preconditions(environ: Environ) -> Preconditions:
 
 
 def is_conditional(environ: Environ) -> bool:
-    """Tell whether a request has If-Match or If-None-Match."""
+    """Return whether a request has If-Match or If-None-Match."""
     return "HTTP_IF_MATCH" in environ or "HTTP_IF_NONE_MATCH" in environ
 
 

@@ -44,13 +44,13 @@ class Bundled:
     qualifiers: Mapping[str, str] = field(default_factory=dict)
 
     @property
-    def folder(self) -> str:
-        """The name of the folder with its texts."""
+    def directory(self) -> str:
+        """The name of the directory with its texts."""
         return "-".join(part for part in (self.name.replace(" ", "-"), self.version) if part)
 
 
 def write(top: Path, library: Path, runtime_packages: Iterable[Mapping[str, Any]] = ()) -> None:
-    """Make the bill and the folder of texts below ``top``; ``library`` has ``cyclonedx-python-lib``.
+    """Make the bill and the directory of texts below ``top``; ``library`` has ``cyclonedx-python-lib``.
 
     ``runtime_packages``: the conda records of what is in ``runtime/``. Raises ``BillError``.
     """
@@ -60,9 +60,9 @@ def write(top: Path, library: Path, runtime_packages: Iterable[Mapping[str, Any]
     for one in found.values():
         if not one.texts:
             raise BillError(f"{one.name} {one.version or ''}: there is no text of its licence, {one.licence}")
-        (texts / one.folder).mkdir()
+        (texts / one.directory).mkdir()
         for text in one.texts:
-            shutil.copyfile(text, texts / one.folder / text.name)
+            shutil.copyfile(text, texts / one.directory / text.name)
     version = re.search(r"^version: '(.+)'$", (top / "metadata.yaml").read_text(encoding="utf-8"), flags=re.MULTILINE)
     assert version
     product = Bundled("configdb-sync", version[1], "Apache-2.0", ())
@@ -76,7 +76,7 @@ def bundled(top: Path) -> Iterator[Bundled]:
 
 
 def of_wheel(info: Path) -> Iterator[Bundled]:
-    """Yield a package, by the folder of its metadata, and the libraries in its native code."""
+    """Yield a package, by the directory of its metadata, and the libraries in its native code."""
     metadata = PathDistribution(info).metadata
     classified = [one.rpartition(" :: ")[2] for one in metadata.get_all("Classifier", []) if "License ::" in one]
     said = [*metadata.get_all("License-Expression", []), *metadata.get_all("License", []), *classified]
@@ -93,9 +93,9 @@ def of_wheel(info: Path) -> Iterator[Bundled]:
             yield _native(one, packages.get(one.get("package", "")))
 
 
-def _packages(folder: Path) -> Iterator[tuple[str, str]]:
+def _packages(directory: Path) -> Iterator[tuple[str, str]]:
     """Yield names and versions in the bills that a wheel brings along (PEP 770)."""
-    for path in sorted(folder.glob("*.json")):
+    for path in sorted(directory.glob("*.json")):
         for one in json.loads(path.read_text(encoding="utf-8")).get("components", []):
             if "version" in one:
                 yield one["name"], one["version"]

@@ -80,13 +80,13 @@ def fresh(name: str, value: str) -> bool:
         return False
 
 
-def write_stamps(folder: Path, wanted: Mapping[str, str]) -> None:
+def write_stamps(directory: Path, wanted: Mapping[str, str]) -> None:
     for name, value in wanted.items():
-        (folder / f"stamp-{name}").write_text(value)
+        (directory / f"stamp-{name}").write_text(value)
 
 
-def python_of(folder: Path) -> Path:
-    return folder / "bin/python"
+def python_of(directory: Path) -> Path:
+    return directory / "bin/python"
 
 
 def usable() -> bool:
@@ -97,24 +97,24 @@ def up_to_date(kind: str) -> bool:
     return all(fresh(name, value) for name, value in stamps(kind).items()) and usable()
 
 
-def remove(folder: Path) -> None:
-    if folder.is_dir() and not folder.is_symlink():
-        shutil.rmtree(folder)
+def remove(directory: Path) -> None:
+    if directory.is_dir() and not directory.is_symlink():
+        shutil.rmtree(directory)
     else:
-        folder.unlink(missing_ok=True)
+        directory.unlink(missing_ok=True)
 
 
 def require_writable() -> None:
-    """Raise BootstrapError if no file can be made in the project's folder, or in its cache."""
-    for folder in (ROOT, CACHE) if CACHE.exists() else (ROOT,):
+    """Raise BootstrapError if no file can be made in the project's directory, or in its cache."""
+    for directory in (ROOT, CACHE) if CACHE.exists() else (ROOT,):
         try:
-            tempfile.TemporaryFile(dir=folder).close()
+            tempfile.TemporaryFile(dir=directory).close()
         except OSError as error:
             if error.errno not in {errno.EROFS, errno.EACCES, errno.EPERM}:
                 raise
             raise BootstrapError(
-                f"{folder} can't be written to ({error.strerror}), and .venv and .cache are made in the project's "
-                f"folder. Copy it and run the script in the copy: cp -R {shlex.quote(str(ROOT))} ~/configdb-sync"
+                f"{directory} can't be written to ({error.strerror}), and .venv and .cache are made in the project's "
+                f"directory. Copy it and run the script in the copy: cp -R {shlex.quote(str(ROOT))} ~/configdb-sync"
             ) from None
 
 
@@ -131,21 +131,21 @@ def require_certificates(base: str) -> None:
         )
 
 
-def make_empty(base: str, folder: Path) -> None:
+def make_empty(base: str, directory: Path) -> None:
     """Make an empty environment, by whichever way this machine allows. Raises BootstrapError."""
-    remove(folder)
+    remove(directory)
     venv = [base, "-m", "venv", "--prompt", VENV.name]
     if not run([base, "-c", "import ensurepip"], quiet=True) and debian.is_system_python(base) and os.geteuid() == 0:
         debian.install([f"python{sys.version_info.major}.{sys.version_info.minor}-venv"])
-    if run([base, "-c", "import ensurepip"], quiet=True) and run([*venv, folder]):
+    if run([base, "-c", "import ensurepip"], quiet=True) and run([*venv, directory]):
         return
-    if not run([*venv, "--without-pip", "--clear", folder]):
+    if not run([*venv, "--without-pip", "--clear", directory]):
         raise BootstrapError(f"{base} -m venv fails; install Python's venv module (Debian: python3-venv)")
 
 
-def pip_command(base: str, folder: Path) -> list[str | Path]:
+def pip_command(base: str, directory: Path) -> list[str | Path]:
     """Return the command that is pip for an environment: its own, the interpreter's, or Debian's wheel of it."""
-    python = python_of(folder)
+    python = python_of(directory)
     if run([python, "-m", "pip", "--version"], quiet=True):
         return [python, "-m", "pip"]
     if run([base, "-m", "pip", "--python", python, "--version"], quiet=True):
@@ -160,9 +160,9 @@ def pip_command(base: str, folder: Path) -> list[str | Path]:
     return [python, "-m", "pip"]
 
 
-def fill(folder: Path, kind: str, *, packages: bool) -> None:
+def fill(directory: Path, kind: str, *, packages: bool) -> None:
     """Install what the lock file names, and the project itself, into an environment. Raises BootstrapError."""
-    pip = [*pip_command(base_python(), folder), "install", "-qq"]
+    pip = [*pip_command(base_python(), directory), "install", "-qq"]
     if packages:
         say(f"installing what {LOCKS[kind]} names")
         if not run([*pip, "--require-hashes", "--no-deps", f"--requirement={LOCKS[kind]}"]):
@@ -174,7 +174,7 @@ def fill(folder: Path, kind: str, *, packages: bool) -> None:
 
 
 def put_in_place() -> None:
-    """Make the new environment ``.venv``. Its scripts name the folder in which they were made."""
+    """Make the new environment ``.venv``. Its scripts name the directory in which they were made."""
     made, place = bytes(NEW.relative_to(ROOT)), bytes(VENV.relative_to(ROOT))
     for path in (NEW / "pyvenv.cfg", *(NEW / "bin").iterdir()):
         if path.is_file() and not path.is_symlink() and made in (text := path.read_bytes()):

@@ -18,7 +18,7 @@ import plugin_runtime
 
 ROOT = Path(__file__).resolve().parents[2]
 PROGRAMS = ("rpm", "rpmbuild", "createrepo_c", "dpkg-scanpackages")
-FOLDERS = ("configdb_sync", "deployment_scripts", "services", "repositories", "docs")
+DIRECTORIES = ("configdb_sync", "deployment_scripts", "services", "repositories", "docs")
 FILES = (
     *("metadata.yaml", "environment_config.yaml", "deployment_tasks.yaml"),
     *("pre_build_hook", "pre_install.sh", "post_install.sh", "uninstall.sh"),
@@ -27,7 +27,7 @@ FILES = (
 # What the hook is made of.
 SUPPORT = Path("script/support")
 SUPPORT_FILES = (
-    *("plugin_runtime.py", "elf_versions.py", "pip_folder.py"),
+    *("plugin_runtime.py", "elf_versions.py", "pip_directory.py"),
     *("cpython.py", "cpython.json", "conda_packages.py", "rattler_worker.py", "rattler.txt"),
     *("bill.py", "bill.txt", "natives.json", "licences"),
 )
@@ -56,7 +56,7 @@ class PackageError(Exception):
 
 def stage(destination: Path) -> None:
     """Copy what belongs in the plugin to ``destination``: no tests, nothing hidden, nothing that tools made."""
-    for name in FOLDERS:
+    for name in DIRECTORIES:
         shutil.copytree(ROOT / name, destination / name, symlinks=True, ignore=IGNORED)
     for name in FILES:
         shutil.copy2(ROOT / name, destination / name)
@@ -72,9 +72,9 @@ def stage(destination: Path) -> None:
             path.chmod(0o755 if path.is_dir() or mode & 0o100 else 0o644)
 
 
-def run_fpb(action: str, folder: Path, **environ: str) -> None:
+def run_fpb(action: str, directory: Path, **environ: str) -> None:
     """Run the builder; what it says, and the hook with it, is shown if it fails. Raises ``PackageError``."""
-    command = [sys.executable, str(Path(__file__).with_name("fpb.py")), f"--{action}", str(folder), "--debug"]
+    command = [sys.executable, str(Path(__file__).with_name("fpb.py")), f"--{action}", str(directory), "--debug"]
     done = subprocess.run(
         command,
         env={"CONFIGDB_SYNC_CACHE": str(ROOT / ".cache"), **os.environ, "PYTHON": sys.executable} | environ,
@@ -102,10 +102,10 @@ def build(output: Path) -> Path:
     with tempfile.TemporaryDirectory(prefix="configdb-sync-plugin-") as temporary:
         # The hook's files too are everyone's to read.
         os.umask(0o022)
-        folder = Path(temporary) / "plugin"
-        stage(folder)
-        run_fpb("build", folder)
-        found = list(folder.glob("configdb-sync-*.noarch.rpm"))
+        directory = Path(temporary) / "plugin"
+        stage(directory)
+        run_fpb("build", directory)
+        found = list(directory.glob("configdb-sync-*.noarch.rpm"))
         if len(found) != 1:
             raise PackageError("fuel-plugin-builder made no RPM")
         faults = list(faults_of(found[0]))
@@ -150,19 +150,19 @@ def features(required: Iterable[str]) -> Iterator[str]:
 
 
 def open_to_read(mode: int) -> bool:
-    """Tell whether all may read a file and its owner alone write it; of a link nothing is asked."""
+    """Return whether all may read a file and its owner alone write it; of a link nothing is asked."""
     return stat.S_ISLNK(mode) or (mode & 0o044 == 0o044 and not mode & 0o022)
 
 
 def unwanted(name: str) -> bool:
-    """Tell whether a path in the plugin is one of tests, caches or version control."""
+    """Return whether a path in the plugin is one of tests, caches or version control."""
     parts = name.split("/")
     return parts[0] == "tests" or bool({"__pycache__", ".git", ".venv", ".cache", ".build"} & set(parts))
 
 
 def main() -> int:
     parser = argparse.ArgumentParser(prog="script/plugin", description=__doc__)
-    parser.add_argument("folder", nargs="?", type=Path, default=ROOT / "dist", help="where the RPM goes")
+    parser.add_argument("directory", nargs="?", type=Path, default=ROOT / "dist", help="where the RPM goes")
     parser.add_argument("--check", action="store_true", help="only check the plugin's files")
     arguments = parser.parse_args()
     try:
@@ -172,7 +172,7 @@ def main() -> int:
             return 0
         print(plugin_runtime.describe_python(os.environ))
         peers.install(["rpm"], base=())
-        print(build(arguments.folder.resolve()))
+        print(build(arguments.directory.resolve()))
     except (PackageError, plugin_runtime.BuildError, OSError) as error:
         print(f"plugin: {error}", file=sys.stderr)
         return 1

@@ -19,7 +19,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
-import pip_folder
+import pip_directory
 
 CHANNEL = "conda-forge"
 MIRROR_VARIABLE = "CONFIGDB_SYNC_CONDA_CHANNEL"
@@ -66,8 +66,8 @@ def install_rattler(cache: Path) -> Path:
     """Install py-rattler below ``cache`` if it is missing, and return its directory. Raises ``CondaError``."""
     try:
         with _lock(cache / "rattler.lock"):
-            return pip_folder.obtain(WORKER_REQUIREMENTS, cache / "rattler")
-    except pip_folder.PipError as error:
+            return pip_directory.obtain(WORKER_REQUIREMENTS, cache / "rattler")
+    except pip_directory.PipError as error:
         raise CondaError(str(error)) from None
 
 

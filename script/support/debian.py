@@ -22,12 +22,12 @@ WHEELS = Path("usr/share/python-wheels")
 
 
 def has_apt() -> bool:
-    """Tell whether this machine has apt at all."""
+    """Return whether this machine has apt at all."""
     return shutil.which("apt-get") is not None and shutil.which("dpkg-deb") is not None
 
 
 def is_system_python(python: str) -> bool:
-    """Tell whether ``python`` is the distribution's own, for which it has packages."""
+    """Return whether ``python`` is the distribution's own, for which it has packages."""
     return has_apt() and Path(python).resolve().parent == Path("/usr/bin").resolve()
 
 
@@ -53,7 +53,7 @@ def unpack(packages: Sequence[str], cache: Path, destination: Path) -> bool:
     if not has_apt():
         return False
     print(f"unpacking Debian packages below {destination}: {' '.join(packages)}", file=sys.stderr, flush=True)
-    options = _own_folders(cache)
+    options = _own_directories(cache)
     for attempt in (1, 2):
         needed = _needed(packages, options)
         if needed and _download(needed, cache / "debs", options):
@@ -95,7 +95,7 @@ def unpack_from_release(release: str, packages: Sequence[str], cache: Path, dest
     address = mirror("\n".join(path.read_text(errors="replace") for path in lists if path.is_file()))
     sources.write_text(f"deb [signed-by={KEYRING}] {address} {release} main\n")
     options = [
-        *_own_folders(own),
+        *_own_directories(own),
         *("-o", f"Dir::Etc::SourceList={sources}"),
         *("-o", "Dir::Etc::SourceParts=/dev/null"),
         *("-o", f"APT::Default-Release={release}"),
@@ -122,10 +122,10 @@ def pip_wheel(cache: Path) -> Path | None:
     return None
 
 
-def _own_folders(cache: Path) -> list[str]:
+def _own_directories(cache: Path) -> list[str]:
     # Lists that can be made without root; the machine's own status file still says what is installed.
-    for folder in ("lists/partial", "archives/partial"):
-        (cache / "apt" / folder).mkdir(parents=True, exist_ok=True)
+    for directory in ("lists/partial", "archives/partial"):
+        (cache / "apt" / directory).mkdir(parents=True, exist_ok=True)
     return [
         *("-o", f"Dir::State::Lists={cache}/apt/lists"),
         *("-o", f"Dir::Cache={cache}/apt"),
@@ -143,9 +143,9 @@ def _needed(packages: Sequence[str], options: Sequence[str]) -> list[str]:
     return re.findall(r"^Inst (\S+) ", done.stdout, flags=re.MULTILINE) or list(packages)
 
 
-def _download(packages: Sequence[str], folder: Path, options: Sequence[str]) -> bool:
-    folder.mkdir(parents=True, exist_ok=True)
-    return _apt(["apt-get", "-q", *options, "download", *packages], folder)
+def _download(packages: Sequence[str], directory: Path, options: Sequence[str]) -> bool:
+    directory.mkdir(parents=True, exist_ok=True)
+    return _apt(["apt-get", "-q", *options, "download", *packages], directory)
 
 
 def _update(options: Sequence[str]) -> None:
@@ -157,12 +157,12 @@ def _update(options: Sequence[str]) -> None:
             return
 
 
-def _apt(command: Sequence[str], folder: Path | None = None) -> bool:
+def _apt(command: Sequence[str], directory: Path | None = None) -> bool:
     if not has_apt():
         return False
     done = subprocess.run(
         [*command, "-o", f"Acquire::http::Timeout={TIMEOUT_S}", "-o", f"Acquire::https::Timeout={TIMEOUT_S}"],
-        cwd=folder,
+        cwd=directory,
         env=_environ(),
         check=False,
         stdin=subprocess.DEVNULL,

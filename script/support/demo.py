@@ -1,4 +1,4 @@
-"""The main job on a copy of a folder of node trees: plan, synchronise, override, take the override away."""
+"""The main job on a copy of a directory of node trees: plan, synchronise, override, take the override away."""
 
 from __future__ import annotations
 
@@ -57,8 +57,8 @@ Fuel installs OpenStack clouds. It computes the settings of every server of a cl
 to YAML files in /etc/hiera on that node, where Puppet reads them. ConfigDB is a service that stores these settings and
 lets people override them. configdb-sync uploads the nodes' settings to ConfigDB and writes the overrides to the nodes.
 
-This demo works on a copy of {source}, which holds one folder for each node and stands for {count}.
-ConfigDB runs inside the command, with its data in the same temporary folder.
+This demo works on a copy of {source}, which holds one directory for each node and stands for {count}.
+ConfigDB runs inside the command, with its data in the same temporary directory.
 """
 
 
@@ -81,18 +81,18 @@ class Choice:
 
 
 class Stage:
-    """The temporary folder, and the commands that run in it."""
+    """The temporary directory, and the commands that run in it."""
 
-    def __init__(self, folder: Path, console: Console) -> None:
-        self.nodes = folder / NODES
-        self._folder = folder
+    def __init__(self, directory: Path, console: Console) -> None:
+        self.nodes = directory / NODES
+        self._directory = directory
         self._console = console
-        settings = folder / "settings.yaml"
+        settings = directory / "settings.yaml"
         settings.touch(mode=0o600)
         settings.write_text("{}\n", encoding="utf-8")
         ours = {
             "CONFIGDB_SYNC_SETTINGS": str(settings),
-            "CONFIGDB_SYNC_STATE": str(folder / "state"),
+            "CONFIGDB_SYNC_STATE": str(directory / "state"),
             "PATH": f"{Path(sys.executable).parent}{os.pathsep}{os.environ.get('PATH', os.defpath)}",
         }
         kept = {name: value for name, value in os.environ.items() if not name.startswith(("CONFIGDB_SYNC_", "OS_"))}
@@ -111,7 +111,7 @@ class Stage:
         """Show a command, run it with its output going where ours goes. Raises DemoError if it fails."""
         self._console.print(f"$ {shlex.join(arguments)}", style="bold", highlight=False, markup=False, soft_wrap=True)
         sys.stdout.flush()
-        done = subprocess.run(arguments, cwd=self._folder, env=self.environ, check=False)
+        done = subprocess.run(arguments, cwd=self._directory, env=self.environ, check=False)
         if done.returncode:
             raise DemoError(f"the command ended with exit code {done.returncode}")
         self._console.print()
@@ -119,7 +119,7 @@ class Stage:
     def ask(self, *arguments: str) -> Any:
         """Return what a command answers as JSON, without showing it."""
         done = subprocess.run(
-            arguments, cwd=self._folder, env=self.environ, check=False, stdout=subprocess.PIPE, text=True
+            arguments, cwd=self._directory, env=self.environ, check=False, stdout=subprocess.PIPE, text=True
         )
         if done.returncode:
             raise DemoError(f"{shlex.join(arguments)} ended with exit code {done.returncode}")
@@ -130,7 +130,7 @@ class Stage:
         names = sorted(name for name in self.environ if name.startswith("CONFIGDB_SYNC_"))
         exports = [f"{name}={shlex.quote(self.environ[name])}" for name in names]
         path = f"PATH={shlex.quote(str(Path(sys.executable).parent))}:$PATH"
-        return [f"cd {shlex.quote(str(self._folder))}", f"export {' '.join([*exports, path])}"]
+        return [f"cd {shlex.quote(str(self._directory))}", f"export {' '.join([*exports, path])}"]
 
     def changes(self, before: Mapping[str, bytes]) -> None:
         """Show the changed lines of the nodes' files since ``before``."""
@@ -173,16 +173,18 @@ def changed_lines(before: bytes, after: bytes) -> Iterator[str]:
 def copy(source: Path, destination: Path) -> list[str]:
     """Copy node trees, links as they are, and let us write them; return the nodes' ids."""
     if not source.is_dir():
-        raise DemoError(f"{source} is not a folder")
-    folders = sorted(path for path in source.glob("node-*") if (path / "etc/hiera").is_dir())
-    if not folders:
+        raise DemoError(f"{source} is not a directory")
+    directories = sorted(path for path in source.glob("node-*") if (path / "etc/hiera").is_dir())
+    if not directories:
         raise DemoError(f"{source} has no node-<id>/etc/hiera in it")
-    for folder in folders:
-        shutil.copytree(folder, destination / folder.name, symlinks=True)
+    for directory in directories:
+        shutil.copytree(directory, destination / directory.name, symlinks=True)
     for path in [destination, *destination.rglob("*")]:
         if not path.is_symlink():
             path.chmod(stat.S_IMODE(path.stat().st_mode) | (0o700 if path.is_dir() else 0o600))
-    return sorted((folder.name.removeprefix("node-") for folder in folders), key=lambda text: (len(text), text))
+    return sorted(
+        (directory.name.removeprefix("node-") for directory in directories), key=lambda text: (len(text), text)
+    )
 
 
 def read_node(stage: Stage, node_id: str) -> NodeSnapshot:
@@ -316,7 +318,7 @@ def run(stage: Stage, source: Path) -> None:
 def main() -> int:
     parser = argparse.ArgumentParser(prog="script/demo", description=__doc__)
     parser.add_argument(
-        "folder", nargs="?", type=Path, default=EXAMPLE, help="node trees: FOLDER/node-<id>/etc/hiera/..."
+        "directory", nargs="?", type=Path, default=EXAMPLE, help="node trees: DIRECTORY/node-<id>/etc/hiera/..."
     )
     parser.add_argument("--keep", action="store_true", help="leave the copy, to try further commands on it")
     arguments = parser.parse_args()
@@ -324,7 +326,7 @@ def main() -> int:
     temporary = Path(tempfile.mkdtemp(prefix="configdb-sync-demo-"))
     try:
         stage = Stage(temporary, console)
-        run(stage, arguments.folder.resolve())
+        run(stage, arguments.directory.resolve())
         if arguments.keep:
             stage.say("The copy stays. To go on with it:")
             for line in stage.shell_lines():

@@ -44,7 +44,7 @@ class Version:
 
 
 def is_elf(content: bytes) -> bool:
-    """Tell whether a file's content begins like an ELF file."""
+    """Return whether a file's content begins like an ELF file."""
     return content[:4] == b"\x7fELF"
 
 

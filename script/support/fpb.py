@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import Any
 
-import pip_folder
+import pip_directory
 
 PINS = Path(__file__).with_name("fpb.txt")
 # Debian has createrepo_c alone. CentOS 7's rpm must be able to read the package, and nothing may change its files:
@@ -32,22 +32,22 @@ COMMANDS = {
 }
 
 
-def wrap_commands(folder: Path) -> Path:
-    """Make a folder for PATH with the commands that the builder calls by another name or with other settings."""
-    folder.mkdir(parents=True, exist_ok=True)
+def wrap_commands(directory: Path) -> Path:
+    """Make a directory for PATH with the commands that the builder calls by another name or with other settings."""
+    directory.mkdir(parents=True, exist_ok=True)
     for name, (program, *arguments) in COMMANDS.items():
-        found = _elsewhere(program, folder)
-        script = folder / name
+        found = _elsewhere(program, directory)
+        script = directory / name
         script.unlink(missing_ok=True)
         if found is not None:
             quoted = " ".join(f"'{argument}'" for argument in arguments)
             script.write_text(f"#!/bin/sh\nexec '{found}' {quoted} \"$@\"\n")
             script.chmod(0o755)
-    return folder
+    return directory
 
 
-def _elsewhere(program: str, folder: Path) -> str | None:
-    path = [entry for entry in os.environ.get("PATH", os.defpath).split(os.pathsep) if Path(entry) != folder]
+def _elsewhere(program: str, directory: Path) -> str | None:
+    path = [entry for entry in os.environ.get("PATH", os.defpath).split(os.pathsep) if Path(entry) != directory]
     return shutil.which(program, path=os.pathsep.join(path))
 
 
@@ -91,11 +91,11 @@ def decode_message(record: logging.LogRecord) -> bool:
 def main() -> None:
     cache = Path(os.environ.get("CONFIGDB_SYNC_CACHE", Path(__file__).resolve().parents[2] / ".cache"))
     try:
-        folder = pip_folder.obtain(PINS, cache / "fpb", "--no-build-isolation")
-    except pip_folder.PipError as error:
+        directory = pip_directory.obtain(PINS, cache / "fpb", "--no-build-isolation")
+    except pip_directory.PipError as error:
         sys.exit(f"fpb: {error}")
     os.environ["PATH"] = f"{wrap_commands(cache / 'fpb-bin')}{os.pathsep}{os.environ.get('PATH', os.defpath)}"
-    sys.path.append(str(folder))
+    sys.path.append(str(directory))
     supply_the_past()
     supply_lists()
     logging.getLogger("fuel_plugin_builder.utils").addFilter(decode_message)

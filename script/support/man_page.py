@@ -22,7 +22,7 @@ COMPLETION_PATH = Path("bash-completion/completions/configdb-sync")
 _SETTING_HEADINGS = ("Run", "ConfigDB", "State and database", "Nailgun", "MCollective", GENERAL_HEADING)
 _FILES = {
     "/etc/configdb-sync/settings.yaml": "the settings, mode 0600; --settings or CONFIGDB_SYNC_SETTINGS name another",
-    "/var/lib/configdb-sync": "root's state folder: databases, tokens, keys, locks; mode 0700",
+    "/var/lib/configdb-sync": "root's state directory: databases, tokens, keys, locks; mode 0700",
     "~/.local/state/configdb-sync": "that of other users",
 }
 _VARIABLES = {
@@ -127,18 +127,18 @@ def _get_summary(command: click.Command) -> str:
     return (command.help or "").splitlines()[0]
 
 
-def write(folder: Path) -> None:
-    """Write both files below ``folder``, which stands for /usr/share."""
+def write(directory: Path) -> None:
+    """Write both files below ``directory``, which stands for /usr/share."""
     completion = PortableBashComplete(cli, {}, PROGRAM_NAME, COMPLETION_VARIABLE).source()
     for path, text in ((MAN_PAGE_PATH, render_page()), (COMPLETION_PATH, completion)):
-        (folder / path).parent.mkdir(parents=True, exist_ok=True)
-        (folder / path).write_text(text, encoding="utf-8")
+        (directory / path).parent.mkdir(parents=True, exist_ok=True)
+        (directory / path).write_text(text, encoding="utf-8")
 
 
 def main() -> int:
-    folder = Path(sys.argv[1]) if len(sys.argv) > 1 else ROOT / "dist/share"
-    write(folder)
-    print(f"{folder / MAN_PAGE_PATH}\n{folder / COMPLETION_PATH}")
+    directory = Path(sys.argv[1]) if len(sys.argv) > 1 else ROOT / "dist/share"
+    write(directory)
+    print(f"{directory / MAN_PAGE_PATH}\n{directory / COMPLETION_PATH}")
     return 0
 
 

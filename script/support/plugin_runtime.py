@@ -21,7 +21,7 @@ import bill
 import conda_packages
 import cpython
 import elf_versions
-import pip_folder
+import pip_directory
 
 ROOT = Path(__file__).resolve().parents[2]
 ERROR_PREFIX = "pre_build_hook: "
@@ -51,7 +51,7 @@ def describe_python(environ: Mapping[str, str]) -> str:
 
 
 def lay(top: Path, environ: Mapping[str, str], cache: Path) -> None:
-    """Make ``runtime/``, ``vendor/``, ``licences/`` and the bill of materials below ``top`` anew.
+    """Make ``runtime/``, ``vendor/``, ``licences/`` and the bill of materials below ``top`` again.
 
     Raises ``BuildError``.
     """
@@ -67,43 +67,43 @@ def lay(top: Path, environ: Mapping[str, str], cache: Path) -> None:
         for version in sorted(pythons):
             libraries(top, version, cache)
         check(top / "vendor", elf_versions.LIMITS)
-        bill.write(top, pip_folder.obtain(bill.PINS, cache / "bill"), runtime_packages)
-    except (bill.BillError, conda_packages.CondaError, cpython.RuntimeBuildError, pip_folder.PipError) as error:
+        bill.write(top, pip_directory.obtain(bill.PINS, cache / "bill"), runtime_packages)
+    except (bill.BillError, conda_packages.CondaError, cpython.RuntimeBuildError, pip_directory.PipError) as error:
         raise BuildError(str(error)) from None
 
 
 def clean(top: Path) -> None:
-    """Remove compiled code below ``top``, hidden folders aside: the builder takes along all that isn't hidden."""
-    for folder in top.iterdir():
-        if folder.is_dir() and not folder.is_symlink() and not folder.name.startswith("."):
-            for path in [folder, *folder.rglob("__pycache__")]:
+    """Remove compiled code below ``top``, hidden directories aside: the builder takes along all that isn't hidden."""
+    for directory in top.iterdir():
+        if directory.is_dir() and not directory.is_symlink() and not directory.name.startswith("."):
+            for path in [directory, *directory.rglob("__pycache__")]:
                 if path.name == "__pycache__":
                     shutil.rmtree(path)
 
 
-def files(folder: Path) -> Iterator[Path]:
-    """Yield the files below a folder, no links."""
-    return (path for path in sorted(folder.rglob("*")) if path.is_file() and not path.is_symlink())
+def files(directory: Path) -> Iterator[Path]:
+    """Yield the files below a directory, no links."""
+    return (path for path in sorted(directory.rglob("*")) if path.is_file() and not path.is_symlink())
 
 
 def libraries(top: Path, version: str, cache: Path) -> None:
     """Unpack the wheels of ``requirements.txt`` for Python ``version``; what is the same for all goes to ``common``."""
     tag = f"cp{version.replace('.', '')}"
-    folder = cache / "plugin" / tag
+    directory = cache / "plugin" / tag
     whole = (ROOT / "requirements.txt").read_text(encoding="utf-8")
     # What some Pythons need alone, such as a module that newer ones have no more, the others must not see.
     conditional = {name.replace("-", "_") for name in re.findall(r"^([\w.-]+)==\S+ *;", whole, flags=re.MULTILINE)}
     lock = locked_for(whole, version)
-    kept = folder / "requirements.txt"
+    kept = directory / "requirements.txt"
     if not kept.exists() or kept.read_text(encoding="utf-8") != lock:
-        shutil.rmtree(folder, ignore_errors=True)
-        folder.mkdir(parents=True)
+        shutil.rmtree(directory, ignore_errors=True)
+        directory.mkdir(parents=True)
         new = kept.with_name("wanted.txt")
         new.write_text(lock, encoding="utf-8")
-        _download(new, version, tag, folder)
+        _download(new, version, tag, directory)
         new.rename(kept)
     (top / "vendor" / tag).mkdir(parents=True)
-    for wheel in sorted(folder.glob("*.whl")):
+    for wheel in sorted(directory.glob("*.whl")):
         name = wheel.name.split("-")[0]
         common = wheel.name.endswith("-none-any.whl") and name not in conditional
         if name in NOT_TAKEN:
@@ -114,19 +114,19 @@ def libraries(top: Path, version: str, cache: Path) -> None:
         _unpack_wheel(wheel, target)
 
 
-def check(folder: Path, limits: Mapping[str, tuple[int, ...]]) -> None:
-    """Raise ``BuildError`` if a native file below ``folder`` wants more of the system than ``limits``."""
-    for path in files(folder):
+def check(directory: Path, limits: Mapping[str, tuple[int, ...]]) -> None:
+    """Raise ``BuildError`` if a native file below ``directory`` wants more of the system than ``limits``."""
+    for path in files(directory):
         content = path.read_bytes()
         if not elf_versions.is_elf(content):
             continue
         try:
             found = elf_versions.too_new(elf_versions.wanted(content), dict(limits))
         except elf_versions.NotReadableError as error:
-            raise BuildError(f"{path.relative_to(folder.parent)}: {error}") from None
+            raise BuildError(f"{path.relative_to(directory.parent)}: {error}") from None
         if found:
             raise BuildError(
-                f"{path.relative_to(folder.parent)} wants {found[0].name} of {found[0].library}, which CentOS 7 doesn't"
+                f"{path.relative_to(directory.parent)} wants {found[0].name} of {found[0].library}, which CentOS 7 doesn't"
                 " have; pin a build for x86_64 and glibc 2.17"
             )
 
@@ -150,9 +150,9 @@ def locked_for(lock: str, version: str) -> str:
     return "\n".join(found)
 
 
-def _download(lock: Path, version: str, tag: str, folder: Path) -> None:
+def _download(lock: Path, version: str, tag: str, directory: Path) -> None:
     command = [sys.executable, "-m", "pip", "download", "-qq", "--no-deps", "--require-hashes", "--only-binary=:all:"]
-    command += ["--implementation=cp", f"--python-version={version}", f"--dest={folder}", f"--requirement={lock}"]
+    command += ["--implementation=cp", f"--python-version={version}", f"--dest={directory}", f"--requirement={lock}"]
     command += [f"--abi={abi}" for abi in (tag, "abi3", "none")]
     command += [f"--platform={platform}" for platform in PLATFORMS]
     done = subprocess.run(command, check=False, capture_output=True, text=True)
@@ -164,11 +164,11 @@ def _download(lock: Path, version: str, tag: str, folder: Path) -> None:
 def _unpack_wheel(wheel: Path, target: Path) -> None:
     with zipfile.ZipFile(wheel) as file:
         for member in file.infolist():
-            folder, _, inner = member.filename.partition("/")
-            if folder.endswith(".data"):
+            directory, _, inner = member.filename.partition("/")
+            if directory.endswith(".data"):
                 # Commands and headers; libraries in there would need more than this.
                 if inner.split("/")[0] in {"purelib", "platlib"}:
-                    raise BuildError(f"{wheel.name} has libraries in {folder}")
+                    raise BuildError(f"{wheel.name} has libraries in {directory}")
                 continue
             if "/tests/" not in member.filename:
                 file.extract(member, target)

@@ -70,12 +70,12 @@ HOSTILE: dict[str, list[tuple[tarfile.TarInfo, bytes]]] = {
     "above": [file(*MANIFEST), file("../mask.key")],
     "absolute": [file(*MANIFEST), file("/etc/cron.d/x")],
     "another name": [file(*MANIFEST), file("mask.key"), file("environment-5.lock")],
-    "below a folder": [file(*MANIFEST), file("a/mask.key")],
+    "below a directory": [file(*MANIFEST), file("a/mask.key")],
     "a link": [file(*MANIFEST), special("mask.key", tarfile.SYMTYPE, "/etc/shadow")],
     "a hard link": [file(*MANIFEST), special("mask.key", tarfile.LNKTYPE, "manifest.json")],
     "a device": [file(*MANIFEST), special("mask.key", tarfile.BLKTYPE)],
     "a pipe": [file(*MANIFEST), special("mask.key", tarfile.FIFOTYPE)],
-    "a folder": [file(*MANIFEST), special("mask.key", tarfile.DIRTYPE)],
+    "a directory": [file(*MANIFEST), special("mask.key", tarfile.DIRTYPE)],
     "a sparse file": [file(*MANIFEST), special("mask.key", tarfile.GNUTYPE_SPARSE)],
     "twice": [file(*MANIFEST), file("mask.key"), file("mask.key", b"another one of sixteen")],
     "the manifest last": [file("mask.key"), file(*MANIFEST)],
@@ -165,17 +165,17 @@ def test_a_file_that_is_none(make: Callable[[Path], Any], words: str, tmp_path: 
 @given(place=st.integers(0, 10**6), new=st.integers(0, 255), end=st.booleans())
 @example(place=220, new=12, end=False)  # the checksum at gzip's end
 def test_a_broken_one_is_refused_or_as_it_was(tmp_path_factory: Any, place: int, new: int, *, end: bool) -> None:
-    folder = tmp_path_factory.mktemp("broken")
-    raw = bytearray(archived(folder / "a.tgz", [file(*MANIFEST), file("mask.key")]).read_bytes())
+    directory = tmp_path_factory.mktemp("broken")
+    raw = bytearray(archived(directory / "a.tgz", [file(*MANIFEST), file("mask.key")]).read_bytes())
     place %= len(raw)
     raw = raw[:place] if end else raw[:place] + bytes([new]) + raw[place + 1 :]
-    (folder / "a.tgz").write_bytes(raw)
-    (folder / "out").mkdir()
+    (directory / "a.tgz").write_bytes(raw)
+    (directory / "out").mkdir()
     try:
-        archive.unpack(folder / "a.tgz", folder / "out")
+        archive.unpack(directory / "a.tgz", directory / "out")
     except StateError:
         return
-    assert {path.name: path.read_bytes() for path in (folder / "out").iterdir()} == {"mask.key": TEXT}
+    assert {path.name: path.read_bytes() for path in (directory / "out").iterdir()} == {"mask.key": TEXT}
 
 
 @given(
@@ -238,10 +238,10 @@ def test_databases_are_copied_as_of_one_moment(tmp_path: Path) -> None:
     assert not list(tmp_path.glob("*-*.sqlite-*"))
 
 
-def packed(folder: Path, name: str, source: Path) -> Path:
+def packed(directory: Path, name: str, source: Path) -> Path:
     parts = {name: archive.describe_file(source)}
-    archive.write(folder / "a.tgz", Manifest("0.1.0", "2026-11-30T00:00:00+00:00", parts, {}), {name: source})
-    return folder / "a.tgz"
+    archive.write(directory / "a.tgz", Manifest("0.1.0", "2026-11-30T00:00:00+00:00", parts, {}), {name: source})
+    return directory / "a.tgz"
 
 
 def test_a_database_is_brought_up_to_date(tmp_path: Path, product: Product) -> None:

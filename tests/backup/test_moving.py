@@ -24,7 +24,7 @@ PLACE = ("--env", 5, "-r", "astute", "--level", "nodes=2", "--key")
 
 @pytest.fixture
 def other(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Product:
-    """The new master: another state folder."""
+    """The new master: another state directory."""
     return create_product(tmp_path / "other", monkeypatch)
 
 

@@ -30,10 +30,10 @@ DOCUMENT = ("config", "get", "--env", "5", "-r", "globals")
 
 @pytest.fixture(scope="module")
 def cloud(tmp_path_factory: pytest.TempPathFactory) -> Any:
-    folder = tmp_path_factory.mktemp("completion")
+    directory = tmp_path_factory.mktemp("completion")
     with pytest.MonkeyPatch.context() as patch:
-        product = create_product(folder / "state", patch)
-        assert product("sync", "--env", 5, "--from", create_node_trees(folder / "trees", "2", "10")).code == 0
+        product = create_product(directory / "state", patch)
+        assert product("sync", "--env", 5, "--from", create_node_trees(directory / "trees", "2", "10")).code == 0
         assert product("tenants", "create", "acme").code == 0
         # How long it takes says something of the machine.
         patch.setattr(completion, "_TIMEOUT_SECONDS", 60)

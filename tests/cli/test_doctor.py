@@ -23,7 +23,7 @@ def peers(product: Product, *more: object, code: ExitCode = ExitCode.OK) -> dict
 def test_with_nothing_set_what_is_used_works(product: Product) -> None:
     found = peers(product)
     assert {name: result for name, (result, _) in found.items()} == {
-        "state folder": "ok",
+        "state directory": "ok",
         "database": "ok",
         "Keystone": "unused",
         "ConfigDB": "ok",
@@ -111,9 +111,9 @@ def test_an_environment_is_looked_for_at_the_peers(product: Product, tmp_path: P
         assert peers(product, "--env", 6, "--nailgun", url, code=ExitCode.ENVIRONMENT)["Nailgun"][0] == "failed"
 
 
-def test_a_state_folder_that_is_open_to_others(product: Product) -> None:
+def test_a_state_directory_that_is_open_to_others(product: Product) -> None:
     product.state.mkdir(mode=0o755)
     result = product("doctor")
     assert result.code == ExitCode.USAGE
-    assert "FAIL  state folder" in result.out
+    assert "FAIL  state directory" in result.out
     assert "chmod 0700" in result.out

@@ -31,7 +31,7 @@ class Doctor:
 
     product: Product
     laboratory: Laboratory
-    folder: Path
+    directory: Path
 
     def __call__(self, *more: object, code: ExitCode = ExitCode.OK, **changed: object) -> dict[str, str]:
         """Return what is said of each peer; ``changed``: options of client.cfg, dots as underscores."""
@@ -41,7 +41,7 @@ class Doctor:
         kept = [line for line in kept if line.split(" = ")[0] not in {"main_collective", "collectives"} or not options]
         prefix = "plugin.rabbitmq.pool.1."
         kept += [f"{'' if name == 'collectives' else prefix}{name} = {value}" for name, value in options.items()]
-        file = self.folder / "client.cfg"
+        file = self.directory / "client.cfg"
         file.touch(mode=0o600)
         file.write_text("\n".join(kept) + "\n")
         result = self.product(

@@ -44,7 +44,7 @@ COMMANDS: dict[str, tuple[str, ...]] = {
     "history show": ("1",),
     "history undo": ("last",),
     "diff": DOCUMENT,
-    "dump": ("FOLDER",),
+    "dump": ("DIRECTORY",),
     "tenants adopt": ("admin",),
 }
 """Commands on an environment of ConfigDB, with what else they need."""
@@ -62,19 +62,19 @@ def options(path: tuple[str, ...]) -> set[str]:
 
 @pytest.fixture(scope="module")
 def cloud(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Product]:
-    folder = tmp_path_factory.mktemp("codes")
+    directory = tmp_path_factory.mktemp("codes")
     with pytest.MonkeyPatch.context() as patch:
-        product = create_product(folder / "state", patch)
-        assert product("sync", "--env", 5, "--from", create_node_trees(folder / "TREES", "1")).code == ExitCode.OK
-        (folder / "FILE").write_text(
+        product = create_product(directory / "state", patch)
+        assert product("sync", "--env", 5, "--from", create_node_trees(directory / "TREES", "1")).code == ExitCode.OK
+        (directory / "FILE").write_text(
             "{version: 2, name: site, overrides: [{all: true, key: use_syslog, value: false}]}"
         )
         yield product
 
 
 def call(cloud: Product, name: str, *more: object) -> tuple[int, str]:
-    folder = cloud.state.parent
-    words = [str(folder / word) if word in {TREES, "FILE", "FOLDER"} else word for word in COMMANDS[name]]
+    directory = cloud.state.parent
+    words = [str(directory / word) if word in {TREES, "FILE", "DIRECTORY"} else word for word in COMMANDS[name]]
     done = cloud(*name.split(), *words, *more)
     return done.code, done.err.splitlines()[-1] if done.err else ""
 

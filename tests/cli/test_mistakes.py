@@ -1,6 +1,6 @@
 """Whatever a user mistypes: the error names the thing, the value (never a secret) and the way out, and nothing changes.
 
-A row is a command line as a shell would take it (variables first; ``TOP`` is a folder with ``FILES`` and the example
+A row is a command line as a shell would take it (variables first; ``TOP`` is a directory with ``FILES`` and the example
 cloud), its exit code, and the parts of its error.
 """
 
@@ -237,7 +237,7 @@ MISTAKES: list[tuple[str, ExitCode, str, str, str]] = [
     ("history list --values", USAGE, "--values", "data source", "--data-source"),
     ("history list -r globals --since 1d", USAGE, "--since", "versions", "--limit"),
     ("history list -r globals -c outcome", USAGE, "column", "'outcome'", "comment"),
-    # Files and folders of other commands
+    # Files and directories of other commands
     ("plan --env 1 --from TOP/no", USAGE, "TOP/no", "No such file", "node-<id>/etc/hiera"),
     ("node forget --env 1 --from TOP/no", USAGE, "TOP/no", "does not exist", "--from"),
     ("node forget --env 1 --remove-overrides", USAGE, "--remove-overrides", "needs", "--remove"),
@@ -247,7 +247,7 @@ MISTAKES: list[tuple[str, ExitCode, str, str, str]] = [
     ("plan --env 1 --from nailgun", USAGE, "Nailgun's address", "not set", "--nailgun"),
     ("plan --env 1 --from mcollective --mco-config TOP/client.cfg", USAGE, "TOP/client.cfg", "'activemq'", "rabbitmq"),
     ("status --html /dev/null/x.html", USAGE, "page", "/dev/null/x.html", "--html"),
-    ("dump --env 1 TOP/cloud", USAGE, "TOP/cloud", "isn't empty", "new folder"),
+    ("dump --env 1 TOP/cloud", USAGE, "TOP/cloud", "isn't empty", "new directory"),
     ("load TOP/cloud", USAGE, "TOP/cloud", "environment.json", "`configdb-sync dump`"),
     ("load TOP/dump", PARTIAL, "TOP/dump/environment.json", "JSON", "`configdb-sync dump`"),
     ("backup TOP/ok.yaml", USAGE, "TOP/ok.yaml", "there already", "another file"),
@@ -277,8 +277,8 @@ MISTAKES: list[tuple[str, ExitCode, str, str, str]] = [
     (f"{STATUS} --settings TOP/settings-unknown.yaml", USAGE, "unknown setting", "'paralel'", "is parallel meant?"),
     (f"{STATUS} --settings TOP/settings-value.yaml", USAGE, "settings-value", "'many'", "1 to 100000"),
     (f"{STATUS} --settings TOP/settings-login.yaml", USAGE, "settings-login", "login", "password"),
-    (f"{STATUS} --state TOP/cloud", USAGE, "state folder", "TOP/cloud", "chmod 0700 TOP/cloud"),
-    (f"{STATUS} --state /dev/null/x", USAGE, "state folder", "/dev/null/x", "--state DIR"),
+    (f"{STATUS} --state TOP/cloud", USAGE, "state directory", "TOP/cloud", "chmod 0700 TOP/cloud"),
+    (f"{STATUS} --state /dev/null/x", USAGE, "state directory", "/dev/null/x", "--state DIR"),
     # The way to ConfigDB
     (
         f"{SERVER} config get --env 1 -r globals",
@@ -314,7 +314,7 @@ MISTAKES: list[tuple[str, ExitCode, str, str, str]] = [
 
 @pytest.fixture(scope="module")
 def top(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """A folder with the files of the rows."""
+    """A directory with the files of the rows."""
     found = tmp_path_factory.mktemp("mistakes")
     shutil.copytree(CLOUD, found / "cloud")
     (found / "cloud").chmod(0o755)
@@ -336,7 +336,7 @@ def shared(top: Path) -> Iterator[Product]:
 
 
 def run(product: Product, top: Path, line: str) -> Result:
-    """Run a row's command line; its error is shown with ``TOP`` for the folder."""
+    """Run a row's command line; its error is shown with ``TOP`` for the directory."""
     words = shlex.split(line.replace("TOP", str(top)))
     if "--state" in words:
         place = words.index("--state")

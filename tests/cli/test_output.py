@@ -63,7 +63,7 @@ def test_a_run_without_streams_is_a_run(tmp_path: Path, trees: Path, closed: str
     arguments = ("sync", "--env", 5, "--from", trees, "--report", tmp_path / "report.txt")
     done = in_shell(tmp_path / "state", f'"$@" {closed}', *arguments)
     assert done.returncode == ExitCode.OK, done.stderr
-    assert "all in step" in (tmp_path / "report.txt").read_text()
+    assert "all in sync" in (tmp_path / "report.txt").read_text()
 
 
 def test_a_terminal_that_lacks_a_character_shows_its_number(tmp_path: Path, trees: Path) -> None:
@@ -81,7 +81,7 @@ def test_a_terminal_that_lacks_a_character_shows_its_number(tmp_path: Path, tree
     assert processes.run(state, "config", "get", *place, LC_ALL="C").stdout == "Ключ\n"
 
 
-def test_arguments_that_are_no_text_are_refused_and_odd_folders_are_not(tmp_path: Path, trees: Path) -> None:
+def test_arguments_that_are_no_text_are_refused_and_odd_directories_are_not(tmp_path: Path, trees: Path) -> None:
     odd = Path(os.fsdecode(os.fsencode(tmp_path) + b"/trees\xff"))
     trees.rename(odd)
     state = tmp_path / "state"

@@ -32,13 +32,13 @@ PRINTING = {" ".join(path) for path, command in LEAVES.items() if "json" in choi
 @pytest.fixture(scope="module")
 def filled(tmp_path_factory: pytest.TempPathFactory) -> Any:
     """Two nodes with a run, a raw override and a rule behind them, which two tenants own."""
-    folder = tmp_path_factory.mktemp("outputs")
-    create_node_trees(folder / "trees", "1", "2")
+    directory = tmp_path_factory.mktemp("outputs")
+    create_node_trees(directory / "trees", "1", "2")
     with pytest.MonkeyPatch.context() as patch:
-        product = create_product(folder / "state", patch)
+        product = create_product(directory / "state", patch)
         place = ("--env", 5, "-r", "globals", "--level", "nodes=1", "-k", "use_syslog", "-t", "bool", "-v", "false")
         for command in (
-            ("sync", "--env", 5, "--from", folder / "trees"),
+            ("sync", "--env", 5, "--from", directory / "trees"),
             ("config", "override", *SKIP_TYPO_CHECKS, *place, "--comment", "why"),
             ("override", "set", "debug=true", "--env", 5, "--all", "--reason", "why", "--for", "8h"),
             ("tenants", "create", "acme"),
@@ -47,8 +47,8 @@ def filled(tmp_path_factory: pytest.TempPathFactory) -> Any:
         yield product
 
 
-def commands(folder: Path) -> dict[str, tuple[object, ...]]:
-    run = ("--env", 5, "--from", folder / "trees")
+def commands(directory: Path) -> dict[str, tuple[object, ...]]:
+    run = ("--env", 5, "--from", directory / "trees")
     document = ("--env", 5, "-r", "globals", "--level", "nodes=1")
     return {
         "plan": run,
@@ -66,10 +66,10 @@ def commands(folder: Path) -> dict[str, tuple[object, ...]]:
         "compare": ("--env", 5, "--key", "use_syslog"),
         "config get": document,
         "override list": ("--env", 5),
-        "override apply": (folder / "overrides.yaml",),
+        "override apply": (directory / "overrides.yaml",),
         "diff": document,
         "doctor": (),
-        "hiera-backend remove": ("--env", 5, "--from", folder / "trees", "--dry-run"),
+        "hiera-backend remove": ("--env", 5, "--from", directory / "trees", "--dry-run"),
         "tenants list": (),
         "tenants show": ("admin",),
         "tenants audit": (),
@@ -88,11 +88,11 @@ def test_every_command_that_prints_json_has_a_schema() -> None:
 
 @pytest.mark.parametrize("name", commands(Path()))
 def test_a_real_output_is_as_the_schema_says(filled: Product, name: str) -> None:
-    folder = filled.state.parent
-    (folder / "overrides.yaml").write_text(
+    directory = filled.state.parent
+    (directory / "overrides.yaml").write_text(
         "{version: 2, name: site, environment: 5, overrides: [{all: true, key: nova.debug, value: true}]}"
     )
-    done = filled(*name.split(), *commands(folder)[name], "--format", "json")
+    done = filled(*name.split(), *commands(directory)[name], "--format", "json")
     assert done.code == ExitCode.OK, done.err
     assert name in VALUES or done.json["version"] == OUTPUT_VERSION
     # It was checked already; that it is what the schema describes, and not anything, shows with one field less or more.

@@ -45,21 +45,21 @@ def holds(condition: str, variables: dict[str, str]) -> bool:
 class Runner:
     """Runs a pipeline's jobs, each in a fresh clone of the repository."""
 
-    folder: Path
+    directory: Path
     url: str
 
     def __call__(self, source: str, branch: str = "main") -> dict[str, tuple[int, str]]:
         """Return the exit code and the output of each job of such a pipeline."""
         content = pipeline()
-        checkout = self.folder / "checkout"
+        checkout = self.directory / "checkout"
         shutil.rmtree(checkout, ignore_errors=True)
         self.git("clone", "--quiet", "cloud.git", "checkout")
         # Files of variables are open to everybody, as GitLab's runner makes them.
-        (self.folder / "variable").write_text(TOKEN)
-        (self.folder / "variable").chmod(0o644)
+        (self.directory / "variable").write_text(TOKEN)
+        (self.directory / "variable").chmod(0o644)
         given = {"CI_PIPELINE_SOURCE": source, "CI_COMMIT_BRANCH": branch, "CI_DEFAULT_BRANCH": "main"}
         given |= {"CI_COMMIT_SHA": self.git("-C", "checkout", "rev-parse", "HEAD")}
-        given |= {"CONFIGDB_TOKEN": str(self.folder / "variable")}
+        given |= {"CONFIGDB_TOKEN": str(self.directory / "variable")}
         variables = content.pop("variables") | {"CONFIGDB_SYNC_CONFIGDB": self.url}
         given |= {name: given.get(text.removeprefix("$"), text) for name, text in variables.items()}
         before = content.pop("default")["before_script"]
@@ -72,11 +72,11 @@ class Runner:
         return results
 
     def _shell(self, script: str, variables: dict[str, str]) -> tuple[int, str]:
-        state = self.folder / "runner-has-no-state"
+        state = self.directory / "runner-has-no-state"
         path = f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"
         done = subprocess.run(
             ["bash", "-ec", script],
-            cwd=self.folder / "checkout",
+            cwd=self.directory / "checkout",
             env=processes.build_environ(state, PATH=path, **variables),
             capture_output=True,
             text=True,
@@ -88,12 +88,12 @@ class Runner:
 
     def git(self, *arguments: str) -> str:
         return subprocess.run(
-            ["git", *AUTHOR, *arguments], cwd=self.folder, check=True, capture_output=True, text=True
+            ["git", *AUTHOR, *arguments], cwd=self.directory, check=True, capture_output=True, text=True
         ).stdout.strip()
 
     def commit(self, text: str) -> None:
         """Commit the overrides file and push it to the default branch."""
-        (self.folder / "work/compute.yaml").write_text(text)
+        (self.directory / "work/compute.yaml").write_text(text)
         self.git("-C", "work", "add", "compute.yaml")
         self.git("-C", "work", "commit", "--quiet", "--message", "Overrides")
         self.git("-C", "work", "push", "--quiet", "origin", "HEAD:main")
@@ -127,7 +127,7 @@ def test_the_pipeline_shows_applies_prunes_and_finds_drift(runner: Runner) -> No
     assert runner("push")["apply"][0] == ExitCode.OK
     assert runner("schedule")["drift"][0] == ExitCode.OK
 
-    master = runner.folder / "master"
+    master = runner.directory / "master"
     assert processes.run(master, "override", "set", "kombu_compression=bz2", "--all").returncode == ExitCode.OK
     code, output = runner("schedule")["drift"]
     assert (code, '"bz2" -> "gzip"' in output) == (ExitCode.DRIFT, True), output

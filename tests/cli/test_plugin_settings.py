@@ -23,9 +23,9 @@ FILE = "etc/fuel/cluster/5/astute.yaml"
 @pytest.fixture
 def master(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """The root of a master with the plugin, at which the commands look."""
-    folder = tmp_path / "master/var/www/nailgun/plugins/configdb-sync-0.1"
-    folder.mkdir(parents=True)
-    shutil.copy(ROOT / "environment_config.yaml", folder)
+    directory = tmp_path / "master/var/www/nailgun/plugins/configdb-sync-0.1"
+    directory.mkdir(parents=True)
+    shutil.copy(ROOT / "environment_config.yaml", directory)
     monkeypatch.setattr(session, "MASTER", Master(tmp_path / "master"))
     return tmp_path / "master"
 

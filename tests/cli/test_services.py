@@ -16,10 +16,10 @@ from tests.support.product import Product
 CONFIGDB, TENANTS = "configdb-sync-configdb.service", "configdb-sync-tenants.service"
 WATCH, TIMER = "configdb-sync-watch.service", "configdb-sync-watch.timer"
 
-# What the product asks of it: a unit is a file of its name in a folder of its state.
+# What the product asks of it: a unit is a file of its name in a directory of its state.
 SYSTEMCTL = """\
 #!/bin/sh
-cd {folder} && echo "$*" >> calls
+cd {directory} && echo "$*" >> calls
 case $1 in
     is-*) test -e "${{1#is-}}/$3" ;;
     show) case $2 in
@@ -43,16 +43,16 @@ esac
 class Machine:
     """A machine with systemd, and a settings file."""
 
-    def __init__(self, folder: Path, product: Product) -> None:
-        self.folder, self.product = folder, product
+    def __init__(self, directory: Path, product: Product) -> None:
+        self.directory, self.product = directory, product
         for name in ("enabled", "active", "failed", "activating", "installed", "broken", "run/systemd/system"):
-            (folder / name).mkdir(parents=True)
+            (directory / name).mkdir(parents=True)
         for unit in (CONFIGDB, TENANTS, TIMER):
-            (folder / "installed" / unit).touch()
-        (folder / "bin").mkdir()
-        (folder / "bin/systemctl").write_text(SYSTEMCTL.format(folder=folder))
-        (folder / "bin/systemctl").chmod(0o755)
-        self.file = folder / "settings.yaml"
+            (directory / "installed" / unit).touch()
+        (directory / "bin").mkdir()
+        (directory / "bin/systemctl").write_text(SYSTEMCTL.format(directory=directory))
+        (directory / "bin/systemctl").chmod(0o755)
+        self.file = directory / "settings.yaml"
         self.file.touch(mode=0o600)
 
     def say(self, text: str) -> None:
@@ -60,21 +60,21 @@ class Machine:
 
     def calls(self) -> list[str]:
         """What was done since the last time."""
-        path = self.folder / "calls"
+        path = self.directory / "calls"
         found = path.read_text().splitlines() if path.exists() else []
         path.unlink(missing_ok=True)
         return [line for line in found if not line.startswith(("is-", "show "))]
 
     def drop_in(self, unit: str) -> str:
-        path = self.folder / f"etc/systemd/system/{unit}.d/configdb-sync.conf"
+        path = self.directory / f"etc/systemd/system/{unit}.d/configdb-sync.conf"
         return path.read_text() if path.exists() else ""
 
 
 @pytest.fixture
 def machine(tmp_path: Path, product: Product, monkeypatch: pytest.MonkeyPatch) -> Machine:
     found = Machine(tmp_path / "m", product)
-    monkeypatch.setenv("PATH", f"{found.folder / 'bin'}{os.pathsep}{os.environ['PATH']}")
-    monkeypatch.setattr(services, "SYSTEMD", Systemd(found.folder))
+    monkeypatch.setenv("PATH", f"{found.directory / 'bin'}{os.pathsep}{os.environ['PATH']}")
+    monkeypatch.setattr(services, "SYSTEMD", Systemd(found.directory))
     monkeypatch.setattr("configdb_sync.settings.loader.DEFAULT_FILE", found.file)
     # The shell's own variables are nothing that a service would see.
     monkeypatch.setenv("CONFIGDB_SYNC_STATE", "/nonexistent")
@@ -106,7 +106,7 @@ def test_off_until_the_settings_switch_them_on(machine: Machine) -> None:
 def test_on_changed_and_off_each_once(machine: Machine) -> None:
     machine.say("services: {configdb: {enabled: true}}\n")
     assert "not as the settings say" in run("status", ExitCode.PARTIAL)
-    assert "configdb: its unit was given" in run("apply")  # the tests' state folder is no usual one
+    assert "configdb: its unit was given" in run("apply")  # the tests' state directory is no usual one
     assert f'ReadWritePaths="{machine.product.state}"' in machine.drop_in(CONFIGDB)
     assert machine.calls() == ["daemon-reload", f"enable {CONFIGDB}", f"start {CONFIGDB}"]
     for _ in range(2):
@@ -153,7 +153,7 @@ login: {{auth_url: "http://127.0.0.1:5000", username: lcm, password: CANARY-%s}}
     assert "CANARY" not in kept.read_text() + machine.drop_in(TENANTS)
 
 
-def test_databases_on_several_servers_are_no_folders(machine: Machine) -> None:
+def test_databases_on_several_servers_are_no_directories(machine: Machine) -> None:
     machine.say(
         "database: postgresql://lcm@one:5432,two:5432/lcm\n"
         "configdb_database: postgresql://lcm@one:5432,two:5432/configdb\n"
@@ -164,18 +164,18 @@ def test_databases_on_several_servers_are_no_folders(machine: Machine) -> None:
 
 
 def test_one_that_does_not_start_is_said_so_and_the_other_is_started(machine: Machine) -> None:
-    (machine.folder / "broken" / CONFIGDB).touch()
+    (machine.directory / "broken" / CONFIGDB).touch()
     machine.say("services: {configdb: {enabled: true}, tenants: {enabled: true}}\n")
     said = run("apply", ExitCode.PARTIAL)
     assert f"systemctl start {CONFIGDB}: Job for {CONFIGDB} failed. (journalctl -u {CONFIGDB}" in said
     assert f"start {TENANTS}" in machine.calls()
     assert "failed; not as the settings say" in run("status", ExitCode.PARTIAL)
-    (machine.folder / "broken" / CONFIGDB).unlink()
+    (machine.directory / "broken" / CONFIGDB).unlink()
     assert "configdb: started" in run("apply")
     assert machine.calls() == [f"start {CONFIGDB}"]
     # Switched off while it failed, or is being started again and again, it is stopped and forgotten.
-    (machine.folder / "active" / CONFIGDB).rename(machine.folder / "failed" / CONFIGDB)
-    (machine.folder / "active" / TENANTS).rename(machine.folder / "activating" / TENANTS)
+    (machine.directory / "active" / CONFIGDB).rename(machine.directory / "failed" / CONFIGDB)
+    (machine.directory / "active" / TENANTS).rename(machine.directory / "activating" / TENANTS)
     machine.say("")
     run("apply")
     calls = machine.calls()
@@ -214,20 +214,22 @@ def test_what_the_documentation_shows_works(machine: Machine) -> None:
     (shown,) = re.findall(r"^```yaml\n(services:\n.*?)^```$", text, flags=re.MULTILINE | re.DOTALL)
     machine.say(shown)
     assert run("apply").count("started") == 2
-    assert machine.drop_in(TENANTS).count("/") == machine.drop_in(CONFIGDB).count("/")  # the usual log's folder is open
+    assert machine.drop_in(TENANTS).count("/") == machine.drop_in(CONFIGDB).count(
+        "/"
+    )  # the usual log's directory is open
 
 
 def test_without_its_unit_or_without_systemd(machine: Machine) -> None:
-    (machine.folder / "installed" / TENANTS).unlink()
+    (machine.directory / "installed" / TENANTS).unlink()
     machine.say("services: {tenants: {enabled: true}}\n")
     assert "the plugin's package installs it" in run("apply", ExitCode.PARTIAL)
-    (machine.folder / "run/systemd/system").rmdir()
+    (machine.directory / "run/systemd/system").rmdir()
     assert "systemd doesn't run this machine" in run("apply", ExitCode.USAGE)
 
 
 def test_the_watch_is_a_timer_with_its_interval(machine: Machine) -> None:
     machine.say("services: {watch: {enabled: true}}\n")
-    assert "watch: its unit was given the folders that it writes to, " in run("apply")
+    assert "watch: its unit was given the directories that it writes to, " in run("apply")
     assert machine.calls()[-2:] == [f"enable {TIMER}", f"start {TIMER}"]
     assert machine.drop_in(TIMER) == ""
     assert f'ReadWritePaths="{machine.product.state}"' in machine.drop_in(WATCH)

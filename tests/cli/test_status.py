@@ -24,10 +24,10 @@ def product(tmp_path: Path) -> Product:
 @pytest.fixture(scope="module")
 def synced(tmp_path_factory: pytest.TempPathFactory) -> Product:
     """A state that no test changes."""
-    folder = tmp_path_factory.mktemp("synced")
-    product = Product(folder / "state")
-    shutil.copytree(CLOUD, folder / "cloud", symlinks=True)
-    assert product("sync", "--env", 1, "--from", folder / "cloud").code == 0
+    directory = tmp_path_factory.mktemp("synced")
+    product = Product(directory / "state")
+    shutil.copytree(CLOUD, directory / "cloud", symlinks=True)
+    assert product("sync", "--env", 1, "--from", directory / "cloud").code == 0
     where = ("--env", 1, "--node", "2", "--data-source", "astute")
     assert product("override", "set", *where, "debug=true").code == 0
     return product
@@ -81,7 +81,7 @@ def test_the_page_is_its_owners_alone_and_whole(synced: Product, tmp_path: Path)
     assert [path.name for path in tmp_path.iterdir() if path.name.startswith(".status")] == []
 
 
-@pytest.mark.parametrize("name", ["no/such/folder.html", "."])
+@pytest.mark.parametrize("name", ["no/such/directory.html", "."])
 def test_a_file_that_cant_be_written(synced: Product, tmp_path: Path, name: str) -> None:
     told = synced("status", "--html", tmp_path / name)
     assert told.code == 2

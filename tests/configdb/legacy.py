@@ -1,4 +1,4 @@
-"""PyPI's tuning-box 0.1.0 as a fixture; a folder's conftest that wants it imports it."""
+"""PyPI's tuning-box 0.1.0 as a fixture; a directory's conftest that wants it imports it."""
 
 from __future__ import annotations
 

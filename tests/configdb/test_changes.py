@@ -70,7 +70,7 @@ def client(*script: Any) -> tuple[FakeTransport, ConfigDBClient]:
     return exchange, open_client(exchange, policy=RetryPolicy(attempts=3), timing=fake_timing())
 
 
-def test_a_write_that_was_refused_is_made_anew() -> None:
+def test_a_write_that_was_refused_is_made_again() -> None:
     exchange, made = client(
         json_response(200, "{}", etag='"1"'), json_response(412, "{}"), json_response(200, '{"b": 1}', etag='"2"'), OK
     )

@@ -85,9 +85,9 @@ def served(database: str, status: Status, tls: tuple[Path, Path] | None = None) 
 def peers(keystone: peer.Keystone, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Peers]:
     if shutil.which("openssl") is None:
         pytest.skip("openssl is not installed here")
-    folder = tmp_path_factory.mktemp("peers")
-    database = f"sqlite:///{folder}/configdb.sqlite"
-    authority = create_authority(folder, "own")
+    directory = tmp_path_factory.mktemp("peers")
+    database = f"sqlite:///{directory}/configdb.sqlite"
+    authority = create_authority(directory, "own")
     good, old = authority.sign("good", HERE), authority.sign_expired("old", HERE)
     other = authority.sign("other", "DNS:elsewhere.example")
     with contextlib.ExitStack() as stack:

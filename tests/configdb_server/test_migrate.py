@@ -77,7 +77,7 @@ def test_the_file_is_its_owners_alone(tmp_path: Path) -> None:
         ("mysql://localhost/x", "mysql"),
         ("sqlite://", "memory"),
         ("sqlite:///:memory:", "memory"),
-        ("sqlite:////nonexistent/folder/x.sqlite", "No such file"),
+        ("sqlite:////nonexistent/directory/x.sqlite", "No such file"),
         ("sqlite:////etc/hostname", "not a database"),
         ("postgresql://user:pass-word@127.0.0.1:1/x", "refused"),
     ],

@@ -168,7 +168,7 @@ class Writer:
     wrong: list[str] = field(default_factory=list)
 
     def allow(self, answer: TestResponse, *more: int) -> bool:
-        """Tell whether an answer is a success; take note of one that there is no reason for."""
+        """Return whether an answer is a success; take note of one that there is no reason for."""
         if answer.status_code < 300:
             return True
         if answer.status_code not in self.structure.refusals.union(more):
@@ -188,7 +188,7 @@ class Writer:
         raise NotImplementedError
 
     def lost(self, found: Any, nothing: Any) -> bool:
-        """Tell whether what is ``found`` isn't what was written, nor ``nothing`` by right."""
+        """Return whether what is ``found`` isn't what was written, nor ``nothing`` by right."""
         if self.kept is None:
             return bool(found != nothing)
         epoch, written = self.kept
@@ -376,9 +376,9 @@ def test_nor_in_thousands_of_rounds(kind: type[Structure], servers: list[Api], d
 
 def test_every_change_goes_through_the_one_rule() -> None:
     """``locks`` alone begins transactions, but for the sweep of contents that nothing refers to."""
-    folder = Path(locks.__file__).parent
+    directory = Path(locks.__file__).parent
     going_around = {
-        path.name for path in folder.glob("*.py") if re.search(r"\.(write|transaction)\(", path.read_text())
+        path.name for path in directory.glob("*.py") if re.search(r"\.(write|transaction)\(", path.read_text())
     }
     assert going_around == {"locks.py", "contents.py"}
 

@@ -45,13 +45,13 @@ def puppets(
     environments = work / "environments"
     asked = []
     for place, (documents, keys) in enumerate(cases):
-        folder = environments / f"case{place}"
-        (folder / "data").mkdir(parents=True)
+        directory = environments / f"case{place}"
+        (directory / "data").mkdir(parents=True)
         for number, document in enumerate(documents):
-            (folder / "data" / f"{number}.yaml").write_text(json.dumps(document))
+            (directory / "data" / f"{number}.yaml").write_text(json.dumps(document))
         paths = [*(f"{number}.yaml" for number in range(len(documents))), "absent.yaml"]
         entry = {"name": "files", "data_hash": "yaml_data", "datadir": "data", "paths": paths}
-        (folder / "hiera.yaml").write_text(yaml.safe_dump({"version": 5, "hierarchy": [entry]}))
+        (directory / "hiera.yaml").write_text(yaml.safe_dump({"version": 5, "hierarchy": [entry]}))
         asked.append({"one": f"case{place}", "facts": SCOPE, "keys": keys, "merges": [merge.value for merge in MERGES]})
     whole = {"environments": str(environments), "modules": str(MODULES), "work": str(work), "cases": asked}
     found: list[list[dict[str, Any]]] = run_ruby(HERE / "lookups5.rb", {**whole, "answers": True})

@@ -64,9 +64,9 @@ def test_a_hostile_fact_never_becomes_a_path_nor_part_of_a_message(value: str) -
     assert len(value) < 2 or value not in str(caught.value)
 
 
-def test_a_path_that_would_leave_its_folder_is_none() -> None:
+def test_a_path_that_would_leave_its_directory_is_none() -> None:
     for path in ("../%{uid}", "%{uid}/../x", "%{uid}//x", "/%{uid}", "%{uid}/."):
-        with pytest.raises(ValueError, match="would leave its folder"):
+        with pytest.raises(ValueError, match="would leave its directory"):
             expand(parse(path), FACTS)
 
 

@@ -206,25 +206,25 @@ def test_a_second_override_keeps_the_node_s_own_text() -> None:
     assert (three.raw, texts(three)) == (FILE.replace(b'c: "text"', b"c: 1"), {"c": 'c: "text"'})
 
 
-def test_what_the_node_wrote_anew_is_its_own_to_the_byte() -> None:
+def test_what_the_node_wrote_again_is_its_own_to_the_byte() -> None:
     one = written(FILE, {"a": 2, "c": 3, "new": 4})
-    anew = one.raw.replace(b"a: 2", b"a: {z: 5} # anew").replace(b"new: 4", b"new: 4 # mine")
-    document = HieraReader().read(anew)
+    again = one.raw.replace(b"a: 2", b"a: {z: 5} # again").replace(b"new: 4", b"new: 4 # mine")
+    document = HieraReader().read(again)
     own = {**document.values, "c": "text"}
     two = document.rewrite({**own, "a": 6, "c": 4}, one.original_texts)
-    assert texts(two) == {"a": "a: {z: 5} # anew", "c": 'c: "text"'}
+    assert texts(two) == {"a": "a: {z: 5} # again", "c": 'c: "text"'}
     three = HieraReader().read(two.raw).rewrite(own, two.original_texts)
-    assert three == Rewrite(anew.replace(b"c: 3", b'c: "text"'), {})
+    assert three == Rewrite(again.replace(b"c: 3", b'c: "text"'), {})
 
 
-def test_a_file_that_the_node_wrote_anew_is_its_own_to_the_byte() -> None:
+def test_a_file_that_the_node_wrote_again_is_its_own_to_the_byte() -> None:
     for first in (b"{a: 1, b: 2}\n", FILE):
         one = written(first, {"a": ...} if first is FILE else {"a": 3})
         assert texts(one) == {"": first.decode()}
-        for anew in (b"a: 1 # anew\nb: 2\n", b"{a: 1, b: 2, c: 3}\n", one.raw + b"# anew\n"):
-            document = HieraReader().read(anew)
+        for again in (b"a: 1 # again\nb: 2\n", b"{a: 1, b: 2, c: 3}\n", one.raw + b"# again\n"):
+            document = HieraReader().read(again)
             two = document.rewrite({**document.values, "b": 5}, one.original_texts)
-            assert HieraReader().read(two.raw).rewrite(document.values, two.original_texts) == Rewrite(anew, {})
+            assert HieraReader().read(two.raw).rewrite(document.values, two.original_texts) == Rewrite(again, {})
 
 
 def test_kept_texts_of_before_and_after_a_write_fit_either() -> None:
@@ -320,7 +320,7 @@ def test_depth_is_bounded_as_in_reading() -> None:
 
 
 def _life_of_a_file(seed: int, steps: int) -> None:
-    """Overrides come and go, the node writes anew, writes get lost: at last the file is the node's own to the byte."""
+    """Overrides come and go, the node writes again, writes get lost: at last the file is the node's own to the byte."""
     draw = random.Random(seed)
     reader = HieraReader()
     own = raw = _readable(draw, reader)

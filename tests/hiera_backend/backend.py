@@ -86,10 +86,10 @@ def private(path: Path, text: str) -> Path:
     return path
 
 
-def settings(folder: Path, **values: Any) -> Path:
+def settings(directory: Path, **values: Any) -> Path:
     """Write the backend's settings for node 1 of environment 5, with a cache of its own; return the file."""
-    whole = {"environment": 5, "levels": "nodes=1", "auth": "none", "cache": str(folder / "cache"), **values}
-    return private(folder / "hiera-settings.yaml", yaml.safe_dump(whole))
+    whole = {"environment": 5, "levels": "nodes=1", "auth": "none", "cache": str(directory / "cache"), **values}
+    return private(directory / "hiera-settings.yaml", yaml.safe_dump(whole))
 
 
 def run_ruby(script: Path | str, asked: Any, *options: str, **environ: str) -> Any:

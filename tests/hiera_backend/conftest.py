@@ -45,6 +45,6 @@ def server(filled: Path, tmp_path: Path) -> Iterator[Server]:
 
 @pytest.fixture
 def node(needs_node_ruby: None, server: Server, tmp_path: Path) -> Iterator[FuelNode]:
-    """Node 1 of environment 5, a tree of the folder ``trees``."""
+    """Node 1 of environment 5, a tree of the directory ``trees``."""
     with made(server, tmp_path / "trees/node-1") as (found,):
         yield found

@@ -37,7 +37,7 @@ class FakeKeystone:
     answers: list[tuple[str, list[tuple[str, str]], bytes]] = field(default_factory=list)
 
     def takes(self, environ: dict[str, Any]) -> bool:
-        """Tell whether a request to ConfigDB comes with a good token."""
+        """Return whether a request to ConfigDB comes with a good token."""
         return environ.get("HTTP_X_AUTH_TOKEN") in self.good
 
     def __call__(self, environ: dict[str, Any], start: Any) -> Iterable[bytes]:

@@ -31,7 +31,7 @@ FUELS_OWN = ("etc/fuel/", "etc/hiera/")
 
 @dataclass
 class FuelNode:
-    """A node's root folder: Fuel 9's files, Hiera's settings, and Puppet as old as there."""
+    """A node's root directory: Fuel 9's files, Hiera's settings, and Puppet as old as there."""
 
     root: Path
     """Beside it lies what stands in for the node's Puppet."""
@@ -86,8 +86,8 @@ class FuelNode:
     def lay(self) -> None:
         """Lay Fuel's files and links into the root; ``etc`` may be there."""
         cluster = self.root / f"etc/fuel/cluster/{self.environment}"
-        for folder in (cluster, self.root / "etc/hiera", self.root / "etc/puppet"):
-            folder.mkdir(parents=True, exist_ok=True)
+        for directory in (cluster, self.root / "etc/hiera", self.root / "etc/puppet"):
+            directory.mkdir(parents=True, exist_ok=True)
         (self.root / "etc/hiera/globals.yaml").write_text(GLOBALS)
         for link, target in LINKS.items():
             path = self.root / link
@@ -100,7 +100,7 @@ class FuelNode:
 
 @contextlib.contextmanager
 def made(server: Server, *roots: Path) -> Iterator[list[FuelNode]]:
-    """Give nodes of environment 5 in these folders; one Keystone knows their users."""
+    """Give nodes of environment 5 in these directories; one Keystone knows their users."""
     require("ruby")
     with fake_keystone.running() as keystone:
         keystone.endpoint = server.url
@@ -119,7 +119,7 @@ def secrets(root: Path) -> list[str]:
 
 
 def left(root: Path, before: dict[str, tuple[object, ...]]) -> list[str]:
-    """Return what isn't as before, but for folders that hold nothing."""
+    """Return what isn't as before, but for directories that hold nothing."""
     now = snapshot_contents(root)
     new = [path for path, one in now.items() if before.get(path) != one]
     empty = [
@@ -128,5 +128,5 @@ def left(root: Path, before: dict[str, tuple[object, ...]]) -> list[str]:
     return [path for path in new if path not in empty] + [path for path in before if path not in now]
 
 
-def _below(folder: Path) -> list[Path]:
-    return [path for path in folder.rglob("*") if path.is_symlink() or path.exists()]
+def _below(directory: Path) -> list[Path]:
+    return [path for path in directory.rglob("*") if path.is_symlink() or path.exists()]

@@ -1,6 +1,6 @@
 # The backend as Hiera 1.3 calls it: four arguments, nil for "not found", and helpers that take less than today's.
 #
-# In: {"settings": file, "levels": [...], "datadir": folder} on standard input. Out: what lookups gave, by name.
+# In: {"settings": file, "levels": [...], "datadir": directory} on standard input. Out: what lookups gave, by name.
 require 'json'
 require 'yaml'
 

@@ -1,6 +1,6 @@
 # Looks every key up through Puppet's own Hiera 5, in pairs of environments, and tells where they differ.
 #
-# In: JSON on standard input: {"environments": folder, "modules": folder, "work": folder, "cases": [{"one": environment,
+# In: JSON on standard input: {"environments": directory, "modules": directory, "work": directory, "cases": [{"one": environment,
 # "other": environment, "facts": {...}, "keys": [...], "merges": [...]}]}.
 # With "answers": true only "one" is asked. Out: for each case, merge and key {"value": ...}, {"raised": text} or {}.
 # Out: {"lookups": how many, "differences": [...], "errors": how many of the answers are errors}.

@@ -64,19 +64,19 @@ class RealNode:
         base = ["astute"] if "astute" in self.documents else ["node", "cluster"]
         return [*(level.format(fqdn=fqdn) for level in _LEVELS), *base]
 
-    def settings(self, folder: Path, **server: Any) -> Path:
+    def settings(self, directory: Path, **server: Any) -> Path:
         """Write the backend's settings."""
         whole = {
             "environment": self.environment,
             "levels": f"nodes={self.uid}",
-            "cache": str(folder / "cache"),
+            "cache": str(directory / "cache"),
             **server,
         }
-        return private(folder / "settings.yaml", yaml.safe_dump(whole))
+        return private(directory / "settings.yaml", yaml.safe_dump(whole))
 
-    def hiera3(self, folder: Path, **server: Any) -> dict[str, Any]:
+    def hiera3(self, directory: Path, **server: Any) -> dict[str, Any]:
         """Write two hiera.yaml of Hiera 3; return the case for ``lookups3``."""
-        settings = self.settings(folder, **server)
+        settings = self.settings(directory, **server)
         for backend in ("yaml", "configdb"):
             whole = {
                 ":backends": [backend],
@@ -85,14 +85,14 @@ class RealNode:
                 ":merge_behavior": "deeper",
                 ":configdb": {":config": str(settings)},
             }
-            (folder / f"{backend}.yaml").write_text(yaml.safe_dump(whole))
+            (directory / f"{backend}.yaml").write_text(yaml.safe_dump(whole))
         scope = {"::fqdn": self.facts["fqdn"]}
-        paths = {"one": str(folder / "yaml.yaml"), "other": str(folder / "configdb.yaml")}
+        paths = {"one": str(directory / "yaml.yaml"), "other": str(directory / "configdb.yaml")}
         return {**paths, "scope": scope, "keys": self.keys}
 
-    def hiera5(self, folder: Path, environments: Path, merges: list[str], **server: Any) -> dict[str, Any]:
+    def hiera5(self, directory: Path, environments: Path, merges: list[str], **server: Any) -> dict[str, Any]:
         """Make two environments of Puppet with a hiera.yaml of version 5; return the case for ``lookups5``."""
-        settings = self.settings(folder, **server)
+        settings = self.settings(directory, **server)
         levels = [level for level in self.levels("%{facts.fqdn}") if "calling" not in level]
         paths = [f"{level}.yaml" for level in levels]
         options = {"config": str(settings), "datadir": str(self.hiera)}
@@ -112,8 +112,8 @@ class RealNode:
 
 def nodes_of(environment: int, top: Path) -> Iterator[RealNode]:
     """Yield the nodes of an environment's trees."""
-    for folder in sorted(top.iterdir()):
-        hiera = folder / "etc/hiera"
+    for directory in sorted(top.iterdir()):
+        hiera = directory / "etc/hiera"
         found = {
             str(path.relative_to(hiera)).removesuffix(".yaml"): yaml.load(path.read_bytes(), _PuppetLoader)
             for path in sorted(hiera.rglob("*.yaml"))

@@ -57,7 +57,7 @@ class Server:
         return found
 
     def conditional(self) -> bool:
-        """Tell whether all since the last call came with a condition that held."""
+        """Return whether all since the last call came with a condition that held."""
         found = all(condition is not None and status == 304 for _, condition, status in self.asked)
         self.asked.clear()
         return found

@@ -85,10 +85,10 @@ HOSTILE: dict[str, tuple[Script, str]] = {
 }
 
 
-def make(ruby: Driver, folder: Path, url: str, **values: Any) -> Node:
-    token = private(folder / "token", "CANARY-token\n")
+def make(ruby: Driver, directory: Path, url: str, **values: Any) -> Node:
+    token = private(directory / "token", "CANARY-token\n")
     more = {"auth": "token", "token_file": str(token), "max_bytes": 1000, "timeout": 1, "time_limit": 1}
-    return Node(ruby, folder, url=url, **(more | values))
+    return Node(ruby, directory, url=url, **(more | values))
 
 
 @pytest.mark.parametrize("kind", HOSTILE)

@@ -47,7 +47,7 @@ def test_one_login_serves_many_runs(node: Node, keystone: FakeKeystone, server: 
         node.new_run()
     assert [path for path, _ in keystone.logins] == ["/v3/auth/tokens"]
     assert keystone.logins[0][1]["auth"]["scope"]["project"] == {"name": "services", "domain": {"name": "fuel"}}
-    kept = [path for path in (node.folder / "cache").iterdir() if path.name.startswith("token-")]
+    kept = [path for path in (node.directory / "cache").iterdir() if path.name.startswith("token-")]
     assert [path.stat().st_mode & 0o777 for path in kept] == [0o600]
     assert PASSWORD not in kept[0].read_text()
 

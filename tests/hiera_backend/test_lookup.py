@@ -20,8 +20,8 @@ FIRST = ["/components", "etags", "resources/2/values?effective", "resources/1/va
 class Node:
     """A node that looks things up: each run is a process with a memory of its own."""
 
-    def __init__(self, ruby: Driver, folder: Path, **values: Any) -> None:
-        self.ruby, self.file, self.folder = ruby, settings(folder, **values), folder
+    def __init__(self, ruby: Driver, directory: Path, **values: Any) -> None:
+        self.ruby, self.file, self.directory = ruby, settings(directory, **values), directory
         self.datadir: Path | None = None
         self._run = 0
 
@@ -128,7 +128,7 @@ def test_a_clock_that_goes_back_makes_everything_old(node: Node, server: Server)
 
 def test_the_cache_is_its_owners_alone(node: Node, server: Server) -> None:
     node.data()
-    cache = node.folder / "cache"
+    cache = node.directory / "cache"
     assert cache.stat().st_mode & 0o777 == 0o700
     files = list(cache.iterdir())
     assert len(files) == 3
@@ -140,7 +140,7 @@ def test_the_cache_is_its_owners_alone(node: Node, server: Server) -> None:
 )
 def test_a_spoiled_cache_is_as_none(node: Node, server: Server, content: str) -> None:
     node.data()
-    for path in (node.folder / "cache").iterdir():
+    for path in (node.directory / "cache").iterdir():
         path.write_bytes(content.encode("latin-1"))
     server.lines()
     node.new_run()
@@ -150,7 +150,7 @@ def test_a_spoiled_cache_is_as_none(node: Node, server: Server, content: str) ->
 
 def test_a_cached_file_that_others_can_read_is_told_and_not_used(node: Node, server: Server) -> None:
     node.data()
-    (opened,) = (path for path in (node.folder / "cache").iterdir() if "CANARY" in path.read_text())
+    (opened,) = (path for path in (node.directory / "cache").iterdir() if "CANARY" in path.read_text())
     opened.chmod(0o644)
     node.new_run()
     answer = node.asked()
@@ -161,10 +161,10 @@ def test_a_cached_file_that_others_can_read_is_told_and_not_used(node: Node, ser
 
 
 @pytest.mark.parametrize("spoil", ["mode", "link", "file"])
-def test_a_cache_folder_that_others_can_write_is_not_used(
+def test_a_cache_directory_that_others_can_write_is_not_used(
     node: Node, server: Server, tmp_path: Path, spoil: str
 ) -> None:
-    cache = node.folder / "cache"
+    cache = node.directory / "cache"
     if spoil == "mode":
         cache.mkdir(mode=0o755)
         cache.chmod(0o755)
@@ -184,12 +184,12 @@ class TestTheNodesOwnFiles:
 
     @pytest.fixture
     def hiera(self, node: Node, tmp_path: Path) -> Path:
-        folder = tmp_path / "hiera"
-        (folder / "class").mkdir(parents=True)
-        (folder / "globals.yaml").write_text("debug: :sometimes\nrates: [1, 2.5]\n")
-        (folder / "class/nova.yaml").write_text("own: 2016-01-31\n")
-        node.datadir = folder
-        return folder
+        directory = tmp_path / "hiera"
+        (directory / "class").mkdir(parents=True)
+        (directory / "globals.yaml").write_text("debug: :sometimes\nrates: [1, 2.5]\n")
+        (directory / "class/nova.yaml").write_text("own: 2016-01-31\n")
+        node.datadir = directory
+        return directory
 
     def test_a_file_stands_where_configdb_has_nothing(self, node: Node, hiera: Path) -> None:
         assert node.data()[3] == {"h": [[{"s": "own"}, {"d": "2016-01-31"}]]}

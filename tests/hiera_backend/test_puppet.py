@@ -27,27 +27,27 @@ LEVELS = ["override/node/%{facts.fqdn}", "override/common", "globals", "astute"]
 
 @pytest.fixture
 def hiera(server: Server, tmp_path: Path) -> Path:
-    """A folder for a node, whose file has a list that an override in ConfigDB makes shorter."""
-    folder = tmp_path / "hiera"
-    folder.mkdir()
+    """A directory for a node, whose file has a list that an override in ConfigDB makes shorter."""
+    directory = tmp_path / "hiera"
+    directory.mkdir()
     site = {"list": ["a", "b"], "a": 1}
     server.put("globals", {"rates": [1, 2.5], "site": site})
     server.put("globals", {"site": {"list": ["a"], "a": 1}}, "overrides")
     server.put("override/node", {"site": {"a": 2}})
-    (folder / "globals.yaml").write_text(yaml.safe_dump({"rates": [1, 2.5], "site": site}))
-    return folder
+    (directory / "globals.yaml").write_text(yaml.safe_dump({"rates": [1, 2.5], "site": site}))
+    return directory
 
 
-def puppet(folder: Path, hiera_yaml: dict[str, Any], manifest: str) -> subprocess.CompletedProcess[str]:
+def puppet(directory: Path, hiera_yaml: dict[str, Any], manifest: str) -> subprocess.CompletedProcess[str]:
     """Apply a manifest with this hiera.yaml."""
-    (folder / "hiera.yaml").write_text(yaml.safe_dump(hiera_yaml))
-    (folder / "site.pp").write_text(manifest)
-    # All that it would else keep in a user's home, or in the system's folders.
+    (directory / "hiera.yaml").write_text(yaml.safe_dump(hiera_yaml))
+    (directory / "site.pp").write_text(manifest)
+    # All that it would else keep in a user's home, or in the system's directories.
     places = ("confdir", "vardir", "publicdir", "logdir", "rundir")
-    command = ["puppet", "apply", *(word for name in places for word in (f"--{name}", str(folder / name)))]
+    command = ["puppet", "apply", *(word for name in places for word in (f"--{name}", str(directory / name)))]
     command += [
         "--hiera_config",
-        str(folder / "hiera.yaml"),
+        str(directory / "hiera.yaml"),
         "--modulepath",
         str(MODULES),
         "--detailed-exitcodes",
@@ -57,7 +57,7 @@ def puppet(folder: Path, hiera_yaml: dict[str, Any], manifest: str) -> subproces
     environ = {**os.environ, "RUBYLIB": f"{LIBRARY}:{os.environ.get('RUBYLIB', '')}", "FACTER_fqdn": "node-1"}
     environ["FACTER_node_id"] = "1"
     return subprocess.run(
-        [*command, str(folder / "site.pp")],
+        [*command, str(directory / "site.pp")],
         env=environ,
         capture_output=True,
         text=True,
@@ -104,9 +104,9 @@ def test_what_keeps_a_lookup_from_an_answer_fails_the_catalog(server: Server, tm
     assert "configdb: ConfigDB answers 503" in done.stderr
 
 
-def run_hiera(folder: Path, *words: str) -> subprocess.CompletedProcess[str]:
+def run_hiera(directory: Path, *words: str) -> subprocess.CompletedProcess[str]:
     environ = {**os.environ, "RUBYLIB": f"{LIBRARY}:{os.environ.get('RUBYLIB', '')}"}
-    command = ["hiera", "-f", "json", "-c", str(folder / "hiera3.yaml"), *words, "::fqdn=node-1"]
+    command = ["hiera", "-f", "json", "-c", str(directory / "hiera3.yaml"), *words, "::fqdn=node-1"]
     return subprocess.run(command, env=environ, capture_output=True, text=True, check=False, timeout=LIMIT_S)
 
 

@@ -36,8 +36,8 @@ def upload(nodes: list[RealNode], state: Path, *server: object) -> None:
     with pytest.MonkeyPatch.context() as patch:
         product = create_product(state, patch)
         for number in ENVIRONMENTS:
-            folder = next(node.hiera.parents[2] for node in nodes if node.environment == number)
-            done = product("sync", "--env", number, "--from", folder, *server)
+            directory = next(node.hiera.parents[2] for node in nodes if node.environment == number)
+            done = product("sync", "--env", number, "--from", directory, *server)
             # tuning-box can't add a data source to a component that is there: of that one the file stands.
             assert done.code == 0 or "plugins/ldap can't be added" in done.out, done.out + done.err
 
@@ -60,21 +60,21 @@ def legacy(nodes: list[RealNode], legacy_url: str, tmp_path_factory: pytest.Temp
     return {"url": legacy_url, "auth": "none", "timeout": 60, "time_limit": 60}
 
 
-def by_hiera3(nodes: list[RealNode], folder: Path, server: dict[str, Any]) -> None:
+def by_hiera3(nodes: list[RealNode], directory: Path, server: dict[str, Any]) -> None:
     require("hiera")
-    found = lookups3([node.hiera3(folder / f"{node.environment}-{node.uid}", **server) for node in nodes])
+    found = lookups3([node.hiera3(directory / f"{node.environment}-{node.uid}", **server) for node in nodes])
     assert found["differences"] == []
     assert found["said"] == []
     assert found["lookups"] > 1.5 * sum(len(node.keys) for node in nodes) > 2500
 
 
-def by_hiera5(nodes: list[RealNode], folder: Path, server: dict[str, Any]) -> None:
+def by_hiera5(nodes: list[RealNode], directory: Path, server: dict[str, Any]) -> None:
     require("puppet")
     cases = [
-        node.hiera5(folder / f"{node.environment}-{node.uid}", folder / "environments", MERGES, **server)
+        node.hiera5(directory / f"{node.environment}-{node.uid}", directory / "environments", MERGES, **server)
         for node in nodes
     ]
-    found = lookups5(folder / "puppet", folder / "environments", cases)
+    found = lookups5(directory / "puppet", directory / "environments", cases)
     assert found["differences"] == []
     assert found["errors"] == 0
     assert found["lookups"] == len(MERGES) * sum(len(node.keys) for node in nodes) > 1000

@@ -141,7 +141,7 @@ def test_trees_that_are_none(product: Product, tmp_path: Path) -> None:
     done = product(*REMOVE, "--from", tmp_path / "trees", "--node", "1,2,3")
     assert done.code == 3
     assert done.out.splitlines()[0] == "node 1: has nothing of the backend"
-    assert [line.endswith("is no folder of a node") for line in done.out.splitlines()] == [False, True, True, False]
+    assert [line.endswith("is no directory of a node") for line in done.out.splitlines()] == [False, True, True, False]
     assert product(*REMOVE, "--from", tmp_path).code == 2
 
 

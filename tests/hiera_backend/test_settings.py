@@ -21,8 +21,8 @@ def read(ruby: Driver, path: Path) -> dict[str, Any]:
     return answer
 
 
-def write(folder: Path, values: Any) -> Path:
-    return private(folder / "hiera.yaml", values if isinstance(values, str) else yaml.safe_dump(values))
+def write(directory: Path, values: Any) -> Path:
+    return private(directory / "hiera.yaml", values if isinstance(values, str) else yaml.safe_dump(values))
 
 
 def test_a_good_file(ruby: Driver, tmp_path: Path) -> None:

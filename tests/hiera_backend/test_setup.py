@@ -43,7 +43,7 @@ def test_on_and_off_again(node: FuelNode) -> None:
     assert settled(node.root) == once
     assert node.last_line("off") == "ok: Hiera reads this node's files"
     after = snapshot_contents(node.root)
-    # Folders that were made may stay empty; nothing else is left.
+    # Directories that were made may stay empty; nothing else is left.
     assert {path: one for path, one in after.items() if path in before} == before
     assert [path for path in after if path not in before and not (node.root / path).is_dir()] == []
     assert node.last_line("off").startswith("ok:")
@@ -54,7 +54,7 @@ def settled(root: Path) -> dict[str, tuple[object, ...]]:
     return {path: one for path, one in snapshot_contents(root).items() if not path.startswith("var/cache/")}
 
 
-def test_what_fuel_wrote_anew_gets_it_again(node: FuelNode) -> None:
+def test_what_fuel_wrote_again_gets_it_again(node: FuelNode) -> None:
     node.run("on")
     (node.root / "etc/hiera.yaml").write_text(FUEL)
     node.run("on")
@@ -195,7 +195,7 @@ def test_hiera_yaml_of_version_5_and_none(node: FuelNode) -> None:
 def test_other_words_are_refused(words: list[str]) -> None:
     require("ruby")
     done = subprocess.run([SCRIPT, *words], capture_output=True, text=True, check=False, timeout=LIMIT_S)
-    assert (done.returncode, done.stdout) == (2, "usage: hiera_backend on|off [--root FOLDER]\n")
+    assert (done.returncode, done.stdout) == (2, "usage: hiera_backend on|off [--root DIRECTORY]\n")
 
 
 def test_on_a_whole_node_by_the_tasks_own_command_lines(node: FuelNode, tmp_path: Path) -> None:

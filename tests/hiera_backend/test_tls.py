@@ -17,9 +17,9 @@ from tests.nailgun.test_tls import self_signed
 
 @pytest.fixture(scope="module")
 def authority(tmp_path_factory: pytest.TempPathFactory) -> Authority:
-    folder = tmp_path_factory.mktemp("authority")
-    self_signed(folder)  # skips where there is no openssl
-    return create_authority(folder, "authority")
+    directory = tmp_path_factory.mktemp("authority")
+    self_signed(directory)  # skips where there is no openssl
+    return create_authority(directory, "authority")
 
 
 @pytest.fixture

@@ -20,7 +20,7 @@ def file(tmp_path: Path) -> Path:
     return path
 
 
-def test_a_file_is_read_anew_when_its_token_was_refused(file: Path) -> None:
+def test_a_file_is_read_again_when_its_token_was_refused(file: Path) -> None:
     file.write_text("one\n")
     source = tokens.from_file(file)
     assert source.get_token() == "one"

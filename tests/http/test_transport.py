@@ -61,11 +61,18 @@ def certificate(tmp_path_factory: pytest.TempPathFactory) -> tuple[Path, Path]:
     program = shutil.which("openssl")
     if program is None:
         pytest.skip("openssl is not installed here")
-    folder = tmp_path_factory.mktemp("tls")
+    directory = tmp_path_factory.mktemp("tls")
     command = [program, "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-days", "2", "-subj", "/CN=configdb"]
-    command += ["-keyout", str(folder / "key"), "-out", str(folder / "cert"), "-addext", "subjectAltName=IP:127.0.0.1"]
+    command += [
+        "-keyout",
+        str(directory / "key"),
+        "-out",
+        str(directory / "cert"),
+        "-addext",
+        "subjectAltName=IP:127.0.0.1",
+    ]
     subprocess.run(command, check=True, capture_output=True, timeout=60)
-    return folder / "cert", folder / "key"
+    return directory / "cert", directory / "key"
 
 
 @pytest.fixture

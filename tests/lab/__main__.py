@@ -33,10 +33,10 @@ from tests.support.simulator.runner import build_node_trees, run_simulator
 @click.option("--env", "environment", type=click.IntRange(1), default=1, show_default=True, metavar="N")
 @click.option(
     "--from",
-    "folder",
+    "directory",
     type=click.Path(path_type=Path),
     metavar="DIR",
-    help="Simulate the nodes in this folder of trees, node-<id>/etc/hiera/... (with --simulate: the first N).",
+    help="Simulate the nodes in this directory of trees, node-<id>/etc/hiera/... (with --simulate: the first N).",
 )
 @click.option(
     "--fault", "faults", multiple=True, metavar="NODE=KIND", help=f"What nodes do wrong: {', '.join(FaultKind)}."
@@ -52,7 +52,7 @@ def lab(
     debug: bool,
     count: int | None,
     environment: int,
-    folder: Path | None,
+    directory: Path | None,
     faults: tuple[str, ...],
     mco_config: str | None,
 ) -> None:
@@ -60,12 +60,12 @@ def lab(
 
     With --simulate the nodes are simulated. Use a broker or vhost of their own: every client of the bus reaches them.
     """
-    if count is None and folder is None:
+    if count is None and directory is None:
         if faults or mco_config is not None:
             raise click.UsageError("--fault and --mco-config need --simulate or --from")
         _run_daemons(nodes, debug=debug)
         return
-    trees = build_node_trees(count, environment, folder)
+    trees = build_node_trees(count, environment, directory)
     if mco_config is not None:
         run_simulator(load_bus_settings(read_settings({"mco_config": mco_config}, os.environ)), trees, faults)
         return

@@ -23,7 +23,7 @@ MAX_MESSAGE_BYTES = 128 * 1024 * 1024
 
 @dataclass(frozen=True)
 class Broker:
-    """A broker in ``folder``. ``password``: of the user ``mcollective``."""
+    """A broker in ``directory``. ``password``: of the user ``mcollective``."""
 
     directory: Path
     password: str
@@ -71,16 +71,16 @@ class Broker:
         return done.stdout
 
 
-def create_broker(folder: Path, password: str) -> Broker:
-    """Make a broker in ``folder`` (which all users can enter); it doesn't run yet."""
+def create_broker(directory: Path, password: str) -> Broker:
+    """Make a broker in ``directory`` (which all users can enter); it doesn't run yet."""
     for name in ("data", "log"):
-        (folder / name).mkdir(parents=True)
+        (directory / name).mkdir(parents=True)
     amqp, stomp, tls, epmd, distribution = (find_free_port() for _ in range(5))
-    authority = create_authority(folder, "ca")
+    authority = create_authority(directory, "ca")
     certificate, key = authority.sign("broker", "DNS:localhost", "IP:127.0.0.1")
     # Older versions refuse this one's name in rabbitmq.conf, and pass it over here.
-    (folder / "advanced.config").write_text(f"[{{rabbitmq_stomp, [{{max_frame_size, {MAX_MESSAGE_BYTES}}}]}}].\n")
-    (folder / "rabbitmq.conf").write_text(
+    (directory / "advanced.config").write_text(f"[{{rabbitmq_stomp, [{{max_frame_size, {MAX_MESSAGE_BYTES}}}]}}].\n")
+    (directory / "rabbitmq.conf").write_text(
         f"listeners.tcp.1 = 127.0.0.1:{amqp}\n"
         f"stomp.listeners.tcp.1 = 127.0.0.1:{stomp}\n"
         f"stomp.listeners.ssl.1 = 127.0.0.1:{tls}\n"
@@ -89,17 +89,17 @@ def create_broker(folder: Path, password: str) -> Broker:
         f"ssl_options.keyfile = {key}\n"
         "ssl_options.verify = verify_none\n"
         "ssl_options.fail_if_no_peer_cert = false\n"
-        f"load_definitions = {folder}/definitions.json\n"
+        f"load_definitions = {directory}/definitions.json\n"
         f"max_message_size = {MAX_MESSAGE_BYTES}\n"
         "log.file.level = info\n"
     )
-    (folder / "enabled_plugins").write_text("[rabbitmq_stomp].\n")
-    (folder / "definitions.json").write_text(json.dumps(_build_definitions(password)))
-    for path in (folder, *folder.rglob("*")):
+    (directory / "enabled_plugins").write_text("[rabbitmq_stomp].\n")
+    (directory / "definitions.json").write_text(json.dumps(_build_definitions(password)))
+    for path in (directory, *directory.rglob("*")):
         shutil.chown(path, ACCOUNT, ACCOUNT)
     environ = {
         "PATH": PATH,
-        "HOME": str(folder),
+        "HOME": str(directory),
         "LANG": "C.UTF-8",
         "ERL_EPMD_PORT": str(epmd),
         "ERL_EPMD_ADDRESS": "127.0.0.1",
@@ -108,18 +108,18 @@ def create_broker(folder: Path, password: str) -> Broker:
         "RABBITMQ_NODE_PORT": str(amqp),
         "RABBITMQ_DIST_PORT": str(distribution),
         "RABBITMQ_CONF_ENV_FILE": "/dev/null",
-        "RABBITMQ_CONFIG_FILE": str(folder / "rabbitmq.conf"),
-        "RABBITMQ_ADVANCED_CONFIG_FILE": str(folder / "advanced.config"),
-        "RABBITMQ_ENABLED_PLUGINS_FILE": str(folder / "enabled_plugins"),
-        "RABBITMQ_MNESIA_BASE": str(folder / "data"),
-        "RABBITMQ_LOG_BASE": str(folder / "log"),
-        "RABBITMQ_PID_FILE": str(folder / "pid"),
+        "RABBITMQ_CONFIG_FILE": str(directory / "rabbitmq.conf"),
+        "RABBITMQ_ADVANCED_CONFIG_FILE": str(directory / "advanced.config"),
+        "RABBITMQ_ENABLED_PLUGINS_FILE": str(directory / "enabled_plugins"),
+        "RABBITMQ_MNESIA_BASE": str(directory / "data"),
+        "RABBITMQ_LOG_BASE": str(directory / "log"),
+        "RABBITMQ_PID_FILE": str(directory / "pid"),
         "RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS": "-kernel inet_dist_use_interface {127,0,0,1} -start_epmd false",
         # The start script then becomes the server, instead of waiting for it: a signal reaches the right one.
         "RUNNING_UNDER_SYSTEMD": "true",
     }
     return Broker(
-        folder,
+        directory,
         password,
         stomp,
         tls,
@@ -127,10 +127,10 @@ def create_broker(folder: Path, password: str) -> Broker:
         Program(
             [_find_epmd(), "-port", str(epmd), "-address", "127.0.0.1", "-relaxed_command_check"],
             {"PATH": PATH},
-            folder / "epmd.log",
+            directory / "epmd.log",
             ACCOUNT,
         ),
-        Program([str(RABBITMQ_BIN_DIR / "rabbitmq-server")], environ, folder / "console.log", ACCOUNT),
+        Program([str(RABBITMQ_BIN_DIR / "rabbitmq-server")], environ, directory / "console.log", ACCOUNT),
     )
 
 

@@ -11,7 +11,7 @@ _NEW_KEY_OPTIONS = ("-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-no
 
 @dataclass(frozen=True)
 class Authority:
-    """A private CA: files below ``folder``."""
+    """A private CA: files below ``directory``."""
 
     directory: Path
     name: str
@@ -53,14 +53,14 @@ class Authority:
         return certificate, key
 
 
-def create_authority(folder: Path, name: str) -> Authority:
-    """Make a CA in ``folder``."""
+def create_authority(directory: Path, name: str) -> Authority:
+    """Make a CA in ``directory``."""
     _run_openssl(
         *("req", "-x509", *_NEW_KEY_OPTIONS, "-days", "30", "-subj", f"/CN={name}"),
         *("-addext", "basicConstraints=critical,CA:TRUE", "-addext", "keyUsage=critical,keyCertSign,cRLSign"),
-        *("-keyout", folder / f"{name}.key", "-out", folder / f"{name}.pem"),
+        *("-keyout", directory / f"{name}.key", "-out", directory / f"{name}.pem"),
     )
-    return Authority(folder, name)
+    return Authority(directory, name)
 
 
 def _run_openssl(*words: str | Path) -> None:

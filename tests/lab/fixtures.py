@@ -21,6 +21,6 @@ def shared_laboratory(needs_mcollective: None) -> Iterator[Laboratory]:
 
 @pytest.fixture
 def laboratory(shared_laboratory: Laboratory) -> Laboratory:
-    """Give the laboratory with broker and nodes up and the nodes' folders empty."""
+    """Give the laboratory with broker and nodes up and the nodes' directories empty."""
     shared_laboratory.reset()
     return shared_laboratory

@@ -51,7 +51,7 @@ class Laboratory:
         return replace(settings, **changes)  # type: ignore[arg-type]
 
     def reset(self) -> None:
-        """Start whatever doesn't run, and empty the nodes' folders."""
+        """Start whatever doesn't run, and empty the nodes' directories."""
         restart = not self.broker.server.is_running
         if restart:
             self.broker.start()
@@ -103,21 +103,23 @@ def find_missing_prerequisite() -> str | None:
 @contextlib.contextmanager
 def run_laboratory(identities: Sequence[str] = IDENTITIES, *, level: str = "info") -> Iterator[Laboratory]:
     """Yield a laboratory with these nodes; it is gone afterwards."""
-    folder = Path(tempfile.mkdtemp(prefix="lab-", dir="/tmp"))
+    directory = Path(tempfile.mkdtemp(prefix="lab-", dir="/tmp"))
     with contextlib.ExitStack() as stack:
-        stack.callback(shutil.rmtree, folder, ignore_errors=True)
-        folder.chmod(0o755)
+        stack.callback(shutil.rmtree, directory, ignore_errors=True)
+        directory.chmod(0o755)
         password, psk = f"pw-{secrets.token_hex(8)}", f"psk-{secrets.token_hex(8)}"
-        broker = create_broker(folder / "broker", password)
+        broker = create_broker(directory / "broker", password)
         stack.callback(broker.stop)
         broker.start()
-        (folder / "facts.yaml").write_text("--- {}\n")
-        common = _build_common_config(broker, folder)
-        client = [*common, "identity = master", f"plugin.psk = {psk}", f"logfile = {folder}/client.log"]
-        (folder / "client.cfg").write_text("\n".join([*client, "loglevel = warn", "libdir = /usr/share/mcollective"]))
-        (folder / "client.cfg").chmod(0o600)
-        nodes = {one: create_node(folder / f"nodes/{one}", one, common, level=level, psk=psk) for one in identities}
-        laboratory = Laboratory(folder, psk, broker, nodes)
+        (directory / "facts.yaml").write_text("--- {}\n")
+        common = _build_common_config(broker, directory)
+        client = [*common, "identity = master", f"plugin.psk = {psk}", f"logfile = {directory}/client.log"]
+        (directory / "client.cfg").write_text(
+            "\n".join([*client, "loglevel = warn", "libdir = /usr/share/mcollective"])
+        )
+        (directory / "client.cfg").chmod(0o600)
+        nodes = {one: create_node(directory / f"nodes/{one}", one, common, level=level, psk=psk) for one in identities}
+        laboratory = Laboratory(directory, psk, broker, nodes)
         for node in nodes.values():
             stack.callback(node.process.stop)
             node.process.start()
@@ -125,7 +127,7 @@ def run_laboratory(identities: Sequence[str] = IDENTITIES, *, level: str = "info
         yield laboratory
 
 
-def _build_common_config(broker: Broker, folder: Path) -> list[str]:
+def _build_common_config(broker: Broker, directory: Path) -> list[str]:
     return [
         "main_collective = mcollective",
         "collectives = mcollective",
@@ -134,7 +136,7 @@ def _build_common_config(broker: Broker, folder: Path) -> list[str]:
         "direct_addressing = 1",
         "ttl = 4294957",
         "factsource = yaml",
-        f"plugin.yaml = {folder}/facts.yaml",
+        f"plugin.yaml = {directory}/facts.yaml",
         f"plugin.rabbitmq.vhost = {brokers.VHOST}",
         "plugin.rabbitmq.pool.size = 1",
         "plugin.rabbitmq.pool.1.host = 127.0.0.1",

@@ -1,4 +1,4 @@
-"""Nodes: one MCollective daemon each, with folders of its own in the place of the machine's."""
+"""Nodes: one MCollective daemon each, with directories of its own in the place of the machine's."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ def find_daemon() -> Daemon | None:
 
 
 def find_system_ruby() -> str | None:
-    """Return the Ruby of nodes: one that isn't in a folder that they have for themselves. None if there is none."""
+    """Return the Ruby of nodes: one that isn't in a directory that they have for themselves. None if there is none."""
     return shutil.which("ruby", path="/usr/bin:/bin")
 
 
@@ -50,22 +50,22 @@ class Node:
 
     @property
     def root(self) -> Path:
-        """The folder with those that are its own."""
+        """The directory with those that are its own."""
         return self.directory / "root"
 
     @property
     def etc(self) -> Path:
-        """The folder that it has as /etc."""
+        """The directory that it has as /etc."""
         return self.root / "etc"
 
     @property
     def hiera(self) -> Path:
-        """The folder that it has as /etc/hiera."""
+        """The directory that it has as /etc/hiera."""
         return self.etc / "hiera"
 
     @property
     def fuel(self) -> Path:
-        """The folder that it has as /etc/fuel."""
+        """The directory that it has as /etc/fuel."""
         return self.etc / "fuel"
 
     def clear(self) -> None:
@@ -84,34 +84,34 @@ class Node:
         return "".join(path.read_text(errors="replace") for path in sorted(self.directory.glob("mcollective.log*")))
 
 
-def create_node(folder: Path, identity: str, common: Sequence[str], *, level: str = "info", psk: str) -> Node:
-    """Make a node in ``folder``; ``common``: lines that all configurations have. It doesn't run yet."""
+def create_node(directory: Path, identity: str, common: Sequence[str], *, level: str = "info", psk: str) -> Node:
+    """Make a node in ``directory``; ``common``: lines that all configurations have. It doesn't run yet."""
     found = find_daemon()
     assert found is not None
-    library = folder.parent / "plugins/mcollective/agent"
+    library = directory.parent / "plugins/mcollective/agent"
     if not library.exists():
         library.mkdir(parents=True)
         for path in (*AGENTS_DIR.glob("*.ddl"), *AGENTS_DIR.glob("[!r]*.rb")):
             shutil.copy(path, library)
-    folder.mkdir(parents=True)
+    directory.mkdir(parents=True)
     lines = [
         *common,
         f"libdir = {library.parents[1]}",
         f"identity = {identity}",
         f"plugin.psk = {psk}",
         f"loglevel = {level}",
-        f"logfile = {folder}/mcollective.log",
+        f"logfile = {directory}/mcollective.log",
         "daemonize = 0",
     ]
-    (folder / "server.cfg").write_text("\n".join(lines) + "\n")
-    etc = folder / "root/etc"
+    (directory / "server.cfg").write_text("\n".join(lines) + "\n")
+    etc = directory / "root/etc"
     shutil.copytree("/etc", etc, symlinks=True, ignore=_IGNORED_ETC_FILES, ignore_dangling_symlinks=True)
-    mounts = [f"mount --bind '{folder}/root/{name}' /{name}" for name in ("etc", *PRIVATE_DIRS)]
-    run = f"exec '{find_system_ruby()}' -r'{AGENTS_DIR}/ruby3.rb' '{found.program}' --config '{folder}/server.cfg'"
+    mounts = [f"mount --bind '{directory}/root/{name}' /{name}" for name in ("etc", *PRIVATE_DIRS)]
+    run = f"exec '{find_system_ruby()}' -r'{AGENTS_DIR}/ruby3.rb' '{found.program}' --config '{directory}/server.cfg'"
     command = ["unshare", "-m", "--propagation", "private", "sh", "-ec", "\n".join([*mounts, run])]
     environ = {"PATH": PATH, "HOME": "/root", "LANG": "C"}
     if found.library is not None:
         environ["RUBYLIB"] = str(found.library)
-    node = Node(identity, folder, Program(command, environ, folder / "console.log"))
+    node = Node(identity, directory, Program(command, environ, directory / "console.log"))
     node.clear()
     return node

@@ -89,7 +89,7 @@ class Program:
 
 
 def is_listening(port: int) -> bool:
-    """Tell whether something listens on a port of loopback."""
+    """Return whether something listens on a port of loopback."""
     with socket.socket() as probe:
         probe.settimeout(1)
         return probe.connect_ex(("127.0.0.1", port)) == 0

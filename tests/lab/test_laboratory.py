@@ -63,7 +63,7 @@ def test_all_nodes_answer_a_ping(rpc: BusRpc) -> None:
     assert rpc.discover(timeout=3) == list(ALL)
 
 
-def test_a_command_runs_on_each_node_with_its_own_folders(laboratory: Laboratory, rpc: BusRpc) -> None:
+def test_a_command_runs_on_each_node_with_its_own_directories(laboratory: Laboratory, rpc: BusRpc) -> None:
     for node in laboratory.nodes.values():
         (node.hiera / "astute.yaml").write_text(f"uid: '{node.identity}'\n")
     outcomes = by_identity(rpc.call(*SHELL, {"cmd": "cat /etc/hiera/astute.yaml"}, ALL, timeout=60))
@@ -113,14 +113,14 @@ def test_an_upload_arrives_as_it_was_sent(laboratory: Laboratory, rpc: BusRpc) -
         (upload("/etc/hiera/x", b"x", overwrite="true"), 4, "overwrite"),
         ({"path": "/etc/hiera/x"}, 4, "needs a content argument"),
         (upload("/etc/hiera/x", b"x", user_owner="nobody-here"), 5, "nobody-here"),
-        (upload("/etc/hiera/folder", b"x"), 5, "Is a directory"),
+        (upload("/etc/hiera/directory", b"x"), 5, "Is a directory"),
     ],
 )
 def test_what_agents_refuse_is_a_failure_with_code_and_text(
     laboratory: Laboratory, rpc: BusRpc, inputs: dict[str, object], code: int, text: str
 ) -> None:
     (laboratory.nodes["2"].hiera / "there").write_text("old")
-    (laboratory.nodes["2"].hiera / "folder").mkdir()
+    (laboratory.nodes["2"].hiera / "directory").mkdir()
     (one,) = rpc.call(*UPLOAD, inputs, ["2"], timeout=60)
     assert isinstance(one, ErrorReply)
     assert one.code == code

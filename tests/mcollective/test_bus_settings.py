@@ -42,13 +42,16 @@ plugin.yaml = /etc/mcollective/facts.yaml
 
 
 def read(
-    folder: Path, text: str = FUEL, environ: Mapping[str, str] | None = None, plugins: Mapping[str, str] | None = None
+    directory: Path,
+    text: str = FUEL,
+    environ: Mapping[str, str] | None = None,
+    plugins: Mapping[str, str] | None = None,
 ) -> BusSettings:
-    file = folder / "client.cfg"
+    file = directory / "client.cfg"
     file.write_bytes(text.encode("utf-8", "surrogateescape"))
     for name, content in (plugins or {}).items():
-        (folder / "plugin.d").mkdir(exist_ok=True)
-        (folder / "plugin.d" / name).write_text(content)
+        (directory / "plugin.d").mkdir(exist_ok=True)
+        (directory / "plugin.d" / name).write_text(content)
     return read_config(file, environ or {}, identity="host.example.com", uid=0, bounds=BusLimits())
 
 

@@ -84,7 +84,7 @@ def test_nodes_can_be_asked_different_things_at_once() -> None:
     assert sizes["2"] - sizes["1"] > 990
 
 
-def test_b04_a_lost_connection_is_made_anew_and_only_the_unanswered_are_asked_again() -> None:
+def test_b04_a_lost_connection_is_made_again_and_only_the_unanswered_are_asked_again() -> None:
     """B04: under a new request id; a reply to the old one is counted as late, and is no answer."""
     asked: list[list[tuple[str, str]]] = [[], []]
 
@@ -557,7 +557,7 @@ def test_a_connection_is_used_again_and_late_replies_of_the_call_before_are_know
     assert rpc.counts == ReplyCounts(late=1)
 
 
-def test_an_idle_connection_that_was_lost_is_made_anew_without_a_word() -> None:
+def test_an_idle_connection_that_was_lost_is_made_again_without_a_word() -> None:
     def once(peer: Peer) -> None:
         peer.accept_login()
         peer.send_reply(next(peer.iter_requests()))

@@ -18,8 +18,8 @@ from tests.support.product import Product
 from tests.support.trees import create_node_trees
 
 
-def config(folder: Path, port: int) -> Path:
-    file = folder / "client.cfg"
+def config(directory: Path, port: int) -> Path:
+    file = directory / "client.cfg"
     pool = "plugin.rabbitmq.pool"
     file.write_text(
         f"connector = rabbitmq\nsecurityprovider = psk\nplugin.psk = {PSK}\nidentity = master\n"

@@ -28,11 +28,11 @@ def master(tmp_path_factory: pytest.TempPathFactory) -> tuple[Path, Path]:
     return self_signed(tmp_path_factory.mktemp("master"))
 
 
-def self_signed(folder: Path) -> tuple[Path, Path]:
+def self_signed(directory: Path) -> tuple[Path, Path]:
     openssl = shutil.which("openssl")
     if openssl is None:
         pytest.skip("openssl is not installed here")
-    certificate, key = folder / "nginx.crt", folder / "nginx.key"
+    certificate, key = directory / "nginx.crt", directory / "nginx.key"
     command = [openssl, "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-days", "2", "-subj", "/CN=fuel.master.local"]
     # As on a master: it is no CA, and has the address as a DNS name.
     command += ["-config", "/dev/null", "-addext", "subjectAltName=DNS:127.0.0.1"]

@@ -1,4 +1,4 @@
-"""Nodes that are folders: the very commands that go to nodes, run here by ``sh`` with the folder as ``/``."""
+"""Nodes that are directories: the very commands that go to nodes, run here by ``sh`` with the directory as ``/``."""
 
 from __future__ import annotations
 
@@ -106,9 +106,9 @@ def upload(identity: str, data: Mapping[str, Any]) -> Outcome:
     return Reply(identity, {"msg": "File was uploaded!"})
 
 
-def wrap_program(folder: Path, program: str, script: str) -> str:
+def wrap_program(directory: Path, program: str, script: str) -> str:
     """Return a PATH with a ``program`` that first does something else."""
-    place = folder / "bin"
+    place = directory / "bin"
     place.mkdir(exist_ok=True)
     (place / program).write_text(f'#!/bin/sh\n{script}\nexec /bin/{program} "$@"\n')
     (place / program).chmod(0o755)

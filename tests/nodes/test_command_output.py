@@ -92,7 +92,7 @@ def test_a_node_that_makes_up_links_for_ever_is_asked_no_more_than_so_often() ->
     assert list(outcome.errors)[-1].startswith("l")
 
 
-def test_an_answer_that_tells_no_folder_is_no_files() -> None:
+def test_an_answer_that_tells_no_directory_is_no_files() -> None:
     reading = RemoteNodeReader("46", CommandBuilder())
     content = b"".join([RECORDS[0], *RECORDS[4:6], RECORDS[13], b"end"])
     outcome = reading.feed(CommandOutput(printed(content), b"", 0))
@@ -220,12 +220,12 @@ NAMES = st.binary(min_size=1, max_size=12).filter(lambda name: b"/" not in name 
 @settings(max_examples=25, deadline=None)
 @given(st.dictionaries(NAMES, st.binary(max_size=60), max_size=8))
 def test_any_names_and_contents_arrive(files: dict[bytes, bytes]) -> None:
-    with tempfile.TemporaryDirectory() as folder:
-        hiera = Path(folder) / "etc/hiera"
+    with tempfile.TemporaryDirectory() as directory:
+        hiera = Path(directory) / "etc/hiera"
         hiera.mkdir(parents=True)
         for name, content in files.items():
             Path(os.fsdecode(os.fsencode(hiera) + b"/" + name + b".yaml")).write_bytes(content)
-        found, count = read(Path(folder))
+        found, count = read(Path(directory))
         assert isinstance(found, NodeSnapshot)
         assert count == 1
         assert len(found.files) + len(found.errors) == len(files)
@@ -236,10 +236,10 @@ def test_any_names_and_contents_arrive(files: dict[bytes, bytes]) -> None:
 @pytest.mark.parametrize("number", [300, 3000])
 def test_many_files_arrive(number: int, tmp_path: Path) -> None:
     """More than go into one argument list of a program on the node, too."""
-    folder = tmp_path / "etc/hiera" / ("long-" * 20)
-    folder.mkdir(parents=True)
+    directory = tmp_path / "etc/hiera" / ("long-" * 20)
+    directory.mkdir(parents=True)
     for one in range(number):
-        (folder / f"{one:06}.yaml").write_text(f"number: {one}\n")
+        (directory / f"{one:06}.yaml").write_text(f"number: {one}\n")
     found, _ = read(tmp_path)
     assert isinstance(found, NodeSnapshot)
     assert len(found.files) == number

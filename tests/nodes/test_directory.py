@@ -1,4 +1,4 @@
-"""Nodes as a folder of trees: identities, writing, removing (U10, U23; W02, W04)."""
+"""Nodes as a directory of trees: identities, writing, removing (U10, U23; W02, W04)."""
 
 import os
 import shutil
@@ -61,7 +61,7 @@ def test_a_place_without_nodes_is_named_with_what_was_expected(tmp_path: Path, c
     with pytest.raises(SettingsError) as caught:
         open_nodes(place).list_ids()
     assert str(place) in str(caught.value)
-    assert "a folder with node-<id>/etc/hiera in it is expected" in str(caught.value)
+    assert "a directory with node-<id>/etc/hiera in it is expected" in str(caught.value)
 
 
 def test_a_place_that_goes_away_is_an_error_for_each_node(tmp_path: Path) -> None:
@@ -141,14 +141,14 @@ def test_only_the_allowed_places_are_written(tmp_path: Path) -> None:
     hiera = node / "etc/hiera"
     (hiera / "shadow.yaml").symlink_to("/etc/shadow")
     (hiera / "beside.yaml").symlink_to("../hiera-more/x.yaml")
-    (hiera / "folder").symlink_to("../hiera-more")
+    (hiera / "directory").symlink_to("../hiera-more")
     nodes = open_nodes(tmp_path)
     files = read_node(nodes).files
     before = snapshot(tmp_path)
     for path in ("shadow.yaml", "beside.yaml"):
         with pytest.raises(NodeFileError, match=rf"node 46, file {path}: leads to /etc/.*, which may not be written"):
             nodes.write("46", path, NEW, files[path])
-    for path in ("folder/new.yaml", "folder/deep/new.yaml"):
+    for path in ("directory/new.yaml", "directory/deep/new.yaml"):
         with pytest.raises(NodeFileError, match=r"leads to /etc/hiera-more/.*, which may not be written"):
             nodes.write("46", path, NEW, None)
     other = DirectoryNodes(tmp_path, env=17)
@@ -202,7 +202,7 @@ def test_content_beyond_the_limit_is_refused(tmp_path: Path) -> None:
 
 
 def test_a_file_created_for_an_override_goes_without_a_trace(tmp_path: Path) -> None:
-    """U23: with the folders that were made for it."""
+    """U23: with the directories that were made for it."""
     node = create_node(tmp_path)
     (node / "etc/hiera").chmod(0o750)
     before = snapshot(tmp_path)
@@ -218,7 +218,7 @@ def test_a_file_created_for_an_override_goes_without_a_trace(tmp_path: Path) -> 
     assert snapshot(tmp_path) == before
 
 
-def test_folders_that_were_there_or_hold_something_stay(tmp_path: Path) -> None:
+def test_directories_that_were_there_or_hold_something_stay(tmp_path: Path) -> None:
     node = create_node(tmp_path)
     (node / "etc/hiera/override").mkdir()
     nodes = open_nodes(tmp_path)
@@ -231,7 +231,7 @@ def test_folders_that_were_there_or_hold_something_stay(tmp_path: Path) -> None:
     assert (node / "etc/hiera/override").is_dir()
 
 
-def test_a_creation_that_fails_leaves_no_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_creation_that_fails_leaves_no_directory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     create_node(tmp_path)
     before = snapshot(tmp_path)
 
@@ -248,7 +248,7 @@ def test_what_is_there_is_never_replaced_by_a_new_file(tmp_path: Path) -> None:
     node = create_node(tmp_path)
     hiera = node / "etc/hiera"
     (hiera / "dangling.yaml").symlink_to("nothing.yaml")
-    (hiera / "folder.yaml").mkdir()
+    (hiera / "directory.yaml").mkdir()
     (hiera / "file").write_text("x")
     (hiera / "nowhere").symlink_to("/var/none")
     before = snapshot(tmp_path)
@@ -256,8 +256,8 @@ def test_what_is_there_is_never_replaced_by_a_new_file(tmp_path: Path) -> None:
     for path, error, text in (
         ("astute.yaml", FileChangedError, "was created by someone else"),
         ("dangling.yaml", NodeFileError, "is a link to /etc/hiera/nothing"),
-        ("folder.yaml", FileChangedError, "was created by someone else"),
-        ("file/x.yaml", NodeFileError, "in the way and is no folder"),
+        ("directory.yaml", FileChangedError, "was created by someone else"),
+        ("file/x.yaml", NodeFileError, "in the way and is no directory"),
         ("nowhere/x.yaml", NodeFileError, r"can't be written|in the way"),
     ):
         with pytest.raises(error, match=text):
@@ -370,8 +370,8 @@ def test_a_read_only_file_system_is_named_with_a_way_out(small_disk: Path) -> No
 
 
 @pytest.fixture
-def open_folder() -> Iterator[Path]:
-    """Make a folder that other users can reach."""
+def open_directory() -> Iterator[Path]:
+    """Make a directory that other users can reach."""
     place = Path(tempfile.mkdtemp(prefix="configdb-sync-"))
     place.chmod(0o755)
     yield place
@@ -399,8 +399,8 @@ def as_nobody(script: str, *arguments: str) -> str:
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="no root")
-def test_without_rights_files_are_faults_and_writes_are_refused(open_folder: Path) -> None:
-    node = create_node(open_folder)
+def test_without_rights_files_are_faults_and_writes_are_refused(open_directory: Path) -> None:
+    node = create_node(open_directory)
     (node / "etc/hiera/closed.yaml").write_bytes(b"x: 1\n")
     (node / "etc/hiera/closed.yaml").chmod(0o600)
     (node / "etc/hiera/plugins").mkdir(mode=0o700)
@@ -425,7 +425,7 @@ def test_without_rights_files_are_faults_and_writes_are_refused(open_folder: Pat
                 print(error)
         print(nodes.write("46", "override/mine.yaml", b"x: 2\\n", None).owner)
         """,
-        str(open_folder),
+        str(open_directory),
     ).splitlines()
     owner = "run as root or as the owner of the tree"
     assert printed[0] == f"node 46, file closed.yaml: can't be read: Permission denied ({owner})"

@@ -40,11 +40,11 @@ def lab(needs_mcollective: None) -> Iterator[Laboratory]:
 
 @pytest.fixture
 def trees(lab: Laboratory, tmp_path: Path) -> Path:
-    """Give each node the files of its namesake, with the links and modes of Fuel 9; return the nodes' folder."""
+    """Give each node the files of its namesake, with the links and modes of Fuel 9; return the nodes' directory."""
     source = fixtures.copy_environment(ENVIRONMENT, tmp_path / "trees")
     for identity, node in lab.nodes.items():
-        for folder in (node.hiera, node.fuel):
-            for path in folder.iterdir():
+        for directory in (node.hiera, node.fuel):
+            for path in directory.iterdir():
                 shutil.rmtree(path) if path.is_dir() else path.unlink()
         etc = source / f"node-{identity}/etc"
         cluster = node.fuel / f"cluster/{ENVIRONMENT}"

@@ -70,14 +70,14 @@ def test_the_limit_is_small(tmp_path: Path, read: Read) -> None:
 
 
 @ways
-@pytest.mark.parametrize("kind", ["fifo", "folder", "loop", "dangling", "device"])
+@pytest.mark.parametrize("kind", ["fifo", "directory", "loop", "dangling", "device"])
 def test_what_is_no_file_is_passed_over(tmp_path: Path, read: Read, kind: str) -> None:
     node = create_node(tmp_path)
     place = node / PUPPET
     place.parent.mkdir()
     if kind == "fifo":
         os.mkfifo(place)
-    elif kind == "folder":
+    elif kind == "directory":
         place.mkdir()
     else:
         place.symlink_to({"loop": "hiera.yaml", "dangling": "none.yaml", "device": "/dev/zero"}[kind])

@@ -65,10 +65,10 @@ def test_all_files_come_in_one_answer_with_what_must_stay(tmp_path: Path) -> Non
 
 
 @pytest.mark.parametrize("number", [7, 13, 16, 37])
-def test_real_trees_read_as_from_a_folder(tmp_path: Path, number: int) -> None:
+def test_real_trees_read_as_from_a_directory(tmp_path: Path, number: int) -> None:
     trees = fixtures.copy_environment(number, tmp_path / "trees")
-    folder = DirectoryNodes(trees, env=number)
-    for expected in folder.read(folder.list_ids()):
+    directory = DirectoryNodes(trees, env=number)
+    for expected in directory.read(directory.list_ids()):
         assert isinstance(expected, NodeSnapshot)
         found = read(trees / f"node-{expected.node_id}")
         assert (found.files, found.errors) == (expected.files, expected.errors)
@@ -84,8 +84,8 @@ def test_each_file_that_cant_be_read_is_a_fault_and_the_others_go_on(tmp_path: P
     (hiera / "dangling.yaml").symlink_to("nothing.yaml")
     (hiera / "deeper.yaml").symlink_to("/var/none/nothing.yaml")
     (hiera / "loop.yaml").symlink_to("loop.yaml")
-    (hiera / "folder.yaml").mkdir()
-    (hiera / "folder.yaml/inner.yaml").write_text("x: 1\n")
+    (hiera / "directory.yaml").mkdir()
+    (hiera / "directory.yaml/inner.yaml").write_text("x: 1\n")
     os.mkfifo(hiera / "fifo.yaml")
     (hiera / "to-fifo.yaml").symlink_to("fifo.yaml")
     with socket.socket(socket.AF_UNIX) as listener:
@@ -100,7 +100,7 @@ def test_each_file_that_cant_be_read_is_a_fault_and_the_others_go_on(tmp_path: P
         "dangling.yaml": "is a link to /etc/hiera/nothing.yaml, which isn't there",
         "deeper.yaml": "is a link that leads nowhere",
         "fifo.yaml": "is not a regular file",
-        "folder.yaml": "is not a regular file",
+        "directory.yaml": "is not a regular file",
         "large.yaml": "is larger than 100 bytes",
         "loop.yaml": "is a link that leads nowhere",
         "socket.yaml": "is not a regular file",
@@ -148,9 +148,9 @@ def test_hostile_names_confuse_nobody(tmp_path: Path) -> None:
     for number, name in enumerate((*NAMES, *(name.encode() for name in PLAIN))):
         Path(os.fsdecode(hiera + b"/" + name)).write_bytes(b"number: %d\n" % number)
     for odd in (b"new\nline", b"bad\xfe"):
-        folder = Path(os.fsdecode(hiera + b"/" + odd))
-        folder.mkdir()
-        (folder / "inner.yaml").write_text("x: 1\n")
+        directory = Path(os.fsdecode(hiera + b"/" + odd))
+        directory.mkdir()
+        (directory / "inner.yaml").write_text("x: 1\n")
     found = read(node)
     for number, plain in enumerate(PLAIN, start=len(NAMES)):
         assert found.files[plain].content == b"number: %d\n" % number
@@ -172,7 +172,7 @@ def test_hostile_names_confuse_nobody(tmp_path: Path) -> None:
     )
 
 
-def test_links_to_folders_are_followed_by_a_further_command(tmp_path: Path) -> None:
+def test_links_to_directories_are_followed_by_a_further_command(tmp_path: Path) -> None:
     node = create_node(tmp_path)
     hiera = node / "etc/hiera"
     (node / "etc/elsewhere/deep").mkdir(parents=True)
@@ -193,12 +193,12 @@ def test_links_to_folders_are_followed_by_a_further_command(tmp_path: Path) -> N
     assert whats(found) == {
         "nowhere/": "can't be read: No such file or directory",
         "plugins/deep/b.yaml": "leads to the same file as plugins/a.yaml, /etc/elsewhere/a.yaml",
-        "plugins/deep/back/": "is a link to a folder that it lies in",
-        "round/": "is a link to a folder that it lies in",
+        "plugins/deep/back/": "is a link to a directory that it lies in",
+        "round/": "is a link to a directory that it lies in",
     }
 
 
-def test_a_hiera_folder_that_is_a_link_is_followed(tmp_path: Path) -> None:
+def test_a_hiera_directory_that_is_a_link_is_followed(tmp_path: Path) -> None:
     node = create_node(tmp_path)
     (node / "etc/hiera").rename(node / "etc/real")
     (node / "etc/hiera").symlink_to("real")
@@ -206,7 +206,7 @@ def test_a_hiera_folder_that_is_a_link_is_followed(tmp_path: Path) -> None:
     assert read(node).files["a.yaml"].target == "/etc/real/a.yaml"
 
 
-def test_a_folder_too_deep_is_a_fault(tmp_path: Path) -> None:
+def test_a_directory_too_deep_is_a_fault(tmp_path: Path) -> None:
     node = create_node(tmp_path)
     deep = node / "etc/hiera" / "/".join("abcdefghijklmnop")
     (deep / "q").mkdir(parents=True)
@@ -214,10 +214,10 @@ def test_a_folder_too_deep_is_a_fault(tmp_path: Path) -> None:
     (deep / "q/y.yaml").write_text("y: 1\n")
     found = read(node)
     assert "a/b/c/d/e/f/g/h/i/j/k/l/m/n/o/p/x.yaml" in found.files
-    assert whats(found) == {"a/b/c/d/e/f/g/h/i/j/k/l/m/n/o/p/q/": "lies more than 16 folders deep"}
+    assert whats(found) == {"a/b/c/d/e/f/g/h/i/j/k/l/m/n/o/p/q/": "lies more than 16 directories deep"}
 
 
-def test_a_node_without_the_folder_is_an_error(tmp_path: Path) -> None:
+def test_a_node_without_the_directory_is_an_error(tmp_path: Path) -> None:
     found, count = shell.read(tmp_path)
     assert isinstance(found, NodeError)
     assert (found.message, found.node, count) == ("/etc/hiera does not exist", "46", 1)
@@ -269,7 +269,7 @@ class Changing:
         return outcome
 
 
-def test_a_file_that_changes_between_pieces_is_read_anew(tmp_path: Path) -> None:
+def test_a_file_that_changes_between_pieces_is_read_again(tmp_path: Path) -> None:
     node = create_node(tmp_path)
     path = node / "etc/hiera/a.yaml"
     path.write_bytes(random.Random(1).randbytes(3_000_000))
@@ -366,7 +366,7 @@ def test_what_is_missing_on_a_node_is_said(tmp_path: Path) -> None:
     assert "its settings files can't be read" in str(found)
 
 
-def test_a_folder_that_cant_be_listed_and_a_file_that_cant_be_read() -> None:
+def test_a_directory_that_cant_be_listed_and_a_file_that_cant_be_read() -> None:
     prefix = () if os.geteuid() else ("setpriv", "--reuid=65534", "--regid=65534", "--clear-groups")
     top = Path(tempfile.mkdtemp(prefix="configdb-sync-"))
     try:
@@ -389,7 +389,7 @@ def test_a_folder_that_cant_be_listed_and_a_file_that_cant_be_read() -> None:
 
 
 def test_no_command_is_too_long_for_a_node_whatever_it_holds(tmp_path: Path) -> None:
-    """Hundreds of links to folders with long names full of quotes, each to be named in a further command."""
+    """Hundreds of links to directories with long names full of quotes, each to be named in a further command."""
     node = create_node(tmp_path)
     (node / "srv/settings").mkdir(parents=True)
     for number in range(400):
@@ -413,18 +413,18 @@ def test_no_command_is_too_long_for_a_node_whatever_it_holds(tmp_path: Path) -> 
 def test_nobody_else_on_the_node_sees_what_is_printed(tmp_path: Path) -> None:
     """systemu, by which the agent runs commands, makes the file for our output with everybody's rights."""
     node = create_node(tmp_path)
-    folder = tmp_path / "systemu_node_1_2_0_3_1"
-    folder.mkdir(mode=0o755)
-    output = folder / "stdout"
+    directory = tmp_path / "systemu_node_1_2_0_3_1"
+    directory.mkdir(mode=0o755)
+    output = directory / "stdout"
     output.touch(0o644)
     with output.open("rb") as opened_before:
         with output.open("wb") as stdout:
             command = CommandBuilder(root=str(node)).read([f"{node}/etc/hiera".encode()])
             subprocess.run(["/bin/sh", "-c", command], stdout=stdout, check=True)
         assert opened_before.read() == b""
-    assert stat.S_IMODE(folder.stat().st_mode) == 0o700
+    assert stat.S_IMODE(directory.stat().st_mode) == 0o700
     assert stat.S_IMODE(output.stat().st_mode) == 0o600
-    assert [path.name for path in folder.iterdir()] == ["stdout"]
+    assert [path.name for path in directory.iterdir()] == ["stdout"]
     found = parse_listing(decompress_output(output.read_bytes(), 1 << 20).content)
     assert ASTUTE in found.contents.values()
 

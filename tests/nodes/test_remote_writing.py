@@ -25,7 +25,7 @@ from tests.nodes.shell import ShellRpc, wrap_program
 from tests.nodes.trees import ASTUTE, create_node, snapshot
 
 NEW = b"uid: '46'\ndeployment_id: 16\npassword: CANARY-7f3\n"
-MARK = ".configdb-sync.folder"
+MARK = ".configdb-sync.directory"
 HOSTILE = {
     **dict.fromkeys(("POSIXLY_CORRECT", "_POSIX2_VERSION", "POSIX_ME_HARDER"), "199209"),
     "GZIP": "-d",
@@ -91,7 +91,7 @@ def test_the_commands_are_plain_posix(node: Path, tmp_path: Path, shell: str, en
 
 
 def test_no_content_is_in_a_command_nor_readable_on_its_way(node: Path) -> None:
-    """W02, Y20: the temporary file is born 0600 in a folder of 0700, and the agent leaves it so."""
+    """W02, Y20: the temporary file is born 0600 in a directory of 0700, and the agent leaves it so."""
     seen: list[tuple[int, int, bytes]] = []
 
     def look(_identity: str, agent: str, data: Mapping[str, Any]) -> Outcome | None:
@@ -202,7 +202,7 @@ def test_only_the_allowed_places_are_written(node: Path) -> None:
     hiera = node / "etc/hiera"
     (hiera / "shadow.yaml").symlink_to("../shadow")
     (hiera / "beside.yaml").symlink_to("../hiera-more/x.yaml")
-    (hiera / "folder").symlink_to("../hiera-more")
+    (hiera / "directory").symlink_to("../hiera-more")
     rpc = ShellRpc()
     nodes = nodes_at(node, rpc)
     (found,) = nodes.read(["46"])
@@ -215,7 +215,7 @@ def test_only_the_allowed_places_are_written(node: Path) -> None:
         with pytest.raises(NodeFileError, match="which may not be written"):
             nodes.remove("46", found.files[path])
     assert not rpc.requests
-    for path in ("folder/new.yaml", "folder/deep/new.yaml"):
+    for path in ("directory/new.yaml", "directory/deep/new.yaml"):
         with pytest.raises(NodeFileError, match=r"leads to /etc/hiera-more/.*, which may not be written .*16"):
             nodes.write("46", path, NEW, None)
     assert snapshot(node) == before
@@ -263,7 +263,7 @@ def test_what_the_agent_refuses_is_never_sent(node: Path, path: str) -> None:
 
 
 def test_a_file_created_for_an_override_goes_without_a_trace(node: Path) -> None:
-    """U23: with the folders that were made for it."""
+    """U23: with the directories that were made for it."""
     (node / "etc/hiera").chmod(0o750)
     before = snapshot(node)
     nodes = nodes_at(node)
@@ -279,7 +279,7 @@ def test_a_file_created_for_an_override_goes_without_a_trace(node: Path) -> None
     assert snapshot(node) == before
 
 
-def test_folders_that_were_there_or_hold_something_stay(node: Path) -> None:
+def test_directories_that_were_there_or_hold_something_stay(node: Path) -> None:
     (node / "etc/hiera/override").mkdir()
     nodes = nodes_at(node)
     file = nodes.write("46", "override/node/a.yaml", NEW, None)
@@ -293,7 +293,7 @@ def test_folders_that_were_there_or_hold_something_stay(node: Path) -> None:
 def test_what_is_there_is_never_replaced_by_a_new_file(node: Path) -> None:
     hiera = node / "etc/hiera"
     (hiera / "dangling.yaml").symlink_to("nothing.yaml")
-    (hiera / "folder.yaml").mkdir()
+    (hiera / "directory.yaml").mkdir()
     (hiera / "file").write_text("x")
     (hiera / "nowhere").symlink_to("/var/none")
     before = snapshot(node)
@@ -301,9 +301,9 @@ def test_what_is_there_is_never_replaced_by_a_new_file(node: Path) -> None:
     for path, error, text in (
         ("astute.yaml", FileChangedError, "was created by someone else"),
         ("dangling.yaml", NodeFileError, "is a link to a file that isn't there"),
-        ("folder.yaml", FileChangedError, "was created by someone else"),
-        ("file/x.yaml", NodeFileError, "a part of its path is no folder"),
-        ("nowhere/x.yaml", NodeFileError, "a part of its path is no folder"),
+        ("directory.yaml", FileChangedError, "was created by someone else"),
+        ("file/x.yaml", NodeFileError, "a part of its path is no directory"),
+        ("nowhere/x.yaml", NodeFileError, "a part of its path is no directory"),
     ):
         with pytest.raises(error, match=text):
             nodes.write("46", path, NEW, None)
@@ -447,15 +447,15 @@ def test_a_kill_before_the_end_leaves_whole_files_and_the_next_write_cleans_up(
 
 
 def test_an_old_leftover_of_another_file_goes_too_and_a_young_one_stays(node: Path) -> None:
-    folder = node / "etc/fuel/cluster/16"
+    directory = node / "etc/fuel/cluster/16"
     for name in ("0123456789abcdef", "fedcba9876543210"):
-        (folder / f".configdb-sync.{name}.tmp").mkdir()
-        (folder / f".configdb-sync.{name}.tmp/new").write_bytes(b"half")
-    (folder / ".configdb-sync.0123456789abcdef.tmp.yaml").mkdir()
-    os.utime(folder / ".configdb-sync.0123456789abcdef.tmp", (0, 0))
+        (directory / f".configdb-sync.{name}.tmp").mkdir()
+        (directory / f".configdb-sync.{name}.tmp/new").write_bytes(b"half")
+    (directory / ".configdb-sync.0123456789abcdef.tmp.yaml").mkdir()
+    os.utime(directory / ".configdb-sync.0123456789abcdef.tmp", (0, 0))
     nodes = nodes_at(node)
     nodes.write("46", "astute.yaml", NEW, file_of(nodes, "astute.yaml"))
-    assert sorted(path.name for path in folder.iterdir()) == [
+    assert sorted(path.name for path in directory.iterdir()) == [
         ".configdb-sync.0123456789abcdef.tmp.yaml",
         ".configdb-sync.fedcba9876543210.tmp",
         "astute.yaml",
@@ -463,7 +463,7 @@ def test_an_old_leftover_of_another_file_goes_too_and_a_young_one_stays(node: Pa
 
 
 def test_an_upload_that_comes_too_late_leaves_nothing(node: Path) -> None:
-    """Its folder is gone by then, and the agent makes none."""
+    """Its directory is gone by then, and the agent makes none."""
     rpc = ShellRpc()
     nodes = nodes_at(node, rpc)
     nodes.write("46", "astute.yaml", NEW, file_of(nodes, "astute.yaml"))
@@ -526,13 +526,13 @@ def test_an_answer_that_isnt_ours_fails_that_file(node: Path, said: bytes) -> No
         nodes.write("46", "x.yaml", NEW, None)
 
 
-@pytest.mark.parametrize("folder", [b"relative", b"/elsewhere", b"/etc/hi\x1bera", b"\xff", b"/etc/fuel/cluster/17"])
-def test_a_folder_that_a_node_makes_up_is_never_written_to(node: Path, folder: bytes) -> None:
+@pytest.mark.parametrize("directory", [b"relative", b"/elsewhere", b"/etc/hi\x1bera", b"\xff", b"/etc/fuel/cluster/17"])
+def test_a_directory_that_a_node_makes_up_is_never_written_to(node: Path, directory: bytes) -> None:
     def answer(identity: str, agent: str, data: Mapping[str, Any]) -> Outcome | None:
         assert agent != "uploadfile"
         if "create-begin" not in data["cmd"]:
             return None
-        named = os.fsencode(node) + folder if folder.startswith(b"/") else folder
+        named = os.fsencode(node) + directory if directory.startswith(b"/") else directory
         return Reply(identity, {"stdout": b"configdb-sync 1 ready\n" + named + b"\n", "stderr": b"", "exit_code": 0})
 
     nodes = nodes_at(node, ShellRpc(intercept=answer))

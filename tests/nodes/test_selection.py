@@ -42,7 +42,7 @@ class Place:
         raise NodeFileError(f"{identity} {expected.path}")
 
 
-def test_a_folder_with_nodes_that_nailgun_does_not_know() -> None:
+def test_a_directory_with_nodes_that_nailgun_does_not_know() -> None:
     place = Place()
     known = SelectedNodes(place, ROSTER)
     assert known.location == "somewhere"

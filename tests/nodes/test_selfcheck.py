@@ -65,7 +65,7 @@ def test_a_clock_that_is_ahead_or_behind() -> None:
         (shell(b"", 42), THERE, "could not be started"),
         (shell(b"", 1, b"sh: gzip: not found"), THERE, "gzip: not found"),
         (shell(b"configdb-sync 1\0t /etc/hiera\0\0end"), THERE, "/etc/hiera does not exist"),
-        (shell(b"configdb-sync 1\0t /etc/hiera\0/etc/hiera\0u /etc/hiera/x\0end"), THERE, "1 folders below"),
+        (shell(b"configdb-sync 1\0t /etc/hiera\0/etc/hiera\0u /etc/hiera/x\0end"), THERE, "1 directories below"),
         (shell(b"nonsense\0"), THERE, "doesn't begin as it should"),
         (shell(), NoReply("1", "no reply"), "its agent uploadfile can't be used: doesn't answer"),
         (shell(), ErrorReply("1", 4, "no such input"), "its agent uploadfile can't be used: its agent failed"),

@@ -72,10 +72,10 @@ def test_no_link_leads_out(tmp_path: Path) -> None:
     hiera = node / "etc/hiera"
     (hiera / "up.yaml").symlink_to("../../../outside/x.yaml")
     (hiera / "full.yaml").symlink_to(outside / "x.yaml")
-    (hiera / "folder").symlink_to("../../../outside")
+    (hiera / "directory").symlink_to("../../../outside")
     (hiera / "far").symlink_to("../" * 50 + "outside")
     with open_tree(node) as tree:
-        for path in ("up.yaml", "full.yaml", "folder/x.yaml", "far/x.yaml", "../../../outside/x.yaml"):
+        for path in ("up.yaml", "full.yaml", "directory/x.yaml", "far/x.yaml", "../../../outside/x.yaml"):
             try:
                 with tree.resolve(f"/etc/hiera/{path}") as place:
                     assert place.file_stat is None
@@ -100,7 +100,7 @@ def test_circles_end(tmp_path: Path) -> None:
     assert count_open_descriptors() == before
 
 
-def test_a_path_may_end_on_a_folder_or_the_top(tmp_path: Path) -> None:
+def test_a_path_may_end_on_a_directory_or_the_top(tmp_path: Path) -> None:
     node = create_node(tmp_path)
     (node / "etc/hiera/up").symlink_to("..")
     (node / "etc/hiera/top").symlink_to("/")
@@ -111,11 +111,11 @@ def test_a_path_may_end_on_a_folder_or_the_top(tmp_path: Path) -> None:
             ("/../..", "etc"),
             ("/etc/hiera/./", "up"),
         ):
-            with tree.open_directory(path) as folder:
-                assert content in os.listdir(folder.descriptor)  # noqa: PTH208  a descriptor, no path
+            with tree.open_directory(path) as directory:
+                assert content in os.listdir(directory.descriptor)  # noqa: PTH208  a descriptor, no path
 
 
-def test_a_name_in_an_open_folder_leads_where_its_path_leads(tmp_path: Path) -> None:
+def test_a_name_in_an_open_directory_leads_where_its_path_leads(tmp_path: Path) -> None:
     node = create_node(tmp_path)
     hiera = node / "etc/hiera"
     (hiera / "deep").mkdir()
@@ -125,7 +125,7 @@ def test_a_name_in_an_open_folder_leads_where_its_path_leads(tmp_path: Path) -> 
     (hiera / "deep/flat-nowhere.yaml").write_text("../none.yaml")
     (hiera / "deep/dangling.yaml").symlink_to("none.yaml")
     (hiera / "deep/circle.yaml").symlink_to("circle.yaml")
-    (hiera / "deep/folder").symlink_to("..")
+    (hiera / "deep/directory").symlink_to("..")
     (hiera / "alias").symlink_to("deep")
     before = count_open_descriptors()
 
@@ -137,10 +137,10 @@ def test_a_name_in_an_open_folder_leads_where_its_path_leads(tmp_path: Path) -> 
             return error.errno
 
     with open_tree(node) as tree:
-        for path in ("/etc/hiera/deep", "/etc/hiera/alias", "/etc/hiera/deep/folder/deep"):
-            with tree.open_directory(path) as folder:
-                for name in (*sorted(os.listdir(folder.descriptor)), "none", "."):  # noqa: PTH208
-                    assert led(folder.resolve, name) == led(tree.resolve, f"{path}/{name}"), name
+        for path in ("/etc/hiera/deep", "/etc/hiera/alias", "/etc/hiera/deep/directory/deep"):
+            with tree.open_directory(path) as directory:
+                for name in (*sorted(os.listdir(directory.descriptor)), "none", "."):  # noqa: PTH208
+                    assert led(directory.resolve, name) == led(tree.resolve, f"{path}/{name}"), name
         with pytest.raises(NotADirectoryError), tree.open_directory("/etc/hiera/deep/plain.yaml"):
             pass
         with pytest.raises(FileNotFoundError), tree.open_directory("/etc/hiera/none"):

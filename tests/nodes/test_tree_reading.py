@@ -40,7 +40,7 @@ def test_each_file_that_cant_be_read_is_a_fault_and_the_others_go_on(tmp_path: P
     (hiera / "dangling.yaml").symlink_to("nothing.yaml")
     (hiera / "deeper.yaml").symlink_to("/var/none/nothing.yaml")
     (hiera / "loop.yaml").symlink_to("loop.yaml")
-    (hiera / "folder.yaml").mkdir()
+    (hiera / "directory.yaml").mkdir()
     os.mkfifo(hiera / "fifo.yaml")
     (hiera / "to-fifo.yaml").symlink_to("fifo.yaml")
     with socket.socket(socket.AF_UNIX) as listener:
@@ -60,7 +60,7 @@ def test_each_file_that_cant_be_read_is_a_fault_and_the_others_go_on(tmp_path: P
         "dangling.yaml": "is a link to /etc/hiera/nothing.yaml, which isn't there",
         "deeper.yaml": "can't be read: No such file or directory",
         "fifo.yaml": "is not a regular file",
-        "folder.yaml": "is not a regular file",
+        "directory.yaml": "is not a regular file",
         "large.yaml": "is larger than 100 bytes",
         "line\\x0abreak.yaml": "has a name that is not plain UTF-8 text",
         "loop.yaml": "can't be read: Too many levels of symbolic links",
@@ -71,7 +71,7 @@ def test_each_file_that_cant_be_read_is_a_fault_and_the_others_go_on(tmp_path: P
         assert (fault.node, fault.file) == ("46", path)
 
 
-def test_a_folder_that_cant_be_listed_is_a_fault_for_all_below_it(tmp_path: Path) -> None:
+def test_a_directory_that_cant_be_listed_is_a_fault_for_all_below_it(tmp_path: Path) -> None:
     node = create_node(tmp_path)
     hiera = node / "etc/hiera"
     (hiera / "plugins").symlink_to("/var/lib/plugins")
@@ -83,10 +83,10 @@ def test_a_folder_that_cant_be_listed_is_a_fault_for_all_below_it(tmp_path: Path
     assert found.find_error("plugins/ldap.yaml") is found.errors["plugins/"]
     assert found.find_error("plugins/deep/ldap.yaml") is found.errors["plugins/"]
     assert found.find_error("override/plugins.yaml") is None
-    assert found.errors["override/again/"].message == "is a link to a folder that it lies in"
+    assert found.errors["override/again/"].message == "is a link to a directory that it lies in"
 
 
-def test_a_link_to_a_folder_is_followed_as_on_the_node(tmp_path: Path) -> None:
+def test_a_link_to_a_directory_is_followed_as_on_the_node(tmp_path: Path) -> None:
     node = create_node(tmp_path)
     (node / "var/plugins").mkdir(parents=True)
     (node / "var/plugins/ldap.yaml").write_bytes(b"a: 1\n")
@@ -94,7 +94,7 @@ def test_a_link_to_a_folder_is_followed_as_on_the_node(tmp_path: Path) -> None:
     assert read_node(open_nodes(tmp_path)).files["plugins/ldap.yaml"].target == "/var/plugins/ldap.yaml"
 
 
-def test_a_hiera_folder_that_is_a_link_is_followed_inside_the_tree(tmp_path: Path) -> None:
+def test_a_hiera_directory_that_is_a_link_is_followed_inside_the_tree(tmp_path: Path) -> None:
     node = create_node(tmp_path)
     (node / "etc/hiera").rename(node / "etc/data")
     (node / "etc/hiera").symlink_to("/etc/data")
@@ -122,14 +122,14 @@ def test_hostile_depth_number_and_size_are_bounded(tmp_path: Path) -> None:
         (place / "x.yaml").write_bytes(b"a: 1\n")
     found = read_node(open_nodes(tmp_path))
     assert len(found.files) == 17
-    assert [fault.message for fault in found.errors.values()] == ["lies more than 16 folders deep"]
+    assert [fault.message for fault in found.errors.values()] == ["lies more than 16 directories deep"]
     found = read_node(DirectoryNodes(tmp_path, env=16, limits=ReadLimits(entries=5)))
     assert [fault.message for fault in found.errors.values()] == ["holds more than 5 entries"]
     small = DirectoryNodes(tmp_path, env=16, limits=ReadLimits(node_bytes=len(ASTUTE) + 5))
     assert sorted(read_node(small).files) == ["astute.yaml", "d/x.yaml"]
 
 
-def test_a_node_without_the_folder_is_an_error_for_that_node(tmp_path: Path) -> None:
+def test_a_node_without_the_directory_is_an_error_for_that_node(tmp_path: Path) -> None:
     create_node(tmp_path, "46")
     (tmp_path / "node-47").mkdir()
     (tmp_path / "node-48").mkdir()
@@ -170,8 +170,8 @@ def test_one_node_is_read_at_a_time(tmp_path: Path) -> None:
     assert "late.yaml" in second.files
 
 
-def test_folders_that_turn_into_links_meanwhile_lead_nowhere(tmp_path: Path) -> None:
-    """A race: the folder is at one moment a folder, at the next a link out of the tree."""
+def test_directories_that_turn_into_links_meanwhile_lead_nowhere(tmp_path: Path) -> None:
+    """A race: the directory is at one moment a directory, at the next a link out of the tree."""
     node = create_node(tmp_path)
     outside = tmp_path / "outside"
     outside.mkdir()

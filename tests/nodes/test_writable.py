@@ -105,7 +105,7 @@ def test_a_link_that_leads_elsewhere_since_the_file_was_read_is_found(nodes: Ope
     assert role.read_bytes() == ASTUTE
 
 
-def test_another_environments_folder_is_never_written(nodes: Open, node: Path) -> None:
+def test_another_environments_directory_is_never_written(nodes: Open, node: Path) -> None:
     other = node / "etc/fuel/cluster/17"
     other.mkdir()
     (other / "astute.yaml").write_bytes(ASTUTE)
@@ -119,15 +119,15 @@ def test_another_environments_folder_is_never_written(nodes: Open, node: Path) -
 
 
 def test_what_the_setting_names_is_written_and_nothing_else(nodes: Open, node: Path) -> None:
-    (node / "srv/folder").mkdir(parents=True)
+    (node / "srv/directory").mkdir(parents=True)
     (node / "srv/plugin.yaml").write_bytes(b"x: 1\n")
     link(node / "etc/hiera/plugin.yaml", "../../srv/plugin.yaml")
-    link(node / "etc/hiera/folder", "../../srv/folder")
+    link(node / "etc/hiera/directory", "../../srv/directory")
     with pytest.raises(NodeFileError, match="the setting writable allows"):
-        nodes().write("46", "folder/new.yaml", NEW, None)
+        nodes().write("46", "directory/new.yaml", NEW, None)
     way = nodes(["/srv/"])
     assert way.write("46", "plugin.yaml", NEW, file_of(way, "plugin.yaml")).content == NEW
-    assert way.write("46", "folder/new.yaml", NEW, None).target == "/srv/folder/new.yaml"
+    assert way.write("46", "directory/new.yaml", NEW, None).target == "/srv/directory/new.yaml"
     with pytest.raises(NodeFileError, match=r"the setting writable allows /srv\)"):
         way.write("46", "astute.yaml", NEW, file_of(way))
 
@@ -159,14 +159,14 @@ def test_what_would_open_more_than_it_says_is_refused(place: str) -> None:
         parse_writable_setting(["/etc/hiera", place], 16)
 
 
-def test_without_an_environment_no_folder_of_one_is_open() -> None:
+def test_without_an_environment_no_directory_of_one_is_open() -> None:
     found = parse_writable_setting()
     assert found.paths == ("/etc/hiera", "/etc/astute.yaml")
     assert parse_writable_setting(env=16).paths == (*found.paths, "/etc/fuel/cluster/16")
 
 
 @given(st.text(alphabet="/.abc<>\n\0é0", max_size=20), st.integers(1, 99))
-def test_no_target_leaves_its_folder(rest: str, env: int) -> None:
+def test_no_target_leaves_its_directory(rest: str, env: int) -> None:
     found = parse_writable_setting(env=env)
     if found.allows_via_astute_link(f"/etc/{rest}.yaml"):
         assert rest

@@ -64,11 +64,11 @@ def run_browser(profile: Path) -> Iterator[Chrome]:
 
 def download_axe() -> str | None:
     """Return axe-core's script, downloaded once; None where no index can be reached."""
-    folder = CACHE / "axe"
-    folder.mkdir(parents=True, exist_ok=True)
+    directory = CACHE / "axe"
+    directory.mkdir(parents=True, exist_ok=True)
     with (CACHE / "axe.lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        if not list(folder.glob("*.whl")):
+        if not list(directory.glob("*.whl")):
             command = [
                 sys.executable,
                 "-m",
@@ -77,11 +77,11 @@ def download_axe() -> str | None:
                 "-qq",
                 "--no-deps",
                 "--dest",
-                str(folder),
+                str(directory),
                 AXE_REQUIREMENT,
             ]
             subprocess.run(command, check=False, capture_output=True, timeout=300)
-        for wheel in folder.glob("*.whl"):
+        for wheel in directory.glob("*.whl"):
             with zipfile.ZipFile(wheel) as packed:
                 name = next(name for name in packed.namelist() if name.endswith("axe.min.js"))
                 return packed.read(name).decode("utf-8")

@@ -39,7 +39,7 @@ server {{
         proxy_buffering off;
     }}
     location / {{
-        root {folder}/static;
+        root {directory}/static;
     }}
     location /api {{
         if ($request_method !~ ^(GET|POST|PUT|PATCH|DELETE)$) {{
@@ -73,7 +73,7 @@ def run_server(
         key=key_pair[1],
         keystone=urlsplit(keystone_url).netloc,
         nailgun=urlsplit(nailgun_url).netloc,
-        folder=directory,
+        directory=directory,
     )
     log = directory / "log"
     with log.open("wb") as output:

@@ -34,17 +34,17 @@ MASTER_PASSWORD = "CANARY-master"
 
 _CONFIG = """
 [database]
-connection = sqlite:///{folder}/keystone.db
+connection = sqlite:///{directory}/keystone.db
 [token]
 provider = fernet
 expiration = {expiration}
 allow_expired_window = 0
 [fernet_tokens]
-key_repository = {folder}/fernet
+key_repository = {directory}/fernet
 [fernet_receipts]
-key_repository = {folder}/fernet
+key_repository = {directory}/fernet
 [credential]
-key_repository = {folder}/credential
+key_repository = {directory}/credential
 [cache]
 enabled = {cache}
 backend = oslo_cache.dict
@@ -55,7 +55,7 @@ password_hash_rounds = 4
 
 @dataclass(frozen=True)
 class Keystone:
-    """A running Keystone, kept in ``folder``; its user ``admin`` has the role admin on project ``admin``."""
+    """A running Keystone, kept in ``directory``; its user ``admin`` has the role admin on project ``admin``."""
 
     url: str
     directory: Path
@@ -94,7 +94,7 @@ class Keystone:
         return self.issue_token()
 
     def is_valid(self, token: str) -> bool:
-        """Tell whether Keystone takes this token."""
+        """Return whether Keystone takes this token."""
         headers = {"X-Auth-Token": self._admin_token, "X-Subject-Token": token}
         return (
             requests.get(f"{self.url}/auth/tokens", headers=headers, timeout=REQUEST_TIMEOUT_SECONDS).status_code == 200
@@ -177,7 +177,7 @@ def install() -> Path:
 
 @contextlib.contextmanager
 def run_server(directory: Path, script: str = __file__) -> Iterator[Keystone]:
-    """Yield a Keystone that keeps its things in ``folder``; its tokens live an hour.
+    """Yield a Keystone that keeps its things in ``directory``; its tokens live an hour.
 
     ``server`` is the script that serves it, on the port that is its argument.
     """
@@ -189,17 +189,17 @@ def run_server(directory: Path, script: str = __file__) -> Iterator[Keystone]:
 
 
 def _prepare_template() -> Path:
-    """Return a folder with an empty database and keys, made if it isn't there."""
+    """Return a directory with an empty database and keys, made if it isn't there."""
 
     from tests.peers import virtualenvs
 
     interpreter = install()
-    folder = interpreter.parents[1] / "prepared"
-    with folder.with_suffix(".lock").open("w") as lock:
+    directory = interpreter.parents[1] / "prepared"
+    with directory.with_suffix(".lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        if folder.exists():
-            return folder
-        new = folder.with_name("prepared.new")
+        if directory.exists():
+            return directory
+        new = directory.with_name("prepared.new")
         shutil.rmtree(new, ignore_errors=True)
         for name in ("fernet", "credential"):
             (new / name).mkdir(mode=0o700, parents=True)
@@ -212,19 +212,19 @@ def _prepare_template() -> Path:
             bootstrap += [f"--bootstrap-{kind}-url", "http://127.0.0.1:1/v3"]  # each copy has an address of its own
         for command in (["db_sync"], ["fernet_setup", *owner], ["credential_setup", *owner], bootstrap):
             virtualenvs.run([*manage, *command])
-        new.rename(folder)
-    return folder
+        new.rename(directory)
+    return directory
 
 
-def _write_config(folder: Path, name: str, *, expiration: int, cache: bool) -> Path:
-    path = folder / f"{name}.conf"
-    path.write_text(_CONFIG.format(folder=folder, expiration=expiration, cache=str(cache).lower()))
+def _write_config(directory: Path, name: str, *, expiration: int, cache: bool) -> Path:
+    path = directory / f"{name}.conf"
+    path.write_text(_CONFIG.format(directory=directory, expiration=expiration, cache=str(cache).lower()))
     return path
 
 
 @contextlib.contextmanager
 def _run_process(
-    folder: Path,
+    directory: Path,
     name: str,
     *,
     expiration: int,
@@ -232,21 +232,21 @@ def _run_process(
     tls: tuple[Path, Path] | None = None,
     script: str = __file__,
 ) -> Iterator[Keystone]:
-    config = _write_config(folder, name, expiration=expiration, cache=cache)
+    config = _write_config(directory, name, expiration=expiration, cache=cache)
     # Late: as a script, by another environment's Python, this module finds none of the project.
     from tests.support.ports import find_free_port
 
     port = find_free_port()
     url = f"{'http' if tls is None else 'https'}://127.0.0.1:{port}/v3"
     environ = {name: value for name, value in os.environ.items() if not name.startswith(("PYTHON", "OS_"))}
-    environ |= {"OS_KEYSTONE_CONFIG_DIR": str(folder), "OS_KEYSTONE_CONFIG_FILES": str(config)}
-    log = folder / f"{name}.log"
+    environ |= {"OS_KEYSTONE_CONFIG_DIR": str(directory), "OS_KEYSTONE_CONFIG_FILES": str(config)}
+    log = directory / f"{name}.log"
     with log.open("wb") as file:
         command = [str(install()), "-P", "-W", "ignore", script, str(port), *map(str, tls or ())]
         process = subprocess.Popen(command, env=environ, stdout=file, stderr=file)
         try:
             _wait_until_ready(process, url, log)
-            yield Keystone(url, folder)
+            yield Keystone(url, directory)
         finally:
             process.terminate()
             process.wait(timeout=10)

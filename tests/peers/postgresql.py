@@ -1,4 +1,4 @@
-"""A private PostgreSQL: Debian's programs, a cluster in a temporary folder, reached by a socket in it alone."""
+"""A private PostgreSQL: Debian's programs, a cluster in a temporary directory, reached by a socket in it alone."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ USER = "postgres"
 
 @dataclass(frozen=True)
 class Cluster:
-    """A running cluster. Its only user is ``postgres``, without a password: the socket's folder is closed."""
+    """A running cluster. Its only user is ``postgres``, without a password: the socket's directory is closed."""
 
     directory: Path
     bin_directory: Path
@@ -40,7 +40,7 @@ class Cluster:
 
 
 def find_bin_directory() -> Path | None:
-    """Return the folder of PostgreSQL's server programs, the newest; None where there are none."""
+    """Return the directory of PostgreSQL's server programs, the newest; None where there are none."""
     found = shutil.which("initdb")
     if found:
         return Path(found).resolve().parent
@@ -66,22 +66,22 @@ def get_skip_reason() -> str | None:
 def run_cluster(
     *, durable: bool = False, parent_directory: str = "/tmp", tls: tuple[int, Path, Path] | None = None
 ) -> Iterator[Cluster]:
-    """Yield a cluster of one's own in a folder ``below``, gone afterwards. ``durable`` has it wait for the disk as real
+    """Yield a cluster of one's own in a directory ``below``, gone afterwards. ``durable`` has it wait for the disk as real
     ones do. ``tls``: port, certificate and key with which it also answers on loopback, where it admits nobody."""
     check_declared("postgresql")
     binaries = find_bin_directory()
     assert binaries is not None
-    # A socket's path may have 107 characters: pytest's folders are too deep.
-    folder = Path(tempfile.mkdtemp(prefix="pg-", dir=parent_directory))
+    # A socket's path may have 107 characters: pytest's directories are too deep.
+    directory = Path(tempfile.mkdtemp(prefix="pg-", dir=parent_directory))
     try:
-        data = folder / "data"
+        data = directory / "data"
         if os.geteuid() == 0:
-            shutil.chown(folder, USER)
+            shutil.chown(directory, USER)
         run(
             [binaries / "initdb", "-D", data, "-U", USER, "-A", "trust", "-E", "UTF8", "--locale=C", "--no-sync"],
             as_postgres=True,
         )
-        options = f"-c listen_addresses= -c unix_socket_directories={folder} -c max_connections=200"
+        options = f"-c listen_addresses= -c unix_socket_directories={directory} -c max_connections=200"
         if not durable:
             options += " -c fsync=off -c synchronous_commit=off -c full_page_writes=off"
         if tls is not None:
@@ -91,13 +91,13 @@ def run_cluster(
             for source, name in ((certificate, "server.crt"), (key, "server.key")):
                 shutil.chown(shutil.copy(source, data / name), data.stat().st_uid)
         control: list[str | Path] = [binaries / "pg_ctl", "-D", data, "-w", "-t", str(START_TIMEOUT_SECONDS)]
-        run([*control, "-l", folder / "log", "-o", options, "start"], as_postgres=True)
+        run([*control, "-l", directory / "log", "-o", options, "start"], as_postgres=True)
         try:
-            yield Cluster(folder, binaries)
+            yield Cluster(directory, binaries)
         finally:
             run([*control, "-m", "immediate", "stop"], as_postgres=True)
     finally:
-        shutil.rmtree(folder, ignore_errors=True)
+        shutil.rmtree(directory, ignore_errors=True)
 
 
 def run(command: Sequence[str | Path], *, as_postgres: bool = False) -> None:

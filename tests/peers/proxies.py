@@ -76,23 +76,23 @@ def run_proxy(
         process.wait(timeout=START_TIMEOUT_SECONDS)
 
 
-def configure_nginx(folder: Path, text: str) -> list[str]:
-    """Return the command of an nginx that keeps its things in ``folder``; ``text`` stands for what is in conf.d."""
+def configure_nginx(directory: Path, text: str) -> list[str]:
+    """Return the command of an nginx that keeps its things in ``directory``; ``text`` stands for what is in conf.d."""
     paths = "".join(
-        f"{name}_temp_path {folder}/{name};\n" for name in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi")
+        f"{name}_temp_path {directory}/{name};\n" for name in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi")
     )
-    file = folder / "nginx.conf"
-    user = "user root;\n" if os.geteuid() == 0 else ""  # who it would become couldn't write into this folder
-    # As Debian's nginx.conf has it around conf.d, but in the foreground and in this folder.
+    file = directory / "nginx.conf"
+    user = "user root;\n" if os.geteuid() == 0 else ""  # who it would become couldn't write into this directory
+    # As Debian's nginx.conf has it around conf.d, but in the foreground and in this directory.
     file.write_text(
-        f"{user}daemon off;\nworker_processes 1;\npid {folder}/pid;\nerror_log stderr;\nevents {{}}\n"
+        f"{user}daemon off;\nworker_processes 1;\npid {directory}/pid;\nerror_log stderr;\nevents {{}}\n"
         f"http {{\naccess_log off;\nsendfile on;\ntcp_nopush on;\ngzip on;\n{paths}{text}}}\n"
     )
-    return ["nginx", "-p", str(folder), "-c", str(file), "-e", "stderr"]
+    return ["nginx", "-p", str(directory), "-c", str(file), "-e", "stderr"]
 
 
-def _configure_haproxy(folder: Path, text: str) -> list[str]:
-    file = folder / "haproxy.cfg"
+def _configure_haproxy(directory: Path, text: str) -> list[str]:
+    file = directory / "haproxy.cfg"
     file.write_text(text)
     return ["haproxy", "-db", "-f", str(file)]
 

@@ -18,7 +18,7 @@ SERVER_OPTIONS = "-c listen_addresses= -c max_connections=100 -c full_page_write
 
 @dataclass(frozen=True)
 class ReplicatedPair:
-    """``folder`` holds both servers' data and sockets. Nothing needs a password: the folder is closed."""
+    """``directory`` holds both servers' data and sockets. Nothing needs a password: the directory is closed."""
 
     directory: Path
     bin_directory: Path
@@ -50,10 +50,10 @@ def run_pair() -> Iterator[ReplicatedPair]:
     """Yield a pair of one's own, gone afterwards."""
     binaries = find_bin_directory()
     assert binaries is not None
-    folder = Path(tempfile.mkdtemp(prefix="pg-", dir="/tmp"))
+    directory = Path(tempfile.mkdtemp(prefix="pg-", dir="/tmp"))
     try:
-        primary, standby = folder / "primary", folder / "standby"
-        for place in (folder, primary, standby):
+        primary, standby = directory / "primary", directory / "standby"
+        for place in (directory, primary, standby):
             place.mkdir(exist_ok=True)
             if os.geteuid() == 0:
                 shutil.chown(place, USER)
@@ -68,9 +68,9 @@ def run_pair() -> Iterator[ReplicatedPair]:
             # Only now: until there is a standby, no commit could come to its end.
             run((*sql, "ALTER SYSTEM SET synchronous_standby_names = '*'"))
             run((*sql, "SELECT pg_reload_conf()"))
-            yield ReplicatedPair(folder, binaries)
+            yield ReplicatedPair(directory, binaries)
     finally:
-        shutil.rmtree(folder, ignore_errors=True)
+        shutil.rmtree(directory, ignore_errors=True)
 
 
 @contextlib.contextmanager

@@ -20,16 +20,16 @@ def ensure_virtualenv(name: str, requirements: Sequence[str]) -> Path:
     Raises ``RuntimeError`` if it can't be made.
     """
     check_declared(name)
-    folder = CACHE / f"{name}-{sys.version_info.major}.{sys.version_info.minor}"
-    python = folder / "bin/python"
+    directory = CACHE / f"{name}-{sys.version_info.major}.{sys.version_info.minor}"
+    python = directory / "bin/python"
     CACHE.mkdir(exist_ok=True)
     with (CACHE / f"{name}.lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        if not (folder / "ready").exists():
+        if not (directory / "ready").exists():
             # Debian's Python may lack ensurepip; the pip of this environment does for all.
-            run([sys.executable, "-m", "venv", "--clear", "--without-pip", folder])
+            run([sys.executable, "-m", "venv", "--clear", "--without-pip", directory])
             run([sys.executable, "-m", "pip", "--python", python, "install", "-q", *requirements])
-            (folder / "ready").touch()
+            (directory / "ready").touch()
     return python
 
 

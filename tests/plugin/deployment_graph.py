@@ -180,7 +180,7 @@ def _with_role(wanted: str | Iterable[str], nodes: Mapping[Node, set[str]]) -> I
 
 
 def _matches(name: str, other: str) -> bool:
-    """Tell whether a name, or an expression between slashes, means another name."""
+    """Return whether a name, or an expression between slashes, means another name."""
     if len(name) > 1 and name.startswith("/") and name.endswith("/"):
         return re.match(name[1:-1], other) is not None
     return name == other

@@ -27,7 +27,7 @@ ASTUTE = {"PATH": "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
 @dataclass(frozen=True)
 class Jail:
-    """A root folder that commands can be run in. ``mounted``: the directories that it shares with this machine."""
+    """A root directory that commands can be run in. ``mounted``: the directories that it shares with this machine."""
 
     root: Path
     mounted: tuple[str, ...] = MOUNTED
@@ -64,7 +64,7 @@ class Jail:
 
     def sandboxed(self, command: str, writable: Iterable[str], **environ: str) -> list[str]:
         """Return the command line that runs a command as systemd's hardening has a service run: the root is read-only
-        but for some folders, ``/tmp`` is its own, it has no capability and gets none, its files are its owner's."""
+        but for some directories, ``/tmp`` is its own, it has no capability and gets none, its files are its owner's."""
         places = [f"'{self.root}{path}'" for path in writable]
         inside = " ".join(f"{name}='{value}'" for name, value in environ.items())
         script = [

@@ -1,5 +1,5 @@
 """What Fuel's support snapshot takes of a master: ``DUMP`` in Nailgun's settings, of 9.0 to newton, as shotgun reads it
-(a folder with all below it, files by pattern, ``exclude`` taken away again)."""
+(a directory with all below it, files by pattern, ``exclude`` taken away again)."""
 
 from __future__ import annotations
 

@@ -36,22 +36,22 @@ def small(needs_rpm: None, tmp_path_factory: pytest.TempPathFactory) -> Small:
 
     def make(version: str) -> Path:
         if version not in made:
-            folder = tmp_path_factory.mktemp("small")
+            directory = tmp_path_factory.mktemp("small")
             for name in ("services", "repositories", "deployment_scripts"):
-                shutil.copytree(ROOT / name, folder / name)
+                shutil.copytree(ROOT / name, directory / name)
             for name in (*build_plugin.FILES, "repositories/ubuntu/.keep"):
                 if name != "pre_build_hook" and (ROOT / name).exists():
-                    shutil.copy(ROOT / name, folder / name)
-            (folder / "repositories/ubuntu").mkdir(exist_ok=True)
-            metadata = folder / "metadata.yaml"
+                    shutil.copy(ROOT / name, directory / name)
+            (directory / "repositories/ubuntu").mkdir(exist_ok=True)
+            metadata = directory / "metadata.yaml"
             metadata.write_text(metadata.read_text().replace("version: '0.1.0'", f"version: '{version}'"))
-            (folder / "deployment_scripts/configdb-sync").write_text(
+            (directory / "deployment_scripts/configdb-sync").write_text(
                 f'#!/bin/sh\necho "$@" >> /calls\necho {version}\n'
             )
-            for path in (*folder.glob("services/*.service"), *folder.glob("services/*.timer")):
+            for path in (*directory.glob("services/*.service"), *directory.glob("services/*.timer")):
                 path.write_text(f"# of {version}\n{path.read_text()}")
-            build_plugin.run_fpb("build", folder)
-            (made[version],) = folder.glob("configdb-sync-*.noarch.rpm")
+            build_plugin.run_fpb("build", directory)
+            (made[version],) = directory.glob("configdb-sync-*.noarch.rpm")
         return made[version]
 
     return make
@@ -146,7 +146,7 @@ def test_the_wait_for_runs_is_one_of_five_minutes_for_all(machine: Jail, small: 
 
 
 @pytest.mark.parametrize("what", ["a link", "another user", "open to others"])
-def test_locks_in_a_folder_that_is_not_roots_alone_are_nothing_to_wait_for(
+def test_locks_in_a_directory_that_is_not_roots_alone_are_nothing_to_wait_for(
     machine: Jail, small: Small, what: str
 ) -> None:
     state = machine.root / "var/lib/configdb-sync"
@@ -166,7 +166,7 @@ def test_locks_in_a_folder_that_is_not_roots_alone_are_nothing_to_wait_for(
 
 @pytest.mark.parametrize("place", ["var/log/configdb-sync", "etc/configdb-sync"])
 def test_no_link_of_another_user_is_followed(machine: Jail, small: Small, place: str) -> None:
-    """Where a folder's parent is open to a group, as `/var/log` is on some systems."""
+    """Where a directory's parent is open to a group, as `/var/log` is on some systems."""
     target = machine.root / "srv/target"
     target.mkdir(parents=True, mode=0o755)
     target.chmod(0o755)

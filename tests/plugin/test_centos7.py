@@ -21,7 +21,7 @@ from tests.plugin import jail as jails
 from tests.plugin.calling import astute, enable
 from tests.plugin.conftest import ROOT, Bus
 from tests.plugin.jail import Jail
-from tests.plugin.test_package import FOLDER
+from tests.plugin.test_package import DIRECTORY
 from tests.plugin.test_whole import ENVIRONMENT, FILE, constants, deploy, override_reaches_its_node, trees_of
 from tests.support.keystone import PASSWORD, PROJECT, USER
 from tests.support.nailgun import serve_nailgun
@@ -99,12 +99,12 @@ def test_every_native_module_loads_under_glibc_2_17(master: Jail) -> None:
     tag = "cp" + cpython.read_minor_version().replace(".", "")
     code = f"""
 import ctypes, os, pathlib, platform, zoneinfo
-plugin = pathlib.Path("/{FOLDER}")
+plugin = pathlib.Path("/{DIRECTORY}")
 for path in (*plugin.glob("runtime/**/*.so"), *plugin.glob("vendor/{tag}/**/*.so")):
     ctypes.CDLL(path)
 print(os.confstr("CS_GNU_LIBC_VERSION"), platform.python_version(), zoneinfo.ZoneInfo("Asia/Tokyo"))
 """
-    result = master.run(f"/{FOLDER}/runtime/bin/python3 -B -", stdin=code)
+    result = master.run(f"/{DIRECTORY}/runtime/bin/python3 -B -", stdin=code)
     assert result.stdout == f"glibc 2.17 {cpython.read_version()} Asia/Tokyo\n", result.stderr
 
 

@@ -15,7 +15,7 @@ from typing import Any
 import build_plugin
 import conda_packages
 import fpb
-import pip_folder
+import pip_directory
 import pytest
 from conda_packages import MIRROR_VARIABLE, CondaError
 from werkzeug.exceptions import Forbidden
@@ -111,7 +111,7 @@ def test_a_failed_download_ends_the_build_with_one_message(
     for program in build_plugin.PROGRAMS:
         if shutil.which(program) is None:
             pytest.skip(f"{program} is not installed here")
-    (cache / "fpb").symlink_to(pip_folder.obtain(fpb.PINS, ROOT / ".cache/fpb", "--no-build-isolation"))
+    (cache / "fpb").symlink_to(pip_directory.obtain(fpb.PINS, ROOT / ".cache/fpb", "--no-build-isolation"))
     monkeypatch.setenv("CONFIGDB_SYNC_CACHE", str(cache))
     monkeypatch.delenv("CONFIGDB_SYNC_RUNTIME", raising=False)
     with serve_nailgun(Forbidden()) as url:

@@ -38,7 +38,7 @@ def killed(master: Jail, point: str) -> None:
 
 
 def _stands_still(group: int) -> bool:
-    """Tell whether a process of the group is stopped, as the kernel says."""
+    """Return whether a process of the group is stopped, as the kernel says."""
     for path in Path("/proc").glob("[0-9]*/stat"):
         with contextlib.suppress(OSError):
             state, _, found = path.read_text(errors="replace").rpartition(")")[2].split()[:3]

@@ -18,12 +18,12 @@ PATH = "/usr/bin:/bin"
 
 @pytest.fixture
 def plugin(tmp_path: Path) -> Path:
-    """A plugin with the launchers and folders for the libraries of two Pythons, none of which is there."""
-    folder = tmp_path / "a plugin"
-    shutil.copytree(ROOT / "deployment_scripts", folder / "deployment_scripts")
+    """A plugin with the launchers and directories for the libraries of two Pythons, none of which is there."""
+    directory = tmp_path / "a plugin"
+    shutil.copytree(ROOT / "deployment_scripts", directory / "deployment_scripts")
     for name in ("common", "cp311", "cp312"):
-        (folder / "vendor" / name).mkdir(parents=True)
-    return folder
+        (directory / "vendor" / name).mkdir(parents=True)
+    return directory
 
 
 def python(path: Path, version: str | None) -> Path:
@@ -153,7 +153,7 @@ def test_no_code_is_run_from_a_cache_that_others_can_write(master: Jail, opened:
 
 
 def test_the_forged_code_would_be_run(master: Jail) -> None:
-    """What the test above guards against, in a folder of root's alone."""
+    """What the test above guards against, in a directory of root's alone."""
     cache = _cache(master)
     shutil.rmtree(cache, ignore_errors=True)
     assert master.run("configdb-sync --version").returncode == 0

@@ -38,9 +38,9 @@ plugins:
 
 @pytest.fixture
 def master(tmp_path: Path) -> Master:
-    folder = tmp_path / "var/www/nailgun/plugins/configdb-sync-0.1"
-    folder.mkdir(parents=True)
-    shutil.copy(ROOT / "environment_config.yaml", folder)
+    directory = tmp_path / "var/www/nailgun/plugins/configdb-sync-0.1"
+    directory.mkdir(parents=True)
+    shutil.copy(ROOT / "environment_config.yaml", directory)
     return Master(tmp_path)
 
 
@@ -117,7 +117,7 @@ def test_a_broken_file_is_named_without_its_content(master: Master) -> None:
     assert "CANARY" not in str(caught.value)
 
 
-def test_the_folder_is_the_products_own_else_the_newest(master: Master) -> None:
+def test_the_directory_is_the_products_own_else_the_newest(master: Master) -> None:
     plugins = master.root / "var/www/nailgun/plugins"
     for name in ("configdb-sync-0.9", "configdb-sync-0.10"):
         (plugins / name).mkdir()

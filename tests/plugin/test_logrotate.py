@@ -15,9 +15,9 @@ from tests.plugin.conftest import ROOT
 from tests.tenants.support import run_tenant_service
 
 
-def records(folder: Path) -> list[str]:
+def records(directory: Path) -> list[str]:
     found = []
-    for path in folder.iterdir():
+    for path in directory.iterdir():
         text = gzip.decompress(path.read_bytes()).decode() if path.suffix == ".gz" else path.read_text()
         found += [json.loads(line)["request_id"] for line in text.splitlines()]
     return found
@@ -28,14 +28,14 @@ def test_no_line_is_lost_and_nothing_restarted(tmp_path: Path) -> None:
     program = shutil.which("logrotate")
     if program is None:
         pytest.skip("logrotate is not installed here")
-    folder = tmp_path / "log"
-    folder.mkdir(mode=0o700)
-    told = (ROOT / "services/logrotate").read_text().replace("/var/log/configdb-sync", str(folder))
+    directory = tmp_path / "log"
+    directory.mkdir(mode=0o700)
+    told = (ROOT / "services/logrotate").read_text().replace("/var/log/configdb-sync", str(directory))
     config = tmp_path / "logrotate.conf"
     config.write_text(told)
     config.chmod(0o644)
     rotate = [program, "--force", "--state", str(tmp_path / "rotated"), str(config)]
-    arguments = ("--drivers", "none", "--workers", "2", "--usage-log", str(folder / "usage.log"))
+    arguments = ("--drivers", "none", "--workers", "2", "--usage-log", str(directory / "usage.log"))
     with run_tenant_service(tmp_path / "state", *arguments) as (api, process):
         stop, sent = threading.Event(), [0, 0]
 
@@ -59,10 +59,10 @@ def test_no_line_is_lost_and_nothing_restarted(tmp_path: Path) -> None:
             for caller in callers:
                 caller.join()
         assert process.poll() is None
-    names = sorted(path.name for path in folder.iterdir())
+    names = sorted(path.name for path in directory.iterdir())
     assert names == ["usage.log", "usage.log.1", *(f"usage.log.{number}.gz" for number in range(2, 7))]
-    assert {path.stat().st_mode & 0o777 for path in folder.iterdir()} == {0o600}
-    found = records(folder)
+    assert {path.stat().st_mode & 0o777 for path in directory.iterdir()} == {0o600}
+    found = records(directory)
     # Beside the callers' own requests there is the service's check of itself, which counts as none's.
     assert len(found) == len(set(found))
     assert sum(sent) <= len(found) <= sum(sent) + 2

@@ -35,10 +35,10 @@ def test_the_plugin_has_the_products_version() -> None:
     assert METADATA["version"] == configdb_sync.__version__
     short = ".".join(configdb_sync.__version__.split(".")[:2])
     name = f"{METADATA['name']}-{short}"
-    folders = {("master",): f"/var/www/nailgun/plugins/{name}", ("/.*/",): f"/etc/fuel/plugins/{name}"}
+    directories = {("master",): f"/var/www/nailgun/plugins/{name}", ("/.*/",): f"/etc/fuel/plugins/{name}"}
     for task in TASKS:
         # That task runs before Fuel copies the plugin to the node.
-        expected = "/" if task["id"] == "configdb_hiera_off" else folders[tuple(task["role"])]
+        expected = "/" if task["id"] == "configdb_hiera_off" else directories[tuple(task["role"])]
         assert task["parameters"]["cwd"] == expected
 
 
@@ -137,7 +137,7 @@ def test_the_nodes_tasks_are_off_by_default() -> None:
     for task in (off, on):
         assert f"/hiera_backend {task['id'].rpartition('_')[2]}" in task["parameters"]["cmd"]
         assert (task["type"], task["version"], task["role"]) == ("shell", "2.1.0", ["/.*/"])
-        # Of the plugin a node has what is in this folder.
+        # Of the plugin a node has what is in this directory.
         assert (ROOT / "deployment_scripts/hiera_backend").stat().st_mode & 0o111 == 0o111
 
 

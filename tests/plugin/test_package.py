@@ -22,7 +22,7 @@ from tests.plugin.jail import Jail
 from tests.support.product import snapshot_contents
 from tests.support.trees import create_node_trees
 
-FOLDER = "var/www/nailgun/plugins/configdb-sync-0.1"
+DIRECTORY = "var/www/nailgun/plugins/configdb-sync-0.1"
 TASKS = {each["id"]: each["parameters"] for each in yaml.safe_load((ROOT / "deployment_tasks.yaml").read_text())}
 STAGES = {
     "pre": "upload_data_to_configdb_pre",
@@ -33,7 +33,7 @@ STAGES = {
 
 def test_what_is_in_the_package(rpm: Path) -> None:
     listed = subprocess.run(["rpm", "-qpl", rpm], capture_output=True, text=True, check=True).stdout.split("\n")
-    inside = {line.removeprefix(f"/{FOLDER}/") for line in listed if line}
+    inside = {line.removeprefix(f"/{DIRECTORY}/") for line in listed if line}
     top = {name.split("/")[0] for name in inside if not name.startswith("/")}
     assert top == {
         *("metadata.yaml", "environment_config.yaml", "deployment_tasks.yaml", "deployment_scripts", "repositories"),
@@ -59,7 +59,7 @@ def test_what_is_in_the_package(rpm: Path) -> None:
     }
     assert {"deployment_scripts/hiera_backend"} | backend <= inside
     text = subprocess.run(["rpm", "-qp", "--scripts", rpm], capture_output=True, text=True, check=True).stdout
-    assert f"plugin=/{FOLDER}\n" in text
+    assert f"plugin=/{DIRECTORY}\n" in text
     assert "%{" not in text
     assert "%%" not in text
 
@@ -74,10 +74,10 @@ def test_a_masters_old_rpm_can_read_it(rpm: Path) -> None:
 def test_all_that_is_bundled_is_listed_with_version_and_licence(master: Jail) -> None:
     """F2: the bill is one that CycloneDX's own library reads, and each thing in it has its licence's text."""
     import bill
-    import pip_folder
+    import pip_directory
 
-    top = master.root / FOLDER
-    sys.path.append(str(pip_folder.obtain(bill.PINS, ROOT / ".cache/bill")))
+    top = master.root / DIRECTORY
+    sys.path.append(str(pip_directory.obtain(bill.PINS, ROOT / ".cache/bill")))
     from cyclonedx.model.bom import Bom
 
     text = json.loads((top / "bom.cdx.json").read_text())
@@ -98,7 +98,7 @@ def test_all_that_is_bundled_is_listed_with_version_and_licence(master: Jail) ->
 
 def test_the_bill_lists_exactly_the_conda_packages_that_are_shipped(master: Jail) -> None:
     """F2: the lock file also pins build tools and readline, which are under the GPL and must stay out."""
-    top = master.root / FOLDER
+    top = master.root / DIRECTORY
     components = json.loads((top / "bom.cdx.json").read_text())["components"]
     urls = {entry["name"]: entry["purl"] for entry in components if entry["purl"].startswith("pkg:conda/")}
     owners = {
@@ -119,7 +119,7 @@ def test_the_bill_lists_exactly_the_conda_packages_that_are_shipped(master: Jail
 
 def test_the_runtime_is_small_and_holds_no_build_path(master: Jail) -> None:
     """F2: whoever could create that path on a master would supply root's OpenSSL configuration."""
-    files = [path for path in (master.root / FOLDER / "runtime").rglob("*") if path.is_file()]
+    files = [path for path in (master.root / DIRECTORY / "runtime").rglob("*") if path.is_file()]
     build_paths = (bytes(ROOT / ".cache"), b"configdb-sync-plugin-", b"_placehold_")
     assert [path for path in files if any(text in path.read_bytes() for text in build_paths)] == []
     assert sum(path.lstat().st_size for path in files) < 40_000_000
@@ -141,7 +141,7 @@ def test_nothing_is_written_beside_the_packages_files(master: Jail) -> None:
     master.run("configdb-sync --version")
     changed = master.rpm("--verify", "--nodeps", "configdb-sync-0.1")
     assert changed.stdout == ""
-    assert not list((master.root / FOLDER).rglob("__pycache__"))
+    assert not list((master.root / DIRECTORY).rglob("__pycache__"))
     assert (master.root / "var/cache/configdb-sync").stat().st_mode & 0o777 == 0o700
 
 
@@ -229,21 +229,21 @@ def test_what_is_withheld_as_unsafe_is_let_through_by_a_word_on_the_master(maste
 
 @pytest.mark.long
 def test_the_builder_by_itself_builds_it_too(tmp_path: Path) -> None:
-    """`fpb --build .` in the project's own folder: everything that isn't hidden goes in, tests too."""
-    folder = tmp_path / "project"
+    """`fpb --build .` in the project's own directory: everything that isn't hidden goes in, tests too."""
+    directory = tmp_path / "project"
     hidden = shutil.ignore_patterns(".*", "*.egg-info", "dist", "build", "runtime", "vendor")
-    shutil.copytree(ROOT, folder, symlinks=True, ignore=hidden)
-    (folder / "configdb_sync/__pycache__").mkdir(exist_ok=True)
-    (folder / "configdb_sync/__pycache__/x.pyc").touch()
-    (folder / "repositories/ubuntu").mkdir(parents=True, exist_ok=True)
+    shutil.copytree(ROOT, directory, symlinks=True, ignore=hidden)
+    (directory / "configdb_sync/__pycache__").mkdir(exist_ok=True)
+    (directory / "configdb_sync/__pycache__/x.pyc").touch()
+    (directory / "repositories/ubuntu").mkdir(parents=True, exist_ok=True)
     mine = {"PYTHON": sys.executable, "CONFIGDB_SYNC_RUNTIME": "none", "CONFIGDB_SYNC_PYTHONS": VERSION}
     command = [sys.executable, str(ROOT / "script/support/fpb.py"), "--build", "."]
-    done = subprocess.run(command, cwd=folder, env=os.environ | mine, capture_output=True, text=True, check=False)
+    done = subprocess.run(command, cwd=directory, env=os.environ | mine, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
-    (rpm,) = folder.glob("configdb-sync-*.noarch.rpm")
+    (rpm,) = directory.glob("configdb-sync-*.noarch.rpm")
     listed = subprocess.run(["rpm", "-qpl", rpm], capture_output=True, text=True, check=True).stdout
     for name in ("tests/plugin/test_package.py", "vendor/common/click/__init__.py", "deployment_scripts/configdb-sync"):
-        assert f"/{FOLDER}/{name}\n" in listed
+        assert f"/{DIRECTORY}/{name}\n" in listed
     assert "__pycache__" not in listed
 
 
@@ -262,7 +262,7 @@ def test_removed_the_plugin_leaves_what_is_the_operators(rpm: Path, tmp_path: Pa
     done = jail.rpm("--erase", "--nodeps", "configdb-sync-0.1")
     assert done.returncode == 0, done.stderr
     assert not (tmp_path / "usr/bin/configdb-sync").is_symlink()
-    assert not (tmp_path / FOLDER).exists()
+    assert not (tmp_path / DIRECTORY).exists()
     assert not (tmp_path / "var/cache/configdb-sync").exists()
     assert (tmp_path / "var/lib/configdb-sync").is_dir()
     assert (tmp_path / "etc/configdb-sync").is_dir()

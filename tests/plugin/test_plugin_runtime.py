@@ -49,8 +49,8 @@ def test_a_binary_for_a_newer_system_is_refused(tmp_path: Path) -> None:
         check(tmp_path, {"GLIBC": (2, 2)})
 
 
-def _newest(folder: Path) -> tuple[int, ...]:
-    contents = (path.read_bytes() for path in folder.rglob("*") if path.is_file() and not path.is_symlink())
+def _newest(directory: Path) -> tuple[int, ...]:
+    contents = (path.read_bytes() for path in directory.rglob("*") if path.is_file() and not path.is_symlink())
     wanted = (one for content in contents if elf_versions.is_elf(content) for one in elf_versions.wanted(content))
     return max(one.number or (0,) for one in wanted if one.family == "GLIBC")
 

@@ -191,8 +191,8 @@ def test_an_upgrade_waits_for_a_run_and_restarts_what_runs(managed: Jail, rpm: P
 def test_removed_no_service_is_left_and_the_state_is(managed: Jail) -> None:
     (managed.root / STATE).mkdir(mode=0o700)
     (managed.root / STATE / "mask.key").write_text("x")
-    folder = managed.root / "etc/systemd/system/configdb-sync-tenants.service.d"
-    folder.mkdir(parents=True)
+    directory = managed.root / "etc/systemd/system/configdb-sync-tenants.service.d"
+    directory.mkdir(parents=True)
     done = managed.rpm("--erase", "--nodeps", "configdb-sync-0.1")
     assert done.returncode == 0, done.stderr
     calls = (managed.root / "systemctl.calls").read_text().splitlines()

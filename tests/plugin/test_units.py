@@ -71,7 +71,7 @@ def test_systemd_finds_no_fault_in_it(service: str, tmp_path: Path) -> None:
     text = (ROOT / "services" / UNITS[service]).read_text()
     unit = tmp_path / UNITS[service]
     unit.write_text(text.replace("/usr/bin/configdb-sync", str(shutil.which("true"))))
-    more = render_service_drop_in(service, [Path("/srv/a folder"), Path("/srv/100%")])
+    more = render_service_drop_in(service, [Path("/srv/a directory"), Path("/srv/100%")])
     assert more is not None
     (tmp_path / f"{UNITS[service]}.d").mkdir()
     (tmp_path / f"{UNITS[service]}.d/configdb-sync.conf").write_text(more)

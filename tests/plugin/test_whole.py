@@ -35,8 +35,8 @@ FILE = f"etc/fuel/cluster/{ENVIRONMENT}/astute.yaml"
 LISTENS = re.compile(r"ConfigDB listens on (http://\S+)\n")
 
 
-def trees_of(folder: Path) -> dict[str, Tree]:
-    return {path.name.removeprefix("node-"): Tree(load_tree(path)) for path in sorted(folder.iterdir())}
+def trees_of(directory: Path) -> dict[str, Tree]:
+    return {path.name.removeprefix("node-"): Tree(load_tree(path)) for path in sorted(directory.iterdir())}
 
 
 def constants(nailgun: Nailgun) -> dict[str, str]:
@@ -141,10 +141,10 @@ class Cloud:
 
     def password(self, text: str) -> None:
         """Put the password into the file on the master alone."""
-        folder = self.master.root / "etc/configdb-sync"
-        folder.mkdir(mode=0o700, exist_ok=True)
-        (folder / "settings.yaml").touch(mode=0o600)
-        (folder / "settings.yaml").write_text(f"login: {{password: {text}}}\n")
+        directory = self.master.root / "etc/configdb-sync"
+        directory.mkdir(mode=0o700, exist_ok=True)
+        (directory / "settings.yaml").touch(mode=0o600)
+        (directory / "settings.yaml").write_text(f"login: {{password: {text}}}\n")
 
 
 @contextlib.contextmanager
@@ -208,7 +208,7 @@ class Real:
     """A real environment of the data: its trees, its Nailgun, its file on the master."""
 
     env: int
-    folder: Path
+    directory: Path
     nailgun: Nailgun
     path: str
     settings: Path
@@ -243,7 +243,7 @@ def test_real_environments_with_all_peers(
     """F4: Nailgun's and the nodes' own data; Keystone's token is taken by both Nailgun and ConfigDB."""
     found = real(environment, number, release)
     found.nailgun.validate_token = keystone.is_valid
-    trees = trees_of(found.folder)
+    trees = trees_of(found.directory)
     with cloud(master, keystone, f"whole-{number}") as own, bus(trees), nailguns(found.nailgun):
         found.enable(own)
         own.password("CANARY-task")
@@ -263,14 +263,14 @@ def test_real_nodes(
         pytest.skip(why)
     found = real(environment, 16, "9.0.1")
     found.nailgun.validate_token = keystone.is_valid
-    identities = sorted(path.name.removeprefix("node-") for path in found.folder.iterdir())
+    identities = sorted(path.name.removeprefix("node-") for path in found.directory.iterdir())
     with (
         laboratory.run_laboratory(identities) as lab,
         cloud(master, keystone, "whole-real") as own,
         nailguns(found.nailgun),
     ):
         for node in lab.nodes.values():
-            shutil.copytree(found.folder / f"node-{node.identity}/etc", node.etc, symlinks=True, dirs_exist_ok=True)
+            shutil.copytree(found.directory / f"node-{node.identity}/etc", node.etc, symlinks=True, dirs_exist_ok=True)
         meet(master, lab)
         found.enable(own)
         own.password("CANARY-task")

@@ -266,7 +266,7 @@ def test_the_command_on_a_broker_of_its_own(lab: Laboratory) -> None:
 
 def test_trees_of_ones_own(tmp_path: Path, lab: Laboratory) -> None:
     refused = run(simulator(lab, "--from", str(tmp_path)))
-    assert (refused.returncode, "holds no node-<id> folders" in refused.stderr) == (2, True)
+    assert (refused.returncode, "holds no node-<id> directories" in refused.stderr) == (2, True)
     create_node(tmp_path, "46")
     with subprocess.Popen(simulator(lab, "--from", str(tmp_path)), stdout=subprocess.PIPE) as process:
         try:

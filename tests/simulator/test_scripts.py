@@ -40,7 +40,7 @@ def odd_node(top: Path) -> Path:
     (hiera / "large.yaml").write_text("#" * 3_000)
     (hiera / "deep/er").mkdir(parents=True)
     (hiera / "deep/er/b.yaml").write_text("b: 1\n")
-    (hiera / "folder.yaml").mkdir()
+    (hiera / "directory.yaml").mkdir()
     (hiera / "dangling.yaml").symlink_to("nothing.yaml")
     (hiera / "loop.yaml").symlink_to("loop.yaml")
     (hiera / "file").write_text("no settings\n")
@@ -124,7 +124,7 @@ def test_a_tree_reads_the_same(tmp_path: Path) -> None:
 
 
 PATHS = ["astute.yaml", "a.yaml", "new.yaml", "deep/er/b.yaml", "made/for/it.yaml", "made/x.yaml", "linked/c.yaml"]
-MORE = ["linked/new.yaml", "file/x.yaml", "nowhere/x.yaml", "dangling.yaml", "folder.yaml", "round/a.yaml"]
+MORE = ["linked/new.yaml", "file/x.yaml", "nowhere/x.yaml", "dangling.yaml", "directory.yaml", "round/a.yaml"]
 step = st.tuples(
     st.sampled_from(["write", "create", "remove", "stale"]),
     st.sampled_from(PATHS + MORE),
@@ -135,8 +135,8 @@ step = st.tuples(
 @settings(max_examples=12, deadline=None)
 @given(st.lists(step, min_size=1, max_size=6))
 def test_any_writes_end_the_same(steps: list[tuple[str, str, bytes]]) -> None:
-    with tempfile.TemporaryDirectory() as folder:
-        both = Both(odd_node(Path(folder)))
+    with tempfile.TemporaryDirectory() as directory:
+        both = Both(odd_node(Path(directory)))
         first, _ = read(both.real)
         for doing, path, content in steps:
             now, _ = read(both.simulated)

@@ -36,7 +36,7 @@ SOURCE = "plugins/<i>x&y"
 
 @dataclass(frozen=True)
 class StatusSite:
-    """A running service: its endpoints, its state folder, and the commands on it."""
+    """A running service: its endpoints, its state directory, and the commands on it."""
 
     admin: Api
     public: Api
@@ -71,8 +71,8 @@ def populate_state(state: Path, cloud: Path) -> None:
 
 @pytest.fixture(scope="package")
 def shown(tmp_path_factory: pytest.TempPathFactory) -> Iterator[StatusSite]:
-    folder = tmp_path_factory.mktemp("pages")
-    state = folder / "state"
-    populate_state(state, folder / "cloud")
+    directory = tmp_path_factory.mktemp("pages")
+    state = directory / "state"
+    populate_state(state, directory / "cloud")
     with run_tenant_service(state, "--public", "127.0.0.1:0", "--public-page") as (admin, process):
         yield StatusSite(admin, Api(read_public_port(process), ""), state)

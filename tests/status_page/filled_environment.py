@@ -23,7 +23,7 @@ FIRST_RUN_TIME = 1_790_000_000.0
 
 
 def fill(state: Path, environment: int, count: int, runs: int = 10) -> None:
-    """As ``fill_database``, in a state folder, made if it isn't there."""
+    """As ``fill_database``, in a state directory, made if it isn't there."""
     state.mkdir(mode=0o700, exist_ok=True)
     fill_database(StateDirectory(state).database_url, environment, count, runs)
 

@@ -43,7 +43,7 @@ def url(request: pytest.FixtureRequest, tmp_path: Path) -> str:
 
 
 @pytest.fixture(autouse=True)
-def folder(tmp_path: Path) -> Path:
+def directory(tmp_path: Path) -> Path:
     (tmp_path / "db").mkdir()
     return tmp_path / "db"
 
@@ -85,7 +85,7 @@ def used(url: str) -> set[str | None]:
 
 
 def bodies_hold(url: str, needle: str) -> bool:
-    """Tell whether a digest or an address is to be found in clear in any row."""
+    """Return whether a digest or an address is to be found in clear in any row."""
     with closing(Database(url, description="it")) as database, database.connect() as connection:
         rows = [
             str(tuple(row))
@@ -236,11 +236,11 @@ def test_rows_of_both_kinds_are_read_and_a_call_that_was_stopped_is_gone_on_with
 
 
 @pytest.mark.parametrize("url", ["sqlite"], indirect=True)
-def test_no_file_of_sqlite_holds_what_was_in_clear(url: str, keys: Path, running: Api, folder: Path) -> None:
+def test_no_file_of_sqlite_holds_what_was_in_clear(url: str, keys: Path, running: Api, directory: Path) -> None:
     """Neither the rows' bytes (compressed, so no password is to be seen in them) nor digests and addresses."""
 
     def files() -> bytes:
-        return b"".join(path.read_bytes() for path in folder.iterdir())
+        return b"".join(path.read_bytes() for path in directory.iterdir())
 
     with closing(Database(url, description="it")) as database, database.connect() as connection:
         rows = connection.exec_driver_sql("SELECT body, address, digest FROM contents WHERE length(body) < 200").all()

@@ -130,11 +130,11 @@ class Counted(Load):
         assert self.database.read(lambda connection: connection.scalar(asked)) == turn
 
 
-def fail_over(pair: standby.ReplicatedPair, folder: Path, point: str) -> None:
+def fail_over(pair: standby.ReplicatedPair, directory: Path, point: str) -> None:
     """Have a service, the three kinds of database and a run at work while the primary dies."""
-    trees = create_node_trees(folder / "trees", *map(str, range(1, 5)))
+    trees = create_node_trees(directory / "trees", *map(str, range(1, 5)))
     before = snapshot_contents(trees)
-    state = folder / "state"
+    state = directory / "state"
     places = ("--configdb-database", pair.create("configdb"), "--database", pair.create("own"))
     arguments = ("--env", 5, "--from", trees, *places)
     if point == "after-write":

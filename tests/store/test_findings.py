@@ -21,7 +21,7 @@ def findings(own_database: Database, clock: ManualClock) -> FindingStore:
     return FindingStore(own_database, clock)
 
 
-def test_the_same_is_the_same_until_it_is_settled_and_anew_after(findings: FindingStore, clock: ManualClock) -> None:
+def test_the_same_is_the_same_until_it_is_settled_and_again_after(findings: FindingStore, clock: ManualClock) -> None:
     first = clock.now()
     findings.save(5, [DRIFT, OTHER], lambda _: True)
     clock.sleep(60)

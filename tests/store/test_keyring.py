@@ -63,8 +63,8 @@ def test_a_new_file_is_its_owners_alone_and_takes_no_other_ones_place(path: Path
     assert path.read_bytes() == before
 
 
-def test_a_file_in_a_folder_that_is_not_there_is_not_said_to_be_there(tmp_path: Path) -> None:
-    with pytest.raises(SettingsError, match="folder that is there") as caught:
+def test_a_file_in_a_directory_that_is_not_there_is_not_said_to_be_there(tmp_path: Path) -> None:
+    with pytest.raises(SettingsError, match="directory that is there") as caught:
         keyring.create_key_file(tmp_path / "none" / "keys")
     assert "keys add" not in str(caught.value)
 

@@ -76,7 +76,7 @@ def test_the_next_call_sees_what_another_process_wrote(url: str) -> None:
         run("ALTER TABLE things ADD COLUMN more TEXT")
         assert asked.rows(database, least=2) == [("b", 3), ("c", 4)]
     database.close()
-    assert asked.rows(database, least=3) == [("c", 4)]  # connections are made anew when they are needed
+    assert asked.rows(database, least=3) == [("c", 4)]  # connections are made again when they are needed
     database.close()
 
 

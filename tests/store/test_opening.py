@@ -63,14 +63,14 @@ def test_an_unknown_version_is_left_alone(
 
 
 def test_an_older_version_is_brought_up_to_date(url: str, tmp_path: Path) -> None:
-    folder = tmp_path / "migrations"
-    (folder / "versions").mkdir(parents=True)
-    (folder / "env.py").write_bytes((STORE_TABLES.migrations_directory / "env.py").read_bytes())
+    directory = tmp_path / "migrations"
+    (directory / "versions").mkdir(parents=True)
+    (directory / "env.py").write_bytes((STORE_TABLES.migrations_directory / "env.py").read_bytes())
 
     def add(revision: str, before: str | None, statement: str) -> TableSet:
         text = MIGRATION.format(revision=revision, before=before, statement=statement)
-        (folder / "versions" / f"{revision}.py").write_text(text)
-        return TableSet(folder, revision, "its_schema")
+        (directory / "versions" / f"{revision}.py").write_text(text)
+        return TableSet(directory, revision, "its_schema")
 
     first = add("v0001", None, "CREATE TABLE things (name TEXT)")
     with closing(open_and_migrate(url, first, description="it")) as database, database.transaction() as connection:

@@ -91,8 +91,8 @@ def test_each_document_counts_for_itself(store: VersionStore) -> None:
         note(store, {}, {"a": 1}, place=place, kind=kind, server=server)
     assert [len(store.list_versions(build_document_key(*document))) for document in documents] == [1] * 6
     assert blobs(store) == 1
-    made_anew = build_document_key(HERE, dataclasses.replace(PLACE, definition=99), OVERRIDES)
-    assert len(store.list_versions(made_anew)) == 1
+    made_again = build_document_key(HERE, dataclasses.replace(PLACE, definition=99), OVERRIDES)
+    assert len(store.list_versions(made_again)) == 1
 
 
 def test_only_the_newest_are_kept_and_their_contents(store: VersionStore) -> None:

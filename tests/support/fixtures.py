@@ -14,18 +14,18 @@ _MAX_LINK_BYTES = 200
 
 
 def find_data_directory() -> Path | None:
-    """Return the folder that holds ``clusters/`` and ``nailgun/``, or None if this machine has none."""
+    """Return the directory that holds ``clusters/`` and ``nailgun/``, or None if this machine has none."""
     named = os.environ.get(DATA_VARIABLE)
-    folder = Path(named) if named else ROOT.parent / "shared/data"
-    return folder.absolute() if (folder / "clusters").is_dir() else None
+    directory = Path(named) if named else ROOT.parent / "shared/data"
+    return directory.absolute() if (directory / "clusters").is_dir() else None
 
 
 def require_data() -> Path:
-    """Return the same folder; skip the test if there is none."""
-    folder = find_data_directory()
-    if folder is None:
-        pytest.skip(f"no real environments here: set {DATA_VARIABLE} to their folder")
-    return folder
+    """Return the same directory; skip the test if there is none."""
+    directory = find_data_directory()
+    if directory is None:
+        pytest.skip(f"no real environments here: set {DATA_VARIABLE} to their directory")
+    return directory
 
 
 def copy_environment(number: int, destination: Path) -> Path:
@@ -47,9 +47,9 @@ def copy_nodes(name: str, destination: Path) -> Path:
 
 def make_writable(top: Path) -> None:
     """Let the owner write everything in ``top``; modes stay as they are otherwise."""
-    for folder, _, files in os.walk(top):
-        Path(folder).chmod(Path(folder).stat().st_mode | 0o700)
-        for path in (Path(folder, name) for name in files):
+    for directory, _, files in os.walk(top):
+        Path(directory).chmod(Path(directory).stat().st_mode | 0o700)
+        for path in (Path(directory, name) for name in files):
             if not path.is_symlink():
                 path.chmod(path.stat().st_mode | 0o600)
 

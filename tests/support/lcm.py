@@ -1,6 +1,6 @@
-"""A ConfigDB as fuel-plugin-lcm's uploader filled it: the files of a folder are one document, named after the folder.
+"""A ConfigDB as fuel-plugin-lcm's uploader filled it: the files of a directory are one document, named after the directory.
 
-Its rule: a file right in ``/etc/hiera`` is the data source of its name; of any other file the folder is the data
+Its rule: a file right in ``/etc/hiera`` is the data source of its name; of any other file the directory is the data
 source and the name a key of it. All data sources are in one component that all environments share; a document that has
 no data source there is left out.
 """

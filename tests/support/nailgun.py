@@ -295,25 +295,25 @@ def load_nailgun(release: str) -> Nailgun:
 
     9.2 has the data of 9.0.1, ocata that of newton.
     """
-    folder = require_data() / "nailgun" / {"9.2": "9.0.1", "ocata": "newton"}.get(release, release)
+    directory = require_data() / "nailgun" / {"9.2": "9.0.1", "ocata": "newton"}.get(release, release)
     number = {"ocata": "11.0", "newton": "10.0"}.get(release, "9.0" if release == "9.0.1" else release)
     return Nailgun(
         is_9_0=release == "9.0.1",
-        version=json.loads((folder / "api_version.json").read_text()) | {"release": number},
-        cluster=json.loads((folder / "api_clusters_.json").read_text()),
-        nodes=json.loads((folder / "api_nodes__cluster_id.json").read_text()),
-        attributes=json.loads((folder / "api_clusters__attributes.json").read_text()),
-        deployment=json.loads(_load_deployment_data(folder)),
+        version=json.loads((directory / "api_version.json").read_text()) | {"release": number},
+        cluster=json.loads((directory / "api_clusters_.json").read_text()),
+        nodes=json.loads((directory / "api_nodes__cluster_id.json").read_text()),
+        attributes=json.loads((directory / "api_clusters__attributes.json").read_text()),
+        deployment=json.loads(_load_deployment_data(directory)),
     )
 
 
 @functools.cache
-def _load_deployment_data(folder: Path) -> str:
+def _load_deployment_data(directory: Path) -> str:
     """Return the deployment data as JSON text: whoever reads it may change what it gets."""
-    if (folder / "cluster.yaml").exists():
-        common = _read_yaml(folder / "cluster.yaml")
-        return json.dumps([_deep_merge(common, _read_yaml(path)) for path in sorted(folder.glob("node-*.yaml"))])
-    return json.dumps([_read_yaml(path) for path in sorted(folder.glob("astute-*.yaml"))])
+    if (directory / "cluster.yaml").exists():
+        common = _read_yaml(directory / "cluster.yaml")
+        return json.dumps([_deep_merge(common, _read_yaml(path)) for path in sorted(directory.glob("node-*.yaml"))])
+    return json.dumps([_read_yaml(path) for path in sorted(directory.glob("astute-*.yaml"))])
 
 
 def _read_yaml(path: Path) -> dict[str, Any]:

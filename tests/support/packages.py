@@ -15,16 +15,16 @@ TIMEOUT_SECONDS = 300
 _EXCLUDED_VARIABLES = ("HOME", "PIP_FIND_LINKS", "PYTHONPATH")
 
 
-def download(lock: Path, folder: Path) -> Path:
-    """Download what ``lock`` names into ``folder``; return it. Skips the test where no index can be reached."""
-    command = [sys.executable, "-m", "pip", "download", "-qq", "--no-deps", "--dest", str(folder), "-r", str(lock)]
+def download(lock: Path, directory: Path) -> Path:
+    """Download what ``lock`` names into ``directory``; return it. Skips the test where no index can be reached."""
+    command = [sys.executable, "-m", "pip", "download", "-qq", "--no-deps", "--dest", str(directory), "-r", str(lock)]
     done = subprocess.run(command, check=False, capture_output=True, text=True, timeout=TIMEOUT_SECONDS)
     if done.returncode:
         pytest.skip(f"no package index can be reached: {done.stderr.strip()[-200:]}")
-    return folder
+    return directory
 
 
-def build_environ(folder: Path, **more: str) -> Mapping[str, str]:
-    """Return the environment for a set-up that takes its packages from ``folder`` alone."""
+def build_environ(directory: Path, **more: str) -> Mapping[str, str]:
+    """Return the environment for a set-up that takes its packages from ``directory`` alone."""
     kept = {name: value for name, value in os.environ.items() if name not in _EXCLUDED_VARIABLES}
-    return kept | {"PIP_NO_INDEX": "1", "PIP_FIND_LINKS": str(folder), "PYTHON": sys.executable} | more
+    return kept | {"PIP_NO_INDEX": "1", "PIP_FIND_LINKS": str(directory), "PYTHON": sys.executable} | more

@@ -53,7 +53,7 @@ Interceptor = Callable[[HttpRequest], "HttpResponse | None"]
 
 @dataclass
 class Product:
-    """``configdb-sync`` with a state folder of its own and an embedded ConfigDB that keeps a list of its requests."""
+    """``configdb-sync`` with a state directory of its own and an embedded ConfigDB that keeps a list of its requests."""
 
     state: Path
     requests: list[HttpRequest] = field(default_factory=list)
@@ -81,7 +81,7 @@ class Product:
         return Result(int(code or 0), out.getvalue(), err.getvalue())
 
     def pop_writes(self) -> list[HttpRequest]:
-        """The requests since the last call that would change something; the list begins anew."""
+        """The requests since the last call that would change something; the list begins again."""
         found = [request for request in self.requests if request.method in WRITE_METHODS]
         self.requests.clear()
         return found

@@ -24,7 +24,7 @@ class Rule:
     reason: str
 
     def allows(self, skip: Skip, conditions: Collection[str]) -> bool:
-        """Tell whether this rule allows ``skip`` where ``conditions`` hold."""
+        """Return whether this rule allows ``skip`` where ``conditions`` hold."""
         return (
             self.condition in conditions and fnmatchcase(skip.test, self.test) and fnmatchcase(skip.reason, self.reason)
         )
@@ -56,12 +56,12 @@ _PYTHON = re.compile(r"python(>=|<)(\d+)\.(\d+)")
 
 
 def is_known_condition(condition: str) -> bool:
-    """Tell whether a condition is one that ``holds`` understands."""
+    """Return whether a condition is one that ``holds`` understands."""
     return condition in NAMED_CONDITIONS or _PYTHON.fullmatch(condition) is not None
 
 
 def is_condition_met(condition: str, named: Collection[str], version: tuple[int, int]) -> bool:
-    """Tell whether ``condition`` holds, given the named ones that do and Python's version."""
+    """Return whether ``condition`` holds, given the named ones that do and Python's version."""
     compared = _PYTHON.fullmatch(condition)
     if not compared:
         return condition in named

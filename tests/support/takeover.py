@@ -41,7 +41,7 @@ DIRECTORY_ENTRIES = [
     ("class", "one", "class/one"),
     ("override/class", "two", "override/class/two"),
 ]
-"""A folder's document, a key in it, and the data source of that file."""
+"""A directory's document, a key in it, and the data source of that file."""
 DIRECTORIES = ("plugins", "override", "override/node", "override/configuration", "class", "override/class")
 
 
@@ -119,11 +119,11 @@ def build_levels(node: str | None) -> LevelPath:
     return () if node is None else (("nodes", node),)
 
 
-def create_lcm_cloud(product: Product, folder: Path, env: int = 5, url: str | None = None, *nodes: str) -> LcmCloud:
+def create_lcm_cloud(product: Product, directory: Path, env: int = 5, url: str | None = None, *nodes: str) -> LcmCloud:
     for node in nodes or ("1",):
         own = {
             name.replace(FQDN, f"node-{node}.example.com").replace("/", "__"): yaml.safe_dump(values)
             for name, values in FILES.items()
         }
-        create_node_tree(folder / "trees", node, env, **own)
-    return LcmCloud(product, folder / "trees", env, url)
+        create_node_tree(directory / "trees", node, env, **own)
+    return LcmCloud(product, directory / "trees", env, url)

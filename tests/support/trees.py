@@ -29,11 +29,11 @@ glance:
 
 
 def create_node_tree(root: Path, node: str, env: int = 5, **files: str) -> Path:
-    """Make a node in Fuel 9's layout, with more files by name (``__`` for ``/``); return its hiera folder."""
+    """Make a node in Fuel 9's layout, with more files by name (``__`` for ``/``); return its hiera directory."""
     hiera = root / f"node-{node}/etc/hiera"
     cluster = root / f"node-{node}/etc/fuel/cluster/{env}"
-    for folder in (hiera, cluster):
-        folder.mkdir(parents=True)
+    for directory in (hiera, cluster):
+        directory.mkdir(parents=True)
     (cluster / "astute.yaml").write_text(ASTUTE.format(node=node, env=env))
     (root / f"node-{node}/etc/astute.yaml").symlink_to(f"fuel/cluster/{env}/astute.yaml")
     (hiera / "astute.yaml").symlink_to("../astute.yaml")
@@ -46,7 +46,7 @@ def create_node_tree(root: Path, node: str, env: int = 5, **files: str) -> Path:
 
 
 def create_node_trees(root: Path, *nodes: str, env: int = 5) -> Path:
-    """Make several nodes; return the folder."""
+    """Make several nodes; return the directory."""
     for node in nodes:
         create_node_tree(root, node, env)
     return root

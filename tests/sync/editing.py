@@ -21,7 +21,7 @@ def add_comments(text: str) -> str:
 
 
 def create_restyler(number: int, step: int, *, first: bool) -> Callable[[str], str]:
-    """Return what writes the block ``other`` anew, indented by ``step`` columns."""
+    """Return what writes the block ``other`` again, indented by ``step`` columns."""
 
     def edit(text: str) -> str:
         block = f"other:\n{' ' * step}s: {number}\n"

@@ -171,7 +171,7 @@ def test_overrides_never_freeze_whatever_comes_when(
     assert file == own
 
 
-def test_an_ambiguous_key_is_judged_anew_until_someone_decides() -> None:
+def test_an_ambiguous_key_is_judged_again_until_someone_decides() -> None:
     """U18: the record of a run that could not tell says so; its other keys are settled."""
     stored = {"a": 1, "b": 1}
     first = look({"a": 5, "b": 1}, {}, stored=stored)

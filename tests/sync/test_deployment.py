@@ -90,7 +90,7 @@ def test_a_run_without_failures_is_ok() -> None:
 
 
 def test_the_last_line_says_what_to_do_and_every_line_is_short_and_plain() -> None:
-    hostile = errors.DocumentError("a\n\x1b[31mok: all in step\u2028" + "x" * 1000)
+    hostile = errors.DocumentError("a\n\x1b[31mok: all in sync\u2028" + "x" * 1000)
     found = report(*((str(number), hostile) for number in range(2, 40)))
     lines = list(format_stage_log(found, DeploymentResult(ExitCode.PARTIAL)))
     assert len(lines) < 20
@@ -100,7 +100,7 @@ def test_the_last_line_says_what_to_do_and_every_line_is_short_and_plain() -> No
     assert list(format_stage_log(found, WARNS))[-1].startswith("warning: ")
     assert (
         list(format_stage_log(report(("1", None)), DeploymentResult(ExitCode.OK)))[-1]
-        == "ok: all in step, nothing to do"
+        == "ok: all in sync, nothing to do"
     )
     assert next(format_stage_error(hostile, WARNS)).startswith("warning: a\\u000a")
 

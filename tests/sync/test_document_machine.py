@@ -85,10 +85,10 @@ class OneDocument(RuleBasedStateMachine):
 
     @initialize(keys=st.sampled_from(["both", "block"]))
     def begin(self, keys: str) -> None:
-        self.node_writes_anew(keys)
+        self.node_writes_again(keys)
 
     @rule(keys=st.sampled_from(["flat", "block", "both"]))
-    def node_writes_anew(self, keys: str) -> None:
+    def node_writes_again(self, keys: str) -> None:
         one, two, three = (next(self.numbers) for _ in range(3))
         flat = f"flat: {one} # mine\n" if keys != "block" else ""
         block = f"block:\n  x: {two}   # first\n  y:\n  - {three}\n" if keys != "flat" else ""

@@ -28,7 +28,7 @@ def sync(product: Product, trees: Path, *more: object) -> tuple[int, str]:
     return result.code, result.out + result.err
 
 
-def test_a_missing_folder_is_named(product: Product, tmp_path: Path) -> None:
+def test_a_missing_directory_is_named(product: Product, tmp_path: Path) -> None:
     code, text = sync(product, tmp_path / "nowhere")
     assert code == ExitCode.USAGE
     assert "nowhere" in text
@@ -75,13 +75,13 @@ def test_a_node_of_any_name_may_be_asked_for(product: Product, trees: Path) -> N
     assert "there is no node" in result.err
 
 
-def test_a_report_that_would_be_a_folder_is_refused_before_anything_is_done(
+def test_a_report_that_would_be_a_directory_is_refused_before_anything_is_done(
     product: Product, trees: Path, tmp_path: Path
 ) -> None:
     (tmp_path / "report.json").mkdir()
     result = product("sync", "--env", 5, "--from", trees, "--report", tmp_path / "report.json")
     assert result.code == ExitCode.USAGE
-    assert "it is a folder" in result.err
+    assert "it is a directory" in result.err
     assert product.requests == []
 
 

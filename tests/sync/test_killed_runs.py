@@ -129,7 +129,7 @@ def test_a_run_at_work_is_waited_for_and_shown(product: Product, tmp_path: Path)
 def test_masters_that_share_the_database_wait_for_each_other(
     product: Product, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Each master has a state folder, and so a kernel lock, of its own; the lease is what both see."""
+    """Each master has a state directory, and so a kernel lock, of its own; the lease is what both see."""
     trees = create_node_trees(tmp_path / "trees", "1", "2")
     assert product("history", "list").code == ExitCode.OK
     shared = (

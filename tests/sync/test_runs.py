@@ -345,7 +345,7 @@ class TestPastRuns:
         assert sync("--database", own_url).code == ExitCode.OK
         listed = product("history", "list", "--database", own_url, "--format", "json").json["entries"]
         assert [run["outcome"] for run in listed] == ["OK"]
-        assert "all in step" in product("history", "show", "last", "--database", own_url).out
+        assert "all in sync" in product("history", "show", "last", "--database", own_url).out
 
     def test_are_listed_and_shown(self, product: Product, sync: Sync, trees: Path) -> None:
         assert sync().code == ExitCode.OK

@@ -84,8 +84,8 @@ def test_a_second_run_waits_and_then_says_busy(tmp_path: Path) -> None:
         pass
 
 
-def _hold(folder: Path, held: Event) -> None:
-    with acquire_file_lock(folder, 1, 0, SystemClock()):
+def _hold(directory: Path, held: Event) -> None:
+    with acquire_file_lock(directory, 1, 0, SystemClock()):
         held.set()
         time.sleep(600)
 

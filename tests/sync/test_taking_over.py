@@ -1,4 +1,4 @@
-"""U31: a ConfigDB that fuel-plugin-lcm filled is taken over: overrides in the documents of folders move to the data
+"""U31: a ConfigDB that fuel-plugin-lcm filled is taken over: overrides in the documents of directories move to the data
 sources of the files, nothing is lost, replaced or doubled, and what isn't in doubt isn't called ambiguous."""
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ both_servers = pytest.mark.parametrize("cloud", SERVERS, indirect=True)
 
 def test_without_overrides_every_file_is_uploaded_by_itself_and_nothing_else_happens(cloud: LcmCloud) -> None:
     before = snapshot_contents(cloud.trees)
-    folders = {name: cloud.get_values(name) for name in DIRECTORIES}
+    directories = {name: cloud.get_values(name) for name in DIRECTORIES}
     found = cloud.sync()
     assert (found.code, found.err) == (ExitCode.OK, "")
     assert snapshot_contents(cloud.trees) == before
@@ -43,33 +43,33 @@ def test_without_overrides_every_file_is_uploaded_by_itself_and_nothing_else_hap
         assert cloud.get_values(source.get(name, name)) == values
     # The node's own file has this name too; all others are as the older plugin left them.
     assert {name: cloud.get_values(name) for name in DIRECTORIES if name != "override/node"} == {
-        name: values for name, values in folders.items() if name != "override/node"
+        name: values for name, values in directories.items() if name != "override/node"
     }
     cloud.assert_idle()
 
 
 @pytest.mark.parametrize(
-    ("folder", "stem", "data_source"),
+    ("directory", "stem", "data_source"),
     [row if row in DIRECTORY_ENTRIES[1:3] else pytest.param(*row, marks=pytest.mark.long) for row in DIRECTORY_ENTRIES],
 )
-def test_an_override_of_a_file_in_a_folders_document_reaches_the_file(
-    cloud: LcmCloud, folder: str, stem: str, data_source: str
+def test_an_override_of_a_file_in_a_directories_document_reaches_the_file(
+    cloud: LcmCloud, directory: str, stem: str, data_source: str
 ) -> None:
-    own = FILES[f"{folder}/{stem}"]
+    own = FILES[f"{directory}/{stem}"]
     key = next(iter(own))
     content = own | {key: "overridden"}
-    cloud.put_overrides(folder, {stem: content})
+    cloud.put_overrides(directory, {stem: content})
     before, paths = snapshot_contents(cloud.trees), cloud.list_paths()
     plan = cloud.plan()
     assert plan.code == ExitCode.OK
-    assert f"{format_key((folder, stem))} at /nodes/1/ -> {data_source}" in plan.out
+    assert f"{format_key((directory, stem))} at /nodes/1/ -> {data_source}" in plan.out
     assert "taking over from fuel-plugin-lcm" in plan.out
-    assert cloud.get_overrides(folder) == {stem: content}
+    assert cloud.get_overrides(directory) == {stem: content}
     assert cloud.sync().code == ExitCode.OK
     assert cloud.get_overrides(data_source) == content
-    assert data_source == folder or cloud.get_overrides(folder) == {}
+    assert data_source == directory or cloud.get_overrides(directory) == {}
     assert cloud.get_values(data_source) == own
-    assert cloud.read_file(f"{folder}/{stem}") == content
+    assert cloud.read_file(f"{directory}/{stem}") == content
     assert cloud.list_paths() == paths
     cloud.assert_idle()
     assert (
@@ -86,18 +86,18 @@ def test_an_override_of_a_file_in_a_folders_document_reaches_the_file(
 def test_all_at_once_and_a_flat_file_too(cloud: LcmCloud) -> None:
     own = snapshot_contents(cloud.trees)
     documents: dict[str, dict[str, Any]] = {}
-    for folder, stem, _ in DIRECTORY_ENTRIES:
-        documents.setdefault(folder, {})[stem] = {"added": stem}
-    for folder, document in documents.items():
-        cloud.put_overrides(folder, document)
+    for directory, stem, _ in DIRECTORY_ENTRIES:
+        documents.setdefault(directory, {})[stem] = {"added": stem}
+    for directory, document in documents.items():
+        cloud.put_overrides(directory, document)
     cloud.put_overrides("globals", {"use_syslog": False})
     cloud.put_overrides("plugins", {"backup": {"backup": {"on": False}}}, node=None)
     found = cloud.sync_json()
     assert found["exit"] == ExitCode.OK
     assert len(found["nodes"][0]["moves"]) == len(DIRECTORY_ENTRIES) + 1
-    for folder, stem, data_source in DIRECTORY_ENTRIES:
+    for directory, stem, data_source in DIRECTORY_ENTRIES:
         assert cloud.get_overrides(data_source) == {"added": stem}
-        assert cloud.read_file(f"{folder}/{stem}") == {**FILES[f"{folder}/{stem}"], "added": stem}
+        assert cloud.read_file(f"{directory}/{stem}") == {**FILES[f"{directory}/{stem}"], "added": stem}
     assert cloud.read_file("globals")["use_syslog"] is False
     assert cloud.get_overrides("plugins/backup", None) == {"backup": {"on": False}}
     assert cloud.get_overrides("plugins", None) == {}
@@ -126,10 +126,10 @@ def test_the_real_environment(
         cloud.put_overrides("override", {"common": {"added": 1}}, node)
         cloud.put_overrides("override/node", {FQDN: {"debug": False, "nova": {"debug": True}}}, node)
         cloud.put_overrides("astute", {"debug": True}, node)
-        folders = {name: cloud.get_values(name, node) for name in ("plugins", "override/configuration", "override")}
+        directories = {name: cloud.get_values(name, node) for name in ("plugins", "override/configuration", "override")}
         first = cloud.sync_json()
         problems = [problem for one in first["nodes"] for problem in one["problems"]]
-        assert {name: cloud.get_values(name, node) for name in folders} == folders
+        assert {name: cloud.get_values(name, node) for name in directories} == directories
         assert cloud.read_file("override/configuration/cluster", node) == cluster
         assert cloud.read_file(f"override/node/{FQDN}", node) == {"debug": False, "nova": {"debug": True}}
         assert cloud.read_file("override/common", node) == {"added": 1}
@@ -150,18 +150,18 @@ def test_the_real_environment(
         assert snapshot_contents(trees)["node-47"] == before["node-47"]
 
 
-def environment_again(folder: Path) -> Path:
+def environment_again(directory: Path) -> Path:
     from tests.support import fixtures
 
-    return fixtures.copy_environment(16, folder / "again")
+    return fixtures.copy_environment(16, directory / "again")
 
 
 def test_on_pypis_tuning_box(product: Product, tmp_path: Path, legacy_url: str) -> None:
     cloud = create_lcm_cloud(product, tmp_path, 117, legacy_url).upload()
     rows = [row for row in DIRECTORY_ENTRIES if row[2] in lcm.DATA_SOURCES]
     assert len(rows) == 3
-    for folder, stem, _ in rows:
-        cloud.put_overrides(folder, {stem: {"added": stem}})
+    for directory, stem, _ in rows:
+        cloud.put_overrides(directory, {stem: {"added": stem}})
     cloud.put_overrides("override", {"common": {"common": 2}}, node=None)
     found = cloud.sync_json()
     kinds = {(problem["data_source"], problem["kind"]) for problem in found["nodes"][0]["problems"]}
@@ -169,9 +169,9 @@ def test_on_pypis_tuning_box(product: Product, tmp_path: Path, legacy_url: str) 
         *("plugins/ldap", "plugins/backup", "class/one", "override/class/two", "override/configuration/node")
     }
     assert {kind for _, kind in kinds} == {"Unsupported"}
-    for folder, stem, data_source in rows:
+    for directory, stem, data_source in rows:
         assert cloud.get_overrides(data_source) == {"added": stem}
-        assert cloud.read_file(f"{folder}/{stem}") == {**FILES[f"{folder}/{stem}"], "added": stem}
+        assert cloud.read_file(f"{directory}/{stem}") == {**FILES[f"{directory}/{stem}"], "added": stem}
     assert cloud.get_overrides("override/common", None) == {"common": 2}
     assert cloud.get_overrides("override", None) == {}
     assert cloud.get_overrides("override/configuration") == {}
@@ -243,7 +243,9 @@ def test_two_overrides_that_contradict_each_other_are_named_and_left(cloud: LcmC
         assert found["exit"] == ExitCode.PARTIAL
         [problem] = found["nodes"][0]["problems"]
         assert (problem["kind"], problem["data_source"]) == ("Ambiguous", "plugins/ldap")
-        assert "ldap: overridden at /nodes/1/, and otherwise in the document of the folder plugins" in problem["what"]
+        assert (
+            "ldap: overridden at /nodes/1/, and otherwise in the document of the directory plugins" in problem["what"]
+        )
         assert "other" not in problem["what"].replace("otherwise", "")
     assert cloud.get_overrides("plugins") == {"ldap": {"ldap": "other", "more": 2}}
     assert cloud.get_overrides("plugins/ldap") == {"ldap": "one", "more": 2}
@@ -319,8 +321,8 @@ def test_what_is_no_files_content_stays_and_is_named(cloud: LcmCloud) -> None:
     paths = cloud.list_paths()
     found = cloud.sync_json()
     assert found["exit"] == ExitCode.OK
-    held = {(one["folder"], one["key"]): one["why"] for one in found["nodes"][0]["held"]}
-    assert {key for folder, key in held if folder == "plugins"} == set(odd)
+    held = {(one["directory"], one["key"]): one["why"] for one in found["nodes"][0]["held"]}
+    assert {key for directory, key in held if directory == "plugins"} == set(odd)
     assert "no data source is the file override/configuration/nobodys.yaml" in held.values()
     assert cloud.get_overrides("plugins") == odd
     assert cloud.get_overrides("override/configuration") == {"nobodys": {"x": 1}}
@@ -328,8 +330,8 @@ def test_what_is_no_files_content_stays_and_is_named(cloud: LcmCloud) -> None:
     cloud.assert_idle()
 
 
-def test_the_single_files_own_overrides_are_no_folders(product: Product, tmp_path: Path) -> None:
-    """``override/node`` is a folder's name and each node's file; in an environment of ours it is that file alone."""
+def test_the_single_files_own_overrides_are_no_directories(product: Product, tmp_path: Path) -> None:
+    """``override/node`` is a directory's name and each node's file; in an environment of ours it is that file alone."""
     cloud = create_lcm_cloud(product, tmp_path)
     assert cloud.sync().code == ExitCode.OK
     cloud.put_overrides("override/node", {"nova": {"debug": False}})
@@ -368,7 +370,7 @@ def test_after_the_takeover_what_the_older_plugin_uploaded_says_nothing_of_a_fil
     cloud.assert_idle()
 
 
-def test_a_file_that_failed_in_the_first_run_is_judged_by_the_folders_document(cloud: LcmCloud) -> None:
+def test_a_file_that_failed_in_the_first_run_is_judged_by_the_directories_document(cloud: LcmCloud) -> None:
     cloud.put_overrides("plugins", {"ldap": {"more": 2}})
     path = cloud.trees / "node-1/etc/hiera/plugins/ldap.yaml"
     path.write_text("broken: [\n")
@@ -441,20 +443,20 @@ def test_killed_while_it_moves_no_override_is_lost_or_doubled(
     env = 5 if url is None else 200 + sorted(TAKEOVER_NAMES).index(point)
     cloud = create_lcm_cloud(product, tmp_path, env, url).upload()
     rows = [row for row in DIRECTORY_ENTRIES if url is None or row[2] in lcm.DATA_SOURCES]
-    contents_of = {(folder, stem): {"added": stem} for folder, stem, _ in rows}
+    contents_of = {(directory, stem): {"added": stem} for directory, stem, _ in rows}
     documents: dict[str, dict[str, Any]] = {}
-    for (folder, stem), content in contents_of.items():
-        documents.setdefault(folder, {})[stem] = content
-    for folder, document in documents.items():
-        cloud.put_overrides(folder, document)
+    for (directory, stem), content in contents_of.items():
+        documents.setdefault(directory, {})[stem] = content
+    for directory, document in documents.items():
+        cloud.put_overrides(directory, document)
     for _ in range(2):
         done = processes.run(
             product.state, "sync", "--env", env, "--from", cloud.trees, *cloud.server_options, **{VARIABLE: point}
         )
         if done.returncode != -signal.SIGKILL:
             break
-        for folder, stem, data_source in rows:
-            old, new = cloud.get_overrides(folder).get(stem), {}
+        for directory, stem, data_source in rows:
+            old, new = cloud.get_overrides(directory).get(stem), {}
             with cloud.open_client() as client:
                 environment = client.get_environment(env)
                 assert environment is not None
@@ -465,10 +467,10 @@ def test_killed_while_it_moves_no_override_is_lost_or_doubled(
     else:
         assert point != "override-replaced"
     cloud.sync("--wait", 0)
-    for folder, stem, data_source in rows:
+    for directory, stem, data_source in rows:
         assert cloud.get_overrides(data_source) == {"added": stem}
-        assert folder == data_source or cloud.get_overrides(folder) == {}
-        assert cloud.read_file(f"{folder}/{stem}") == {**FILES[f"{folder}/{stem}"], "added": stem}
-        assert cloud.get_values(data_source) == FILES[f"{folder}/{stem}"]
+        assert directory == data_source or cloud.get_overrides(directory) == {}
+        assert cloud.read_file(f"{directory}/{stem}") == {**FILES[f"{directory}/{stem}"], "added": stem}
+        assert cloud.get_values(data_source) == FILES[f"{directory}/{stem}"]
     if url is None:
         cloud.assert_idle()

@@ -1,4 +1,4 @@
-"""U31 as a state machine: people override files in a folder's document and by themselves, runs are killed anywhere.
+"""U31 as a state machine: people override files in a directory's document and by themselves, runs are killed anywhere.
 
 No override is ever lost, taken for another's or decided between; after a whole run each stands once, in its file too.
 """
@@ -34,33 +34,37 @@ Document = dict[str, Any]
 class TakingOver(RuleBasedStateMachine):
     def __init__(self) -> None:
         super().__init__()
-        self.folder = Path(tempfile.mkdtemp(prefix="taking-over-"))
+        self.directory = Path(tempfile.mkdtemp(prefix="taking-over-"))
         self.patch = pytest.MonkeyPatch()
-        self.product = create_product(self.folder / "state", self.patch)
+        self.product = create_product(self.directory / "state", self.patch)
         self.numbers = itertools.count(1000)
 
     def teardown(self) -> None:
         self.patch.undo()
-        shutil.rmtree(self.folder)
+        shutil.rmtree(self.directory)
 
     @initialize(plain=st.booleans())
     def begin(self, *, plain: bool) -> None:
         self.product.mimics_tuning_box = plain
-        self.cloud: LcmCloud = create_lcm_cloud(self.product, self.folder, 5).upload()
+        self.cloud: LcmCloud = create_lcm_cloud(self.product, self.directory, 5).upload()
         self.own = {row: self.cloud.read_file(f"{row[0]}/{row[1]}") for row in CHOSEN}
-        self.uploaded = {folder: self.cloud.get_values(folder) for folder in ("plugins", "override/configuration")}
+        self.uploaded = {
+            directory: self.cloud.get_values(directory) for directory in ("plugins", "override/configuration")
+        }
         self.paths = self.cloud.list_paths()
 
     def documents(self, row: tuple[str, str, str], node: str | None) -> tuple[Document | None, Document]:
-        """The override of a file in its folder's document (None: there is none), and that of its own data source."""
-        folder, stem, name = row
+        """The override of a file in its directory's document (None: there is none), and that of its own data source."""
+        directory, stem, name = row
         with self.cloud.open_client() as client:
             environment = client.get_environment(5)
             assert environment is not None
             known = client.get_definitions(environment)
-            old = client.get_overrides(5, build_levels(node), known[folder].id)
+            old = client.get_overrides(5, build_levels(node), known[directory].id)
             new = client.get_overrides(5, build_levels(node), known[name].id) if name in known else {}
-        return old.get(stem), {key: value for key, value in new.items() if name != folder or key not in (stem, "x.y")}
+        return old.get(stem), {
+            key: value for key, value in new.items() if name != directory or key not in (stem, "x.y")
+        }
 
     @property
     def places(self) -> list[tuple[tuple[str, str, str], str | None]]:
@@ -71,24 +75,24 @@ class TakingOver(RuleBasedStateMachine):
         keys=st.lists(st.sampled_from(["a", "b"]), min_size=1, max_size=2, unique=True),
         everywhere=st.booleans(),
     )
-    def someone_overrides_a_file_in_its_folder(
+    def someone_overrides_a_file_in_its_directory(
         self, row: tuple[str, str, str], keys: list[str], *, everywhere: bool
     ) -> None:
-        folder, stem, _ = row
+        directory, stem, _ = row
         node = None if everywhere and FQDN not in stem else "1"
-        there = self.cloud.get_overrides(folder, node)
-        self.cloud.put_overrides(folder, {**there, stem: {key: next(self.numbers) for key in keys}}, node)
+        there = self.cloud.get_overrides(directory, node)
+        self.cloud.put_overrides(directory, {**there, stem: {key: next(self.numbers) for key in keys}}, node)
 
     @rule(row=st.sampled_from(CHOSEN), key=st.sampled_from(["a", "b"]), away=st.booleans())
     def someone_overrides_the_file_itself(self, row: tuple[str, str, str], key: str, *, away: bool) -> None:
-        folder, stem, name = row
+        directory, stem, name = row
         old, new = self.documents(row, "1")
         if not new and old is None and name not in lcm.DATA_SOURCES:
             return  # there may be no such data source yet
         new.pop(key, None)
         if not away:
             new[key] = next(self.numbers)
-        keep = {stem: old} if folder == name and old is not None else {}
+        keep = {stem: old} if directory == name and old is not None else {}
         with self.cloud.open_client() as client:
             environment = client.get_environment(5)
             assert environment is not None
@@ -141,7 +145,7 @@ class TakingOver(RuleBasedStateMachine):
                 levels = [({}, self.documents(row, None)[1]), (self.own[row], self.documents(row, "1")[1])]
                 assert is_json_equal(self.cloud.read_file(f"{row[0]}/{row[1]}"), merge_levels(levels)), row
                 assert is_json_equal(self.cloud.get_values(row[2]), self.own[row]), row
-        assert {folder: self.cloud.get_values(folder) for folder in self.uploaded} == self.uploaded
+        assert {directory: self.cloud.get_values(directory) for directory in self.uploaded} == self.uploaded
         assert self.cloud.list_paths() == self.paths
         if not contradicting:
             self.product.pop_writes()
@@ -149,7 +153,7 @@ class TakingOver(RuleBasedStateMachine):
             assert self.product.pop_writes() == []
 
     @rule(row=st.sampled_from(CHOSEN))
-    def the_node_writes_a_file_anew(self, row: tuple[str, str, str]) -> None:
+    def the_node_writes_a_file_again(self, row: tuple[str, str, str]) -> None:
         """Only after a whole run: before it nothing could tell the node's word from the older plugin's writing."""
         self.settle()
         self.own[row] = {**self.own[row], "own": next(self.numbers), "a": next(self.numbers)}
@@ -157,14 +161,14 @@ class TakingOver(RuleBasedStateMachine):
         path.write_text(yaml.safe_dump(self.own[row]))
 
     def settle(self) -> None:
-        """The folder's side of what contradicts is taken away, then a run has nothing left to ask."""
-        for folder in {row[0] for row in CHOSEN}:
+        """The directory's side of what contradicts is taken away, then a run has nothing left to ask."""
+        for directory in {row[0] for row in CHOSEN}:
             for node in ("1", None):
-                stems = {stem for home, stem, _ in CHOSEN if home == folder}
-                there = self.cloud.get_overrides(folder, node)
+                stems = {stem for home, stem, _ in CHOSEN if home == directory}
+                there = self.cloud.get_overrides(directory, node)
                 kept = {key: value for key, value in there.items() if key not in stems}
                 if kept != there:
-                    self.cloud.put_overrides(folder, kept, node)
+                    self.cloud.put_overrides(directory, kept, node)
         self.whole_run()
 
 

@@ -60,13 +60,13 @@ def test_what_an_override_left_out_stays_meant() -> None:
     assert recover_node_value(hidden(meant, written), {"q": 0, "z": 5}) == {"x": 1, "y": 2, "z": 5}
 
 
-def test_a_block_written_anew_is_taken_whole() -> None:
+def test_a_block_written_again_is_taken_whole() -> None:
     meant, written = {"x": 1, "y": 2}, {"x": 1, "y": 9}
     assert recover_node_value(hidden(meant, written), {"x": 1, "y": 2, "z": 3}) == {"x": 1, "y": 2, "z": 3}
     assert recover_node_value(hidden(meant, {"x": 7}), {"y": 3}) == {"y": 3}
 
 
-def test_what_only_the_override_had_tells_whether_a_block_was_written_anew() -> None:
+def test_what_only_the_override_had_tells_whether_a_block_was_written_again() -> None:
     """U18: a leaf that the override shares with the node's value tells nothing, one that it changed or added does."""
     assert recover_node_value(hidden({"a": 1, "b": 2}, {"b": 2, "q": 0}), {"b": 2}) == {"b": 2}
     assert recover_node_value(hidden({"a": 1, "b": 2, "c": 3}, {"a": 9, "b": 2}), {"b": 2}) == {"b": 2}

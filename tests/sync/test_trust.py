@@ -68,10 +68,10 @@ class Own:
 class Trust(RuleBasedStateMachine):
     def __init__(self) -> None:
         super().__init__()
-        self.folder = Path(tempfile.mkdtemp(prefix="trust-"))
+        self.directory = Path(tempfile.mkdtemp(prefix="trust-"))
         self.patch = pytest.MonkeyPatch()
-        self.product: Product = create_product(self.folder / "state", self.patch)
-        self.trees = self.folder / "trees"
+        self.product: Product = create_product(self.directory / "state", self.patch)
+        self.trees = self.directory / "trees"
         self.numbers = itertools.count(1000)
         self.own: dict[tuple[str, str], Own] = {}
         self.lost, self.digests = False, True
@@ -90,7 +90,7 @@ class Trust(RuleBasedStateMachine):
                     assert path.exists() or own.text is None
         finally:
             self.patch.undo()
-            shutil.rmtree(self.folder)
+            shutil.rmtree(self.directory)
 
     # The nodes
 
@@ -165,7 +165,7 @@ class Trust(RuleBasedStateMachine):
         self.node_comes(node)
 
     @rule(node=st.sampled_from(NODES), source=st.sampled_from(SOURCES), keys=st.sampled_from(["flat", "block", "both"]))
-    def node_writes_a_file_anew(self, node: str, source: str, keys: str) -> None:
+    def node_writes_a_file_again(self, node: str, source: str, keys: str) -> None:
         self.node_writes(node, source, ["flat", "block"] if keys == "both" else [keys])
 
     @rule(node=st.sampled_from(NODES), source=st.sampled_from(SOURCES))
@@ -298,7 +298,7 @@ class Trust(RuleBasedStateMachine):
             assert is_json_equal(file, merge_levels([(own.values, self.overrides(node, source))])), (node, source)
             assert is_json_equal(self.values(node, source), own.values), (node, source)
         left = [path.name for path in self.trees.rglob("*") if path.name.startswith(".") and path.is_file()]
-        assert [name for name in left if not name.endswith(".folder")] == []
+        assert [name for name in left if not name.endswith(".directory")] == []
 
     @rule(name=st.sampled_from(sorted(failpoints.RUN_NAMES)), count=st.integers(1, 4))
     def a_run_is_killed(self, name: str, count: int) -> None:

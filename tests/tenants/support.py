@@ -140,7 +140,7 @@ def run_tenant_service(state: Path, *arguments: str, **more: str) -> Iterator[tu
 
 
 def run_cli_command(*arguments: object) -> Result:
-    """Run a command that needs no state folder."""
+    """Run a command that needs no state directory."""
     out, err = io.StringIO(), io.StringIO()
     code: Any = None
     with contextlib.redirect_stdout(out), contextlib.redirect_stderr(err):

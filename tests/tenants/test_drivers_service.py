@@ -46,18 +46,18 @@ ONE, TWO = ResourcePath("a", 1, "astute"), ResourcePath("a", 1, "plugins/x")
 
 @dataclass(frozen=True)
 class World:
-    """A service with the driver behind another one; what it says and was asked stands in files of ``folder``."""
+    """A service with the driver behind another one; what it says and was asked stands in files of ``directory``."""
 
     api: Api
     registry: Registry
-    folder: Path
+    directory: Path
 
     def says(self, kind: str, status: str) -> None:
-        (self.folder / kind).write_text(status)
+        (self.directory / kind).write_text(status)
 
     def asked(self) -> list[str]:
         """What it was asked since the last call."""
-        file = self.folder / "asked"
+        file = self.directory / "asked"
         lines = file.read_text().splitlines() if file.exists() else []
         file.write_text("")
         return lines
@@ -65,20 +65,20 @@ class World:
 
 @pytest.fixture
 def world(tmp_path: Path) -> Iterator[World]:
-    folder = tmp_path / "drivers"
-    (folder / "own_driver-1.dist-info").mkdir(parents=True)
-    (folder / "own_driver.py").write_text(CODE)
-    (folder / "own_driver-1.dist-info/METADATA").write_text("Metadata-Version: 2.1\nName: own_driver\nVersion: 1\n")
+    directory = tmp_path / "drivers"
+    (directory / "own_driver-1.dist-info").mkdir(parents=True)
+    (directory / "own_driver.py").write_text(CODE)
+    (directory / "own_driver-1.dist-info/METADATA").write_text("Metadata-Version: 2.1\nName: own_driver\nVersion: 1\n")
     entry = "[configdb_sync.status_drivers]\nown = own_driver:Noting\n"
-    (folder / "own_driver-1.dist-info/entry_points.txt").write_text(entry)
+    (directory / "own_driver-1.dist-info/entry_points.txt").write_text(entry)
     state = tmp_path / "state"
     arguments = ("--drivers", "sync, own", "--max-age", "0", "--workers", "1")
-    with run_tenant_service(state, *arguments, PYTHONPATH=str(folder)) as (api, _):
+    with run_tenant_service(state, *arguments, PYTHONPATH=str(directory)) as (api, _):
         registry = Registry(open_registry(f"sqlite:///{state / 'configdb-sync.sqlite'}"))
         for tenant in ("a", "b"):
             registry.put(CHANGE, tenant, None)
         registry.register(CHANGE, "a", 1, {"astute": None, "plugins/x": None})
-        yield World(api, registry, folder)
+        yield World(api, registry, directory)
         registry.close()
 
 
@@ -94,7 +94,7 @@ def test_a_get_asks_it_and_shows_and_keeps_what_it_says(world: World) -> None:
         assert shown.headers["x-resource-status"] == said
     before = world.api.get(ONE.url)
     assert world.api.get(ONE.url).etag == before.etag, "nothing changed, nothing is written"
-    (world.folder / "source").unlink()
+    (world.directory / "source").unlink()
     world.asked()
     assert world.api.get(TENANT.url).json["status"] == "ACTIVE"
     assert sorted(world.asked()) == sorted(

@@ -314,14 +314,14 @@ class Lifecycle(RuleBasedStateMachine):
 
 @contextlib.contextmanager
 def on_sqlite(template: Path) -> Iterator[type[Lifecycle]]:
-    with tempfile.TemporaryDirectory() as folder:
+    with tempfile.TemporaryDirectory() as directory:
         numbers = iter(range(10**9))
 
         class Machine(Lifecycle):
             @property
             def database(self) -> Database:  # type: ignore[override]
                 if not hasattr(self, "_opened"):
-                    path = Path(folder) / f"{next(numbers)}.sqlite"
+                    path = Path(directory) / f"{next(numbers)}.sqlite"
                     shutil.copy(template, path)
                     self._opened = open_registry(f"sqlite:///{path}", connections=1)
                 return self._opened

@@ -33,17 +33,17 @@ expected-statuses = ["2xx", "3xx", {_REFUSED}]
 """
 
 
-def walked(api: Api, folder: Path, checks: str, examples: int) -> None:
-    (folder / "schemathesis.toml").write_text(_SETTINGS)
+def walked(api: Api, directory: Path, checks: str, examples: int) -> None:
+    (directory / "schemathesis.toml").write_text(_SETTINGS)
     base = f"http://127.0.0.1:{api.port}"
     done = subprocess.run(
         [
-            *(schemathesis.install(), "--config-file", folder / "schemathesis.toml", "run", f"{base}/openapi.json"),
+            *(schemathesis.install(), "--config-file", directory / "schemathesis.toml", "run", f"{base}/openapi.json"),
             *("--header", f"X-Auth-Token: {api.token}", "--checks", checks, "--generation-deterministic", "--no-color"),
             *("--phases", "examples,coverage,fuzzing", "--max-examples", str(examples)),
         ],
-        cwd=folder,
-        env={**os.environ, "HOME": str(folder)},
+        cwd=directory,
+        env={**os.environ, "HOME": str(directory)},
         capture_output=True,
         text=True,
         check=False,

@@ -71,16 +71,16 @@ class Service:
 
 @pytest.fixture(scope="module")
 def service(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Service]:
-    folder = tmp_path_factory.mktemp("operating")
+    directory = tmp_path_factory.mktemp("operating")
     for name, text in (("policy.yaml", _POLICY), ("metrics.token", METRICS_TOKEN)):
-        (folder / name).write_text(text)
-        (folder / name).chmod(0o600)
+        (directory / name).write_text(text)
+        (directory / name).chmod(0o600)
     arguments = (
         *("--public", "127.0.0.1:0", "--drivers", "none", "--rate", "1", "--metrics-tenants", "3"),
-        *("--policy-file", str(folder / "policy.yaml"), "--metrics-token-file", str(folder / "metrics.token")),
+        *("--policy-file", str(directory / "policy.yaml"), "--metrics-token-file", str(directory / "metrics.token")),
     )
-    with run_tenant_service(folder / "state", *arguments) as (admin, process):
-        yield Service(admin, read_public_port(process), folder / "state")
+    with run_tenant_service(directory / "state", *arguments) as (admin, process):
+        yield Service(admin, read_public_port(process), directory / "state")
 
 
 def test_usage_by_tenant_is_counted_over_all_workers_and_bounded(service: Service) -> None:
@@ -228,15 +228,15 @@ def test_a_drivers_thread_is_the_requests(registry: Registry, caplog: pytest.Log
 
 
 def test_the_numbers_are_gone_with_the_service(tmp_path: Path) -> None:
-    folder = tmp_path / "temporary"
-    folder.mkdir()
-    with run_tenant_service(tmp_path / "state", "--drivers", "none", TMPDIR=str(folder)) as (api, process):
+    directory = tmp_path / "temporary"
+    directory.mkdir()
+    with run_tenant_service(tmp_path / "state", "--drivers", "none", TMPDIR=str(directory)) as (api, process):
         assert api.get("/metrics").status == 200
-        made = list(folder.iterdir())
+        made = list(directory.iterdir())
         assert [path.stat().st_mode & 0o777 for path in made] == [0o700]
         process.terminate()
         process.communicate(timeout=30)
-    assert list(folder.iterdir()) == []
+    assert list(directory.iterdir()) == []
 
 
 def test_bad_tokens_are_few_with_a_token_too(tmp_path: Path) -> None:

@@ -118,7 +118,7 @@ def test_a_move_is_followed(world: World) -> None:
     assert code == 0, text
     assert "moved definition" in text
     world.whole("b")
-    assert cli(world, "repair")[1] == "all is in step\n"
+    assert cli(world, "repair")[1] == "all is in sync\n"
 
 
 @pytest.mark.parametrize("step", MOVE_STEPS)
@@ -132,7 +132,7 @@ def test_a_move_killed_at_any_step(world: World, step: str) -> None:
     code, text = cli(world, "repair")
     assert code == 0, text
     world.whole("b")
-    assert cli(world, "repair")[1] == "all is in step\n"
+    assert cli(world, "repair")[1] == "all is in sync\n"
 
 
 @pytest.mark.parametrize("step", PURGE_STEPS)
@@ -192,7 +192,7 @@ def test_a_server_that_cannot_delete_just_an_empty_component_keeps_it(
     assert code == 0, text
     assert "left component" in text
     assert world.placed()[format_component_name("a", ENV)] == []
-    assert cli(world, "repair")[1] == "all is in step\n"
+    assert cli(world, "repair")[1] == "all is in sync\n"
 
 
 def test_a_purge_by_a_clock_that_may_be_wrong_waits_for_a_word(world: World, monkeypatch: pytest.MonkeyPatch) -> None:

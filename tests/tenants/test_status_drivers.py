@@ -67,12 +67,12 @@ def blocks(language: str) -> list[str]:
     return re.findall(rf"```{language}\n(.*?)```", DOCUMENT.read_text(), re.DOTALL)
 
 
-def package(folder: Path, name: str, code: str, entries: str) -> None:
+def package(directory: Path, name: str, code: str, entries: str) -> None:
     """Put a package where Python finds it, as pip would."""
-    (folder / f"{name}-1.dist-info").mkdir(parents=True)
-    (folder / f"{name}.py").write_text(code)
-    (folder / f"{name}-1.dist-info/METADATA").write_text(f"Metadata-Version: 2.1\nName: {name}\nVersion: 1\n")
-    (folder / f"{name}-1.dist-info/entry_points.txt").write_text(f"[configdb_sync.status_drivers]\n{entries}\n")
+    (directory / f"{name}-1.dist-info").mkdir(parents=True)
+    (directory / f"{name}.py").write_text(code)
+    (directory / f"{name}-1.dist-info/METADATA").write_text(f"Metadata-Version: 2.1\nName: {name}\nVersion: 1\n")
+    (directory / f"{name}-1.dist-info/entry_points.txt").write_text(f"[configdb_sync.status_drivers]\n{entries}\n")
 
 
 @pytest.fixture
@@ -96,12 +96,15 @@ def test_the_documents_example(tmp_path: Path) -> None:
     """What stands in the document is all that is needed."""
     (code,) = blocks("python")
     (entry,) = (block for block in blocks("toml") if "status_drivers" in block)
-    folder, cables = tmp_path / "packages", tmp_path / "cabling"
+    directory, cables = tmp_path / "packages", tmp_path / "cabling"
     cables.mkdir()
     line = entry.splitlines()[1].replace('"', "")
-    package(folder, "cabling", code.replace("/var/lib/cabling", str(cables)), line)
+    package(directory, "cabling", code.replace("/var/lib/cabling", str(cables)), line)
     state = tmp_path / "state"
-    with run_tenant_service(state, "--drivers", "sync,cabling", "--max-age", "0", PYTHONPATH=str(folder)) as (api, _):
+    with run_tenant_service(state, "--drivers", "sync,cabling", "--max-age", "0", PYTHONPATH=str(directory)) as (
+        api,
+        _,
+    ):
         filled(state)
         assert api.get(ENVIRONMENT.url).json["status"] is None
         (cables / "1").touch()
@@ -118,10 +121,10 @@ def filled(state: Path) -> None:
 
 
 def test_neither_a_hanging_nor_a_leaving_one_stops_the_service(tmp_path: Path) -> None:
-    folder, state = tmp_path / "packages", tmp_path / "state"
-    package(folder, "hostile", HOSTILE, "hang = hostile:Plain\nleave = hostile:Leaving\nbehind = hostile:Behind")
+    directory, state = tmp_path / "packages", tmp_path / "state"
+    package(directory, "hostile", HOSTILE, "hang = hostile:Plain\nleave = hostile:Leaving\nbehind = hostile:Behind")
     arguments = ("--drivers", "hang,leave,behind", "--max-age", "0", "--workers", "1", "--threads", "2")
-    with run_tenant_service(state, *arguments, PYTHONPATH=str(folder)) as (api, process):
+    with run_tenant_service(state, *arguments, PYTHONPATH=str(directory)) as (api, process):
         filled(state)
         for _ in range(3):
             shown = api.get(PLACE.url)

@@ -98,7 +98,7 @@ def test_what_a_marked_tenant_owns_is_skipped_and_counts_as_failed(
     assert sync(product, cloud) == 0
 
 
-def test_after_the_purge_the_source_is_made_anew(product: Product, cloud: Path, registry: Registry) -> None:
+def test_after_the_purge_the_source_is_made_again(product: Product, cloud: Path, registry: Registry) -> None:
     """T5: the overrides of the purged source leave the files, and the setting holds again."""
     assert sync(product, cloud, "--tenant", "a") == 0
     assert override(product, "astute", "debug=true") == 0

@@ -21,13 +21,13 @@ LIMIT_S = 120
 
 @pytest.fixture(scope="session")
 def one_package(needs_package_index: None, tmp_path_factory: pytest.TempPathFactory) -> tuple[Path, str]:
-    """A folder with one package, and its lines of the lock file."""
+    """A directory with one package, and its lines of the lock file."""
     text = (ROOT / "requirements.txt").read_text(encoding="utf-8")
     lines = re.search(r"^setuptools==(?:.*\\\n)+.*\n", text, flags=re.MULTILINE)
     assert lines
-    folder = tmp_path_factory.mktemp("packages")
-    (folder / "lock.txt").write_text(lines[0], encoding="utf-8")
-    return packages.download(folder / "lock.txt", folder), lines[0]
+    directory = tmp_path_factory.mktemp("packages")
+    (directory / "lock.txt").write_text(lines[0], encoding="utf-8")
+    return packages.download(directory / "lock.txt", directory), lines[0]
 
 
 @pytest.fixture
@@ -106,7 +106,7 @@ def test_the_old_environment_serves_until_the_new_one_is_whole(project: Path, on
     assert contents(project / ".venv") == before
     lock.write_text(right + "# another\n", encoding="utf-8")
     assert finish(start(project, ours))[0] == 0
-    assert (project / ".venv").stat().st_ino != before["."], "made anew"
+    assert (project / ".venv").stat().st_ino != before["."], "made again"
     assert [path.name for path in (project / ".cache").iterdir() if "venv" in path.name] == []
     for path in ((project / ".venv/pyvenv.cfg"), *(project / ".venv/bin").iterdir()):
         assert b"venv.new" not in path.read_bytes(), path
@@ -118,7 +118,7 @@ def test_the_old_environment_serves_until_the_new_one_is_whole(project: Path, on
 
 
 def contents(top: Path) -> dict[str, object]:
-    """Everything in a folder, byte for byte, and which folder it is."""
+    """Everything in a directory, byte for byte, and which directory it is."""
     found: dict[str, object] = {
         str(path.relative_to(top)): path.read_bytes()
         for path in top.rglob("*")

@@ -12,11 +12,11 @@ ROOT = Path(__file__).resolve().parents[2]
 SCRIPT = ROOT / "script/support/check_files.py"
 
 
-def check(folder: Path, name: str, content: bytes) -> subprocess.CompletedProcess[str]:
-    copy = folder / "script/support/check_files.py"
+def check(directory: Path, name: str, content: bytes) -> subprocess.CompletedProcess[str]:
+    copy = directory / "script/support/check_files.py"
     copy.parent.mkdir(parents=True, exist_ok=True)
     copy.write_bytes(SCRIPT.read_bytes())
-    (folder / name).write_bytes(content)
+    (directory / name).write_bytes(content)
     return subprocess.run([sys.executable, copy], capture_output=True, text=True, check=False)
 
 
@@ -34,7 +34,7 @@ def check(folder: Path, name: str, content: bytes) -> subprocess.CompletedProces
         (b"merged (fact" + b"s 3)", "notes.txt:1: cites"),
         (b"(U3; fact" + b"s/fuel.txt 2)", "notes.txt:1: cites"),
     ],
-    ids=["tool", "home", "merge", "binary", "big", "page", "tracker", "title", "notes", "folder"],
+    ids=["tool", "home", "merge", "binary", "big", "page", "tracker", "title", "notes", "directory"],
 )
 def test_what_must_not_be_committed_is_named(tmp_path: Path, content: bytes, named: str) -> None:
     done = check(tmp_path, "notes.txt", content)

@@ -35,9 +35,9 @@ def rows() -> Iterator[tuple[str, str]]:
 
 
 def packages() -> set[str]:
-    """Return the packages with code: a folder of migrations counts, its versions don't."""
-    folders = {path.parent.relative_to(PRODUCT).as_posix() for path in PRODUCT.rglob("*.py")}
-    return {folder for folder in folders if folder != "." and not folder.endswith("versions")}
+    """Return the packages with code: a directory of migrations counts, its versions don't."""
+    directories = {path.parent.relative_to(PRODUCT).as_posix() for path in PRODUCT.rglob("*.py")}
+    return {directory for directory in directories if directory != "." and not directory.endswith("versions")}
 
 
 def test_every_package_is_on_the_map() -> None:
@@ -61,8 +61,8 @@ def test_every_path_exists(page: Path) -> None:
     text = page.read_text(encoding="utf-8")
     files = re.findall(r"`([\w/]+\.py)`", text)
     assert [name for name in files if not (PRODUCT / name).is_file()] == []
-    folders = re.findall(r"`(\w+(?:/\w+)*/)`", text)
-    assert [name for name in folders if not ((PRODUCT / name).is_dir() or (ROOT / name).is_dir())] == []
+    directories = re.findall(r"`(\w+(?:/\w+)*/)`", text)
+    assert [name for name in directories if not ((PRODUCT / name).is_dir() or (ROOT / name).is_dir())] == []
     assert files
 
 

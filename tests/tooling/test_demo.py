@@ -1,4 +1,4 @@
-"""``script/demo FOLDER`` on real environments, and what it says of folders that it can't use. (The example itself runs
+"""``script/demo DIRECTORY`` on real environments, and what it says of directories that it can't use. (The example itself runs
 as the README prints it.)"""
 
 from __future__ import annotations
@@ -119,19 +119,19 @@ def test_the_copy_can_be_kept(tmp_path: Path) -> None:
         ({"node-1/etc/hiera/astute.yaml": "deployment_id: 4\nuid: '9'\n"}, "exit code"),
     ],
 )
-def test_a_folder_that_will_not_do(tmp_path: Path, files: dict[str, str], said: str) -> None:
-    folder = tmp_path / "trees"
-    folder.mkdir()
+def test_a_directory_that_will_not_do(tmp_path: Path, files: dict[str, str], said: str) -> None:
+    directory = tmp_path / "trees"
+    directory.mkdir()
     for name, text in files.items():
-        (folder / name).parent.mkdir(parents=True)
-        (folder / name).write_text(text, encoding="utf-8")
-    done = demo(folder)
+        (directory / name).parent.mkdir(parents=True)
+        (directory / name).write_text(text, encoding="utf-8")
+    done = demo(directory)
     assert done.returncode == 1
     assert said in done.stdout
     assert "Traceback" not in done.stderr
 
 
-def test_a_folder_that_is_not_there(tmp_path: Path) -> None:
+def test_a_directory_that_is_not_there(tmp_path: Path) -> None:
     done = demo(tmp_path / "nowhere")
     assert done.returncode == 1
-    assert "is not a folder" in done.stdout
+    assert "is not a directory" in done.stdout

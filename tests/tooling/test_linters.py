@@ -21,10 +21,10 @@ sys.exit(run_tests.main())
 """
 
 
-def python(code: str, folder: Path = ROOT) -> subprocess.CompletedProcess[str]:
+def python(code: str, directory: Path = ROOT) -> subprocess.CompletedProcess[str]:
     command = [sys.executable, "-c", code]
     environ = {"PYTHONPATH": str(LINTERS), "PATH": "/usr/bin:/bin", "PYTHONDONTWRITEBYTECODE": "1"}
-    return subprocess.run(command, cwd=folder, env=environ, capture_output=True, text=True, check=False, timeout=300)
+    return subprocess.run(command, cwd=directory, env=environ, capture_output=True, text=True, check=False, timeout=300)
 
 
 @pytest.mark.parametrize(("codes", "failed"), [((0, 0), ""), ((0, 1), "b"), ((2, 1), "a, b")])

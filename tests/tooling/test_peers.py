@@ -46,8 +46,8 @@ def cache(tmp_path: Path) -> Path:
 
 
 def shown(peers: Any, cache: Path, **environ: str) -> dict[str, str]:
-    (folder,) = peers.obtain(cache, [peers.Peer("shown", "package")])
-    done = subprocess.run([folder / "shown"], env=environ, capture_output=True, text=True, check=True)
+    (directory,) = peers.obtain(cache, [peers.Peer("shown", "package")])
+    done = subprocess.run([directory / "shown"], env=environ, capture_output=True, text=True, check=True)
     return dict(line.split("=", 1) for line in done.stdout.splitlines())
 
 

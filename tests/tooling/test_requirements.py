@@ -32,8 +32,8 @@ def test_every_id_cited_is_on_the_page() -> None:
     known = set(listed())
     unknown = {
         f"{path.relative_to(ROOT)}: {name}"
-        for folder in CITING
-        for path in sorted((ROOT / folder).rglob("*"))
+        for directory in CITING
+        for path in sorted((ROOT / directory).rglob("*"))
         if path.suffix in TEXTS and path != Path(__file__) and "__pycache__" not in path.parts
         for name in cited(path.read_text(encoding="utf-8", errors="replace"))
         if name not in known

@@ -18,7 +18,7 @@ def trees(tmp_path: Path) -> Path:
 
 @pytest.fixture
 def synced(product: Product, trees: Path) -> Product:
-    """An environment in step."""
+    """An environment in sync."""
     assert product("sync", "--env", 5, "--from", trees).code == ExitCode.OK
     product.requests.clear()
     return product

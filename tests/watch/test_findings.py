@@ -65,7 +65,7 @@ def test_a_document_that_differs_is_one_finding_with_its_keys() -> None:
         "drift 3 astute 2: changed on the node: nova.debug; to be written to the node: a",
         "drift 3 globals 1000: changed on the node: key0, key1, key10, key100, key101 and 995 more",
         "drift 4 globals 1: ConfigDB holds nothing of it yet",
-        "drift 5 globals 1: the file is to be written anew",
+        "drift 5 globals 1: the file is to be written again",
     ]
     assert [len(one.changes) for one in found] == [3, 21, 0, 0]
     assert found[0].changes[0].startswith("on the node: ~ nova.debug: ")

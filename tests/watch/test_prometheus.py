@@ -57,21 +57,25 @@ class Prometheus:
 
 
 @contextmanager
-def scraping(folder: Path, target: Api) -> Iterator[Prometheus]:
+def scraping(directory: Path, target: Api) -> Iterator[Prometheus]:
     """Yield a Prometheus that scrapes a service with the token for metrics, with the product's alert rules."""
     if shutil.which("prometheus") is None:
         pytest.skip("prometheus is not installed here")
-    (folder / "token").write_text(TOKEN)
+    (directory / "token").write_text(TOKEN)
     job = {
         "job_name": "configdb-sync",
-        "authorization": {"credentials_file": str(folder / "token")},
+        "authorization": {"credentials_file": str(directory / "token")},
         "static_configs": [{"targets": [f"127.0.0.1:{target.port}"]}],
     }
     every = {"scrape_interval": "1s", "evaluation_interval": "1s"}
     config = {"global": every, "rule_files": [str(RULES)], "scrape_configs": [job]}
-    (folder / "prometheus.yml").write_text(yaml.safe_dump(config))
-    port, log = find_free_port(), folder / "prometheus.log"
-    command = ["prometheus", f"--config.file={folder / 'prometheus.yml'}", f"--storage.tsdb.path={folder / 'data'}"]
+    (directory / "prometheus.yml").write_text(yaml.safe_dump(config))
+    port, log = find_free_port(), directory / "prometheus.log"
+    command = [
+        "prometheus",
+        f"--config.file={directory / 'prometheus.yml'}",
+        f"--storage.tsdb.path={directory / 'data'}",
+    ]
     with log.open("wb") as output:
         process = subprocess.Popen([*command, f"--web.listen-address=127.0.0.1:{port}"], stdout=output, stderr=output)
         try:

@@ -13,8 +13,8 @@ from tests.web.servers import KINDS, Server, serving
 
 @pytest.fixture(scope="session")
 def certificate(tmp_path_factory: pytest.TempPathFactory) -> tuple[Path, Path]:
-    folder = tmp_path_factory.mktemp("certificate")
-    found = folder / "cert.pem", folder / "key.pem"
+    directory = tmp_path_factory.mktemp("certificate")
+    found = directory / "cert.pem", directory / "key.pem"
     words = ["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-days", "2", "-subj", "/CN=localhost"]
     words += ["-out", str(found[0]), "-keyout", str(found[1])]
     subprocess.run(words, check=True, capture_output=True, timeout=60)

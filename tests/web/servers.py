@@ -114,9 +114,9 @@ def answers(content: bytes) -> list[Answer]:
 
 
 @contextlib.contextmanager
-def serving(kind: str, folder: Path, certificate: tuple[Path, Path] | None, *arguments: str) -> Iterator[Server]:
+def serving(kind: str, directory: Path, certificate: tuple[Path, Path] | None, *arguments: str) -> Iterator[Server]:
     """Yield a running service, that waits for slow clients ``GRACE`` seconds."""
-    state, log = folder / "state", folder / "log"
+    state, log = directory / "state", directory / "log"
     words = [sys.executable, "-c", _RUN, *_ARGUMENTS[kind], *arguments]
     if certificate is not None:
         words += ["--tls-cert", str(certificate[0]), "--tls-key", str(certificate[1])]

@@ -116,7 +116,7 @@ def check_upload_path(path: str) -> None:
 
 @dataclass(frozen=True)
 class UploadPart:
-    """The content of one upload, and its name in the temporary folder.
+    """The content of one upload, and its name in the temporary directory.
 
     A name that ends in ``p`` says that one byte was appended to the content.
     """

@@ -138,7 +138,7 @@ class FileState:
 
     @property
     def inode(self) -> bytes:
-        """Device and inode: which file or folder it is, by whatever path."""
+        """Device and inode: which file or directory it is, by whatever path."""
         return self.stamp.split(b" ", 1)[1]
 
 
@@ -153,11 +153,11 @@ def _parse_file_state(text: bytes) -> FileState:
 
 @dataclass
 class FileListing:
-    """What lies below some folders, by absolute path on the machine.
+    """What lies below some directories, by absolute path on the machine.
 
-    ``targets``: where links and the folders themselves lead, empty if nowhere. ``digests``: sha256 in hex of the
+    ``targets``: where links and the directories themselves lead, empty if nowhere. ``digests``: sha256 in hex of the
     regular files named ``*.yaml``; ``contents``: those that were printed and have their digest. ``large``: files beyond
-    the limit. ``unlistable``: folders that can't be read. ``whole``: whether the listing came to its end.
+    the limit. ``unlistable``: directories that can't be read. ``whole``: whether the listing came to its end.
     ``hiera_yaml``: the node's, None if there is none or it is too large.
     """
 
@@ -263,7 +263,7 @@ class _ListingParser:
 class ChunkedDownload:
     """A file that is read in pieces: ``path`` on the machine; ``content`` or ``fault`` is set at its end.
 
-    ``most``: bytes that it may have. ``tries``: how often to begin anew when it changes meanwhile.
+    ``most``: bytes that it may have. ``tries``: how often to begin again when it changes meanwhile.
     """
 
     path: str

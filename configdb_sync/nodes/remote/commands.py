@@ -1,4 +1,4 @@
-"""The shell commands that run on nodes (U8, U10), made from the scripts in the folder ``scripts``.
+"""The shell commands that run on nodes (U8, U10), made from the scripts in the directory ``scripts``.
 
 They need no more than Ubuntu 14.04 and CentOS 7 have: a POSIX shell, coreutils, findutils, gzip. A command ends by
 itself (``timeout``), since an agent that gives up leaves its command running. No command holds the content of a file:
@@ -43,7 +43,7 @@ class FileChunk:
 
 @dataclass(frozen=True)
 class CommandBuilder:
-    """Makes commands for nodes whose ``/`` is the folder ``root`` (only tests give one) and that end by themselves.
+    """Makes commands for nodes whose ``/`` is the directory ``root`` (only tests give one) and that end by themselves.
 
     ``limit`` is the most seconds that a command may take, ``file_limit`` the most bytes of a file that is read.
     """
@@ -54,17 +54,17 @@ class CommandBuilder:
 
     @property
     def hiera_dir(self) -> str:
-        """The hiera folder."""
+        """The hiera directory."""
         return self.root + HIERA_DIR
 
-    def read(self, folders: Sequence[bytes], *, contents: bool = True) -> str:
-        """Return the command that prints the node's ``hiera.yaml`` and all settings files below ``folders``, or just
+    def read(self, directories: Sequence[bytes], *, contents: bool = True) -> str:
+        """Return the command that prints the node's ``hiera.yaml`` and all settings files below ``directories``, or just
         lists these; see ``listing``."""
         own = [self.root + path for path in HIERA_YAML_PATHS]
         how = "cat" if contents else "true"
         # One byte more than the limit tells a file that is larger.
         return self._build_command(
-            "read", self.max_file_bytes, MAX_OUTPUT_BYTES, how, MAX_HIERA_YAML_BYTES + 1, *own, *folders
+            "read", self.max_file_bytes, MAX_OUTPUT_BYTES, how, MAX_HIERA_YAML_BYTES + 1, *own, *directories
         )
 
     def read_chunks(self, pieces: Sequence[FileChunk]) -> str:
@@ -87,19 +87,19 @@ class CommandBuilder:
         places = [self.root + place for place in writable]
         return self._build_command("create-begin", self.hiera_dir, path, temporary, len(places), *places, *parts)
 
-    def finish_create(self, folder: str, path: str, new: str, temporary: str, parts: Sequence[str]) -> str:
-        """Return the command that puts the content of sha256 ``new`` in the folder that ``create_begin`` named."""
+    def finish_create(self, directory: str, path: str, new: str, temporary: str, parts: Sequence[str]) -> str:
+        """Return the command that puts the content of sha256 ``new`` in the directory that ``create_begin`` named."""
         return self._build_command(
-            "create-end", folder, self.hiera_dir, path, new, f"{NEW_FILE_MODE:04o}", temporary, *parts
+            "create-end", directory, self.hiera_dir, path, new, f"{NEW_FILE_MODE:04o}", temporary, *parts
         )
 
     def remove(self, file: NodeFile) -> str:
         """Return the command that removes a file."""
         return self._build_command("remove", self.hiera_dir, file.path, self.root + file.target, file.sha256)
 
-    def discard(self, folder: str, temporary: str, path: str) -> str:
-        """Return the command that removes what a write left in ``folder`` (as it is on the machine)."""
-        return self._build_command("discard", folder, temporary, self.hiera_dir, path)
+    def discard(self, directory: str, temporary: str, path: str) -> str:
+        """Return the command that removes what a write left in ``directory`` (as it is on the machine)."""
+        return self._build_command("discard", directory, temporary, self.hiera_dir, path)
 
     def run_ruby(self, program: bytes, *arguments: str) -> str:
         """Return the command that runs a Ruby program. Like all commands it shows in the node's list of processes."""
@@ -132,7 +132,7 @@ def measure_argument(name: str) -> int:
 @functools.cache
 def load_script(name: str) -> str:
     """Return a script as it is sent: without comments and indents, with what it has in common with others."""
-    folder = files(__package__) / "scripts"
+    directory = files(__package__) / "scripts"
     names = ["environment", name] if name in _STANDALONE_SCRIPTS else ["environment", "common", name]
-    text = "".join((folder / f"{one}.sh").read_text(encoding="utf-8") for one in names)
+    text = "".join((directory / f"{one}.sh").read_text(encoding="utf-8") for one in names)
     return re.sub(r"^(?:[ ]+|[ ]*#.*\n|\n)", "", text, flags=re.MULTILINE)

@@ -1,6 +1,6 @@
 """The reading of one node over the bus: a command's output goes in, the next command or the result comes out.
 
-No I/O. An ordinary node takes one command; links to folders, more than an answer holds and files that change
+No I/O. An ordinary node takes one command; links to directories, more than an answer holds and files that change
 meanwhile take further ones.
 """
 
@@ -107,7 +107,7 @@ class RemoteNodeReader:
         if base not in self._directories and base not in listing.entries:
             return node_files.build_missing_hiera_error(self.node_id, listing.hiera_yaml)
         if base not in self._directories and base in listing.unlistable:
-            return NodeError(f"{HIERA_DIR} can't be listed", hint="a node needs this folder", node=self.node_id)
+            return NodeError(f"{HIERA_DIR} can't be listed", hint="a node needs this directory", node=self.node_id)
         self._entry_count += len(listing.entries)
         self._directories |= {path: state for path, state in listing.entries.items() if state.kind == "d"}
         for path in sorted({*listing.entries, *listing.targets, *listing.oversized}):
@@ -115,7 +115,7 @@ class RemoteNodeReader:
                 continue
             inside = decode_text(path[len(base) + 1 :])
             if not is_printable_name(posixpath.dirname(inside)):
-                # The folder is a fault already.
+                # The directory is a fault already.
                 continue
             if inside.endswith(YAML_SUFFIX):
                 try:
@@ -131,7 +131,7 @@ class RemoteNodeReader:
         return self._continue_or_finish()
 
     def _pop_next_roots(self) -> list[bytes]:
-        """Remove from the list, and return, as many folders as one command can name."""
+        """Remove from the list, and return, as many directories as one command can name."""
         left, count = MAX_ARGUMENT_BYTES, 0
         for path in self._to_follow:
             left -= measure_argument(decode_text(path))
@@ -142,7 +142,7 @@ class RemoteNodeReader:
         return found
 
     def _should_follow(self, inside: str, path: bytes, listing: FileListing) -> bool:
-        """Tell whether this is a link to a folder that has to be listed too; a folder's fault is noted."""
+        """Return whether this is a link to a directory that has to be listed too; a directory's fault is noted."""
         state = listing.entries.get(path)
         if state is not None and state.kind not in {"d", "l"}:
             return False
@@ -159,12 +159,12 @@ class RemoteNodeReader:
         if state is None or state.kind == "l" or path in listing.unlistable:
             return "can't be listed" if state and state.kind == "d" else "can't be read: No such file or directory"
         if inside.count("/") >= self.limits.depth:
-            return f"lies more than {self.limits.depth} folders deep"
-        above = [self._directories[folder] for folder in _iter_parents(path) if folder in self._directories]
-        if linked and state.inode in {folder.inode for folder in above}:
-            return "is a link to a folder that it lies in"
+            return f"lies more than {self.limits.depth} directories deep"
+        above = [self._directories[directory] for directory in _iter_parents(path) if directory in self._directories]
+        if linked and state.inode in {directory.inode for directory in above}:
+            return "is a link to a directory that it lies in"
         if linked and (self._entry_count > self.limits.entries or self._request_count >= self.limits.requests):
-            return "was not listed: there is too much in the node's folders"
+            return "was not listed: there is too much in the node's directories"
         return None
 
     def _process_file(self, inside: str, path: bytes, listing: FileListing) -> None:
@@ -209,8 +209,8 @@ class RemoteNodeReader:
         if path in listing.targets:
             found = listing.targets[path]
         else:
-            folder = next((above for above in _iter_parents(path) if listing.targets.get(above)), path)
-            found = listing.targets.get(folder, b"").rstrip(b"/") + path[len(folder) :]
+            directory = next((above for above in _iter_parents(path) if listing.targets.get(above)), path)
+            found = listing.targets.get(directory, b"").rstrip(b"/") + path[len(directory) :]
         return decode_text(found).removeprefix(self.commands.root) if found else ""
 
     def _add_file(self, inside: str, state: FileState, content: bytes, digest: str) -> None:

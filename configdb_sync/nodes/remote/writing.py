@@ -1,9 +1,9 @@
 """Replaces, creates and removes one file of a node through the two agents (W01, W02).
 
-The content goes to a temporary folder (0700) beside the file, into files that are created empty with mode 0600. One
+The content goes to a temporary directory (0700) beside the file, into files that are created empty with mode 0600. One
 command then checks that all is as it was, gives the new file the old one's attributes and renames it. A killed write
-leaves such a folder; the next write of that file, or a later one to its folder, removes it. An upload that comes
-too late finds no folder, so it leaves nothing behind (W01, W02, W04, W05).
+leaves such a directory; the next write of that file, or a later one to its directory, removes it. An upload that comes
+too late finds no directory, so it leaves nothing behind (W01, W02, W04, W05).
 """
 
 from __future__ import annotations
@@ -44,7 +44,7 @@ _ERRORS_BY_STATUS = {
     "lost": ("its temporary file is gone; another run wrote it at the same time", _RETRY_HINT),
     "unsettled": ("was changed, but the node's disk doesn't confirm the change", "check the disk, then run again"),
     "undressed": ("its owner, group, mode or label can't be kept", "check on the node what is special about it"),
-    "blocked": ("can't be created: a part of its path is no folder", None),
+    "blocked": ("can't be created: a part of its path is no directory", None),
     "dangling": ("is a link to a file that isn't there", None),
 }
 
@@ -63,17 +63,17 @@ class RemoteFileWriter:
         linked = not writable.allows(expected.target)
         if linked and not writable.allows_via_astute_link(expected.target):
             raise writable.build_error(expected.target)
-        folder = self.commands.root + posixpath.dirname(expected.target)
+        directory = self.commands.root + posixpath.dirname(expected.target)
         temporary = self._generate_temp_name(expected.target)
         found = split_upload(content)
         new = hashlib.sha256(content).hexdigest()
-        check_upload_path(_build_longest_upload_path(folder, temporary))
+        check_upload_path(_build_longest_upload_path(directory, temporary))
         begin = self.commands.begin_replace(
             expected, temporary, list_parts_to_join(found), ASTUTE_LINK if linked else ""
         )
         if self._run(begin, "ready", "forbidden")["word"] == b"forbidden":
             raise writable.build_error(expected.target)
-        self._upload_parts(found, folder, temporary, path)
+        self._upload_parts(found, directory, temporary, path)
         end = self.commands.finish_replace(expected, new, temporary, list_parts_to_join(found))
         return _parse_written_file(path, expected.target, content, self._run(end, "written"))
 
@@ -87,44 +87,44 @@ class RemoteFileWriter:
         )
         begin = self.commands.begin_create(path, temporary, writable.paths, list_parts_to_join(found))
         ready = self._run(begin, "ready", "forbidden")
-        folder = decode_text(ready["more"] or b"")
+        directory = decode_text(ready["more"] or b"")
         if ready["word"] == b"forbidden":
-            raise writable.build_error(folder.removeprefix(self.commands.root))
-        if not folder.startswith(self.commands.root + "/") or not is_printable_name(folder):
-            raise NodeFileError("can't be created: its folder has a name that is not plain UTF-8 text")
-        target = posixpath.join(folder.removeprefix(self.commands.root), posixpath.basename(path))
-        with self._discard_on_error(folder, temporary, path):
+            raise writable.build_error(directory.removeprefix(self.commands.root))
+        if not directory.startswith(self.commands.root + "/") or not is_printable_name(directory):
+            raise NodeFileError("can't be created: its directory has a name that is not plain UTF-8 text")
+        target = posixpath.join(directory.removeprefix(self.commands.root), posixpath.basename(path))
+        with self._discard_on_error(directory, temporary, path):
             # The node has checked this already; its answer is checked too.
             writable.check(target)
-            check_upload_path(_build_longest_upload_path(folder, temporary))
-        self._upload_parts(found, folder, temporary, path)
-        end = self.commands.finish_create(folder, path, new, temporary, list_parts_to_join(found))
+            check_upload_path(_build_longest_upload_path(directory, temporary))
+        self._upload_parts(found, directory, temporary, path)
+        end = self.commands.finish_create(directory, path, new, temporary, list_parts_to_join(found))
         return _parse_written_file(path, target, content, self._run(end, "written"))
 
     def remove(self, expected: NodeFile) -> None:
-        """Remove the file, and the folders that were made for it. Raises as ``replace``."""
+        """Remove the file, and the directories that were made for it. Raises as ``replace``."""
         self._run(self.commands.remove(expected), "gone", doing="removed")
 
     def _generate_temp_name(self, target: str) -> str:
         return f".configdb-sync.{hashlib.sha256(target.encode()).hexdigest()[:8]}{self.generate_token()}.tmp"
 
-    def _upload_parts(self, found: Sequence[UploadPart], folder: str, temporary: str, path: str) -> None:
-        with self._discard_on_error(folder, temporary, path):
+    def _upload_parts(self, found: Sequence[UploadPart], directory: str, temporary: str, path: str) -> None:
+        with self._discard_on_error(directory, temporary, path):
             for part in found:
-                place = f"{folder}/{temporary}/{part.name}"
+                place = f"{directory}/{temporary}/{part.name}"
                 for outcome in self.agents.upload(place, part.content, [self.node_id], overwrite=True):
                     error = get_agent_error(outcome)
                     if error is not None:
                         raise _to_file_error(error) from error
 
     @contextlib.contextmanager
-    def _discard_on_error(self, folder: str, temporary: str, path: str) -> Iterator[None]:
-        """Remove the temporary folder if the block fails. If that fails too, the next write removes it."""
+    def _discard_on_error(self, directory: str, temporary: str, path: str) -> Iterator[None]:
+        """Remove the temporary directory if the block fails. If that fails too, the next write removes it."""
         try:
             yield
         except BaseException:
             with contextlib.suppress(NodeError, BusError):
-                self.agents.run(self.node_id, self.commands.discard(folder, temporary, path))
+                self.agents.run(self.node_id, self.commands.discard(directory, temporary, path))
             raise
 
     def _run(self, command: str, *wanted: str, doing: str = "written") -> re.Match[bytes]:
@@ -142,8 +142,8 @@ class RemoteFileWriter:
         return found
 
 
-def _build_longest_upload_path(folder: str, temporary: str) -> str:
-    return f"{folder}/{temporary}/new"
+def _build_longest_upload_path(directory: str, temporary: str) -> str:
+    return f"{directory}/{temporary}/new"
 
 
 def _parse_written_file(path: str, target: str, content: bytes, reply: re.Match[bytes]) -> NodeFile:

@@ -96,7 +96,7 @@ def _node(node: NodePlan) -> dict[str, Any]:
         "warnings": [warning.to_json() for warning in node.warnings],
         "moves": [_move(move) for move in node.moves],
         "held": [
-            {"folder": one.directory, "key": one.stem, "level": one.level_path, "why": one.reason}
+            {"directory": one.directory, "key": one.stem, "level": one.level_path, "why": one.reason}
             for one in node.stranded
         ],
     }
@@ -104,7 +104,7 @@ def _node(node: NodePlan) -> dict[str, Any]:
 
 def _move(move: OverrideMove) -> dict[str, Any]:
     return {
-        "folder": move.directory,
+        "directory": move.directory,
         "key": move.stem,
         "level": move.source_path,
         "data_source": move.data_source,

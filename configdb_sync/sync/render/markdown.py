@@ -145,7 +145,7 @@ def _render_leaf_changes(changes: Sequence[LeafChange]) -> Iterator[str]:
 def _render_footer(
     nodes: Sequence[NodePlan], problems: Sequence[ConfigDBSyncError], unsafe_digest: str | None
 ) -> Iterator[str]:
-    yield from _render_section("Overrides moved out of folders' documents", format_override_moves(nodes))
+    yield from _render_section("Overrides moved out of directories' documents", format_override_moves(nodes))
     yield from _render_section("Problems", [str(problem) for problem in problems])
     if unsafe_digest:
         yield ""

@@ -53,7 +53,9 @@ def render_plan_text(plan: Plan, *, brief: bool = False) -> Iterator[str]:
                 yield from _render_notes(node, shared)
     yield from _render_unchanged_nodes([node for node in plan.nodes if _is_unchanged(node, shared)])
     yield from _render_section("Notes:", append_node_ids(shared))
-    yield from _render_section("Overrides to be moved out of folders' documents:", format_override_moves(plan.nodes))
+    yield from _render_section(
+        "Overrides to be moved out of directories' documents:", format_override_moves(plan.nodes)
+    )
     yield from _render_section("Warnings:", format_warnings(plan.nodes, plan.warnings))
     yield from _render_section(f"Problems ({len(plan.problems)}):", list(map(str, plan.problems)))
     yield ""
@@ -82,7 +84,7 @@ def render_report_text(report: Report) -> Iterator[str]:
     yield from _render_unchanged_nodes(unchanged)
     yield from _render_section("Notes:", append_node_ids(shared))
     done = [replace(node.plan, moves=node.moved) for node in report.nodes]
-    yield from _render_section("Overrides moved out of folders' documents:", format_override_moves(done))
+    yield from _render_section("Overrides moved out of directories' documents:", format_override_moves(done))
     yield from _render_section("Warnings:", format_warnings(done, report.warnings))
     yield from _render_section(f"Problems ({len(report.problems)}):", list(map(str, report.problems)))
     if report.not_attempted:
@@ -97,11 +99,11 @@ def summarize_outcome(report: Report) -> str:
     """Return the outcome in one sentence."""
     failed = [node.plan.node for node in report.nodes if node.problems]
     if not report.problems:
-        return "all in step."
+        return "all in sync."
     if report.stopped is not None:
         return f"stopped before its end: {sanitize_line(report.stopped.message)}. It is safe to run it again."
     nodes = f"{format_count(len(failed), 'node')} with problems ({format_names(failed)})"
-    return f"{nodes}, the others are in step. It is safe to run it again."
+    return f"{nodes}, the others are in sync. It is safe to run it again."
 
 
 def _format_approval_hint(digest: str) -> str:

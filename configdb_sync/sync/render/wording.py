@@ -62,7 +62,7 @@ def append_node_ids(lines: Mapping[str, Sequence[str]]) -> list[str]:
 
 
 def format_override_moves(nodes: Iterable[NodePlan]) -> list[str]:
-    """Return a line for each override in a folder's document: where it moves to, or why it stays; with the nodes."""
+    """Return a line for each override in a directory's document: where it moves to, or why it stays; with the nodes."""
     listed = list(nodes)
     where: dict[str, list[str]] = defaultdict(list)
     moved = {(move.directory, move.stem, move.source_path) for node in listed for move in node.moves}

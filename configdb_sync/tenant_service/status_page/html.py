@@ -27,7 +27,7 @@ TEMPLATE_DIRECTORY = Path(__file__).parent / "templates"
 MAX_VALUE_LENGTH = 400
 """Characters of one value that are shown; a longer one is cut, with its length."""
 
-_WORDS = {"ACTIVE": "in step", "BUILD": "a run is at work", "ERROR": "failed", None: "unknown"}
+_WORDS = {"ACTIVE": "in sync", "BUILD": "a run is at work", "ERROR": "failed", None: "unknown"}
 
 
 @cache

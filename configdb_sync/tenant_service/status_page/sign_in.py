@@ -155,7 +155,7 @@ class EndedSessions:
     registry: Registry
 
     def holds(self, cookie: str) -> bool:
-        """Tell whether someone signed out with a cookie."""
+        """Return whether someone signed out with a cookie."""
         query = sa.select(SESSIONS.c.until).where(SESSIONS.c.digest == _digest(cookie))
         return self.registry.read(lambda connection: connection.execute(query).first()) is not None
 
@@ -212,7 +212,7 @@ def form_parameters(query: str | None, *known: str) -> dict[str, str]:
 
 
 def next_page(text: str) -> str | None:
-    """Return the address to open after signing in: a page of ours, built anew from what the text names, else None."""
+    """Return the address to open after signing in: a page of ours, built again from what the text names, else None."""
     try:
         target = parse_target(text)
         shown = page_urls.page_route(target.segments)

@@ -18,7 +18,7 @@ action "execute", :description => "Run a command and give what it printed" do
         :maxlength   => 0
 
   input :cwd,
-        :prompt      => "Folder",
+        :prompt      => "Directory",
         :description => "Where to run it",
         :type        => :string,
         :validation  => ".*",

@@ -34,7 +34,7 @@ action "upload", :description => "Write a file with owner and mode" do
 
   input :parents,
         :prompt      => "Parents",
-        :description => "Whether to make folders that are missing",
+        :description => "Whether to make directories that are missing",
         :type        => :boolean,
         :optional    => false,
         :default     => true
@@ -67,8 +67,8 @@ action "upload", :description => "Write a file with owner and mode" do
         :maxlength   => 4
 
   input :dir_permissions,
-        :prompt      => "Mode of the folder",
-        :description => "Octal mode of the folder that it is in",
+        :prompt      => "Mode of the directory",
+        :description => "Octal mode of the directory that it is in",
         :type        => :string,
         :validation  => "^[0-7]{3,4}$",
         :optional    => true,

@@ -74,7 +74,7 @@ def _upload(tree: Tree, data: Mapping[str, Any]) -> AgentReply:
     if there is not None and not data["overwrite"]:
         return AgentReply(1, f"File {path} already exists and may not be overwritten", {"msg": None})
     if real is None or not isinstance(tree.find(posixpath.dirname(path)), Directory):
-        return AgentReply(1, f"Folder {posixpath.dirname(path)} does not exist", {"msg": None})
+        return AgentReply(1, f"Directory {posixpath.dirname(path)} does not exist", {"msg": None})
     if isinstance(there, Directory):
         return AgentReply(5, f"Is a directory @ rb_sysopen - {path}", {"msg": None})
     mode = int(data["permissions"], 8)

@@ -23,17 +23,19 @@ _DISCOVERY_SECONDS = 2.0
 """Seconds to wait for nodes that answer on the bus already."""
 
 
-def build_node_trees(count: int | None, environment: int, folder: Path | None) -> dict[str, Tree]:
-    """Return trees by identity: made ones, or the first ``count`` of a folder's. Raises ``SettingsError``."""
-    if folder is None:
+def build_node_trees(count: int | None, environment: int, directory: Path | None) -> dict[str, Tree]:
+    """Return trees by identity: made ones, or the first ``count`` of a directory's. Raises ``SettingsError``."""
+    if directory is None:
         return {str(number): Tree(build_sample_tree(str(number), environment)) for number in range(1, (count or 4) + 1)}
-    found = sorted(folder.glob("node-*"), key=lambda path: natural_sort_key(path.name))
+    found = sorted(directory.glob("node-*"), key=lambda path: natural_sort_key(path.name))
     if not found:
-        raise SettingsError(f"{folder} holds no node-<id> folders", hint="give a folder of node trees")
+        raise SettingsError(f"{directory} holds no node-<id> directories", hint="give a directory of node trees")
     try:
         return {path.name.removeprefix("node-"): Tree(load_tree(path)) for path in found[:count]}
     except OSError as error:
-        raise SettingsError(f"{folder} can't be read: {error.strerror}", hint="give a folder of node trees") from error
+        raise SettingsError(
+            f"{directory} can't be read: {error.strerror}", hint="give a directory of node trees"
+        ) from error
 
 
 def run_simulator(settings: BusSettings, trees: Mapping[str, Tree], faults: Sequence[str]) -> None:

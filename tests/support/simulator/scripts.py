@@ -37,16 +37,16 @@ def _encode(text: str) -> bytes:
 
 
 def _build_listing(tree: Tree, arguments: Sequence[str]) -> bytes:
-    large, contents, folders = int(arguments[0]), arguments[2] == "cat", arguments[7:]
+    large, contents, directories = int(arguments[0]), arguments[2] == "cat", arguments[7:]
     own = [entry for path in arguments[4:7] if isinstance(entry := tree.find(path), File)]
     found = [b"configdb-sync 1\0"]
     found += [b"h " + base64.b64encode(entry.content[: int(arguments[3])]) + b"\0" for entry in own[:1]]
     names: list[str] = []
-    for folder in folders:
-        real = tree.resolve(folder)
-        here = real if real and isinstance(tree.find(folder), Directory) else ""
-        found.append(_encode(f"t {folder}\0{here}\0"))
-        names += _walk(tree, folder, 0)
+    for directory in directories:
+        real = tree.resolve(directory)
+        here = real if real and isinstance(tree.find(directory), Directory) else ""
+        found.append(_encode(f"t {directory}\0{here}\0"))
+        names += _walk(tree, directory, 0)
     _append_entries(tree, names, large, found, contents=contents)
     return b"".join(found) + b"end"
 
@@ -115,7 +115,7 @@ def read_chunks(tree: Tree, arguments: Sequence[str]) -> bytes:
     return b"".join(line + b"\n" for line in lines)
 
 
-MARKER_FILE = ".configdb-sync.folder"
+MARKER_FILE = ".configdb-sync.directory"
 _TEMP_NAME_PATTERN = re.compile(r"\.configdb-sync\..{16}\.tmp")
 
 
@@ -139,17 +139,17 @@ def _get_current_file(tree: Tree, path: str, target: str) -> File:
     return entry
 
 
-def _remove_stale_temp_dirs(tree: Tree, folder: str, temporary: str) -> None:
-    for name in tree.list_names(folder):
+def _remove_stale_temp_dirs(tree: Tree, directory: str, temporary: str) -> None:
+    for name in tree.list_names(directory):
         if _TEMP_NAME_PATTERN.fullmatch(name) and name[:-12] == temporary[:-12]:
-            tree.remove(f"{folder}/{name}")
+            tree.remove(f"{directory}/{name}")
 
 
-def _create_temp_dir(tree: Tree, folder: str, temporary: str, parts: Sequence[str]) -> None:
-    _remove_stale_temp_dirs(tree, folder, temporary)
-    tree.put(f"{folder}/{temporary}", Directory(0o700, inode=tree.tick()))
+def _create_temp_dir(tree: Tree, directory: str, temporary: str, parts: Sequence[str]) -> None:
+    _remove_stale_temp_dirs(tree, directory, temporary)
+    tree.put(f"{directory}/{temporary}", Directory(0o700, inode=tree.tick()))
     for part in ("new", *parts):
-        tree.put(f"{folder}/{temporary}/{part}", File(b"", 0o600, time=tree.tick(), inode=tree.tick()))
+        tree.put(f"{directory}/{temporary}/{part}", File(b"", 0o600, time=tree.tick(), inode=tree.tick()))
 
 
 def _join_parts(tree: Tree, place: str, new: str, parts: Sequence[str], drop: Callable[..., None]) -> File:
@@ -243,9 +243,9 @@ def _begin_create(tree: Tree, arguments: list[str]) -> None:
 
 
 def _finish_create(tree: Tree, arguments: list[str]) -> None:
-    folder, base, path, new, mode, temporary, *parts = arguments
-    target, place = f"{folder}/{posixpath.basename(path)}", f"{folder}/{temporary}"
-    parent = tree.get_entry(folder)
+    directory, base, path, new, mode, temporary, *parts = arguments
+    target, place = f"{directory}/{posixpath.basename(path)}", f"{directory}/{temporary}"
+    parent = tree.get_entry(directory)
     if not isinstance(parent, Directory):
         raise ScriptExitError("changed")
     if tree.get_entry(place) is None:
@@ -281,8 +281,8 @@ def _remove(tree: Tree, arguments: list[str]) -> None:
 
 
 def _discard(tree: Tree, arguments: list[str]) -> None:
-    folder, temporary, base, path = arguments
-    tree.remove(f"{folder}/{temporary}")
+    directory, temporary, base, path = arguments
+    tree.remove(f"{directory}/{temporary}")
     _prune_directories(tree, base, path)
     raise ScriptExitError("gone")
 

@@ -26,7 +26,7 @@ class File:
 
 @dataclass(frozen=True)
 class Directory:
-    """A folder."""
+    """A directory."""
 
     mode: int = 0o755
     owner: int = 0
@@ -69,7 +69,7 @@ class Tree:
         return self._changes[path] if path in self._changes else self.base.get(path)
 
     def put(self, path: str, entry: Entry) -> None:
-        """Put something at ``path``, whose folder is there and is no link."""
+        """Put something at ``path``, whose directory is there and is no link."""
         self._changes[path] = entry
 
     def remove(self, path: str) -> None:
@@ -78,16 +78,18 @@ class Tree:
             self._changes[inner] = None
 
     def move(self, source: str, target: str) -> None:
-        """Rename what is at ``source``, which is no folder."""
+        """Rename what is at ``source``, which is no directory."""
         entry = self.get_entry(source)
         assert entry is not None
         self.put(target, entry)
         self._changes[source] = None
 
-    def list_names(self, folder: str) -> list[str]:
-        """Return the names in a folder, in order."""
+    def list_names(self, directory: str) -> list[str]:
+        """Return the names in a directory, in order."""
         return sorted(
-            path[len(folder) + 1 :] for path in self._list_descendants(folder) if "/" not in path[len(folder) + 1 :]
+            path[len(directory) + 1 :]
+            for path in self._list_descendants(directory)
+            if "/" not in path[len(directory) + 1 :]
         )
 
     def resolve(self, path: str) -> str | None:
@@ -128,8 +130,8 @@ class Tree:
             if entry is not None:
                 yield path, entry
 
-    def _list_descendants(self, folder: str) -> list[str]:
-        start = folder.rstrip("/") + "/"
+    def _list_descendants(self, directory: str) -> list[str]:
+        start = directory.rstrip("/") + "/"
         found = [
             path for path in (*self.base, *self._changes) if path.startswith(start) and self.get_entry(path) is not None
         ]
@@ -140,10 +142,10 @@ def load_tree(top: Path) -> dict[str, Entry]:
     """Return the tree of one node that lies below ``top`` on disk, as a base. Raises OSError."""
     found: dict[str, Entry] = {}
     number = 0
-    for folder, folders, files in os.walk(top):
-        for name in sorted([*folders, *files]):
+    for directory, directories, files in os.walk(top):
+        for name in sorted([*directories, *files]):
             number += 1
-            path = Path(folder, name)
+            path = Path(directory, name)
             entry = _load_entry(path, number)
             if entry is not None:
                 found["/" + str(path.relative_to(top))] = entry
@@ -185,8 +187,8 @@ glance:
 def build_sample_tree(identity: str, env: int) -> dict[str, Entry]:
     """Return the tree of a node of environment ``env``, with the links of Fuel 9."""
     cluster = f"/etc/fuel/cluster/{env}"
-    folders = ("/etc", "/etc/hiera", "/etc/fuel", "/etc/fuel/cluster", cluster)
-    found: dict[str, Entry] = {path: Directory(inode=number) for number, path in enumerate(folders, start=2)}
+    directories = ("/etc", "/etc/hiera", "/etc/fuel", "/etc/fuel/cluster", cluster)
+    found: dict[str, Entry] = {path: Directory(inode=number) for number, path in enumerate(directories, start=2)}
     found["/etc/hiera/astute.yaml"] = Link("/etc/astute.yaml", 10)
     found["/etc/astute.yaml"] = Link(f"{cluster}/astute.yaml", 11)
     found[f"{cluster}/astute.yaml"] = File(_ASTUTE.format(identity=identity, env=env).encode(), 0o640, inode=12)

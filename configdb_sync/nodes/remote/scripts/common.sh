@@ -1,7 +1,7 @@
 # The common part of all writing scripts. They print one line that begins with "configdb-sync 1" and says the result.
-# Everything happens in the folder where the file really lies (cd -P), so nobody can put another one in its place.
+# Everything happens in the directory where the file really lies (cd -P), so nobody can put another one in its place.
 umask 077
-MARK=.configdb-sync.folder
+MARK=.configdb-sync.directory
 say() {
     printf 'configdb-sync 1 %s\n' "$*"
     exit 0
@@ -16,11 +16,11 @@ unchanged() {
     [ "$(readlink -f -- "$path")" = "$target" ] && [ -f "./$name" ] && [ ! -L "./$name" ] &&
         [ "$(digest "./$name")" = "$sha256" ]
 }
-# Goes to the folder of the file "$path", which must be "$target".
+# Goes to the directory of the file "$path", which must be "$target".
 enter() {
     [ "$(readlink -f -- "$path")" = "$target" ] || say changed
-    folder=${target%/*} name=${target##*/}
-    cd -P -- "${folder:-/}" && [ "$(pwd -P)" = "${folder:-/}" ] || say changed
+    directory=${target%/*} name=${target##*/}
+    cd -P -- "${directory:-/}" && [ "$(pwd -P)" = "${directory:-/}" ] || say changed
     [ -f "./$name" ] && [ ! -L "./$name" ] || say changed
 }
 # Removes what killed runs left: of the same file at once, of others after ten minutes.
@@ -31,7 +31,7 @@ clean() {
     done
     find . -maxdepth 1 -type d -name '.configdb-sync.????????????????.tmp' -mmin +10 -exec rm -rf -- {} + || :
 }
-# Makes the folder (0700) that the content goes to, with empty files (0600) in it.
+# Makes the directory (0700) that the content goes to, with empty files (0600) in it.
 begin() {
     clean
     mkdir -m 700 -- "./$temporary" || return 1
@@ -50,7 +50,7 @@ gather() {
     [ "$(digest "./$temporary/new")" = "$new" ] || drop damaged
 }
 labelled() { [ -e /sys/fs/selinux/enforce ] || [ -e /selinux/enforce ]; }
-# Syncs a file, or a folder's names, to the disk. The shell opens it, since dd opens no folder; dd syncs its output.
+# Syncs a file, or a directory's names, to the disk. The shell opens it, since dd opens no directory; dd syncs its output.
 # A file system that can't sync one file alone syncs everything.
 settle() {
     said=$(dd if=/dev/null conv=fsync status=none 2>&1 1<"$1") || case $said in
@@ -66,7 +66,7 @@ report() {
     settle . || say unsettled
     say written "$(stat -c '%a %u %g' -- "./$name")" "$(digest "./$name")"
 }
-# Removes the folders between "$base" and "$path" that we made and that hold nothing else.
+# Removes the directories between "$base" and "$path" that we made and that hold nothing else.
 prune() {
     at=$path
     while at=${at%/*} && [ "$at" != "$base" ]; do

@@ -1,5 +1,5 @@
-# Makes ready to create a file. Arguments: hiera folder, path below it, temporary folder, the number of places where
-# files may be written and these, the parts. A second line says which folder it is, or what must not be written.
+# Makes ready to create a file. Arguments: hiera directory, path below it, temporary directory, the number of places where
+# files may be written and these, the parts. A second line says which directory it is, or what must not be written.
 base=$1 rest=$2 path=$1/$2 temporary=$3 count=$4
 shift 4
 within() {

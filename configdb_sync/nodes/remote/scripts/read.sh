@@ -1,15 +1,15 @@
-# Prints all settings files below some folders as one compressed stream, cut after so many characters.
+# Prints all settings files below some directories as one compressed stream, cut after so many characters.
 # Arguments: the most bytes of one file, the most characters to print, "cat" to print contents ("true" for none), the
-# most bytes of a hiera.yaml, three places where it may be, the folders. There are as few programs in it as can be:
+# most bytes of a hiera.yaml, three places where it may be, the directories. There are as few programs in it as can be:
 # starting them is what it takes.
 #
 # In the stream: records that end in NUL, in any order after the first; at the very end "end".
 #   configdb-sync 1        the first one
 #   h BASE64               right behind it: the first hiera.yaml that is there, if any
-#   t PATH NUL TARGET      where a link or one of the folders leads, empty if nowhere; behind a link's target "\n."
-#   f KIND MODE OWNER GROUP SIZE TIME DEVICE INODE PATH     a folder, an entry named *.yaml, or what a link leads to
+#   t PATH NUL TARGET      where a link or one of the directories leads, empty if nowhere; behind a link's target "\n."
+#   f KIND MODE OWNER GROUP SIZE TIME DEVICE INODE PATH     a directory, an entry named *.yaml, or what a link leads to
 #   x PATH                 a file that is larger than the most
-#   u PATH                 a folder that can't be listed
+#   u PATH                 a directory that can't be listed
 #   s                      then lines of sha256sum of files named *.yaml, an empty line, and their contents in order
 # The script within is quoted: it holds no such quote, and no name is ever part of it. Find prints what it has before it
 # starts it.
@@ -23,8 +23,8 @@ most=$2
         break
     done
     shift 7
-    for folder do
-        cd -P -- "$folder" && printf 't %s\0%s\0' "$folder" "$PWD" || printf 't %s\0\0' "$folder"
+    for directory do
+        cd -P -- "$directory" && printf 't %s\0%s\0' "$directory" "$PWD" || printf 't %s\0\0' "$directory"
     done
     form='f %y %m %U %G %s %T@ %D %i %p\0'
     find -H "$@" -maxdepth 17 -name '*.yaml' -prune -type f -size "+${large}c" -printf 'x %p\0' \
@@ -51,8 +51,8 @@ most=$2
             exit 0' sh {} + \
         -o \( -type d -o -name '*.yaml' \) -printf "$form" ||
         find -H "$@" -maxdepth 16 -name '*.yaml' -prune -o -type d -exec sh -c '
-            for folder do
-                ls -A -- "$folder" >/dev/null || printf "u %s\0" "$folder"
+            for directory do
+                ls -A -- "$directory" >/dev/null || printf "u %s\0" "$directory"
             done' sh {} +
     printf end
 } 2>/dev/null | gzip -1 | base64 -w 0 | head -c "$most"

@@ -1,4 +1,4 @@
-# Makes ready to replace a file. Arguments: its path, where that leads, its sha256, the temporary folder, a link that
+# Makes ready to replace a file. Arguments: its path, where that leads, its sha256, the temporary directory, a link that
 # must lead there too (or nothing), its parts.
 path=$1 target=$2 sha256=$3 temporary=$4 link=$5
 shift 5

@@ -1,4 +1,4 @@
-# Puts the new content in place. Arguments: path, target, sha256, sha256 of the new content, temporary folder, parts.
+# Puts the new content in place. Arguments: path, target, sha256, sha256 of the new content, temporary directory, parts.
 path=$1 target=$2 sha256=$3 new=$4 temporary=$5
 shift 5
 enter

@@ -60,7 +60,7 @@ def _convert(there: set[str]) -> None:
 
 
 def _adopted(table: str, there: set[str]) -> bool:
-    """Tell whether a half is there, and drop its version's table. Raises ``CommandError`` for an older one."""
+    """Return whether a half is there, and drop its version's table. Raises ``CommandError`` for an older one."""
     if table not in there:
         return False
     found = op.get_bind().execute(sa.text(f"SELECT version_num FROM {table}")).scalar()  # noqa: S608

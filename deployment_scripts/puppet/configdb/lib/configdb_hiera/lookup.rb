@@ -7,7 +7,7 @@ module ConfigdbHiera
   class Lookup
     # Nodes whose data stays in memory; a Puppet master serves many.
     NODES = 32
-    # Data folders whose levels are remembered.
+    # Data directories whose levels are remembered.
     LEVELS = 32
     # And levels of each: some are named by classes.
     PATHS = 10_000
@@ -28,7 +28,7 @@ module ConfigdbHiera
     @kept = {}
     @guard = Mutex.new
 
-    # Returns the Lookup of a settings file, made anew when the file has changed. `more`: settings that go before the
+    # Returns the Lookup of a settings file, made again when the file has changed. `more`: settings that go before the
     # file's. The block is told warnings. Raises SettingsError.
     def self.for(path, more = {}, &warn)
       @guard.synchronize do

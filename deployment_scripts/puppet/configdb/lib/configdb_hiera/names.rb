@@ -1,5 +1,5 @@
 # encoding: utf-8
-# Which data source of ConfigDB a level of Hiera's hierarchy is: its path below the data folder, without `.yaml`.
+# Which data source of ConfigDB a level of Hiera's hierarchy is: its path below the data directory, without `.yaml`.
 #
 # They are the product's own names (docs/decisions/which-files-are-data-sources.md): a name is its path, except where
 # the path holds the node's own name. A level reaches us with its placeholders filled in, so a `*` stands for them.

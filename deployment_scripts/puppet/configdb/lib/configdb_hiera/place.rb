@@ -130,7 +130,7 @@ module ConfigdbHiera
 
     def by_time(name, id)
       kept = held(name)
-      # Asked for since the names were: those are asked for anew when the time to live is over.
+      # Asked for since the names were: those are asked for again when the time to live is over.
       return kept['data'] if kept && (away? || kept['checked'] >= @known['checked'])
       asked(name, id, kept)
     end

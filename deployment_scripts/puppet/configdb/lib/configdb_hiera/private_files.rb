@@ -32,8 +32,8 @@ module ConfigdbHiera
       raise
     end
 
-    # Makes a folder of mode 0700, with those above it, or checks the one that is there. Raises SettingsError.
-    def self.folder(path, what)
+    # Makes a directory of mode 0700, with those above it, or checks the one that is there. Raises SettingsError.
+    def self.directory(path, what)
       above = File.dirname(path)
       unless File.directory?(above)
         require 'fileutils'
@@ -43,7 +43,7 @@ module ConfigdbHiera
         Dir.mkdir(path, 0700)
       rescue Errno::EEXIST
         found = File.lstat(path)
-        refuse(path, what, 'is no folder') unless found.directory?
+        refuse(path, what, 'is no directory') unless found.directory?
         refuse(path, what, 'belongs to another user') unless found.uid == Process.euid
         refuse(path, what, "is open to others (mode #{mode(found)}); make it 0700") unless found.mode & 077 == 0
       end

@@ -5,7 +5,7 @@
 module ConfigdbHiera
   module Setup
     DATADIR = '/etc/hiera'
-    USAGE = 'usage: hiera_backend on|off [--root FOLDER]'
+    USAGE = 'usage: hiera_backend on|off [--root DIRECTORY]'
 
     # Returns the exit code.
     def self.main(arguments, out = $stdout)

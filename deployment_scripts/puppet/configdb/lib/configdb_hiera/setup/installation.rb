@@ -13,7 +13,7 @@ module ConfigdbHiera
       SCRIPT_LINK = '/etc/configdb-sync/hiera_backend'
       MARK = "# Written by configdb-sync's task; what you write instead stays. See docs/hiera.md.\n"
       HIERA_YAML = %w[/etc/hiera.yaml /etc/puppet/hiera.yaml /etc/puppetlabs/puppet/hiera.yaml].freeze
-      # Where the folders with `site_ruby` are: a node's Ruby may have been another one when the code was copied.
+      # Where the directories with `site_ruby` are: a node's Ruby may have been another one when the code was copied.
       LIBRARIES = %w[/usr/local/lib /usr/local/lib/ruby /usr/local/share/ruby /usr/lib/ruby /usr/share/ruby].freeze
       CODE = %w[configdb_hiera.rb configdb_hiera hiera/backend/configdb_backend.rb].freeze
       # What a killed process left beside a file: of `replace`, and of PrivateFiles.
@@ -59,7 +59,7 @@ module ConfigdbHiera
       # Points SCRIPT_LINK to this version of the plugin. Raises SettingsError.
       def link_script
         link = below(SCRIPT_LINK)
-        PrivateFiles.folder(File.dirname(link), 'the settings folder') unless File.directory?(File.dirname(link))
+        PrivateFiles.directory(File.dirname(link), 'the settings directory') unless File.directory?(File.dirname(link))
         FileUtils.rm_f(link)
         File.symlink(SCRIPT, link)
       end
@@ -71,7 +71,7 @@ module ConfigdbHiera
       # Raises SettingsError for a file that others can read.
       def write_settings(values)
         return if own_settings?
-        PrivateFiles.folder(File.dirname(@settings_file), 'the settings folder')
+        PrivateFiles.directory(File.dirname(@settings_file), 'the settings directory')
         content = MARK + YAML.dump(values)
         PrivateFiles.write(@settings_file, content) unless kept_settings == content.dup.force_encoding('BINARY')
       end
@@ -114,7 +114,7 @@ module ConfigdbHiera
         (temporary_hiera_yamls + settings_traces).each { |path| FileUtils.rm_rf(path, :secure => true) }
         remove_code
         FileUtils.rm_f(link_traces) if traces.size == link_traces.size
-        remove_folder(File.dirname(@settings_file))
+        remove_directory(File.dirname(@settings_file))
         left = traces
         raise SettingsError, "#{left.join(', ')} can't be taken away" unless left.empty?
       end
@@ -164,19 +164,19 @@ module ConfigdbHiera
 
       def remove_code
         code_traces.each { |path| FileUtils.rm_rf(path) }
-        libraries.each { |library| %w[hiera/backend hiera].each { |name| remove_folder(below(File.join(library, name))) } }
+        libraries.each { |library| %w[hiera/backend hiera].each { |name| remove_directory(below(File.join(library, name))) } }
       end
 
       # Only if it is empty, and no link.
-      def remove_folder(path)
+      def remove_directory(path)
         Dir.rmdir(path) if File.directory?(path) && !File.symlink?(path) && (Dir.entries(path) - %w[. ..]).empty?
       end
 
       def libraries
         found = LIBRARIES.flat_map do |above|
           %w[site_ruby vendor_ruby].flat_map do |name|
-            folder = File.join(above, name)
-            [folder] + entries(resolved(folder)).sort.map { |version| File.join(folder, version) }
+            directory = File.join(above, name)
+            [directory] + entries(resolved(directory)).sort.map { |version| File.join(directory, version) }
           end
         end
         ([@library] + found).uniq
@@ -184,13 +184,13 @@ module ConfigdbHiera
 
       def temporaries(path)
         name = File.basename(path)
-        folder = File.dirname(path)
-        found = entries(folder).select { |entry| entry.start_with?(name) && entry[name.size..-1] =~ /\A#{TEMPORARY}/ }
-        found.sort.map { |entry| File.join(folder, entry) }
+        directory = File.dirname(path)
+        found = entries(directory).select { |entry| entry.start_with?(name) && entry[name.size..-1] =~ /\A#{TEMPORARY}/ }
+        found.sort.map { |entry| File.join(directory, entry) }
       end
 
-      def entries(folder)
-        File.directory?(folder) ? Dir.entries(folder) - %w[. ..] : []
+      def entries(directory)
+        File.directory?(directory) ? Dir.entries(directory) - %w[. ..] : []
       end
 
       def there?(path)

@@ -13,7 +13,7 @@ module ConfigdbHiera
         override/configuration/default_route override/configuration/remove_ovs_usage nodes deleted_nodes old_admin_user
       ].freeze
 
-      # `datadir`: the folder of Hiera's data. Raises SettingsError.
+      # `datadir`: the directory of Hiera's data. Raises SettingsError.
       def initialize(datadir)
         @datadir = datadir
         files = YamlFiles.new

@@ -1,4 +1,4 @@
-"""U31: how a document that holds a whole folder is told from a single file's; nothing is guessed."""
+"""U31: how a document that holds a whole directory is told from a single file's; nothing is guessed."""
 
 from __future__ import annotations
 
@@ -23,14 +23,14 @@ def of(*files: str, names: tuple[str, ...] = lcm.DATA_SOURCES) -> DirectoryDocum
 
 
 @pytest.mark.parametrize("layout", list(Layout))
-def test_an_environment_of_ours_has_no_folders_documents(layout: Layout) -> None:
+def test_an_environment_of_ours_has_no_directories_documents(layout: Layout) -> None:
     sources = DEFAULT_DATA_SOURCES[layout]
     paths = [*layout.base_files, "plugins/ldap.yaml", "override/class/x.yaml", "custom/x.yaml"]
     mapped = map_node(sources, FACTS, paths)
     assert detect_directory_documents(mapped, sources, paths, [*mapped.sources, "records"]) is None
 
 
-def test_the_sign_is_a_folders_name_that_is_no_files() -> None:
+def test_the_sign_is_a_directories_name_that_is_no_files() -> None:
     assert of(names=("astute", "override/node", "override/configuration")) is None
     found = of(names=("astute", "override/node", "override/configuration", "class"))
     assert found is not None
@@ -52,11 +52,11 @@ VALUES: list[tuple[str, dict[str, Any], bool]] = [
 ]
 
 
-@pytest.mark.parametrize(("folder", "values", "expected"), VALUES)
-def test_values_without_a_record(folder: str, values: dict[str, Any], *, expected: bool) -> None:
+@pytest.mark.parametrize(("directory", "values", "expected"), VALUES)
+def test_values_without_a_record(directory: str, values: dict[str, Any], *, expected: bool) -> None:
     found = of()
     assert found is not None
-    assert found.is_directory_document(folder, values) is expected
+    assert found.is_directory_document(directory, values) is expected
 
 
 OVERRIDES: list[tuple[str, str, Any, str]] = [
@@ -80,11 +80,11 @@ OVERRIDES: list[tuple[str, str, Any, str]] = [
 ]
 
 
-@pytest.mark.parametrize(("folder", "stem", "content", "expected"), OVERRIDES)
-def test_overrides_at_the_nodes_level(folder: str, stem: str, content: Any, expected: str) -> None:
+@pytest.mark.parametrize(("directory", "stem", "content", "expected"), OVERRIDES)
+def test_overrides_at_the_nodes_level(directory: str, stem: str, content: Any, expected: str) -> None:
     found = of()
     assert found is not None
-    moves, held = found.classify_overrides(folder, NODE, {stem: content}, uploaded={}, node=NODE, hidden=())
+    moves, held = found.classify_overrides(directory, NODE, {stem: content}, uploaded={}, node=NODE, hidden=())
     told = [move.data_source for move in moves] + ["held" for _ in held]
     assert told == ([] if expected == "own" else [expected])
     assert all(move.source == move.target == NODE for move in moves)
@@ -106,8 +106,8 @@ def test_over_the_nodes_only_a_file_of_one_node_goes_down_to_it() -> None:
     found = of()
     assert found is not None
     fqdn = "node-1.example.com"
-    for folder, stem, target in (("plugins", "ldap", ()), ("override/node", fqdn, NODE)):
-        moves, held = found.classify_overrides(folder, (), {stem: {"a": 1}}, uploaded={}, node=NODE, hidden=())
+    for directory, stem, target in (("plugins", "ldap", ()), ("override/node", fqdn, NODE)):
+        moves, held = found.classify_overrides(directory, (), {stem: {"a": 1}}, uploaded={}, node=NODE, hidden=())
         assert ([move.target for move in moves], held) == ([target], [])
     moves, held = found.classify_overrides("override/node", (), {fqdn: {"a": 1}}, uploaded={}, node=NODE, hidden={fqdn})
     assert (moves, [one.stem for one in held]) == ([], [fqdn])
