@@ -27,7 +27,12 @@ def embedded(tmp_path: Path) -> Iterator[ConfigDBClient]:
         yield client
 
 
-SERVERS = ["embedded-sqlite", "embedded-postgresql", "legacy-sqlite", "legacy-postgresql"]
+SERVERS = [
+    "embedded-sqlite",
+    pytest.param("embedded-postgresql", marks=pytest.mark.needs("postgresql")),
+    pytest.param("legacy-sqlite", marks=pytest.mark.needs("tuning-box")),
+    pytest.param("legacy-postgresql", marks=pytest.mark.needs("tuning-box", "postgresql")),
+]
 GIVEN = os.environ.get("CONFIGDB_SYNC_CONTRACT_URL")
 """A server to hold to the contract beside these, such as a tuning-box of one's own; it fills with environments."""
 
