@@ -10,10 +10,10 @@ from configdb_sync.common.clock import generate_request_id
 
 FORKED = """
 import os
-from configdb_sync.common.clock import new_call_id
+from configdb_sync.common.clock import generate_message_id
 if child := os.fork():
     os.waitpid(child, 0)
-print(new_call_id(), flush=True)
+print(generate_message_id(), flush=True)
 """
 
 
