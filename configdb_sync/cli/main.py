@@ -25,7 +25,7 @@ COMMANDS: Mapping[str, Mapping[str, tuple[str, str]]] = {
         "sync": ("runs.sync", "Upload the nodes' settings and write their files."),
         "status": ("status.status", "Show the status and the last run of environments."),
         "watch": ("watch.watch", "Find what differs between runs, changing nothing."),
-        "approve": ("status.approve", "Approve unsafe changes by their digest."),
+        "approve": ("runs.approve", "Approve unsafe changes by their digest."),
     },
     "Values": {
         "lookup": ("queries.lookup_key", "Print what Puppet on a node reads for a key."),

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import functools
 from collections.abc import Callable
+from contextlib import closing
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -17,12 +18,15 @@ from configdb_sync.cli.options import (
     format_option,
     selection_options,
     with_environment,
+    with_session,
 )
+from configdb_sync.common.clock import SystemClock
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.errors import SettingsError
 
 if TYPE_CHECKING:
     from configdb_sync.api.environment import Environment, Side
+    from configdb_sync.api.session import Session
     from configdb_sync.cli.execution import Deployment
 
 _SHARED = (
@@ -115,6 +119,30 @@ def sync(
     accept = _parse_accept(node=accept_node, configdb=accept_configdb)
     writer = execution.ResultWriter(form, report)
     return execution.sync(env, writer, deployment, node=node, role=role, accept=accept, digest=digest, force=force)
+
+
+@command("approve", example="configdb-sync approve 5f3a2c9d41e0")
+@with_session("database", "state")
+@click.argument("digest")
+def approve(session: Session, *, digest: str) -> None:
+    """Approve unsafe changes by their digest.
+
+    The next run that finds exactly these changes carries them out, once.
+    """
+    from configdb_sync.store.approvals import APPROVAL_LIFETIME_RUNS, Approvals
+    from configdb_sync.sync.render.wording import format_count
+
+    with closing(session.open_database()) as database:
+        changes = Approvals(database, SystemClock()).approve(digest, session.author)
+    if changes is None:
+        click.echo(
+            f"Approved. No run has withheld changes with digest {digest} yet. The first of the next {APPROVAL_LIFETIME_RUNS} runs"
+            " that finds exactly these changes carries them out."
+        )
+    else:
+        click.echo(
+            f"Approved: {format_count(changes, 'change')}, once, within {APPROVAL_LIFETIME_RUNS} runs. Now run or deploy again."
+        )
 
 
 def _parse_accept(*, node: bool, configdb: bool) -> Side | None:

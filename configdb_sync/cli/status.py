@@ -144,27 +144,3 @@ def _status_line(one: dict[str, Any]) -> str:
     if one["findings"]:
         text += f"; {one['findings']} finding{'s' if one['findings'] > 1 else ''} of the watch"
     return text
-
-
-@command("approve", example="configdb-sync approve 5f3a2c9d41e0")
-@with_session("database", "state")
-@click.argument("digest")
-def approve(session: Session, *, digest: str) -> None:
-    """Approve unsafe changes by their digest.
-
-    The next run that finds exactly these changes carries them out, once.
-    """
-    from configdb_sync.store.approvals import APPROVAL_LIFETIME_RUNS, Approvals
-    from configdb_sync.sync.render.wording import format_count
-
-    with closing(session.open_database()) as database:
-        changes = Approvals(database, SystemClock()).approve(digest, session.author)
-    if changes is None:
-        click.echo(
-            f"Approved. No run has withheld changes with digest {digest} yet. The first of the next {APPROVAL_LIFETIME_RUNS} runs"
-            " that finds exactly these changes carries them out."
-        )
-    else:
-        click.echo(
-            f"Approved: {format_count(changes, 'change')}, once, within {APPROVAL_LIFETIME_RUNS} runs. Now run or deploy again."
-        )

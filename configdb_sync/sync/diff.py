@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import functools
-import json
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
 
@@ -11,12 +10,11 @@ import msgspec
 
 from configdb_sync.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent
 from configdb_sync.common.masking import Masker, Path
+from configdb_sync.common.value_format import format_difference, format_masked_value
 from configdb_sync.inventory.keys import is_prefix
 from configdb_sync.overrides.rendering import Rendering
 from configdb_sync.overrides.rules import Provenance
 from configdb_sync.sync.three_way_merge import is_same_slot
-
-MAX_VALUE_LENGTH = 100
 
 
 @dataclass(frozen=True)
@@ -88,7 +86,7 @@ def _diff_values(path: Path, before: JsonOrAbsent, after: JsonOrAbsent, masker: 
         return
     old, new = _as_mapping(before), _as_mapping(after)
     if not old and not new:
-        yield LeafChange(path, format_masked_value(path, before, masker), format_masked_value(path, after, masker))
+        yield LeafChange(path, *format_difference(path, before, after, masker))
         return
     if before is not ABSENT and not isinstance(before, dict):
         yield LeafChange(path, format_masked_value(path, before, masker), None)
@@ -100,31 +98,3 @@ def _diff_values(path: Path, before: JsonOrAbsent, after: JsonOrAbsent, masker: 
 
 def _as_mapping(slot: JsonOrAbsent) -> dict[str, Json]:
     return slot if isinstance(slot, dict) else {}
-
-
-def format_masked_value(path: Path, value: JsonOrAbsent, masker: Masker) -> str | None:
-    """Return how one side of a change shows, None for ``ABSENT``."""
-    if value is ABSENT:
-        return None
-    if isinstance(value, dict) and value:
-        return f"{{{len(value)} {'key' if len(value) == 1 else 'keys'}}}"
-    if masker.is_secret(path) and isinstance(value, list) and value:
-        return masker.format_placeholder(value)
-    text = _dump_list_start(path, value, masker) if isinstance(value, list) else _dump_masked(path, value, masker)
-    if len(text) > MAX_VALUE_LENGTH:
-        text = f"{text[: MAX_VALUE_LENGTH - 1]}…"
-    return "".join(character if character.isprintable() else f"\\u{ord(character):04x}" for character in text)
-
-
-def _dump_masked(path: Path, value: Json, masker: Masker) -> str:
-    return json.dumps(masker.mask(path, value), ensure_ascii=False)
-
-
-def _dump_list_start(path: Path, items: list[Json], masker: Masker) -> str:
-    """Return a list's text without the items that would be cut off: each node has lists of all nodes."""
-    text = ""
-    for item in items:
-        text += (", " if text else "") + _dump_masked(path, item, masker)
-        if len(text) > MAX_VALUE_LENGTH:
-            break
-    return f"[{text}]"

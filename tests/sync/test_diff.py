@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 from typing import Any
 
 from hypothesis import given
@@ -10,13 +9,12 @@ from hypothesis import strategies as st
 
 from configdb_sync.common.jsonvalues import is_json_equal
 from configdb_sync.common.masking import Masker
+from configdb_sync.common.value_format import MAX_VALUE_LENGTH
 from configdb_sync.overrides.rendering import render
 from configdb_sync.sync.diff import (
-    MAX_VALUE_LENGTH,
     add_provenance,
     diff_documents,
     diff_new_document,
-    format_masked_value,
 )
 from configdb_sync.sync.render.wording import format_leaf_change
 from tests.overrides.builders import NODE_1, NOW, build_data, build_rule
@@ -104,18 +102,3 @@ def test_a_change_has_the_provenance_of_the_rule_that_makes_it() -> None:
     file_changes = diff_documents(values, {"a": 1, "own": 3, "b": {"c": 1}, "free": 1}, MASKER)
     annotated = add_provenance(file_changes, "globals", rendering)
     assert [change.provenance for change in annotated] == [general.provenance, None, specific.provenance, None]
-
-
-@given(
-    st.lists(st.sampled_from([1, "", "x" * 47, "mysql://u:p@h", {"password": "p", "a": 1}, [], [None]]), max_size=40)
-)
-def test_a_list_shows_as_the_start_of_its_masked_text(items: list[Any]) -> None:
-    whole = json.dumps(MASKER.mask(("a",), items))
-    assert format_masked_value(("a",), items, MASKER) == (
-        whole if len(whole) <= MAX_VALUE_LENGTH else f"{whole[: MAX_VALUE_LENGTH - 1]}…"
-    )
-
-
-def test_items_that_are_cut_off_are_not_looked_at() -> None:
-    no_json = object()
-    assert format_masked_value(("a",), ["x" * MAX_VALUE_LENGTH, no_json], MASKER)
