@@ -196,7 +196,7 @@ attributes:
     label: Hiera on the nodes asks ConfigDB
     description: >-
       Instead of reading the nodes' files alone. ConfigDB must be served to them. Before you switch the plugin off or
-      remove it: switch this off and deploy, or run "configdb-sync hiera-backend remove" on the master. Otherwise code
+      remove it: switch this off and deploy, or run "configdb-sync admin hiera-backend remove" on the master. Otherwise code
       and password stay on the nodes.
     weight: 310
     value: false

@@ -15,7 +15,7 @@ else
         environment=$(basename "$directory")
         case "$environment" in
             ''|*[!0-9]*) ;;
-            *) timeout 30 "$plugin/deployment_scripts/configdb-sync" dashboard-link --remove --env "$environment" \
+            *) timeout 30 "$plugin/deployment_scripts/configdb-sync" admin dashboard-link --remove --env "$environment" \
                 >/dev/null 2>&1
                 # What hangs for one environment does for all.
                 [ $? != 124 ] || break ;;

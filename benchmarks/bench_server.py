@@ -29,7 +29,7 @@ NODES = 10
 MANY = 1000
 MEMORY = "memory"
 SIZES = {"small": 5_000, "big": 220_000}
-SERVE = (*COMMAND, "configdb", "serve")
+SERVE = (*COMMAND, "serve", "configdb")
 LAUNCHER = """
 import sys
 from tuning_box import app as box, db
@@ -131,7 +131,7 @@ class Peer:
 
 @contextlib.contextmanager
 def ours(url: str, directory: Path) -> Iterator[Peer]:
-    """Run ``configdb serve`` with a token."""
+    """Run ``serve configdb`` with a token."""
     token = directory / "token"
     token.touch(0o600)
     token.write_text("a-token-for-the-benchmark")

@@ -37,7 +37,7 @@ from tests.peers import keystone, postgresql
 TENANTS = 100
 TIMES = itertools.count(1)
 HELLO = (sys.executable, "-m", "benchmarks.hello_server")
-SERVE = (sys.executable, "-m", "configdb_sync", "tenants", "serve", "--admin", "127.0.0.1:0")
+SERVE = (sys.executable, "-m", "configdb_sync", "serve", "tenants", "--admin", "127.0.0.1:0")
 
 WITHIN = ("--max-age", "600")
 """The status drivers are asked before anything counts: the limit is that of GETs within ``max_age``."""

@@ -15,7 +15,7 @@ COMMAND = (sys.executable, "-m", "configdb_sync")
 @contextmanager
 def serving(state: Path, *more: str) -> Iterator[tuple[str, ...]]:
     """Serve ConfigDB from the state directory; give the options that lead a client to it."""
-    listen = (*COMMAND, "configdb", "serve", "--state", str(state), "--listen", "127.0.0.1:0", *more)
+    listen = (*COMMAND, "serve", "configdb", "--state", str(state), "--listen", "127.0.0.1:0", *more)
     with subprocess.Popen(listen, stdout=subprocess.PIPE, text=True) as server:
         try:
             assert server.stdout is not None

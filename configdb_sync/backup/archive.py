@@ -203,7 +203,7 @@ def _iter_members(tar: tarfile.TarFile) -> Iterator[tuple[str, IO[bytes]]]:
         if content is None or member.name not in {MANIFEST_NAME, *PART_NAMES}:
             raise StateError(
                 f"the archive holds {member.name[:60]!r}, which no backup has: nothing of it was used",
-                hint="was it made by `configdb-sync backup`, and is it as it was?",
+                hint="was it made by `configdb-sync admin backup`, and is it as it was?",
             )
         yield member.name, content
 

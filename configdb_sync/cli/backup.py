@@ -12,8 +12,8 @@ from configdb_sync.cli.help import command
 from configdb_sync.cli.options import (
     CONNECTION_SETTINGS,
     STATE_SETTINGS,
-    comment_option,
     env_option,
+    reason_option,
     target_option,
     with_session,
 )
@@ -28,7 +28,7 @@ _FILE = click.Path(dir_okay=False, path_type=Path)
 _DIRECTORY = click.Path(file_okay=False, path_type=Path)
 
 
-@command("backup", example="configdb-sync backup /var/backups/configdb-sync.tgz")
+@command("backup", example="configdb-sync admin backup /var/backups/configdb-sync.tgz")
 @click.argument("file", type=_FILE)
 @with_session(*STATE_SETTINGS)
 def backup(session: Session, *, file: Path) -> None:
@@ -44,7 +44,7 @@ def backup(session: Session, *, file: Path) -> None:
     _name_others(made, "in it", "pg_dump -Fc -f FILE")
 
 
-@command("restore", example="configdb-sync restore /var/backups/configdb-sync.tgz")
+@command("restore", example="configdb-sync admin restore /var/backups/configdb-sync.tgz")
 @click.option("--replace", is_flag=True, help="Replace a state that is not empty.")
 @click.argument("file", type=_FILE)
 @with_session(*STATE_SETTINGS, "wait")
@@ -58,7 +58,7 @@ def restore(session: Session, *, file: Path, replace: bool) -> None:
     settings, state = session.settings, session.state
     found = restore_backup(file, state.path, _places(session), replace=replace, wait=settings.wait, clock=SystemClock())
     click.echo(f"{state.path} has the state of {found.created} again: {', '.join(found.parts)}.")
-    click.echo("Running services take new tokens after a restart: `configdb-sync services apply`.")
+    click.echo("Running services take new tokens after a restart: `configdb-sync admin services apply`.")
     _name_others(found, "restored", "pg_restore -d NAME FILE")
 
 
@@ -76,7 +76,7 @@ def _name_others(manifest: Manifest, what: str, tool: str) -> None:
         click.echo(f"Not {what}: {which} at {address}. Use the database's own tools: {tool}.")
 
 
-@command("dump", example="configdb-sync dump --env 1 /var/backups/environment-1")
+@command("dump", example="configdb-sync admin dump --env 1 /var/backups/environment-1")
 @with_session(*CONNECTION_SETTINGS)
 @env_option(min_id=0)
 @target_option(
@@ -98,7 +98,9 @@ def dump(session: Session, *, environment: int, levels: tuple[str, ...], encrypt
     from configdb_sync.configdb import dump as dumps
 
     if encrypt and session.keyring is None:
-        raise SettingsError("--encrypt needs a key file", hint="`configdb-sync keys make` makes one; set key_file")
+        raise SettingsError(
+            "--encrypt needs a key file", hint="`configdb-sync admin encryption create-key` makes one; set key_file"
+        )
     with session.open_client() as client:
         places = [Config(environment, session).resolve_level(text) for text in levels]
         source = dumps.EnvironmentExport(client, environment, places)
@@ -111,18 +113,18 @@ def dump(session: Session, *, environment: int, levels: tuple[str, ...], encrypt
     click.echo(f"environment {environment}: {count} documents are in {directory}.")
 
 
-@command("load", example="configdb-sync load /var/backups/environment-1 --replace")
+@command("load", example="configdb-sync admin load /var/backups/environment-1 --replace")
 @with_session(*CONNECTION_SETTINGS)
 @env_option("Number of the environment, if not that of the dump.", min_id=0, required=False)
 @click.option("--replace", is_flag=True, help="Overwrite documents that exist and differ.")
-@comment_option
+@reason_option
 @click.argument("directory", type=_DIRECTORY)
-def load(session: Session, *, environment: int | None, replace: bool, comment: str | None, directory: Path) -> None:
+def load(session: Session, *, environment: int | None, replace: bool, reason: str | None, directory: Path) -> None:
     """Import an environment from a dump.
 
     Writes the dump in DIRECTORY into ConfigDB, and makes the environment if it does not exist.
     """
     from configdb_sync.api.dumps import load_dump
 
-    environment, result = load_dump(session, directory, environment, overwrite=replace, comment=comment)
+    environment, result = load_dump(session, directory, environment, overwrite=replace, comment=reason)
     click.echo(f"environment {environment}: {result.written} documents written, {result.unchanged} unchanged.")

@@ -42,7 +42,7 @@ _KEY_HELP = 'A key: a.b, or a."b.c" if a segment contains a dot.'
 
 _key_option = click.option("--key", "-k", metavar="KEY", shell_complete=completion.complete_keys, help=_KEY_HELP)
 _all_keys_option = click.option("--all-keys", "--yes", is_flag=True, help="All keys of the data source at this level.")
-_reason_option = click.option("--comment", "reason", metavar="TEXT", help="Reason for the change, for the history.")
+_reason_option = click.option("--reason", metavar="TEXT", help="Reason for the change, for the history.")
 _dry_run_option = click.option("--dry-run", is_flag=True, help="Only show what would change on the nodes.")
 
 

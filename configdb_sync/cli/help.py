@@ -5,10 +5,13 @@ from __future__ import annotations
 import difflib
 import functools
 import logging
+import re
 from collections.abc import Callable
 from typing import Any
 
 import click
+
+from configdb_sync.errors import ConfigDBSyncError
 
 TARGET_HEADING, _DEFAULT_HEADING, GENERAL_HEADING = "What", "Options", "General"
 _LEADING_HEADINGS = (TARGET_HEADING, _DEFAULT_HEADING, "Run")
@@ -67,6 +70,42 @@ def _create_verbosity_options() -> list[click.Parameter]:
     ]
 
 
+_PARAMETER_REFERENCE = re.compile(r"`(?P<name>[a-z_]+)(?:=(?P<value>[^`]+))?`")
+
+
+def replace_parameter_names(text: str) -> str:
+    """Replace backticked parameter and setting names with the options of the running command.
+
+    The API does not know about flags, so its messages say `new_key`, `replace=True` or `accept="node"`. These become
+    --new-key, --replace and --accept node. Names that the command has no option or argument for are left alone.
+    """
+    context = click.get_current_context(silent=True)
+    if context is None:
+        return text
+    spellings = _get_spellings(context.command)
+
+    def replace(match: re.Match[str]) -> str:
+        spelling = spellings.get(match["name"])
+        if spelling is None:
+            return match[0]
+        value = match["value"]
+        return spelling if value in {None, "True"} else spelling + " " + value.strip("\"'")
+
+    return _PARAMETER_REFERENCE.sub(replace, text)
+
+
+def _get_spellings(command: click.Command) -> dict[str | None, str]:
+    """Map the Python names of a command's parameters to their spelling on the command line."""
+    spellings: dict[str | None, str] = {}
+    for parameter in command.params:
+        if isinstance(parameter, click.Option):
+            spellings[parameter.name] = parameter.opts[0]
+            spellings.update({flag.removeprefix("--").replace("-", "_"): flag for flag in parameter.opts})
+        else:
+            spellings[parameter.name] = parameter.human_readable_name.strip("[].")
+    return spellings
+
+
 class DocumentedCommand(click.Command):
     """A command whose help has its options under headings and ends with an example."""
 
@@ -74,6 +113,15 @@ class DocumentedCommand(click.Command):
         super().__init__(*args, **kwargs)
         self.params += _create_verbosity_options()
         self.example = example
+
+    def invoke(self, ctx: click.Context) -> Any:
+        """Run the command, and make its errors name options instead of Python parameters."""
+        try:
+            return super().invoke(ctx)
+        except ConfigDBSyncError as error:
+            error.message = replace_parameter_names(error.message)
+            error.hint = error.hint and replace_parameter_names(error.hint)
+            raise
 
     def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         """Write the options: what the command works on, then its own, then the settings by subject."""

@@ -1,4 +1,4 @@
-"""``configdb-sync hiera-backend``: the Hiera backend on nodes, beside the plugin's tasks (U15)."""
+"""``configdb-sync admin hiera-backend``: the Hiera backend on nodes, beside the plugin's tasks (U15)."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ def hiera_backend() -> None:
     """Manage the Hiera backend on the nodes."""
 
 
-@hiera_backend.command("remove", example="configdb-sync hiera-backend remove --env 1 --dry-run")
+@hiera_backend.command("remove", example="configdb-sync admin hiera-backend remove --env 1 --dry-run")
 @with_session(*CONNECTION_SETTINGS, *NAILGUN_SETTINGS, *BUS_SETTINGS)
 @env_option()
 @target_option(

@@ -134,7 +134,7 @@ def show_entry(log: History, document: DocumentHistory | None, *, entry_id: str,
     metavar="VERSION",
     help="With --data-source, instead of ID: go back to this version.",
 )
-@click.option("--reason", "--comment", metavar="TEXT", help="Reason for the change, for the history.")
+@click.option("--reason", metavar="TEXT", help="Reason for the change, for the history.")
 @click.option("--dry-run", is_flag=True, help="Only show what would change on the nodes.")
 @click.argument("entry_id", metavar="ID", required=False)
 def undo(

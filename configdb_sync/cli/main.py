@@ -45,20 +45,10 @@ COMMANDS: Mapping[str, Mapping[str, tuple[str, str]]] = {
         "doctor": ("doctor.doctor", "Show all settings and test every connection."),
         "ping": ("doctor.ping", "Show which nodes answer over MCollective."),
     },
-    "Services": {
-        "services": ("services.services", "Manage the services of this machine."),
-        "configdb": ("serve.configdb", "Serve the built-in ConfigDB."),
-        "tenants": ("tenants.tenants", "Manage tenants, and serve the tenant API."),
-        "keystone": ("registration.keystone", "Register ConfigDB in Keystone."),
-        "dashboard-link": ("registration.dashboard_link", "Link the Fuel UI to the status page."),
-        "hiera-backend": ("hiera_backend.hiera_backend", "Manage the Hiera backend on the nodes."),
-    },
-    "Backup and encryption": {
-        "backup": ("backup.backup", "Save the state to a file."),
-        "restore": ("backup.restore", "Restore the state from a file."),
-        "dump": ("backup.dump", "Export an environment to files."),
-        "load": ("backup.load", "Import an environment from a dump."),
-        "keys": ("keys.keys", "Manage the keys that encrypt the databases."),
+    "Administration": {
+        "tenant": ("tenants.tenants", "Manage tenants."),
+        "serve": ("serve.serve", "Run the ConfigDB server or the tenant service."),
+        "admin": ("admin.admin", "Back up, encrypt and set up this installation."),
     },
 }
 """Every command by its heading and name: its module and function below ``configdb_sync.cli``, and its short help."""

@@ -56,7 +56,7 @@ _SETTING_HELP: Mapping[str, Mapping[str, tuple[str | None, str] | tuple[str, str
     "Nailgun": {
         "nailgun": ("URL", "Nailgun's address. Nailgun knows the nodes and their state."),
         "nailgun_ca": ("FILE", "CA certificates for Nailgun.", "the master's own, if present"),
-        "page_url": ("URL", "Address of `tenants serve` for browsers. With --stage, the Fuel UI links to it."),
+        "page_url": ("URL", "Address of `serve tenants` for browsers. With --stage, the Fuel UI links to it."),
     },
     "MCollective": {
         "mco_config": ("FILE", "MCollective's client settings."),
@@ -266,7 +266,7 @@ level_option = target_option(
     metavar="NAME=VALUE",
     help="Level in the hierarchy: nodes=46 or nodes=<FQDN>. Repeat it, or use commas.  [default: the root]",
 )
-comment_option = click.option("--comment", metavar="TEXT", help="Reason for the change, for the history.")
+reason_option = click.option("--reason", metavar="TEXT", help="Reason for the change, for the history.")
 
 
 def selection_options(function: F) -> F:

@@ -27,7 +27,7 @@ def keystone() -> None:
 
 @keystone.command(
     "register",
-    example="configdb-sync keystone register --url https://10.20.0.2:8082 --user configdb --password-file secret",
+    example="configdb-sync admin keystone register --url https://10.20.0.2:8082 --user configdb --password-file secret",
 )
 @with_session("state")
 @click.option("--url", required=True, metavar="URL", help="ConfigDB's address.")
@@ -106,7 +106,7 @@ def _password(path: Path) -> str:
     return text
 
 
-@command("dashboard-link", example="configdb-sync dashboard-link --env 1 --page-url https://10.20.0.2:8083")
+@command("dashboard-link", example="configdb-sync admin dashboard-link --env 1 --page-url https://10.20.0.2:8083")
 @with_session("state", "page_url", *NAILGUN_SETTINGS)
 @env_option()
 @click.option("--remove", is_flag=True, help="Remove the link.")

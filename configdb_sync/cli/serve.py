@@ -1,4 +1,4 @@
-"""``configdb-sync configdb serve`` and ``tenants serve``, and what goes with the latter: ``usage`` and ``policy``."""
+"""``configdb-sync serve configdb`` and ``serve tenants``, and what goes with the latter: ``usage`` and ``policy``."""
 
 from __future__ import annotations
 
@@ -90,11 +90,11 @@ _refused_rate_option = _default_option(
 
 
 @click.group(cls=CommandGroup)
-def configdb() -> None:
-    """Serve the built-in ConfigDB."""
+def serve() -> None:
+    """Run the ConfigDB server or the tenant service."""
 
 
-@configdb.command("serve", example="configdb-sync configdb serve --listen 127.0.0.1:8082 --workers 4")
+@serve.command("configdb", example="configdb-sync serve configdb --listen 127.0.0.1:8082 --workers 4")
 @with_session("configdb_database", "state", "database")
 @with_service_options("configdb")
 @_default_option("--listen", "127.0.0.1:8082", str, "HOST:PORT", "Address to listen on; port 0 takes any free one.")
@@ -107,7 +107,7 @@ def configdb() -> None:
 @_transport_options
 @_default_option("--body-limit", 64, click.IntRange(1), "MIB", "Largest body of a request.")
 @_default_option("--versions", 30, click.IntRange(1), "N", "Number of versions to keep of each document.")
-def serve(
+def serve_configdb(
     session: Session,
     *,
     listen: str,
@@ -171,7 +171,7 @@ def serve(
     app.serve(settings, announce)
 
 
-@command("serve", example="configdb-sync tenants serve --admin 127.0.0.1:8083 --public 10.20.0.2:8084")
+@serve.command("tenants", example="configdb-sync serve tenants --admin 127.0.0.1:8083 --public 10.20.0.2:8084")
 @with_session(*CONNECTION_SETTINGS, "levels")
 @with_service_options("tenants")
 @_default_option("--admin", "127.0.0.1:8083", str, "HOST:PORT", "Admin endpoint.")
@@ -186,7 +186,7 @@ def serve(
 @_default_option("--drivers", "sync,configdb", str, "LIST", "Status drivers in the order of their use; none for none.")
 @_default_option("--max-age", 10, click.FloatRange(0), "SECONDS", "How long a status is valid.")
 @file_option("--usage-log", text="Append one line of JSON for each request, with its tenant, for charge-back.")
-@file_option("--policy-file", text="oslo.policy rules (YAML) over the defaults; `tenants policy` prints all.")
+@file_option("--policy-file", text="oslo.policy rules (YAML) over the defaults; `tenant policy` prints all.")
 @_default_option(
     "--rate", 100, click.FloatRange(0), "N", "Requests per second of a tenant's users, for each process; 0: no limit."
 )
@@ -376,7 +376,7 @@ def _time(_context: click.Context, _parameter: click.Parameter, value: str | Non
     return text
 
 
-@command("usage", example="configdb-sync tenants usage usage.log usage.log.1 --since 2026-11")
+@command("usage", example="configdb-sync tenant usage usage.log usage.log.1 --since 2026-11")
 @click.argument("files", nargs=-1, required=True, type=click.Path(path_type=Path))
 @click.option("--since", metavar="TIME", callback=_time, help="First moment in UTC, or the beginning of it: 2026-11.")
 @click.option("--until", metavar="TIME", callback=_time, help="First moment that no longer counts.")
@@ -384,7 +384,7 @@ def _time(_context: click.Context, _parameter: click.Parameter, value: str | Non
 def usage(*, files: tuple[Path, ...], since: str | None, until: str | None, output: ListOutput) -> None:
     """Sum up usage records by tenant, for charge-back.
 
-    Reads FILES that `tenants serve --usage-log` wrote; name rotated files too. Lines that are no records are counted
+    Reads FILES that `serve tenants --usage-log` wrote; name rotated files too. Lines that are no records are counted
     and reported; the exit code is then 3.
     """
     found = UsageReport()
@@ -408,7 +408,7 @@ def usage(*, files: tuple[Path, ...], since: str | None, until: str | None, outp
         sys.exit(ExitCode.PARTIAL)
 
 
-@command("policy", example="configdb-sync tenants policy /etc/configdb-sync/policy.yaml")
+@command("policy", example="configdb-sync tenant policy /etc/configdb-sync/policy.yaml")
 @click.argument("file", required=False, type=click.Path(path_type=Path))
 def policy(*, file: Path | None) -> None:
     """Print all policy rules with their defaults, or check FILE."""

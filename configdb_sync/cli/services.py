@@ -1,4 +1,4 @@
-"""``configdb-sync services``: systemd runs the services that the settings file enables, with its options (U3)."""
+"""``configdb-sync admin services``: systemd runs the services that the settings file enables, with its options (U3)."""
 
 from __future__ import annotations
 
@@ -53,7 +53,7 @@ def services() -> None:
     """
 
 
-@services.command("apply", example="configdb-sync services apply")
+@services.command("apply", example="configdb-sync admin services apply")
 def apply_command() -> ExitCode:
     """Start and stop services to match the settings file.
 
@@ -73,7 +73,7 @@ def apply_command() -> ExitCode:
     return code
 
 
-@services.command("status", example="configdb-sync services status")
+@services.command("status", example="configdb-sync admin services status")
 def status_command() -> ExitCode:
     """Compare each service with the settings file.
 
@@ -85,7 +85,7 @@ def status_command() -> ExitCode:
         found = service.found()
         state = "runs" if found.active else "failed" if found.failed else "doesn't run"
         steps = units.plan_steps(found, service.wanted())
-        more = "as the settings say" if not steps else "not as the settings say: `configdb-sync services apply`"
+        more = "as the settings say" if not steps else "not as the settings say: `configdb-sync admin services apply`"
         click.echo(f"{service.name}: {'on' if service.enabled else 'off'} in the settings, {state}; {more}")
         code = ExitCode.PARTIAL if steps else code
     return code
@@ -171,13 +171,13 @@ class _Service:
 def _services() -> Iterator[_Service]:
     """Yield the services with what the settings file says. Raises ``SettingsError``, ``StateError``."""
     from configdb_sync.api.session import Session
-    from configdb_sync.cli.serve import serve, serve_tenants
+    from configdb_sync.cli.serve import serve_configdb, serve_tenants
     from configdb_sync.cli.watch import watch
 
     settings = read_settings({}, {})
     # The services do not see this shell's variables.
     session = Session(dataclasses.replace(settings, state=str(locate_state(settings.state, {}, is_root=True))))
-    commands = {"configdb": serve, "tenants": serve_tenants, "watch": watch}
+    commands = {"configdb": serve_configdb, "tenants": serve_tenants, "watch": watch}
     for name in SERVICES:
         section = settings.services.get(name, {})
         command = commands[name]
@@ -243,7 +243,7 @@ F = TypeVar("F", bound=Callable[..., Any])
 _NO_SETTINGS = frozenset({*PARSERS, "settings_file", "help", "service", "environments", "last", "form", "chosen"})
 """Parameters of the services' commands that the settings file has elsewhere, or that are for people."""
 ENABLED = "enabled"
-"""The one key that is no option: whether ``configdb-sync services apply`` runs the service on this machine."""
+"""The one key that is no option: whether ``configdb-sync admin services apply`` runs the service on this machine."""
 
 
 def with_service_options(service: str, *, only_with: str | None = None, exclude: str | None = None) -> Callable[[F], F]:

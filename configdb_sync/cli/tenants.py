@@ -1,4 +1,4 @@
-"""``configdb-sync tenants``: the calls of the tenant admin API for people."""
+"""``configdb-sync tenant``: the calls of the tenant admin API for people."""
 
 from __future__ import annotations
 
@@ -34,9 +34,9 @@ if TYPE_CHECKING:
 _ALL = 10**6
 
 
-@click.group(cls=CommandGroup)
+@click.group("tenant", cls=CommandGroup)
 def tenants() -> None:
-    """Manage tenants, and serve the tenant API.
+    """Manage tenants.
 
     A tenant owns environments and data sources.
     """
@@ -53,11 +53,9 @@ def _command(name: str, *, example: str) -> Callable[[Callable[..., Any]], Docum
             except HTTPError as refusal:
                 if refusal.status >= 500:
                     raise StateError(refusal.message, hint="try again later") from refusal
-                raise SettingsError(refusal.message, hint="`configdb-sync tenants list` shows all tenants") from refusal
+                raise SettingsError(refusal.message, hint="`configdb-sync tenant list` shows all tenants") from refusal
 
-        made = tenants.command(name, example=f"configdb-sync tenants {example}")(
-            with_session(*CONNECTION_SETTINGS)(run)
-        )
+        made = tenants.command(name, example=f"configdb-sync tenant {example}")(with_session(*CONNECTION_SETTINGS)(run))
         assert isinstance(made, DocumentedCommand)
         return made
 
@@ -215,7 +213,7 @@ def delete_command(session: Session, *, tenant: str, retention: float) -> None:
     name = paths.validate_tenant_id(tenant)
     with closing(session.open_registry()) as registry:
         registry.mark_deleted(_change(session), name, int(retention * MICROSECONDS_PER_DAY))
-    click.echo(f"tenant {name!r} is marked for deletion; `configdb-sync tenants recover` brings it back")
+    click.echo(f"tenant {name!r} is marked for deletion; `configdb-sync tenant recover` brings it back")
 
 
 @_command("recover", example="recover acme")
@@ -389,7 +387,7 @@ def _report(done: list[OutboxResult]) -> None:
     if failed:
         raise SettingsError(
             f"environment {failed[0].environment} in ConfigDB is not in sync yet: {failed[0].failure}",
-            hint="the registry is right; run `configdb-sync tenants repair` when ConfigDB can be reached",
+            hint="the registry is right; run `configdb-sync tenant repair` when ConfigDB can be reached",
         )
 
 
@@ -426,5 +424,5 @@ def token_command(session: Session, *, tenant: str) -> None:
     click.echo(TenantTokenAccess(session.state.read_tenants_key()).derive_token(paths.validate_tenant_id(tenant)))
 
 
-for _made in (serve.serve_tenants, serve.usage, serve.policy):
-    tenants.add_command(_made)
+tenants.add_command(serve.usage)
+tenants.add_command(serve.policy)

@@ -152,7 +152,7 @@ def _discover_endpoint(
     missing = NotFoundError(
         f"the catalog of Keystone {login.display_url} has no {interface} endpoint of type {SERVICE_TYPE}"
         f"{f' in region {region}' if region else ''}",
-        hint="`configdb-sync keystone register` adds it; or give ConfigDB's address with --configdb URL",
+        hint="`configdb-sync admin keystone register` adds it; or give ConfigDB's address with --configdb URL",
     )
     endpoint = None if fallback is None else fallback()
     if endpoint is None:

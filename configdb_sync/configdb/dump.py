@@ -33,7 +33,7 @@ from configdb_sync.store.encryption import ColumnCipher
 from configdb_sync.store.keyring import Keyring
 
 FORMAT_VERSION = 1
-_DUMP_HINT = "name a directory that `configdb-sync dump` wrote"
+_DUMP_HINT = "name a directory that `configdb-sync admin dump` wrote"
 OUTLINE_FILE = "environment.json"
 
 

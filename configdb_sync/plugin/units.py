@@ -41,14 +41,14 @@ def render_service_drop_in(service: str, written: Iterable[Path]) -> str | None:
     if any(ord(one) < 32 or one in '"\\' for path in more for one in path):
         raise ValueError("a control character, a quote or a backslash")
     paths = " ".join('"' + path.replace("%", "%%") + '"' for path in more)
-    return f"# Written by `configdb-sync services apply`.\n[Service]\nReadWritePaths={paths}\n"
+    return f"# Written by `configdb-sync admin services apply`.\n[Service]\nReadWritePaths={paths}\n"
 
 
 def render_timer_drop_in(seconds: float) -> str:
     """Return the drop-in that sets the time between the end of one round and the next."""
     # An empty line takes all times back, in every release.
     return (
-        "# Written by `configdb-sync services apply`.\n"
+        "# Written by `configdb-sync admin services apply`.\n"
         f"[Timer]\nOnActiveSec=\nOnActiveSec=60\nOnUnitInactiveSec={seconds:.0f}\n"
     )
 
@@ -139,7 +139,7 @@ class Systemd:
         if shutil.which("systemctl") is None or not (self.root / "run/systemd/system").is_dir():
             raise SettingsError(
                 "systemd doesn't run this machine",
-                hint="start `configdb-sync configdb serve` and `configdb-sync tenants serve` in another way",
+                hint="start `configdb-sync serve configdb` and `configdb-sync serve tenants` in another way",
             )
 
     def is_enabled(self, unit: str) -> bool:

@@ -124,7 +124,8 @@ def _encrypt_if_empty(database: Database, tables: TableSet) -> None:
 
     if _read_encryption_state(database, tables) is None and not database.write(work, retry_on_conflict=True):
         _LOG.warning(
-            "%s isn't encrypted, though key_file is set: `configdb-sync keys convert` does it", database.description
+            "%s isn't encrypted, though key_file is set: `configdb-sync admin encryption convert` does it",
+            database.description,
         )
 
 
@@ -193,6 +194,6 @@ def _upgrade(connection: Connection, tables: TableSet, description: str) -> None
         raise StateError(
             f"the tables of {description} are of another version: {error}",
             hint="use the version of configdb-sync that made them, or a newer one; tables from before 0.1.0 can't be"
-            " brought up to date: `configdb-sync dump` with the version that made them, and `load` with this one into a"
+            " brought up to date: `configdb-sync admin dump` with the version that made them, and `load` with this one into a"
             " new database",
         ) from error

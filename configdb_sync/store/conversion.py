@@ -39,7 +39,10 @@ def convert(database: Database, tables: TableSet, *, decrypt: bool = False) -> i
     """
     keyring = database.cipher.keyring
     if keyring is None:
-        raise EncryptionKeyError("no key file is set", hint="name one by the setting key_file; `keys make` makes it")
+        raise EncryptionKeyError(
+            "no key file is set",
+            hint="name one by the setting key_file; `configdb-sync admin encryption create-key` makes it",
+        )
     key = keyring.primary
     marker = EncryptionState(encrypted=not decrypt, key_id=key.id)
 
@@ -177,5 +180,5 @@ def _vacuum(database: Database) -> None:
     if busy:
         raise EncryptionKeyError(
             f"{database.description} is converted, but its log still holds the old contents: others read it all the time",
-            hint="run `configdb-sync keys convert` again",
+            hint="run `configdb-sync admin encryption convert` again",
         )

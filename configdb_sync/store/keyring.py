@@ -162,7 +162,7 @@ def read_key_file(path: Path) -> tuple[EncryptionKey, ...]:
         path,
         "the key file",
         limit=_MAX_FILE_BYTES,
-        hint="`configdb-sync keys make` makes one; a lost one is in no backup",
+        hint="`configdb-sync admin encryption create-key` makes one; a lost one is in no backup",
     )
     keys = []
     for number, line in enumerate(content.splitlines(), 1):
@@ -175,7 +175,9 @@ def read_key_file(path: Path) -> tuple[EncryptionKey, ...]:
                 f"the key file {path} has no key at line {number}", hint="bring back your copy of the file"
             ) from None
     if not keys:
-        raise SettingsError(f"the key file {path} holds no key", hint="`configdb-sync keys make` makes one")
+        raise SettingsError(
+            f"the key file {path} holds no key", hint="`configdb-sync admin encryption create-key` makes one"
+        )
     return tuple(keys)
 
 
@@ -192,7 +194,11 @@ def create_key_file(path: Path) -> EncryptionKey:
         with create_private_file(path) as file:
             file.write(key.text + b"\n")
     except OSError as error:
-        hint = "`keys add` adds a key to one" if path.exists() else "name a file in a directory that is there"
+        hint = (
+            "`configdb-sync admin encryption add-key` adds a key to one"
+            if path.exists()
+            else "name a file in a directory that is there"
+        )
         raise SettingsError(f"the key file {path} can't be made: {error.strerror}", hint=hint) from None
     return key
 
@@ -210,11 +216,14 @@ def drop_key(path: Path, key_id: str, check_unused: Callable[[], None]) -> None:
     with _lock_for_update(path) as replace:
         keys = read_key_file(path)
         if key_id not in {key.id for key in keys}:
-            raise SettingsError(f"the key file {path} has no key {key_id[:40]!r}", hint="`keys list` shows its keys")
+            raise SettingsError(
+                f"the key file {path} has no key {key_id[:40]!r}",
+                hint="`configdb-sync admin encryption list-keys` shows its keys",
+            )
         if key_id == keys[0].id:
             raise SettingsError(
                 f"key {key_id} is the one that encrypts",
-                hint="`keys add`, `keys convert`, and drop it then",
+                hint="`configdb-sync admin encryption add-key`, `configdb-sync admin encryption convert`, and drop it then",
             )
         check_unused()
         replace([key for key in keys if key.id != key_id])

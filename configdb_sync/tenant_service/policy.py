@@ -374,7 +374,7 @@ def _find_references(texts: Mapping[str, str], name: str) -> set[str]:
 def _build_file_error(path: Path, line: int, what: str) -> SettingsError:
     return SettingsError(
         f"the policy file {path}, line {line}: {what}",
-        hint="`configdb-sync tenants policy` prints all rules with their defaults",
+        hint="`configdb-sync tenant policy` prints all rules with their defaults",
     )
 
 

@@ -104,18 +104,18 @@ HOSTILE: dict[str, list[tuple[tarfile.TarInfo, bytes]]] = {
 def test_a_backup_that_others_can_read_or_write_is_refused(mode: int, tmp_path: Path, product: Product) -> None:
     path = archived(tmp_path / "a.tgz", [file(*MANIFEST), file("mask.key")])
     path.chmod(mode)
-    done = product("restore", path)
+    done = product("admin", "restore", path)
     assert done.code == ExitCode.USAGE
     assert f"chmod 0600 {path}" in done.err
     assert list(product.state.iterdir()) == []
     path.chmod(0o600)
-    assert product("restore", path).code == ExitCode.OK
+    assert product("admin", "restore", path).code == ExitCode.OK
 
 
 @pytest.mark.parametrize("what", HOSTILE)
 def test_what_is_no_backup_is_refused_whole(what: str, tmp_path: Path, product: Product) -> None:
     path = archived(tmp_path / "a.tgz", HOSTILE[what])
-    done = product("restore", path)
+    done = product("admin", "restore", path)
     assert done.code == ExitCode.USAGE, done.out
     assert list(product.state.iterdir()) == []
     assert sorted(entry.name for entry in tmp_path.iterdir()) == ["a.tgz", "state"]
@@ -131,14 +131,14 @@ def test_headers_of_headers_are_not_even_read(kind: bytes, tmp_path: Path, produ
     (tmp_path / "deep.tgz").write_bytes(gzip.compress(info.tobuf() * 3000 + bytes(1024)))
     for name in ("large.tgz", "deep.tgz"):
         (tmp_path / name).chmod(0o600)
-        done = product("restore", tmp_path / name)
+        done = product("admin", "restore", tmp_path / name)
         assert (done.code, "no whole backup" in done.err, "Traceback" in done.err) == (ExitCode.USAGE, True, False)
     assert list(product.state.iterdir()) == []
 
 
 def test_the_good_one_beside_them_is_taken(tmp_path: Path, product: Product) -> None:
     path = archived(tmp_path / "a.tgz", [file(*MANIFEST), file("mask.key")])
-    assert product("restore", path).code == ExitCode.OK
+    assert product("admin", "restore", path).code == ExitCode.OK
     assert (product.state / "mask.key").read_bytes() == TEXT
 
 
@@ -156,7 +156,7 @@ def test_a_file_that_is_none(make: Callable[[Path], Any], words: str, tmp_path: 
     make(tmp_path / "a.tgz")
     if (tmp_path / "a.tgz").is_file():
         (tmp_path / "a.tgz").chmod(0o600)
-    done = product("restore", tmp_path / "a.tgz")
+    done = product("admin", "restore", tmp_path / "a.tgz")
     assert done.code == ExitCode.USAGE
     assert words in done.err
 
@@ -248,7 +248,7 @@ def test_a_database_is_brought_up_to_date(tmp_path: Path, product: Product) -> N
     source = tmp_path / "old.sqlite"
     with closing(sqlite3.connect(source)) as connection:
         connection.execute("CREATE TABLE older (n)")
-    assert product("restore", packed(tmp_path, archive.STATE_DATABASE_NAME, source)).code == ExitCode.OK
+    assert product("admin", "restore", packed(tmp_path, archive.STATE_DATABASE_NAME, source)).code == ExitCode.OK
     with closing(sqlite3.connect(product.state / "configdb-sync.sqlite")) as connection:
         assert connection.execute(f"SELECT version_num FROM {STORE_TABLES.version_table}").fetchone() == (
             STORE_TABLES.head,
@@ -268,7 +268,7 @@ def test_a_newer_schema_is_refused(tmp_path: Path, product: Product, name: str) 
         connection.execute(f"UPDATE {table} SET version_num = '9999'")
         connection.commit()
         connection.execute("PRAGMA journal_mode=DELETE")
-    done = product("restore", packed(tmp_path, name, source))
+    done = product("admin", "restore", packed(tmp_path, name, source))
     assert done.code == ExitCode.USAGE
     assert "another version" in done.err
     assert list(product.state.iterdir()) == []
@@ -276,7 +276,7 @@ def test_a_newer_schema_is_refused(tmp_path: Path, product: Product, name: str) 
 
 def test_a_database_that_is_none_is_refused(tmp_path: Path, product: Product) -> None:
     (tmp_path / "x").write_bytes(b"SQLite format 3\0" + b"x" * 5000)
-    done = product("restore", packed(tmp_path, archive.CONFIGDB_DATABASE_NAME, tmp_path / "x"))
+    done = product("admin", "restore", packed(tmp_path, archive.CONFIGDB_DATABASE_NAME, tmp_path / "x"))
     assert done.code == ExitCode.USAGE
     assert "no sound database" in done.err
     assert list(product.state.iterdir()) == []

@@ -45,19 +45,19 @@ def test_after_the_move_nothing_is_sent_and_no_override_is_lost(
     good(product, "config", "override", *SKIP_TYPO_CHECKS, *PLACE, "nova.debug", "--value", "true", "--type", "bool")
     good(product, "override", "set", "use_syslog=false", "--env", 5, "--all", "--reason", "ticket 4711")
     good(product, *run)
-    good(product, "tenants", "create", "blue")
+    good(product, "tenant", "create", "blue")
     archive = tmp_path / "a.tgz"
-    good(product, "backup", archive)
+    good(product, "admin", "backup", archive)
     assert archive.stat().st_mode & 0o777 == 0o600
     settled = snapshot_contents(trees)
     assert settled != start
 
-    good(other, "restore", archive)
+    good(other, "admin", "restore", archive)
     other.pop_writes()
     for command in (("override", "list"), ("history", "list"), ("history", "list", *PLACE[2:6])):
         assert good(other, *command, "--env", 5) == good(product, *command, "--env", 5)
     assert "ticket 4711" in good(other, "override", "list", "--env", 5)
-    assert "blue" in good(other, "tenants", "list")
+    assert "blue" in good(other, "tenant", "list")
     assert "0 documents uploaded, 0 files written" in good(other, *run, "--stage", "main")
     assert other.pop_writes() == []
     assert snapshot_contents(trees) == settled
@@ -85,9 +85,9 @@ def test_a_backup_in_the_middle_of_a_run(product: Product, other: Product, tmp_p
         good(product, "override", "set", "use_syslog=false", "--env", 5, "--all")
     killed = processes.run(product.state, *run, **{VARIABLE: f"{point}:1"})
     assert killed.returncode == -signal.SIGKILL, killed.stderr
-    good(product, "backup", tmp_path / "a.tgz")
+    good(product, "admin", "backup", tmp_path / "a.tgz")
     good(product, *run)
-    good(other, "restore", tmp_path / "a.tgz")
+    good(other, "admin", "restore", tmp_path / "a.tgz")
     good(other, *run)
     assert good(other, "override", "list", "--env", 5) == good(product, "override", "list", "--env", 5)
     other.pop_writes()
@@ -103,13 +103,13 @@ def test_backups_while_a_run_is_at_work(product: Product, tmp_path: Path, monkey
     made: list[Path] = []
     while process.poll() is None or not made:
         archive = tmp_path / f"{len(made)}.tgz"
-        if product("backup", archive).code == ExitCode.OK:
+        if product("admin", "backup", archive).code == ExitCode.OK:
             made.append(archive)
     _, said = process.communicate()
     assert process.returncode == ExitCode.OK, said
     for archive in {made[0], made[len(made) // 2], made[-1]}:
         other = create_product(tmp_path / f"{archive.stem}-state", monkeypatch)
-        good(other, "restore", archive)
+        good(other, "admin", "restore", archive)
         good(other, *run)
         assert snapshot_contents(trees) == before
 
@@ -123,12 +123,12 @@ def test_what_was_overridden_after_the_backup_is_never_taken_for_the_nodes_own(
     good(product, *run)
     file = trees / "node-2/etc/fuel/cluster/5/astute.yaml"
     start = yaml.safe_load(file.read_text())
-    good(product, "backup", tmp_path / "a.tgz")
+    good(product, "admin", "backup", tmp_path / "a.tgz")
     good(product, "config", "override", *SKIP_TYPO_CHECKS, *PLACE, "nova.debug", "--value", "true", "--type", "bool")
     extra = ("--env", 5, "-r", "override/common", "--level", "nodes=1", "--key", "x")
     good(product, "config", "override", *SKIP_TYPO_CHECKS, *extra, "--value", "1", "--type", "int")
     good(product, *run)
-    good(other, "restore", tmp_path / "a.tgz")
+    good(other, "admin", "restore", tmp_path / "a.tgz")
     for _ in range(2):
         done = other(*run)
         assert done.code == ExitCode.PARTIAL
@@ -150,11 +150,11 @@ def test_a_rule_set_after_the_backup_does_not_become_the_nodes_value(
     good(product, *sync)
     good(product, "override", "set", "use_syslog=false", "--env", 5, "--all")
     good(product, *sync)
-    good(product, "backup", tmp_path / "a.tgz")
+    good(product, "admin", "backup", tmp_path / "a.tgz")
     good(product, "override", "set", "nova.debug=true", "--env", 5, "--all")
     good(product, *sync)
 
-    good(other, "restore", tmp_path / "a.tgz")
+    good(other, "admin", "restore", tmp_path / "a.tgz")
     assert other(*sync).code == ExitCode.PARTIAL
     assert good(other, "config", "get", *PLACE, "nova.debug") == "false\n"
     good(other, *sync, "--accept-configdb")
@@ -166,8 +166,8 @@ def test_a_node_that_changed_nothing_since_is_trusted_again(product: Product, ot
     trees = create_node_trees(tmp_path / "trees", "1")
     run = ("sync", "--env", 5, "--from", trees)
     good(product, *run)
-    good(product, "backup", tmp_path / "a.tgz")
-    good(other, "restore", tmp_path / "a.tgz")
+    good(product, "admin", "backup", tmp_path / "a.tgz")
+    good(other, "admin", "restore", tmp_path / "a.tgz")
     good(other, *run)
     file = trees / "node-1/etc/fuel/cluster/5/astute.yaml"
     file.write_text(file.read_text().replace("workers: 4", "workers: 5"))
@@ -177,20 +177,20 @@ def test_a_node_that_changed_nothing_since_is_trusted_again(product: Product, ot
 def test_a_state_that_is_not_empty_is_left_alone(product: Product, tmp_path: Path) -> None:
     trees = create_node_trees(tmp_path / "trees", "1", "2")
     good(product, "sync", "--env", 5, "--from", trees)
-    good(product, "backup", tmp_path / "a.tgz")
+    good(product, "admin", "backup", tmp_path / "a.tgz")
     good(product, "config", "override", *SKIP_TYPO_CHECKS, *PLACE, "nova.debug", "--value", "true", "--type", "bool")
-    refused = product("restore", tmp_path / "a.tgz")
+    refused = product("admin", "restore", tmp_path / "a.tgz")
     assert refused.code == ExitCode.USAGE
     assert "--replace" in refused.err
     assert "nova" in good(product, "override", "list", "--env", 5)
     # Nor is it touched while a run is at work on it.
     with acquire_file_lock(product.state, 5, 0, SystemClock()):
-        assert product("restore", "--replace", tmp_path / "a.tgz", "--wait", 0).code == ExitCode.BUSY
+        assert product("admin", "restore", "--replace", tmp_path / "a.tgz", "--wait", 0).code == ExitCode.BUSY
     assert "nova" in good(product, "override", "list", "--env", 5)
-    good(product, "restore", "--replace", tmp_path / "a.tgz")
+    good(product, "admin", "restore", "--replace", tmp_path / "a.tgz")
     assert "nova" not in good(product, "override", "list", "--env", 5)
     assert {path.stat().st_mode & 0o777 for path in product.state.iterdir()} == {0o600}
-    assert product("backup", tmp_path / "a.tgz").code == ExitCode.USAGE
+    assert product("admin", "backup", tmp_path / "a.tgz").code == ExitCode.USAGE
 
 
 def test_a_service_at_work_goes_on_over_backup_and_restore(product: Product, tmp_path: Path) -> None:
@@ -206,16 +206,16 @@ def test_a_service_at_work_goes_on_over_backup_and_restore(product: Product, tmp
             return int(requests.get(f"{url}{NODE}/values", headers=headers, timeout=20).json()["a"])
 
         put(1)
-        good(product, "backup", tmp_path / "a.tgz")
+        good(product, "admin", "backup", tmp_path / "a.tgz")
         put(2)
-        good(product, "restore", "--replace", tmp_path / "a.tgz")
+        good(product, "admin", "restore", "--replace", tmp_path / "a.tgz")
         assert read() == 1
         put(3)
         assert read() == 3
 
 
 def test_nothing_to_back_up(product: Product, tmp_path: Path) -> None:
-    assert product("backup", tmp_path / "a.tgz").code == ExitCode.USAGE
+    assert product("admin", "backup", tmp_path / "a.tgz").code == ExitCode.USAGE
     assert list(tmp_path.glob("*.tgz")) == []
 
 
@@ -223,14 +223,16 @@ def test_nothing_to_back_up(product: Product, tmp_path: Path) -> None:
 def test_what_postgresql_holds_is_said_and_never_its_password(product: Product, tmp_path: Path, server: str) -> None:
     good(product, "history", "list")
     url = f"postgresql://lcm:CANARY@{server}/configdb"
-    done = good(product, "backup", tmp_path / "a.tgz", "--configdb-database", url)
+    done = good(product, "admin", "backup", tmp_path / "a.tgz", "--configdb-database", url)
     assert f"postgresql://{server}/configdb" in done
     assert "pg_dump" in done
     content = (tmp_path / "a.tgz").read_bytes()
     assert b"CANARY" not in content
     assert "CANARY" not in done
-    refused = product("restore", "--replace", tmp_path / "a.tgz", "--database", url)
+    refused = product("admin", "restore", "--replace", tmp_path / "a.tgz", "--database", url)
     assert refused.code == ExitCode.USAGE
     assert f"postgresql://{server}/configdb" in refused.err
     assert "CANARY" not in refused.err
-    assert "pg_restore" in good(product, "restore", "--replace", tmp_path / "a.tgz", "--configdb-database", url)
+    assert "pg_restore" in good(
+        product, "admin", "restore", "--replace", tmp_path / "a.tgz", "--configdb-database", url
+    )

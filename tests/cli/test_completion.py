@@ -34,7 +34,7 @@ def cloud(tmp_path_factory: pytest.TempPathFactory) -> Any:
     with pytest.MonkeyPatch.context() as patch:
         product = create_product(directory / "state", patch)
         assert product("sync", "--env", 5, "--from", create_node_trees(directory / "trees", "2", "10")).code == 0
-        assert product("tenants", "create", "acme").code == 0
+        assert product("tenant", "create", "acme").code == 0
         # How long it takes says something of the machine.
         patch.setattr(completion, "_TIMEOUT_SECONDS", 60)
         yield product
@@ -70,7 +70,7 @@ def completed(product: Product, *words: str) -> list[str]:
         (("config", "override", "--env", "5", "--key", "use"), ["use_syslog"]),
         (("lookup", "--env", "5", "--node", "2", "nova."), ["nova.debug", "nova.workers", "nova.db_password"]),
         (("find", "--env", "5", "use"), ["use_syslog"]),
-        (("tenants", "show", "a"), ["acme", "admin"]),
+        (("tenant", "show", "a"), ["acme", "admin"]),
         (("history", "list", "--column", "out"), ["outcome"]),
         (("history", "show", "la"), ["last"]),
     ],

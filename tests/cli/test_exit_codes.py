@@ -22,7 +22,7 @@ COMMANDS: dict[str, tuple[str, ...]] = {
     "sync": ("--from", TREES),
     "node forget": ("--from", TREES),
     "ping": ("--role", "compute"),
-    "hiera-backend remove": ("--role", "compute", "--from", TREES),
+    "admin hiera-backend remove": ("--role", "compute", "--from", TREES),
     "lookup": ("use_syslog", "--node", "1"),
     "find": ("use_syslog",),
     "compare": (),
@@ -44,15 +44,15 @@ COMMANDS: dict[str, tuple[str, ...]] = {
     "history show": ("1",),
     "history undo": ("last",),
     "diff": DOCUMENT,
-    "dump": ("DIRECTORY",),
-    "tenants adopt": ("admin",),
+    "admin dump": ("DIRECTORY",),
+    "tenant adopt": ("admin",),
 }
 """Commands on an environment of ConfigDB, with what else they need."""
 OTHERS = {
-    *("load", "tenants move"),  # they need a dump, and a second tenant
-    *("status", "doctor", "tenants show", "watch"),  # they show what is wrong, or what they know without ConfigDB
+    *("admin load", "tenant move"),  # they need a dump, and a second tenant
+    *("status", "doctor", "tenant show", "watch"),  # they show what is wrong, or what they know without ConfigDB
 }
-OF_RUNS = {"plan", "sync", "ping", "hiera-backend remove"}
+OF_RUNS = {"plan", "sync", "ping", "admin hiera-backend remove"}
 """Commands for which an environment may be new."""
 
 
@@ -130,9 +130,9 @@ NOT_THERE = [
     ("history", "undo", "--env", "5", *DOCUMENT, "--to", "77"),
     ("history", "show", "none"),
     ("status", "--env", "77"),
-    ("tenants", "show", "none"),
-    ("tenants", "delete", "none"),
-    ("tenants", "show", "admin", "--env", "77"),
+    ("tenant", "show", "none"),
+    ("tenant", "delete", "none"),
+    ("tenant", "show", "admin", "--env", "77"),
 ]
 
 

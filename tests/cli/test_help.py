@@ -96,7 +96,7 @@ def test_values_that_stand_in_the_help_are_the_real_ones() -> None:
     (stage,) = [one for one in LEAVES["sync",].params if one.name == "stage"]
     assert isinstance(stage.type, click.Choice)
     assert list(stage.type.choices) == [one.value for one in Stage]
-    (drivers,) = [one for one in LEAVES["tenants", "serve"].params if one.name == "drivers"]
+    (drivers,) = [one for one in LEAVES["serve", "tenants"].params if one.name == "drivers"]
     assert drivers.default == ",".join(DEFAULT_DRIVERS)
 
 
@@ -105,7 +105,7 @@ def test_values_that_stand_in_the_help_are_the_real_ones() -> None:
     [
         (["snyc"], "Did you mean 'sync'?"),
         (["config", "rm_override"], "Did you mean 'rm-override'?"),
-        (["tenants", "creat"], "Did you mean 'create'?"),
+        (["tenant", "creat"], "Did you mean 'create'?"),
         (["plan", "--evn", "1"], "--env"),
         (["xyzzy"], "No such command 'xyzzy'."),
     ],

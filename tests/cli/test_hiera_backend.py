@@ -81,7 +81,7 @@ def product(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Product:
 
 def remove(product: Product, patch: pytest.MonkeyPatch, nailgun: Nailgun | None, *more: object) -> Result:
     patch.setattr(Session, "connect_nailgun", lambda session, **_: nailgun)
-    return product("hiera-backend", "remove", "--env", 5, "--mco-timeout", 1, *more)
+    return product("admin", "hiera-backend", "remove", "--env", 5, "--mco-timeout", 1, *more)
 
 
 def results(result: Result) -> dict[str, str]:

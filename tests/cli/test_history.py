@@ -13,7 +13,7 @@ from tests.cli.support import Run
 @pytest.fixture
 def overridden(run: Run) -> Run:
     """The overrides of the node have three versions."""
-    run("config override", "-k", "debug", "-t", "int", "-v", "1", "--comment", "ticket ∑ 5%\nmore")
+    run("config override", "-k", "debug", "-t", "int", "-v", "1", "--reason", "ticket ∑ 5%\nmore")
     run("config override", "-k", "admin.password", "-t", "str", "--value-file", "-", stdin="CANARY-new")
     run("config rm-override", "-k", "debug")
     return run
@@ -47,7 +47,7 @@ def test_going_back(overridden: Run) -> None:
     assert "reverted: debug." in result.stdout
     assert result.stderr == ""
     assert json.loads(overridden("config get", "--overrides", "--key", "debug").stdout) == 1
-    assert "reverted: admin." in overridden("history undo", "--to", "1", "--comment", "too much").stdout
+    assert "reverted: admin." in overridden("history undo", "--to", "1", "--reason", "too much").stdout
     assert json.loads(overridden("config get", "--overrides").stdout) == {"debug": 1}
     assert "too much" in overridden("history list").stdout.splitlines()[0]
     assert "nothing to do" in overridden("history undo", "--to", "1").stdout

@@ -1,4 +1,4 @@
-"""U30: ``configdb-sync keys``, and the whole product with encrypted databases."""
+"""U30: ``configdb-sync admin encryption``, and the whole product with encrypted databases."""
 
 from __future__ import annotations
 
@@ -104,8 +104,8 @@ def test_the_whole_story_with_keys_leaves_nothing_in_clear(sealed: Product, tree
         assert connection.execute("SELECT count(*) FROM finding_changes").fetchone() == (1,)
     for path in sealed.state.rglob("*"):
         assert not path.is_file() or CANARY.encode() not in path.read_bytes()
-    assert "encrypts" in good(sealed, "keys", "list")
-    assert "in clear" not in good(sealed, "keys", "list")
+    assert "encrypts" in good(sealed, "admin", "encryption", "list-keys")
+    assert "in clear" not in good(sealed, "admin", "encryption", "list-keys")
     assert "configdb-sync.sqlite (encrypted)" in good(sealed, "doctor")
 
 
@@ -126,7 +126,7 @@ def test_rules_and_their_history_are_encrypted(
     if convert:
         assert in_clear(product.state)
         monkeypatch.setenv("CONFIGDB_SYNC_KEY_FILE", str(keys))
-        good(product, "keys", "convert")
+        good(product, "admin", "encryption", "convert")
 
     good(product, "history", "undo", "last", "--env", 5)
     good(product, *sync)
@@ -171,15 +171,17 @@ def test_a_conversion_that_was_killed_is_gone_on_with(
     shown = good(product, "override", "list", "--env", 5)
     keyring.create_key_file(keys)
     monkeypatch.setenv("CONFIGDB_SYNC_KEY_FILE", str(keys))
-    killed = processes.run(product.state, "keys", "convert", **{VARIABLE: point, "CONFIGDB_SYNC_KEY_FILE": str(keys)})
+    killed = processes.run(
+        product.state, "admin", "encryption", "convert", **{VARIABLE: point, "CONFIGDB_SYNC_KEY_FILE": str(keys)}
+    )
     assert killed.returncode == -signal.SIGKILL, killed.stderr
     # Half of it is as good as all of it.
     assert good(product, "override", "list", "--env", 5) == shown
     good(product, "sync", "--env", 5, "--from", trees)
-    good(product, "keys", "convert")
+    good(product, "admin", "encryption", "convert")
     assert in_clear(product.state) == []
     good(product, "config", "rm-override", *OVERRIDE)
-    assert "in clear" not in good(product, "keys", "list")
+    assert "in clear" not in good(product, "admin", "encryption", "list-keys")
 
 
 def test_the_key_is_changed_while_a_service_runs(sealed: Product, keys: Path, trees: Path) -> None:
@@ -194,16 +196,16 @@ def test_the_key_is_changed_while_a_service_runs(sealed: Product, keys: Path, tr
             return requests.request(method, url + place, headers=headers, timeout=20, **body)  # type: ignore[arg-type]
 
         assert ask("PUT", json={"a": 1}).status_code == 204
-        good(sealed, "keys", "add")
+        good(sealed, "admin", "encryption", "add-key")
         assert ask("PUT", json={"a": 2}).status_code == 204
-        refused = sealed("keys", "drop", first)
-        assert (refused.code, "keys convert" in refused.err) == (ExitCode.USAGE, True)
-        good(sealed, "keys", "convert")
+        refused = sealed("admin", "encryption", "drop-key", first)
+        assert (refused.code, "encryption convert" in refused.err) == (ExitCode.USAGE, True)
+        good(sealed, "admin", "encryption", "convert")
         assert ask("GET").json() == {"a": 2}
-        good(sealed, "keys", "drop", first)
+        good(sealed, "admin", "encryption", "drop-key", first)
         assert ask("PUT", json={"a": 3}).status_code == 204
         assert ask("GET").json() == {"a": 3}
-    assert first not in good(sealed, "keys", "list")
+    assert first not in good(sealed, "admin", "encryption", "list-keys")
     assert in_clear(sealed.state) == []
 
 
@@ -215,15 +217,15 @@ def test_without_the_key_every_command_says_which_one_is_missing(
     keyring.create_key_file(tmp_path / "other")
     monkeypatch.setenv("CONFIGDB_SYNC_KEY_FILE", str(tmp_path / "other"))
     commands: list[tuple[object, ...]] = [("sync", "--env", 5, "--from", trees), ("history", "list", "--env", 5)]
-    commands += [("config", "get", *OVERRIDE[:-2]), ("status", "--env", 5), ("keys", "convert")]
+    commands += [("config", "get", *OVERRIDE[:-2]), ("status", "--env", 5), ("admin", "encryption", "convert")]
     for command in commands:
         done = sealed(*command)
         assert (done.code, f"key {number}, which is not in {tmp_path}/other" in done.err) == (ExitCode.USAGE, True), (
             done
         )
-    assert f"with key {number}, which is not in the file" in good(sealed, "keys", "list")
+    assert f"with key {number}, which is not in the file" in good(sealed, "admin", "encryption", "list-keys")
     monkeypatch.setenv("CONFIGDB_SYNC_KEY_FILE", str(tmp_path / "lost"))
-    assert "keys make" in sealed("history", "list", "--env", 5).err
+    assert "encryption create-key" in sealed("history", "list", "--env", 5).err
     monkeypatch.delenv("CONFIGDB_SYNC_KEY_FILE")
     assert f"encrypted with key {number}, and no key file is set" in sealed("history", "list", "--env", 5).err
 
@@ -232,13 +234,13 @@ def test_a_backup_is_encrypted_as_the_databases_are_and_has_no_key(
     sealed: Product, keys: Path, trees: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     story(sealed, trees)
-    good(sealed, "backup", tmp_path / "a.tgz")
+    good(sealed, "admin", "backup", tmp_path / "a.tgz")
     other = create_product(tmp_path / "other", monkeypatch)
-    refused = other("restore", tmp_path / "a.tgz")
+    refused = other("admin", "restore", tmp_path / "a.tgz")
     assert refused.code == ExitCode.USAGE
     assert re.search(r"in the backup .* is encrypted with key \w+, and no key file is set; nothing was", refused.err)
     monkeypatch.setenv("CONFIGDB_SYNC_KEY_FILE", str(keys))
-    good(other, "restore", tmp_path / "a.tgz")
+    good(other, "admin", "restore", tmp_path / "a.tgz")
     assert in_clear(other.state) == []
     assert "0 documents uploaded, 0 files written" in good(
         other, "sync", "--env", 5, "--from", trees, "--stage", "main"
@@ -249,12 +251,12 @@ def test_a_backup_in_clear_is_encrypted_by_restore_where_a_key_file_is_set(
     product: Product, keys: Path, trees: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     good(product, "sync", "--env", 5, "--from", trees)
-    good(product, "backup", tmp_path / "a.tgz")
+    good(product, "admin", "backup", tmp_path / "a.tgz")
     keyring.create_key_file(keys)
     monkeypatch.setenv("CONFIGDB_SYNC_KEY_FILE", str(keys))
-    good(product, "restore", "--replace", tmp_path / "a.tgz")
+    good(product, "admin", "restore", "--replace", tmp_path / "a.tgz")
     assert in_clear(product.state) == []
-    good(product, "keys", "convert", "--to-clear")
+    good(product, "admin", "encryption", "convert", "--to-clear")
     monkeypatch.delenv("CONFIGDB_SYNC_KEY_FILE")
     good(product, "sync", "--env", 5, "--from", trees)
 
@@ -263,13 +265,13 @@ def test_a_dump_is_encrypted_on_request(
     sealed: Product, keys: Path, trees: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     good(sealed, "sync", "--env", 5, "--from", trees)
-    good(sealed, "dump", "--env", 5, "--encrypt", tmp_path / "dump")
+    good(sealed, "admin", "dump", "--env", 5, "--encrypt", tmp_path / "dump")
     assert all(keyring.is_encrypted(path.read_bytes()) for path in (tmp_path / "dump").iterdir())
     other = create_product(tmp_path / "other", monkeypatch)
-    refused = other("load", tmp_path / "dump")
+    refused = other("admin", "load", tmp_path / "dump")
     assert f"the dump {tmp_path}/dump is encrypted with key {keyring.read_key_file(keys)[0].id}" in refused.err
-    assert "needs a key file" in other("dump", "--env", 5, "--encrypt", tmp_path / "no").err
-    good(other, "load", "--key-file", keys, tmp_path / "dump")
+    assert "needs a key file" in other("admin", "dump", "--env", 5, "--encrypt", tmp_path / "no").err
+    good(other, "admin", "load", "--key-file", keys, tmp_path / "dump")
     monkeypatch.setenv("CONFIGDB_SYNC_KEY_FILE", str(keys))
     assert good(other, "config", "get", "--env", 5, "-r", "globals", "--level", "nodes=2") == good(
         sealed, "config", "get", "--env", 5, "-r", "globals", "--level", "nodes=2"
@@ -278,19 +280,19 @@ def test_a_dump_is_encrypted_on_request(
 
 def test_commands_that_need_a_key_file_say_so(product: Product) -> None:
     for command in (("add",), ("convert",), ("drop", "ab12cd34")):
-        done = product("keys", *command)
+        done = product("admin", "encryption", *command)
         assert (done.code, "keys make FILE" in done.err) == (ExitCode.USAGE, True)
-    assert "No key file is set" in good(product, "keys", "list")
+    assert "No key file is set" in good(product, "admin", "encryption", "list-keys")
 
 
 def test_make_says_what_is_to_be_done_next(tmp_path: Path) -> None:
-    done = processes.run(tmp_path / "state", "keys", "make", tmp_path / "keys")
+    done = processes.run(tmp_path / "state", "admin", "encryption", "create-key", tmp_path / "keys")
     assert done.returncode == 0, done.stderr
     (key,) = keyring.read_key_file(tmp_path / "keys")
     assert f"holds key {key.id}" in done.stdout
-    assert "keys convert" in done.stdout
+    assert "encryption convert" in done.stdout
     assert key.text.decode() not in done.stdout
-    again = processes.run(tmp_path / "state", "keys", "make", tmp_path / "keys")
+    again = processes.run(tmp_path / "state", "admin", "encryption", "create-key", tmp_path / "keys")
     assert (again.returncode, "File exists" in again.stderr) == (ExitCode.USAGE, True)
 
 
@@ -299,12 +301,12 @@ def test_a_key_is_not_dropped_while_another_process_keeps_a_database_to_itself(
 ) -> None:
     old = keyring.read_key_file(keys)[0]
     good(sealed, "history", "list")
-    good(sealed, "keys", "add")
-    good(sealed, "keys", "convert")
+    good(sealed, "admin", "encryption", "add-key")
+    good(sealed, "admin", "encryption", "convert")
     monkeypatch.setattr("configdb_sync.store.engine._BUSY_SECONDS", 0.1)
     with closing(sqlite3.connect(sealed.state / "configdb-sync.sqlite", isolation_level=None)) as other:
         other.execute("BEGIN IMMEDIATE")
-        refused = sealed("keys", "drop", old.id)
+        refused = sealed("admin", "encryption", "drop-key", old.id)
     assert (refused.code, "can't be used now" in refused.err) == (ExitCode.USAGE, True)
     assert len(keyring.read_key_file(keys)) == 2
-    good(sealed, "keys", "drop", old.id)
+    good(sealed, "admin", "encryption", "drop-key", old.id)

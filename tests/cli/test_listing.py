@@ -112,10 +112,10 @@ def test_every_list_can_be_a_table() -> None:
             ("sync",),
             ("node", "forget"),
             ("doctor",),
-            ("hiera-backend", "remove"),
+            ("admin", "hiera-backend", "remove"),
             ("override", "apply"),
         ),  # reports
-        *(("config", "get"), ("lookup",), ("node", "show"), ("tenants", "show")),  # one thing
+        *(("config", "get"), ("lookup",), ("node", "show"), ("tenant", "show")),  # one thing
     }
 
 

@@ -39,9 +39,9 @@ def filled(tmp_path_factory: pytest.TempPathFactory) -> Any:
         place = ("--env", 5, "-r", "globals", "--level", "nodes=1", "-k", "use_syslog", "-t", "bool", "-v", "false")
         for command in (
             ("sync", "--env", 5, "--from", directory / "trees"),
-            ("config", "override", *SKIP_TYPO_CHECKS, *place, "--comment", "why"),
+            ("config", "override", *SKIP_TYPO_CHECKS, *place, "--reason", "why"),
             ("override", "set", "debug=true", "--env", 5, "--all", "--reason", "why", "--for", "8h"),
-            ("tenants", "create", "acme"),
+            ("tenant", "create", "acme"),
         ):
             assert product(*command).code == ExitCode.OK
         yield product
@@ -69,14 +69,14 @@ def commands(directory: Path) -> dict[str, tuple[object, ...]]:
         "override apply": (directory / "overrides.yaml",),
         "diff": document,
         "doctor": (),
-        "hiera-backend remove": ("--env", 5, "--from", directory / "trees", "--dry-run"),
-        "tenants list": (),
-        "tenants show": ("admin",),
-        "tenants audit": (),
+        "admin hiera-backend remove": ("--env", 5, "--from", directory / "trees", "--dry-run"),
+        "tenant list": (),
+        "tenant show": ("admin",),
+        "tenant audit": (),
     }
 
 
-ELSEWHERE = {"ping", "tenants usage"}
+ELSEWHERE = {"ping", "tenant usage"}
 """Commands that need more than this: their own tests check what they print."""
 
 
@@ -105,7 +105,7 @@ def test_one_run_and_the_parts_of_a_tenant_are_as_the_schema_says(filled: Produc
     assert filled("history", "show", run_id, "--format", "json").json["report"]["version"] == OUTPUT_VERSION
     assert filled("history", "list", "-r", "globals", "--level", "nodes=1", "--format", "json").json["versions"]
     for more in (("--env", 5), ("--env", 5, "-r", "globals")):
-        assert filled("tenants", "show", "admin", *more, "--format", "json").code == ExitCode.OK
+        assert filled("tenant", "show", "admin", *more, "--format", "json").code == ExitCode.OK
 
 
 def test_yaml_has_the_same_fields(filled: Product) -> None:

@@ -81,7 +81,7 @@ def elsewhere(request: pytest.FixtureRequest, product: Product, tmp_path: Path) 
 def overridden(elsewhere: Elsewhere) -> Elsewhere:
     """The overrides of the node have three versions."""
     elsewhere.good(
-        "config override", *SKIP_TYPO_CHECKS, "-k", "debug", "-t", "int", "-v", "1", "--comment", "ticket ∑ 5%\nmore"
+        "config override", *SKIP_TYPO_CHECKS, "-k", "debug", "-t", "int", "-v", "1", "--reason", "ticket ∑ 5%\nmore"
     )
     elsewhere.good(
         "config override",
@@ -123,7 +123,7 @@ def test_going_back(overridden: Elsewhere) -> None:
     assert "reverted: debug." in overridden.good("history undo", "last").out
     assert overridden.overrides()["debug"] == 1
     assert overridden.history()[0]["comment"] == "undo version 3"
-    assert "reverted: admin." in overridden.good("history undo", "--to", "1", "--comment", "too much").out
+    assert "reverted: admin." in overridden.good("history undo", "--to", "1", "--reason", "too much").out
     assert overridden.overrides() == {"debug": 1}
     assert overridden.history()[0]["comment"] == "too much"
     assert "nothing to do" in overridden.good("history undo", "--to", "1").out
@@ -247,10 +247,10 @@ def test_the_removal_of_a_node_is_kept(product: Product, past: Callable[..., Any
 
 def test_a_load_is_in_the_history(elsewhere: Elsewhere, product: Product, tmp_path: Path) -> None:
     nodes = ("--level", "nodes=46") if "0.1.0" in elsewhere.other.get_capabilities().value else ()
-    dump = product("dump", *elsewhere.where, "--env", ENV, *nodes, tmp_path / "dump")
+    dump = product("admin", "dump", *elsewhere.where, "--env", ENV, *nodes, tmp_path / "dump")
     assert dump.code == ExitCode.OK, dump.err
     elsewhere.good("config set", "-k", "debug", "-t", "int", "-v", "5")
-    load = product("load", *elsewhere.where, "--replace", "--comment", "back", tmp_path / "dump")
+    load = product("admin", "load", *elsewhere.where, "--replace", "--reason", "back", tmp_path / "dump")
     assert load.code == ExitCode.OK, load.err
     assert [found["comment"] for found in elsewhere.history("--values")] == ["back", None, EXTERNAL_CHANGE_COMMENT]
 

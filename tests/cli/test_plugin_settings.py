@@ -67,7 +67,7 @@ def test_what_was_changed_in_the_ui_since_holds_in_a_shell_and_not_in_a_deployme
         over = ("--nailgun", url, "--env", 5, "--from", trees)
         assert settings(product, "--nailgun", url)["tenant"] == ("since", f"Nailgun {url} (configdb-sync)")
         assert product("sync", *over, "--stage", "main").code == 0
-    components = product("dump", "--env", 5, tmp_path / "dump")
+    components = product("admin", "dump", "--env", 5, tmp_path / "dump")
     assert components.code == 0, components.err
     text = "".join(path.read_text() for path in (tmp_path / "dump").rglob("*") if path.is_file())
     assert "deployed/5" in text

@@ -43,7 +43,7 @@ def keystone(own: peer.Keystone, product: Product, monkeypatch: pytest.MonkeyPat
 
 
 def register(product: Product, *more: object, url: str = URL, password: str = "CANARY-1\n") -> Result:
-    result = product("keystone", "register", "--url", url, *more, stdin=password)
+    result = product("admin", "keystone", "register", "--url", url, *more, stdin=password)
     assert "CANARY" not in result.out + result.err
     return result
 

@@ -1,4 +1,4 @@
-"""U3: `configdb-sync services` makes systemd do what the settings file says, and no more."""
+"""U3: `configdb-sync admin services` makes systemd do what the settings file says, and no more."""
 
 from __future__ import annotations
 
@@ -91,7 +91,7 @@ def run(command: str, code: ExitCode = ExitCode.OK) -> str:
 
     out = io.StringIO()
     with contextlib.redirect_stdout(out), contextlib.redirect_stderr(out), pytest.raises(SystemExit) as end:
-        main(["services", command])
+        main(["admin", "services", command])
     assert end.value.code == code, out.getvalue()
     return out.getvalue()
 

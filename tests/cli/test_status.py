@@ -119,7 +119,7 @@ def test_a_configdb_that_keeps_no_versions_and_lists_no_overrides(
     shutil.copytree(CLOUD, tmp_path / "cloud", symlinks=True)
     assert product("sync", "--env", 1, "--from", tmp_path / "cloud").code == 0
     where = ("--env", 1, "--level", "nodes=2", "--data-source", "astute", "--key", "debug")
-    assert product("config", "override", *where, "--value", "true", "--type", "bool", "--comment", "a reason").code == 0
+    assert product("config", "override", *where, "--value", "true", "--type", "bool", "--reason", "a reason").code == 0
     page = tmp_path / "status.html"
     assert product("status", "--html", page).code == 0
     text = page.read_text()

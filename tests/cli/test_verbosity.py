@@ -44,7 +44,7 @@ def test_quiet_leaves_results_and_errors(product: Product, run: tuple[object, ..
 
 def test_it_may_stand_before_and_after_each_name(product: Product, run: tuple[object, ...]) -> None:
     assert product("sync", "-q", *run).code == ExitCode.OK
-    for words in (("-q", "tenants", "list"), ("tenants", "-q", "list"), ("tenants", "list", "-q")):
+    for words in (("-q", "tenant", "list"), ("tenant", "-q", "list"), ("tenant", "list", "-q")):
         assert product(*words).out.startswith("'admin'")
     for command in ("export", "list"):
         assert product("override", "-q", command, "--env", 5).code == ExitCode.OK

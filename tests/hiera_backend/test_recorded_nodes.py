@@ -87,6 +87,6 @@ def test_remove_before_and_after_fuel_rewrites_hiera_yaml(node: FuelNode, produc
         assert "etc/configdb-sync/hiera.yaml" in secrets(node.root)
         if rewrite:
             (node.root / "etc/hiera.yaml").write_text(original)
-        result = product("hiera-backend", "remove", "--env", 1, "--from", node.root.parent)
+        result = product("admin", "hiera-backend", "remove", "--env", 1, "--from", node.root.parent)
         assert result.code == 0, result.out + result.err
         assert left(node.root, before) == []

@@ -20,7 +20,7 @@ from tests.hiera_backend.test_hiera_yaml import FUEL
 from tests.nodes.shell import ShellRpc
 from tests.support.product import Product, create_product, snapshot_contents
 
-REMOVE = ("hiera-backend", "remove", "--env", 5)
+REMOVE = ("admin", "hiera-backend", "remove", "--env", 5)
 SETTINGS, CACHE = "/etc/configdb-sync/hiera.yaml", "/var/cache/configdb-sync-hiera"
 
 
@@ -83,7 +83,7 @@ def test_links_of_a_tree_lead_nowhere_else(node: FuelNode, product: Product, tmp
 def test_other_environments_are_left_alone(node: FuelNode, product: Product) -> None:
     node.run("on")
     there = snapshot_contents(node.root)
-    wrong = ("hiera-backend", "remove", "--env", 6, "--from", node.root.parent)
+    wrong = ("admin", "hiera-backend", "remove", "--env", 6, "--from", node.root.parent)
     done = product(*wrong)
     assert (done.code, done.out) == (
         0,
@@ -152,9 +152,9 @@ def test_the_setting_and_the_pages_say_when(product: Product) -> None:
     ]
     removal = (ROOT / "docs/plugin.md").read_text().split("## Remove it")[1].split("## Limits")[0]
     for text in (help_text, removal, (ROOT / "docs/hiera.md").read_text()):
-        assert "configdb-sync hiera-backend remove" in text
+        assert "configdb-sync admin hiera-backend remove" in text
     assert removal.index("hiera-backend remove --env 5") < removal.index("fuel plugins --remove")
-    assert product("hiera-backend", "remove", "--help").code == 0
+    assert product("admin", "hiera-backend", "remove", "--help").code == 0
 
 
 def test_the_whole_program_fits_into_a_command() -> None:

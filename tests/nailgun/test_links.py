@@ -77,20 +77,20 @@ def test_links_that_arent_as_they_must_be(small: Nailgun, client: ClientFactory)
 def test_the_command(tmp_path: Path) -> None:
     small, product = create_small_nailgun(), Product(tmp_path / "state")
     with serve_with_login(small) as url:
-        where = ("dashboard-link", "--env", 5, "--nailgun", url)
+        where = ("admin", "dashboard-link", "--env", 5, "--nailgun", url)
         made = product(*where, "--page-url", BASE)
         assert (made.code, made.out) == (0, f"the dashboard leads to {build_page_url(BASE, 5)}\n")
         assert product(*where, "--remove").out == "the link is gone\n"
         assert product(*where, "--remove").out == "there was no link\n"
         assert (product(*where).code, "--page-url" in product(*where).err) == (2, True)
-    assert (product("dashboard-link", "--env", 5, "--remove").code, small.links) == (2, [])
+    assert (product("admin", "dashboard-link", "--env", 5, "--remove").code, small.links) == (2, [])
 
 
 @pytest.mark.parametrize(
     "address", ["ftp://x", "https://", "https://a b", "https://u:p@x", "http://x/?q", "http://x{1}"]
 )
 def test_an_address_that_cant_be(tmp_path: Path, address: str) -> None:
-    told = Product(tmp_path / "state")("dashboard-link", "--env", 5, "--page-url", address)
+    told = Product(tmp_path / "state")("admin", "dashboard-link", "--env", 5, "--page-url", address)
     assert (told.code, "give an address like" in told.err) == (2, True)
 
 

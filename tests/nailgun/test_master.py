@@ -89,7 +89,7 @@ def test_nodes_are_checked_and_the_deployments_tasks_run(
         assert f"node {stranger['id']}: environment {nailgun.env} of Nailgun {master.plain} has no node" in told.out
         assert told.out.count("has no node") == 1
     assert [link["url"] for link in nailgun.links] == [build_page_url(BASE, nailgun.env)]
-    gone = product("dashboard-link", *master.where("--remove"))
+    gone = product("admin", "dashboard-link", *master.where("--remove"))
     assert (gone.code, gone.out, nailgun.links) == (ExitCode.OK, "the link is gone\n", [])
 
 
@@ -148,9 +148,9 @@ def test_keystones_own_word_on_where_it_is_is_not_taken(
     """U12: Keystone behind the web server says http://10.20.0.2:5000; nothing may go there."""
     for path in ("/keystone", "/keystone/v3"):
         monkeypatch.setenv("OS_AUTH_URL", master.secure + path)
-        assert product("dashboard-link", *master.where("--page-url", BASE)).code == ExitCode.OK
+        assert product("admin", "dashboard-link", *master.where("--page-url", BASE)).code == ExitCode.OK
     monkeypatch.delenv("OS_AUTH_URL")
-    gone = product("dashboard-link", *master.where("--remove"))
+    gone = product("admin", "dashboard-link", *master.where("--remove"))
     assert gone.out == "the link is gone\n"
 
 

@@ -13,7 +13,7 @@ from tests.hiera_backend.test_hiera_yaml import FUEL
 from tests.lab.laboratory import Laboratory
 from tests.support.product import Product, create_product, snapshot_contents
 
-REMOVE = ("hiera-backend", "remove", "--env", 5)
+REMOVE = ("admin", "hiera-backend", "remove", "--env", 5)
 
 
 @pytest.fixture

@@ -57,10 +57,10 @@ def test_an_unreadable_file_keeps_its_rendered_blocks(cloud: Cloud) -> None:
 def test_a_dump_carries_the_rules(cloud: Cloud, tmp_path: Path) -> None:
     cloud.env.overrides.set("nova.port", 2, role="compute")
     cloud.sync()
-    assert cloud.cli("dump", "--env", 5, tmp_path / "dump").code == 0
+    assert cloud.cli("admin", "dump", "--env", 5, tmp_path / "dump").code == 0
     moved = cloud.add_master()
     del moved.settings["configdb_database"]
-    assert moved.cli("load", tmp_path / "dump").code == 0
+    assert moved.cli("admin", "load", tmp_path / "dump").code == 0
     moved.env.overrides.unset("nova.port", role="compute")
     moved.sync()
     assert cloud.read(2)["nova"]["port"] == 1
@@ -105,12 +105,12 @@ def test_loading_an_older_dump_leaves_nothing_of_later_rules(cloud: Cloud, tmp_p
     if has_rules:
         cloud.env.overrides.set("workers", 4, all_nodes=True)
         cloud.sync()
-    assert cloud.cli("dump", "--env", cloud.environment_id, tmp_path / "dump").code == 0
+    assert cloud.cli("admin", "dump", "--env", cloud.environment_id, tmp_path / "dump").code == 0
     cloud.put_overrides(1, "override/node", {"raw": 1})
     cloud.env.overrides.set("later", 1, all_nodes=True, new_key=True)
     cloud.add_node(3)
     cloud.sync()
-    assert cloud.cli("load", tmp_path / "dump", "--replace").code == 0
+    assert cloud.cli("admin", "load", tmp_path / "dump", "--replace").code == 0
     assert cloud.cli("sync", "--accept-configdb").code == 0
     assert [cloud.read(node_id, "override/node") for node_id in (1, 2, 3)] == [{"raw": 1}, {}, {}]
     assert cloud.read_key("workers", (1, 2, 3)) == [4 if has_rules else 2] * 3

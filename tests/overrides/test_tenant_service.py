@@ -42,15 +42,15 @@ def share_environment(cloud: Cloud) -> None:
     overrides.set("banner", Secret("CANARY-old"), node=2)
     overrides.set_many({"banner": Secret("CANARY-new"), "workers": 4, "nova.port": 2}, node=2)
     overrides.set("extra", 1, node=2, data_source="globals", new_key=True)
-    assert cloud.cli("tenants", "create", "other").code == 0
-    assert cloud.cli("tenants", "move", "admin", "other", "--env", ENVIRONMENT_ID, "-r", "globals").code == 0
+    assert cloud.cli("tenant", "create", "other").code == 0
+    assert cloud.cli("tenant", "move", "admin", "other", "--env", ENVIRONMENT_ID, "-r", "globals").code == 0
     cloud.sync()
 
 
 def purge(cloud: Cloud, tenant: str) -> None:
     with closing(cloud.env.session.open_registry()) as registry:
         registry.mark_deleted(CHANGE_INFO, tenant, 0)
-    result = cloud.cli("tenants", "purge", "--clock-is-right")
+    result = cloud.cli("tenant", "purge", "--clock-is-right")
     assert result.code == 0, result.out + result.err
 
 

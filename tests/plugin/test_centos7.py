@@ -84,7 +84,7 @@ def configdb_url(master: Jail, authority: Authority) -> Iterator[str]:
     for path in authority.sign("configdb", "DNS:localhost"):
         shutil.copy(path, master.root / "tmp")
     options = "--listen 127.0.0.1:0 --auth none --tls-cert /tmp/configdb.pem --tls-key /tmp/configdb.key"
-    service = master.start(f"exec configdb-sync configdb serve {options}")
+    service = master.start(f"exec configdb-sync serve configdb {options}")
     try:
         assert service.stdout is not None
         line = next((line for line in service.stdout if "listens on" in line), None)

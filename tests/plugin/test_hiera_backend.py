@@ -13,7 +13,7 @@ from tests.hiera_backend.servers import serving_threads
 from tests.plugin.jail import Jail
 from tests.support.product import snapshot_contents
 
-REMOVE = "configdb-sync hiera-backend remove --env 5 --from /trees"
+REMOVE = "configdb-sync admin hiera-backend remove --env 5 --from /trees"
 
 
 def test_from_the_package(master: Jail, tmp_path: Path) -> None:

@@ -115,7 +115,7 @@ login: {password: CANARY-login}
         assert get(f"{public}/v1.0/admin", "x" * 20).status_code == 401
         done = astute(master, "main", 5, "--from", "/trees")
         assert "0 documents uploaded" in done.stdout, done.stdout + done.stderr
-        for line in ("backup /var/cache/b.tgz", "plan --env 5 --from /trees"):
+        for line in ("admin backup /var/cache/b.tgz", "plan --env 5 --from /trees"):
             done = master.run(f"configdb-sync {line}")
             assert done.returncode == 0, done.stdout + done.stderr
             said += done.stdout + done.stderr

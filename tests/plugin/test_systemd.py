@@ -42,7 +42,7 @@ def waits_for(true: Callable[[], bool]) -> None:
 @pytest.mark.long
 def test_what_the_settings_say_is_what_runs(master: Jail, machine: Machine) -> None:
     def apply(code: int = 0) -> list[str]:
-        done = machine.run("configdb-sync services apply")
+        done = machine.run("configdb-sync admin services apply")
         assert done.returncode == code, done.stdout + done.stderr
         return done.stdout.splitlines()
 
@@ -96,7 +96,7 @@ def test_the_watch_is_started_by_its_timer(master: Jail, machine: Machine) -> No
     soon.parent.mkdir(parents=True)
     text = "[Timer]\nOnActiveSec=\nOnActiveSec=1\nOnUnitInactiveSec=2\nRandomizedDelaySec=0\nAccuracySec=1ms\n"
     soon.write_text(text)
-    done = machine.run("configdb-sync services apply")
+    done = machine.run("configdb-sync admin services apply")
     assert done.stdout.endswith(", started\n"), done.stdout + done.stderr
 
     def drifted() -> str | None:
@@ -111,4 +111,4 @@ def test_the_watch_is_started_by_its_timer(master: Jail, machine: Machine) -> No
     assert machine.run(product.format("sync")).returncode == 0
     waits_for(lambda: drifted() == "0.0")
     settings(master, "services: {watch: {enabled: false}}")
-    assert machine.run("configdb-sync services apply").stdout.endswith("stopped\n")
+    assert machine.run("configdb-sync admin services apply").stdout.endswith("stopped\n")

@@ -121,7 +121,7 @@ def test_what_lies_elsewhere_is_opened_and_nothing_else() -> None:
     assert render_service_drop_in("tenants", [Path("/var/log/configdb-sync")]) is None
     assert "/var/log/configdb-sync" in (render_service_drop_in("configdb", [Path("/var/log/configdb-sync")]) or "")
     assert render_service_drop_in("configdb", [Path("/srv/b"), Path("/srv/a"), Path("/srv/b")]) == (
-        '# Written by `configdb-sync services apply`.\n[Service]\nReadWritePaths="/srv/a" "/srv/b"\n'
+        '# Written by `configdb-sync admin services apply`.\n[Service]\nReadWritePaths="/srv/a" "/srv/b"\n'
     )
     for bad in ("/srv/a\nExecStart=/bin/sh", '/srv/"', "/srv/\\x"):
         with pytest.raises(ValueError, match="a control character"):

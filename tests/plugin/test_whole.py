@@ -89,7 +89,7 @@ def test_the_plugins_own_configdb(master: Jail, bus: Bus, nailguns: Nailguns, tm
         assert f"/{FILE} (configdb-sync)" in done.stdout
         assert "CANARY" not in done.stdout + done.stderr
         # As the removal of the plugin does.
-        assert master.run(f"configdb-sync dashboard-link --remove --env {ENVIRONMENT}").returncode == 0
+        assert master.run(f"configdb-sync admin dashboard-link --remove --env {ENVIRONMENT}").returncode == 0
         assert nailgun.links == []
 
 
@@ -158,12 +158,12 @@ def cloud(master: Jail, keystone: peer.Keystone, region: str) -> Iterator[Cloud]
     password = keystone.create_master_login()["OS_PASSWORD"]
     keystone.write_settings(master.root / "etc/configdb-sync/service.yaml", password=password, **no_domain)
     told = "--settings /etc/configdb-sync/service.yaml"
-    service = master.start(f"exec configdb-sync configdb serve --listen 127.0.0.1:0 --auth keystone {told}")
+    service = master.start(f"exec configdb-sync serve configdb --listen 127.0.0.1:0 --auth keystone {told}")
     try:
         assert service.stdout is not None
         found = LISTENS.fullmatch(service.stdout.readline())
         assert found, service.communicate(timeout=60)
-        command = f"configdb-sync keystone register --url {found[1]} --region {region} --interface public {told}"
+        command = f"configdb-sync admin keystone register --url {found[1]} --region {region} --interface public {told}"
         user = f"--user {region} --password-file -"
         for again in (False, True):
             done = master.run(f"{command} {user}", stdin="CANARY-task\n")

@@ -47,7 +47,7 @@ class StatusSite:
         return Product(self.state)
 
     def get_tenant_token(self, tenant: str) -> str:
-        return self.product("tenants", "token", tenant).out.strip()
+        return self.product("tenant", "token", tenant).out.strip()
 
 
 def populate_state(state: Path, cloud: Path) -> None:
@@ -65,8 +65,8 @@ def populate_state(state: Path, cloud: Path) -> None:
     with Workspace(state) as workspace:
         workspace.environment(1).overrides.set("hostile", HOSTILE, node=2, data_source="globals", new_key=True)
     assert product("watch", "--env", 1, "--from", cloud, "--no-notify").code == ExitCode.DRIFT
-    product("tenants", "create", TENANT)
-    assert product("tenants", "move", "admin", TENANT, "--env", 1, "--data-source", SOURCE).code == 0
+    product("tenant", "create", TENANT)
+    assert product("tenant", "move", "admin", TENANT, "--env", 1, "--data-source", SOURCE).code == 0
 
 
 @pytest.fixture(scope="package")

@@ -46,7 +46,7 @@ def user(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Api]:
     with closing(open_store(url)) as database:
         database.write(work)
     with run_tenant_service(state, "--public", "127.0.0.1:0", "--public-page", "--drivers", "none") as (_, process):
-        token = Product(state)("tenants", "token", "b").out.strip()
+        token = Product(state)("tenant", "token", "b").out.strip()
         yield Api(read_public_port(process), token)
 
 

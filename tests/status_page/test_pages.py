@@ -278,8 +278,8 @@ def test_an_operator_sees_all_tenants_and_the_audit_trail(shown: StatusSite) -> 
     assert f'href="{MINE}"' in listed
     assert '<a href="/status/tenants/admin">' in listed
     assert "No deleted tenant" in shown.admin.get("/status/tenants?recoverable=true").body.decode()
-    assert shown.product("tenants", "create", "gone").code == 0
-    assert shown.product("tenants", "delete", "gone").code == 0
+    assert shown.product("tenant", "create", "gone").code == 0
+    assert shown.product("tenant", "delete", "gone").code == 0
     told = shown.admin.get("/status/tenants?recoverable=true").body.decode()
     assert ("<bdi>gone</bdi>" in told, "Recoverable until" in told, "tenants/admin" in told) == (True, True, False)
     trail = shown.admin.get("/status/audit?limit=1").body.decode()

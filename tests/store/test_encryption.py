@@ -263,7 +263,7 @@ def test_a_lookup_of_sealed_columns_is_refused() -> None:
 def test_convert_without_keys_says_how_to_get_them(tmp_path: Path) -> None:
     with (
         closing(bootstrap.open_store(f"sqlite:///{tmp_path}/own.sqlite")) as database,
-        pytest.raises(EncryptionKeyError, match="keys make"),
+        pytest.raises(EncryptionKeyError, match="encryption create-key"),
     ):
         conversion.convert(database, bootstrap.STORE_TABLES)
 

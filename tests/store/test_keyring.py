@@ -66,7 +66,7 @@ def test_a_new_file_is_its_owners_alone_and_takes_no_other_ones_place(path: Path
 def test_a_file_in_a_directory_that_is_not_there_is_not_said_to_be_there(tmp_path: Path) -> None:
     with pytest.raises(SettingsError, match="directory that is there") as caught:
         keyring.create_key_file(tmp_path / "none" / "keys")
-    assert "keys add" not in str(caught.value)
+    assert "encryption add-key" not in str(caught.value)
 
 
 def test_a_file_that_is_open_to_others_is_refused(path: Path) -> None:
@@ -86,7 +86,7 @@ def test_a_file_without_keys_is_refused_and_not_shown(path: Path, content: str, 
 
 
 def test_a_lost_file_is_named(tmp_path: Path) -> None:
-    with pytest.raises(SettingsError, match="keys make"):
+    with pytest.raises(SettingsError, match="encryption create-key"):
         Keyring(tmp_path / "lost")
 
 

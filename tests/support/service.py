@@ -1,4 +1,4 @@
-"""``configdb serve`` as a process of its own."""
+"""``serve configdb`` as a process of its own."""
 
 from __future__ import annotations
 
@@ -19,10 +19,10 @@ URL = re.compile(r"ConfigDB listens on (\S+)\n")
 def run_configdb_server(
     *arguments: str, environ: dict[str, str] | None = None
 ) -> Iterator[tuple[str, subprocess.Popen[str]]]:
-    """Yield the URL and the process of a running ``configdb serve`` on a free port of loopback; warnings are errors."""
+    """Yield the URL and the process of a running ``serve configdb`` on a free port of loopback; warnings are errors."""
     # What webob, below keystonemiddleware, uses of Python 3.12 and older is none of ours.
     strict = ["-W", "error", "-W", "ignore:'cgi' is deprecated:DeprecationWarning"]
-    command = [sys.executable, *strict, "-m", "configdb_sync", "configdb", "serve"]
+    command = [sys.executable, *strict, "-m", "configdb_sync", "serve", "configdb"]
     command += ["--listen", "127.0.0.1:0", *arguments]
     process = subprocess.Popen(
         command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, env=environ or dict(os.environ)

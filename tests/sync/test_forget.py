@@ -48,7 +48,7 @@ def override(product: Product, node: str, data_source: str = "globals") -> None:
             "bool",
             "--value",
             "false",
-            "--comment",
+            "--reason",
             "because",
         ).code
         == 0

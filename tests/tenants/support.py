@@ -117,8 +117,8 @@ def encode_json(value: Any) -> bytes:
 
 @contextlib.contextmanager
 def run_tenant_service(state: Path, *arguments: str, **more: str) -> Iterator[tuple[Api, subprocess.Popen[str]]]:
-    """Yield the admin endpoint and the process of a running ``tenants serve``."""
-    words = build_command("tenants", "serve", "--admin", "127.0.0.1:0", *arguments)
+    """Yield the admin endpoint and the process of a running ``serve tenants``."""
+    words = build_command("serve", "tenants", "--admin", "127.0.0.1:0", *arguments)
     process = subprocess.Popen(
         words,
         env=build_environ(state, **more),

@@ -77,7 +77,7 @@ def test_the_command(tmp_path: Path) -> None:
     old, new = tmp_path / "usage.1", tmp_path / "usage"
     old.write_bytes(b"".join(LINES))
     new.write_bytes(b"".join(LINES))
-    told = run_cli_command("tenants", "usage", old, new, "--since", "2026-11", "--format", "json")
+    told = run_cli_command("tenant", "usage", old, new, "--since", "2026-11", "--format", "json")
     assert told.code == 0
     assert told.json["tenants"][0] == {
         "tenant": "a",
@@ -87,10 +87,10 @@ def test_the_command(tmp_path: Path) -> None:
         "bytes": 40,
         "seconds": 1.5,
     }
-    text = run_cli_command("tenants", "usage", old)
+    text = run_cli_command("tenant", "usage", old)
     assert text.out.splitlines()[:2] == ["tenant  requests  changes  refused  bytes  seconds", "'a'  3  1  0  20  0.75"]
     new.write_bytes(b"".join(LINES)[:-5])
-    cut = run_cli_command("tenants", "usage", new)
+    cut = run_cli_command("tenant", "usage", new)
     assert (cut.code, "skipped 1 lines that are no usage records" in cut.err) == (3, True)
-    assert run_cli_command("tenants", "usage", old, "--since", "yesterday").code == 2
-    assert run_cli_command("tenants", "usage", tmp_path / "none").code == 2
+    assert run_cli_command("tenant", "usage", old, "--since", "yesterday").code == 2
+    assert run_cli_command("tenant", "usage", tmp_path / "none").code == 2

@@ -70,6 +70,6 @@ def test_every_call_answers_as_it_is_described(tmp_path: Path) -> None:
             registry.recover(change, "0")
         registry.register(change, "0", 10, {"0": None, "1": None})
         registry.close()
-        user = Api(public, Product(state)("tenants", "token", "0").out.strip())
+        user = Api(public, Product(state)("tenant", "token", "0").out.strip())
         walked(user, tmp_path, "all", 20)
         assert process.poll() is None

@@ -38,7 +38,7 @@ class Service:
         self.state = state
 
     def user(self, tenant: str) -> Api:
-        return Api(self.port, Product(self.state)("tenants", "token", tenant).out.strip())
+        return Api(self.port, Product(self.state)("tenant", "token", tenant).out.strip())
 
     def metrics(self) -> dict[tuple[str, tuple[tuple[str, str], ...]], float]:
         answer = self.admin.get("/metrics", f"X-Auth-Token: {METRICS_TOKEN}")

@@ -103,7 +103,7 @@ def world(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[World]:
 
 def cli(world: World, *arguments: object) -> tuple[int, str]:
     """Run a command in this process."""
-    done = Product(world.state)("tenants", *arguments)
+    done = Product(world.state)("tenant", *arguments)
     return done.code, done.out + done.err
 
 
@@ -289,7 +289,7 @@ def test_configdb_away(world: World) -> None:
 def test_a_move_while_configdb_is_away_is_the_same_in_every_worker(world: World, before: str) -> None:
     """What the workers did before, and so remember of ConfigDB, changes nothing: 503, and nothing has moved."""
     configdb = subprocess.Popen(
-        build_command("configdb", "serve", "--listen", "127.0.0.1:0", "--auth", "none"),
+        build_command("serve", "configdb", "--listen", "127.0.0.1:0", "--auth", "none"),
         env=build_environ(world.state),
         stdout=subprocess.PIPE,
         stderr=subprocess.DEVNULL,

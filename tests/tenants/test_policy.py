@@ -120,7 +120,7 @@ def test_slips_are_refused_with_the_line(tmp_path: Path, text: str, line: int, w
         make_policy(path)
     assert f"{path}, line {line}: " in error.value.message
     assert what in error.value.message
-    told = run_cli_command("tenants", "policy", path)
+    told = run_cli_command("tenant", "policy", path)
     assert (told.code, f"line {line}: " in told.err) == (2, True)
 
 
@@ -201,14 +201,14 @@ def test_no_spelling_of_level_gets_round_its_rule() -> None:
 
 
 def test_the_sample_is_that_of_oslo_policys_own_tool_and_can_be_used(tmp_path: Path) -> None:
-    told = run_cli_command("tenants", "policy")
+    told = run_cli_command("tenant", "policy")
     tool = Path(sys.executable).with_name("oslopolicy-sample-generator")
     command = [str(tool), "--namespace", policy.NAMESPACE]
     sample = subprocess.run(command, capture_output=True, text=True, check=True, timeout=60).stdout
     assert (told.code, told.out) == (0, sample)
     path = written(tmp_path, sample.replace('#"', '"'))
     assert (
-        run_cli_command("tenants", "policy", path).out
+        run_cli_command("tenant", "policy", path).out
         == f"{path}: {len(policy.build_default_rules())} rules can be used\n"
     )
 
@@ -216,7 +216,7 @@ def test_the_sample_is_that_of_oslo_policys_own_tool_and_can_be_used(tmp_path: P
 def test_the_documents_example_can_be_used(tmp_path: Path) -> None:
     text = (Path(__file__).parents[2] / "docs/tenants.md").read_text(encoding="utf-8")
     path = written(tmp_path, re.findall(r"```yaml\n(.*?)```", text, re.DOTALL)[0])
-    assert run_cli_command("tenants", "policy", path).code == 0
+    assert run_cli_command("tenant", "policy", path).code == 0
 
 
 ONE_PROJECT = Path(__file__).resolve().parents[2] / "examples/policy-one-project.yaml"

@@ -70,7 +70,7 @@ def later() -> ChangeInfo:
 
 def test_check_says_that_all_is_well(proxy: tuple[str, proxies.Proxy]) -> None:
     for port in (proxy[1].admin_port, proxy[1].public_port):
-        told = run_cli_command("tenants", "check", f"https://127.0.0.1:{port}", "--state", "/nonexistent")
+        told = run_cli_command("tenant", "check", f"https://127.0.0.1:{port}", "--state", "/nonexistent")
         assert (told.code, told.err) == (0, "")
 
 
@@ -104,7 +104,7 @@ def test_check_finds_a_wrong_setting(behind: Behind, tmp_path: Path, kind: str, 
     if reason:
         pytest.skip(reason)
     with proxies.run_proxy(kind, tmp_path, behind.admin.port, behind.public, SPOILED[spoiled]) as found:
-        told = run_cli_command("tenants", "check", f"https://127.0.0.1:{found.admin_port}", "--state", "/nonexistent")
+        told = run_cli_command("tenant", "check", f"https://127.0.0.1:{found.admin_port}", "--state", "/nonexistent")
     assert (told.code, what in told.err) == (2, True), told.err
     assert "docs/tenants.md" in told.err
 
@@ -258,7 +258,7 @@ def test_the_endpoints_are_told_apart_and_clients_are_named(
     assert api.put(ResourcePath(tenant).url, "X-Forwarded-For: 6.6.6.6", "X-Forwarded-Port: 1").status == 201
     entry = api.get(f"{ResourcePath(tenant).url}/audit").json["entries"][0]
     assert entry["origin"] == "127.0.0.1"
-    user = Api(proxy[1].public_port, Product(behind.state)("tenants", "token", tenant).out.strip(), tls=True)
+    user = Api(proxy[1].public_port, Product(behind.state)("tenant", "token", tenant).out.strip(), tls=True)
     assert user.get(ResourcePath(tenant).url).status == 200
     assert user.get("/audit").status in (401, 404)
     assert user.put(ResourcePath(tenant).url, json={}).status == 405

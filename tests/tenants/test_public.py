@@ -36,7 +36,7 @@ class Both:
         self.registry.move(change(), ResourcePath("a", 1, "gone"), "b")
 
     def user(self, tenant: str) -> Api:
-        told = Product(self.state)("tenants", "token", tenant)
+        told = Product(self.state)("tenant", "token", tenant)
         return Api(self.port, told.out.strip())
 
 

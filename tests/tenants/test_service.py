@@ -75,13 +75,13 @@ def test_a_way_that_decodes_targets_is_told(answer: bytes) -> None:
     with answering(answer) as port:
         assert "not with the service's own 400" in str(probe("127.0.0.1", port, tls=False))
     with answering(answer) as port:
-        told = Product(Path("/nonexistent"))("tenants", "check", f"http://127.0.0.1:{port}")
+        told = Product(Path("/nonexistent"))("tenant", "check", f"http://127.0.0.1:{port}")
         assert (told.code, "docs/tenants.md" in told.err) == (2, True)
 
 
 def test_the_running_service_passes(tmp_path: Path) -> None:
     with run_tenant_service(tmp_path / "state") as (api, process):
-        told = Product(tmp_path / "state")("tenants", "check", f"http://127.0.0.1:{api.port}")
+        told = Product(tmp_path / "state")("tenant", "check", f"http://127.0.0.1:{api.port}")
         assert (told.code, told.out) == (0, f"http://127.0.0.1:{api.port}: request targets arrive as they are sent\n")
         assert api.get("/healthz", "X-Auth-Token: ").json == {"status": "ok"}
         assert api.get("/openapi.json", "X-Auth-Token: ").json["openapi"] == "3.1.0"

@@ -41,7 +41,7 @@ def test_an_older_plugins_environment_is_gone_on_with(product: Product, tmp_path
     assert "0 documents uploaded, 1 file written" in done.out
     assert values(trees, "1")["globals"]["use_syslog"] is False
     assert product(*run, "--node", 2, "--accept-node").code == ExitCode.OK
-    assert "tenant 'admin' got 2 data sources: astute, globals" in product("tenants", "adopt", "admin", "--env", 5).out
+    assert "tenant 'admin' got 2 data sources: astute, globals" in product("tenant", "adopt", "admin", "--env", 5).out
     product.pop_writes()
     assert product(*run).code == ExitCode.OK
     assert product.pop_writes() == []

@@ -73,7 +73,7 @@ def test_moved_data_sources_are_synchronised_for_their_new_owner(
 ) -> None:
     assert sync(product, cloud) == 0
     registry.put(now(), "b", None)
-    assert product("tenants", "move", "admin", "b", "--env", ENV, "-r", "astute").code == 0
+    assert product("tenant", "move", "admin", "b", "--env", ENV, "-r", "astute").code == 0
     assert override(product, "astute", "debug=true") == 0
     assert sync(product, cloud) == 0
     assert status(registry, "b", "astute") == (Status.ACTIVE, None)
@@ -106,7 +106,7 @@ def test_after_the_purge_the_source_is_made_again(product: Product, cloud: Path,
     file = cloud / "node-2/etc/fuel/cluster/1/astute.yaml"
     assert "\ndebug: true" in file.read_text()
     registry.mark_deleted(now(), "a", 0)
-    assert product("tenants", "purge").code == 0
+    assert product("tenant", "purge").code == 0
     assert sync(product, cloud, "--tenant", "second") == 0
     home = registry.find_home(ENV)
     assert home is not None
@@ -146,7 +146,7 @@ def test_values_through_the_tenants_path(product: Product, cloud: Path, registry
         shown = api.get(url)
         assert (shown.status, shown.json["effective"]["uid"], shown.json["status"]) == (200, "2", "ACTIVE")
         assert api("HEAD", url).etag == shown.etag
-        user = Api(port, product("tenants", "token", "admin").out.strip())
+        user = Api(port, product("tenant", "token", "admin").out.strip())
         assert user.get(url).json["effective"] == shown.json["effective"]
         assert user.put(url, json={"debug": True}).status == 405
         assert user.get(f"{ResourcePath('admin', ENV, 'globals').url}?level=nodes=2").status == 404

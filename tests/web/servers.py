@@ -26,8 +26,8 @@ from configdb_sync.cli.main import main
 main()
 """
 _ARGUMENTS = {
-    "configdb": ("configdb", "serve", "--listen", "127.0.0.1:0", "--workers", "1"),
-    "tenants": ("tenants", "serve", "--admin", "127.0.0.1:0", "--workers", "1", "--drivers", "none"),
+    "configdb": ("serve", "configdb", "--listen", "127.0.0.1:0", "--workers", "1"),
+    "tenants": ("serve", "tenants", "--admin", "127.0.0.1:0", "--workers", "1", "--drivers", "none"),
 }
 _LISTENS = re.compile(r"listens on https?://127\.0\.0\.1:(\d+)")
 

@@ -1,5 +1,5 @@
 # encoding: utf-8
-# `configdb-sync hiera-backend remove`: this text goes to a node, behind those of the files that it needs, and is run there.
+# `configdb-sync admin hiera-backend remove`: this text goes to a node, behind those of the files that it needs, and is run there.
 require 'json'
 
 module ConfigdbHiera

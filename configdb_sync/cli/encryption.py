@@ -1,4 +1,4 @@
-"""``configdb-sync keys``: the key file, and what is encrypted with its keys (U30)."""
+"""``configdb-sync admin encryption``: the key file, and what is encrypted with its keys (U30)."""
 
 from __future__ import annotations
 
@@ -21,14 +21,14 @@ if TYPE_CHECKING:
 
 
 @click.group(cls=CommandGroup)
-def keys() -> None:
+def encryption() -> None:
     """Manage the keys that encrypt the databases.
 
     The keys are in a file outside of the databases.
     """
 
 
-@keys.command("make", example="configdb-sync keys make /etc/configdb-sync/keys")
+@encryption.command("create-key", example="configdb-sync admin encryption create-key /etc/configdb-sync/keys")
 @click.argument("file", type=click.Path(dir_okay=False, path_type=Path))
 def make_command(file: Path) -> None:
     """Make a key file with one key.
@@ -42,11 +42,11 @@ def make_command(file: Path) -> None:
     key = keyring.create_key_file(file)
     click.echo(f"{file} holds key {key.id}. Keep a copy elsewhere: no backup has it, and nothing replaces it.")
     click.echo(
-        "Name it in the settings (key_file), then `configdb-sync services apply` and `configdb-sync keys convert`."
+        "Name it in the settings (key_file), then `configdb-sync admin services apply` and `configdb-sync admin encryption convert`."
     )
 
 
-@keys.command("add", example="configdb-sync keys add")
+@encryption.command("add-key", example="configdb-sync admin encryption add-key")
 @with_session(*STATE_SETTINGS)
 def add_command(session: Session) -> None:
     """Add a key to the key file.
@@ -57,10 +57,10 @@ def add_command(session: Session) -> None:
 
     path = _file(session)
     key = keyring.add_key(path)
-    click.echo(f"{path} holds the new key {key.id}. To convert older data: `configdb-sync keys convert`.")
+    click.echo(f"{path} holds the new key {key.id}. To convert older data: `configdb-sync admin encryption convert`.")
 
 
-@keys.command("list", example="configdb-sync keys list")
+@encryption.command("list-keys", example="configdb-sync admin encryption list-keys")
 @with_session(*STATE_SETTINGS)
 def list_command(session: Session) -> None:
     """Show the keys and how much each has encrypted."""
@@ -84,7 +84,7 @@ def list_command(session: Session) -> None:
             click.echo("  nothing is stored")
 
 
-@keys.command("convert", example="configdb-sync keys convert")
+@encryption.command("convert", example="configdb-sync admin encryption convert")
 @click.option("--to-clear", is_flag=True, help="Store everything in clear text from now on.")
 @with_session(*STATE_SETTINGS)
 def convert_command(session: Session, *, to_clear: bool) -> None:
@@ -101,7 +101,7 @@ def convert_command(session: Session, *, to_clear: bool) -> None:
         click.echo(f"{one.what} is {'in clear' if to_clear else 'encrypted'}: {count} rows were converted.")
 
 
-@keys.command("drop", example="configdb-sync keys drop 3f9c2a71")
+@encryption.command("drop-key", example="configdb-sync admin encryption drop-key 3f9c2a71")
 @click.argument("key_id", metavar="ID")
 @with_session(*STATE_SETTINGS)
 def drop_command(session: Session, *, key_id: str) -> None:
@@ -129,7 +129,7 @@ def drop_command(session: Session, *, key_id: str) -> None:
                 if not unused:
                     raise StateError(
                         f"{one.what} holds data encrypted with key {key_id}",
-                        hint="`configdb-sync keys convert` encrypts it with the first key",
+                        hint="`configdb-sync admin encryption convert` encrypts it with the first key",
                     )
 
         keyring.drop_key(path, key_id, check_unused)
@@ -170,6 +170,7 @@ def _file(session: Session) -> Path:
     path = session.settings.key_file
     if path is None:
         raise SettingsError(
-            "no key file is set", hint="`configdb-sync keys make FILE` makes one; name it by key_file or --key-file"
+            "no key file is set",
+            hint="`configdb-sync admin encryption create-key FILE` makes one; name it by key_file or --key-file",
         )
     return path.absolute()
