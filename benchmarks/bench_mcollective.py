@@ -124,7 +124,7 @@ def _child(lab: Laboratory, what: str, count: int, timeout: float = 60) -> dict[
 
 
 def _settings(config: str) -> BusSettings:
-    return read_config(Path(config), {}, identity="master", uid=0, bounds=BusLimits())
+    return read_config(Path(config), {}, identity="master", uid=0, limits=BusLimits())
 
 
 def _names(count: int) -> list[str]:

@@ -232,7 +232,7 @@ class Session:
         if nailgun is None:
             return None
         with nailgun:
-            return f"{nailgun.address}/api/v1/config"
+            return f"{nailgun.resolved_url}/api/v1/config"
 
 
 def open_session(
@@ -294,7 +294,7 @@ def _fetch_plugin_settings(session: Session, env: int) -> PluginSection | None:
             return None
         with client:
             plugin = client.get_plugin_settings(env, PLUGIN_NAME)
-            origin = f"Nailgun {client.base} ({PLUGIN_NAME})"
+            origin = f"Nailgun {client.url} ({PLUGIN_NAME})"
     except ConfigDBSyncError as error:
         # What needs Nailgun fails later, with a better message.
         _LOG.info("Nailgun was not asked for settings: %s", error)

@@ -79,7 +79,7 @@ def open_source(
         roster = None
         if nailgun is not None:
             stack.enter_context(nailgun)
-            roster = Roster(nailgun.base, options.environment, nailgun.list_nodes(options.environment))
+            roster = Roster(nailgun.url, options.environment, nailgun.list_nodes(options.environment))
         if source == NAILGUN:
             yield _from_nailgun(nailgun, roster)
         elif source == MCOLLECTIVE:
@@ -101,7 +101,7 @@ def _select_on_bus(
     env, settings = options.environment, session.settings
     connect_nodes = partial(MCollectiveNodes, bus, env=env, writable=settings.writable, timeout=settings.mco_timeout)
     if roster is not None:
-        nodes = connect_nodes(expected=_list_expected_ids(roster, options.nodes))
+        nodes = connect_nodes(expected_ids=_list_expected_ids(roster, options.nodes))
         return SelectedNodes(nodes, roster, roster.by_id.keys(), options.nodes)
 
     def report_ignored(node_ids: Sequence[str]) -> None:
@@ -109,7 +109,7 @@ def _select_on_bus(
             on_note(format_note(node_ids, f"skipped: it is not in environment {env}"))
 
     member_ids = session.list_member_ids(env)
-    nodes = connect_nodes(expected=options.nodes, awaited=() if options.nodes else member_ids or ())
+    nodes = connect_nodes(expected_ids=options.nodes, awaited_ids=() if options.nodes else member_ids or ())
     return SelectedNodes(nodes, None, member_ids, options.nodes, report_ignored)
 
 
@@ -147,10 +147,10 @@ def load_bus_settings(settings: Settings) -> BusSettings:
     from configdb_sync.mcollective.bus_settings import BusLimits, read_config
 
     settings.get_file("mco_config")
-    bounds = BusLimits(connect=settings.mco_connect_limit, attempts=settings.mco_attempts)
+    limits = BusLimits(connect_timeout=settings.mco_connect_limit, attempts=settings.mco_attempts)
     # A replaced letter does not matter: the settings on a Fuel master set the identity.
     identity = re.sub(r"[^A-Za-z0-9_.-]", "-", socket.gethostname())[:200] or "localhost"
-    config = read_config(settings.mco_config, os.environ, identity=identity, uid=os.getuid(), bounds=bounds)
+    config = read_config(settings.mco_config, os.environ, identity=identity, uid=os.getuid(), limits=limits)
     for number, host in enumerate(config.hosts, 1):
         try:
             if host.tls is not None:

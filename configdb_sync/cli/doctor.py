@@ -203,7 +203,7 @@ def _nailgun(session: Session, environment: int | None) -> str | None:
         return None
     with client:
         version = client.get_version()
-        found = f"Fuel {version.release} at {client.base}{'' if version.auth_required else ' (without authentication)'}"
+        found = f"Fuel {version.release} at {client.url}{'' if version.auth_required else ' (without authentication)'}"
         if environment is None:
             return found
         nodes = client.list_nodes(environment)

@@ -107,7 +107,7 @@ def _remove_on_bus(
     expected = [] if node_ids else [node.id for node in list_nailgun_nodes(session, order.environment) or ()]
     rpc = stack.enter_context(open_bus(session.settings))
     if not node_ids:
-        responding = MCollectiveNodes(rpc, env=order.environment, expected=expected).list_ids()
+        responding = MCollectiveNodes(rpc, env=order.environment, expected_ids=expected).list_ids()
         node_ids = sorted({*responding, *expected}, key=natural_sort_key)
     return remove_over_bus(rpc, code, node_ids, order, timeout=session.settings.mco_timeout)
 

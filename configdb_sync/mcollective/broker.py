@@ -57,7 +57,7 @@ class BrokerConnection:
         self._settings = settings
         self._clock = clock
         self._inbox = Inbox()
-        self._deadline = clock() + settings.bounds.connect
+        self._deadline = clock() + settings.limits.connect_timeout
         self._transport = self._open_transport()
         self._connection = StompConnection(self._transport)
         try:
@@ -131,15 +131,15 @@ class BrokerConnection:
             raise kind(f"the broker {self.host} can't be used: {what}", hint=hint, phase=phase) from error
         except TimeoutError as error:
             raise self._build_unreachable_error(
-                phase, f"no answer within {self._settings.bounds.connect:g} s"
+                phase, f"no answer within {self._settings.limits.connect_timeout:g} s"
             ) from error
         except OSError as error:
             raise self._build_unreachable_error(phase, sanitize_line(str(error.strerror or error))) from error
         finally:
             if sock is not None and phase == "handshake" and not isinstance(sock, ssl.SSLSocket):
                 sock.close()
-        bounds = self._settings.bounds
-        return PollingTransport(sock, self._settings.vhost, self._inbox, bounds, self._clock)
+        limits = self._settings.limits
+        return PollingTransport(sock, self._settings.vhost, self._inbox, limits, self._clock)
 
     def _log_in(self) -> float:
         """Log in; return how many seconds of silence mean that the broker is gone, 0 for any."""
@@ -151,7 +151,7 @@ class BrokerConnection:
             while self._inbox.connected_headers is None and self._inbox.error is None:
                 left = self._deadline - self._clock()
                 if left <= 0:
-                    limit = self._settings.bounds.connect
+                    limit = self._settings.limits.connect_timeout
                     raise self._build_unreachable_error(
                         "handshake", f"it accepted the connection and sent nothing for {limit:g} s"
                     )
@@ -265,7 +265,7 @@ class BrokerPool:
         end = self._clock.monotonic() + patience
         attempts = 0
         left = set(range(len(hosts)))
-        while left and (attempts < self._settings.bounds.attempts or self._clock.monotonic() < end):
+        while left and (attempts < self._settings.limits.attempts or self._clock.monotonic() < end):
             if attempts:
                 self._clock.sleep(min(_INITIAL_BACKOFF_SECONDS * 2 ** min(attempts - 1, 10), _MAX_BACKOFF_SECONDS))
             attempts += 1
@@ -320,7 +320,7 @@ def check_broker(host: BrokerHost, settings: BusSettings, clock: Clock, name: st
             # No node is asked, and none could read it.
             body = f"{name} {kind}".encode("ascii")
             link.send(target, body)
-            if not _wait_for_echo(link, body, settings.bounds.connect, clock):
+            if not _wait_for_echo(link, body, settings.limits.connect_timeout, clock):
                 exchange = f"{settings.signer.collective}_{kind}"
                 raise BusError(
                     f"the broker {host} took a message for {exchange} and did not deliver it in time",

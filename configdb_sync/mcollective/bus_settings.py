@@ -103,13 +103,13 @@ class BusLimits:
     message sent and received, in bytes (brokers from RabbitMQ 3.12.2 on cut the connection at 4 MiB).
     """
 
-    connect: float = 10.0
+    connect_timeout: float = 10.0
     attempts: int = 3
-    losses: int = 3
-    stall: float = 30.0
+    reconnects: int = 3
+    send_timeout: float = 30.0
     window: int = 200
-    request: int = 4_000_000
-    frame: int = 16 << 20
+    request_bytes: int = 4_000_000
+    frame_bytes: int = 16 << 20
 
 
 @dataclass(frozen=True)
@@ -122,7 +122,7 @@ class BusSettings:
     heartbeat: int = 30
     base64: bool = False
     multiplex: bool = False
-    bounds: BusLimits = BusLimits()
+    limits: BusLimits = BusLimits()
     warnings: tuple[str, ...] = ()
 
     @property
@@ -183,7 +183,7 @@ class _ClientConfig:
         return value in _TRUE_VALUES
 
 
-def read_config(file: Path, environ: Mapping[str, str], *, identity: str, uid: int, bounds: BusLimits) -> BusSettings:
+def read_config(file: Path, environ: Mapping[str, str], *, identity: str, uid: int, limits: BusLimits) -> BusSettings:
     """Return the settings that a ``client.cfg`` gives.
 
     ``identity``: ours if the file names none; ``uid``: the caller's, shown to the nodes. Raises ``SettingsError`` that
@@ -209,7 +209,7 @@ def read_config(file: Path, environ: Mapping[str, str], *, identity: str, uid: i
         heartbeat=max(heartbeat, 30) if heartbeat else 0,
         base64=options.get_bool("rabbitmq.base64"),
         multiplex=options.get_bool("rabbitmq.agents_multiplex"),
-        bounds=bounds,
+        limits=limits,
         warnings=tuple(
             f"{host}: TLS without verification ({file}: plugin.rabbitmq.pool.{place}.ssl.fallback)"
             for place, host in enumerate(hosts, 1)

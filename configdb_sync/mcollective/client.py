@@ -95,8 +95,8 @@ class BusRpc(Rpc):
                 self._collect_pongs(link, replies, set(expected), timeout)
             except BrokerLostError as error:
                 link.close()
-                self._increment_counter("lost")
-                if error.is_permanent or losses == self._settings.bounds.losses:
+                self._increment_counter("lost_connections")
+                if error.is_permanent or losses == self._settings.limits.reconnects:
                     raise
                 losses += 1
             except BaseException:
@@ -123,13 +123,13 @@ class BusRpc(Rpc):
     def _start_call(
         self, agent: str, bodies: Mapping[str, bytes], timeout: float, repeatable: bool
     ) -> Iterator[Outcome]:
-        connector, limit = self._settings.connector, self._settings.bounds.request
+        connector, limit = self._settings.connector, self._settings.limits.request_bytes
         for identity, body in bodies.items():
             connector.route_to_node(identity, connector.build_reply_queue(""))
             size = len(body) * 4 // 3 if self._settings.base64 else len(body)
             if size > limit:
                 raise MarshalError(f"a request of {size} bytes, more than {limit}", node=identity)
-        nodes = NodeQueue(bodies, self._settings.bounds.window, timeout)
+        nodes = NodeQueue(bodies, self._settings.limits.window, timeout)
         return self._iter_outcomes(
             _Call(agent, bodies, timeout, nodes, _ReplyFilter(self._settings, bodies, self._increment_counter)),
             repeatable,
@@ -156,13 +156,13 @@ class BusRpc(Rpc):
                     losses += 1
                     if error.is_permanent:
                         raise _build_aborted_call_error(error, nodes.pending, losses) from error
-                    self._increment_counter("lost")
+                    self._increment_counter("lost_connections")
                     if not repeatable:
                         hint = "the connection was lost after the node had been asked: it may have done it"
                         yield from [NoReply(identity, hint) for identity in nodes.abandon_sent()]
                     nodes.mark_all_absent(self._clock.monotonic())
                     call.next_ping_at = 0.0
-                    if losses > self._settings.bounds.losses and nodes.has_pending:
+                    if losses > self._settings.limits.reconnects and nodes.has_pending:
                         raise _build_aborted_call_error(error, nodes.pending, losses) from error
                     continue
                 if outcomes:
@@ -390,7 +390,7 @@ class _ReplyFilter:
         if found.request_id != self.request_id:
             self.increment_counter("late")
         elif self.recipients and found.sender not in self.recipients:
-            self.increment_counter("strangers")
+            self.increment_counter("unsolicited")
         elif found.sender in self.responders:
             self.increment_counter("duplicates")
         else:

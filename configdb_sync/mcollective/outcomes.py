@@ -55,11 +55,11 @@ class ReplyCounts:
     """
 
     duplicates: int = 0
-    strangers: int = 0
+    unsolicited: int = 0
     late: int = 0
     unreadable: int = 0
     forged: int = 0
-    lost: int = 0
+    lost_connections: int = 0
 
 
 class Rpc(Protocol):

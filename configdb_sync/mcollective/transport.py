@@ -201,7 +201,7 @@ class Inbox(ConnectionListener):  # type: ignore[misc]
 class PollingTransport(BaseTransport):  # type: ignore[misc]
     """Moves frames between stomp.py and a connected, non-blocking socket.
 
-    ``inbox`` gets what comes. ``bounds.stall`` seconds without progress are the end of sending.
+    ``inbox`` gets what comes. ``limits.send_timeout`` seconds without progress are the end of sending.
     """
 
     def __init__(
@@ -209,7 +209,7 @@ class PollingTransport(BaseTransport):  # type: ignore[misc]
         sock: socket.socket,
         vhost: str,
         inbox: Inbox,
-        bounds: BusLimits,
+        limits: BusLimits,
         clock: MonotonicClock,
     ) -> None:
         super().__init__(auto_decode=False)
@@ -219,8 +219,8 @@ class PollingTransport(BaseTransport):  # type: ignore[misc]
         """When bytes came last."""
         self._socket: socket.socket | None = sock
         self._inbox = inbox
-        self._splitter = FrameSplitter(bounds.frame)
-        self._stall_seconds = bounds.stall
+        self._splitter = FrameSplitter(limits.frame_bytes)
+        self._stall_seconds = limits.send_timeout
         self._clock = clock
         self._has_unread_data = False
 

@@ -104,12 +104,12 @@ class NailgunClient:
             self._session = None
 
     @property
-    def base(self) -> str:
+    def url(self) -> str:
         """Nailgun's address as it was given, fit to be shown."""
         return self._url
 
     @property
-    def address(self) -> str:
+    def resolved_url(self) -> str:
         """Where Nailgun really answers: ``base``, or the https address that it leads to."""
         return self._get_session().base_url
 

@@ -60,8 +60,8 @@ class MCollectiveNodes:
     """The nodes on the bus (``Nodes`` of ``node_files``).
 
     ``env``, ``writable``: as for ``DirectoryNodes``. ``timeout``: seconds that a node has to answer; its commands end
-    by themselves after as many. ``patience``: seconds that ``identities`` waits for nodes to show up, if not all that
-    are ``expected`` have answered before. ``awaited``: nodes that get a second, longer chance to show up.
+    by themselves after as many. ``discovery_timeout``: seconds that ``identities`` waits for nodes to show up, if not all that
+    are ``expected`` have answered before. ``awaited_ids``: nodes that get a second, longer chance to show up.
     ``root``: what stands before all paths on nodes (tests). ``token``: eight fresh hexadecimal digits.
     """
 
@@ -72,22 +72,22 @@ class MCollectiveNodes:
         env: int | None,
         writable: Sequence[str] = DEFAULT_WRITABLE,
         timeout: float = 60.0,
-        patience: float = 5.0,
-        expected: Collection[str] = (),
-        awaited: Collection[str] = (),
+        discovery_timeout: float = 5.0,
+        expected_ids: Collection[str] = (),
+        awaited_ids: Collection[str] = (),
         limits: ReadLimits | None = None,
         root: str = "",
-        token: Callable[[], str] = lambda: secrets.token_hex(4),
+        generate_token: Callable[[], str] = lambda: secrets.token_hex(4),
     ) -> None:
         self._limits = limits or ReadLimits()
         self._rpc = rpc
         self._agents = Agents(rpc, timeout)
         self._commands = CommandBuilder(max(1, round(timeout)), self._limits.file_bytes, root)
         self._writable = parse_writable_setting(writable, env)
-        self._discovery_timeout = patience
-        self._expected = expected
-        self._awaited = frozenset(awaited)
-        self._generate_token = token
+        self._discovery_timeout = discovery_timeout
+        self._expected_ids = expected_ids
+        self._awaited_ids = frozenset(awaited_ids)
+        self._generate_token = generate_token
 
     @property
     def location(self) -> str:
@@ -99,11 +99,11 @@ class MCollectiveNodes:
 
         Raises ``BusError``, also if there is none.
         """
-        found = self._rpc.discover(timeout=self._discovery_timeout, expected=self._expected)
-        if late := self._awaited.difference(found):
+        found = self._rpc.discover(timeout=self._discovery_timeout, expected=self._expected_ids)
+        if late := self._awaited_ids.difference(found):
             found += self._rpc.discover(timeout=3 * self._discovery_timeout, expected=late)
         # Fuel's identities are numbers; an FQDN is found by the node's facts.
-        asked = [name for name in self._expected if name.isascii() and name.isdigit()]
+        asked = [name for name in self._expected_ids if name.isascii() and name.isdigit()]
         nodes = {name for name in (*found, *asked) if name != MASTER_IDENTITY and is_printable_name(name)}
         if not nodes:
             raise BusError(

@@ -87,7 +87,7 @@ def _run_daemons(count: int, *, debug: bool) -> None:
     with laboratory.run_laboratory(identities, level="debug" if debug else "info") as found:
         click.echo(f"configdb-sync ping --mco-config {found.config}")
         for node in found.nodes.values():
-            click.echo(f"node {node.identity}: /etc is {node.etc}, its log is {node.directory}/mcollective.log")
+            click.echo(f"node {node.node_id}: /etc is {node.etc}, its log is {node.directory}/mcollective.log")
         click.echo("Interrupt (Ctrl-C) ends it all.")
         sys.stdout.flush()
         with contextlib.suppress(KeyboardInterrupt):

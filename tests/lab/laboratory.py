@@ -46,7 +46,7 @@ class Laboratory:
         settings = BusSettings(
             hosts=(BrokerHost("127.0.0.1", port, brokers.USER, self.broker.password, trust),),
             signer=Signer("master", self.psk.encode()),
-            bounds=BusLimits(connect=5, attempts=2),
+            limits=BusLimits(connect_timeout=5, attempts=2),
         )
         return replace(settings, **changes)  # type: ignore[arg-type]
 

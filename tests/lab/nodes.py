@@ -44,7 +44,7 @@ def find_system_ruby() -> str | None:
 class Node:
     """A node. ``root`` holds what it sees as /etc, /usr/local and /var/cache; all else is the machine's."""
 
-    identity: str
+    node_id: str
     directory: Path
     process: Program
 

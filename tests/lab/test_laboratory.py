@@ -65,7 +65,7 @@ def test_all_nodes_answer_a_ping(rpc: BusRpc) -> None:
 
 def test_a_command_runs_on_each_node_with_its_own_directories(laboratory: Laboratory, rpc: BusRpc) -> None:
     for node in laboratory.nodes.values():
-        (node.hiera / "astute.yaml").write_text(f"uid: '{node.identity}'\n")
+        (node.hiera / "astute.yaml").write_text(f"uid: '{node.node_id}'\n")
     outcomes = by_identity(rpc.call(*SHELL, {"cmd": "cat /etc/hiera/astute.yaml"}, ALL, timeout=60))
     assert outcomes == {
         name: Reply(name, {"stdout": f"uid: '{name}'\n".encode(), "stderr": b"", "exit_code": 0}) for name in ALL
@@ -242,10 +242,10 @@ def test_plain_where_tls_is_spoken_and_the_other_way_round(laboratory: Laborator
     plain, secure = laboratory.build_settings(), laboratory.build_settings(tls=True)
     crossed = replace(plain.hosts[0], port=secure.hosts[0].port), replace(secure.hosts[0], port=plain.hosts[0].port)
     for host in crossed:
-        bounds = replace(plain.bounds, connect=2, attempts=1)
+        limits = replace(plain.limits, connect_timeout=2, attempts=1)
         start = time.monotonic()
         with (
-            BusRpc(replace(plain, hosts=(host,), bounds=bounds)) as rpc,
+            BusRpc(replace(plain, hosts=(host,), limits=limits)) as rpc,
             pytest.raises(BrokerUnreachableError) as error,
         ):
             rpc.discover(timeout=1)

@@ -153,8 +153,8 @@ class FakeBroker:
 
     def build_settings(self, **changes: Any) -> BusSettings:
         """Return settings for it; ``changes``: of ``Bounds``, or of the settings themselves."""
-        bounds = {name: changes.pop(name) for name in list(changes) if name in BusLimits.__dataclass_fields__}
-        return build_settings(self.port, bounds=BusLimits(**{"connect": 30, "attempts": 1} | bounds), **changes)
+        limits = {name: changes.pop(name) for name in list(changes) if name in BusLimits.__dataclass_fields__}
+        return build_settings(self.port, limits=BusLimits(**{"connect_timeout": 30, "attempts": 1} | limits), **changes)
 
     def _serve(self, listener: socket.socket) -> None:
         threads = []

@@ -83,7 +83,7 @@ def test_b02_a_broker_that_takes_the_connection_and_says_nothing() -> None:
 
     with run_broker(silent) as fake:
         start = time.monotonic()
-        with pytest.raises(BrokerUnreachableError) as error, BusRpc(fake.build_settings(connect=1)) as rpc:
+        with pytest.raises(BrokerUnreachableError) as error, BusRpc(fake.build_settings(connect_timeout=1)) as rpc:
             ask(rpc)
         assert time.monotonic() - start < SOON
     assert error.value.phase == "handshake"
@@ -103,7 +103,7 @@ def test_b02_a_broker_that_says_a_little_now_and_then() -> None:
         start = time.monotonic()
         with (
             pytest.raises(BrokerUnreachableError, match="sent nothing for 1 s") as error,
-            BusRpc(fake.build_settings(connect=1)) as rpc,
+            BusRpc(fake.build_settings(connect_timeout=1)) as rpc,
         ):
             ask(rpc)
         assert time.monotonic() - start < SOON
@@ -160,7 +160,7 @@ def test_a_peer_that_is_no_broker(noise: bytes) -> None:
         peer.read()
         peer.send_raw(noise)
 
-    with run_broker(send) as fake, BusRpc(fake.build_settings(connect=1)) as rpc, pytest.raises(BusError):
+    with run_broker(send) as fake, BusRpc(fake.build_settings(connect_timeout=1)) as rpc, pytest.raises(BusError):
         ask(rpc, timeout=0.5)
 
 
@@ -171,7 +171,7 @@ def test_b17_a_port_where_nobody_listens() -> None:
         port = sock.getsockname()[1]
         start = time.monotonic()
         with pytest.raises(BrokerUnreachableError) as error, run_broker(reply_to_all) as fake:
-            ask(BusRpc(build_settings(port, bounds=fake.build_settings(connect=2, attempts=3).bounds)))
+            ask(BusRpc(build_settings(port, limits=fake.build_settings(connect_timeout=2, attempts=3).limits)))
         assert time.monotonic() - start < SOON
     assert error.value.phase == "connect"
     assert f"127.0.0.1:{port}" in str(error.value)
@@ -195,7 +195,7 @@ def test_b17_a_host_that_drops_what_it_gets() -> None:
             ask(
                 BusRpc(
                     build_settings(
-                        listener.getsockname()[1], bounds=fake.build_settings(connect=0.5, attempts=2).bounds
+                        listener.getsockname()[1], limits=fake.build_settings(connect_timeout=0.5, attempts=2).limits
                     )
                 )
             )
@@ -206,7 +206,7 @@ def test_b17_a_host_that_drops_what_it_gets() -> None:
 def test_the_next_host_of_the_pool_is_used_when_one_is_down() -> None:
     with socket.socket() as sock, run_broker(reply_to_all) as fake:
         sock.bind(("127.0.0.1", 0))
-        pool = build_settings(sock.getsockname()[1], fake.port, bounds=fake.build_settings().bounds)
+        pool = build_settings(sock.getsockname()[1], fake.port, limits=fake.build_settings().limits)
         with BusRpc(pool) as rpc:
             assert len(ask(rpc, "1", "2")) == 2
 
@@ -218,7 +218,7 @@ def test_when_all_hosts_are_down_all_are_named() -> None:
             sock.bind(("127.0.0.1", 0))
             ports.append(sock.getsockname()[1])
         with pytest.raises(BrokerUnreachableError) as error, run_broker(reply_to_all) as fake:
-            ask(BusRpc(build_settings(*ports, bounds=fake.build_settings(attempts=2).bounds)))
+            ask(BusRpc(build_settings(*ports, limits=fake.build_settings(attempts=2).limits)))
     for port in ports:
         assert f"127.0.0.1:{port}" in str(error.value)
 
@@ -377,7 +377,9 @@ def test_a_broker_that_takes_nothing_is_lost() -> None:
         given_up.wait(TIMEOUT_SECONDS)
 
     with run_broker(deaf) as fake:
-        link = BrokerConnection(fake.build_settings().hosts[0], fake.build_settings(stall=0.5), time.monotonic, "x")
+        link = BrokerConnection(
+            fake.build_settings().hosts[0], fake.build_settings(send_timeout=0.5), time.monotonic, "x"
+        )
         target = fake.build_settings().connector.route_to_node("1", link.reply_queue)
         start = time.monotonic()
         with pytest.raises(BrokerLostError, match=r"accepted no data for 0\.5 s"):
@@ -418,7 +420,7 @@ def test_an_error_of_the_broker_ends_the_call_with_its_words() -> None:
 
     with (
         run_broker(complain) as fake,
-        BusRpc(fake.build_settings(losses=1)) as rpc,
+        BusRpc(fake.build_settings(reconnects=1)) as rpc,
         pytest.raises(BrokerLostError) as error,
     ):
         ask(rpc, "1", "2")
@@ -435,7 +437,7 @@ def test_a_secret_in_an_error_of_the_broker_is_hidden_where_the_text_is_cut() ->
 
     with (
         run_broker(complain) as fake,
-        BusRpc(fake.build_settings(losses=0)) as rpc,
+        BusRpc(fake.build_settings(reconnects=0)) as rpc,
         pytest.raises(BrokerLostError) as error,
     ):
         ask(rpc)

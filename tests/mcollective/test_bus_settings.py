@@ -52,7 +52,7 @@ def read(
     for name, content in (plugins or {}).items():
         (directory / "plugin.d").mkdir(exist_ok=True)
         (directory / "plugin.d" / name).write_text(content)
-    return read_config(file, environ or {}, identity="host.example.com", uid=0, bounds=BusLimits())
+    return read_config(file, environ or {}, identity="host.example.com", uid=0, limits=BusLimits())
 
 
 def test_what_fuel_writes_is_read(tmp_path: Path) -> None:
@@ -185,7 +185,7 @@ def test_what_cannot_be_used_is_named_without_secrets(tmp_path: Path, text: str,
 
 def test_a_file_that_is_not_there_is_named(tmp_path: Path) -> None:
     with pytest.raises(SettingsError, match=r"none\.cfg can't be read: No such file or directory .name them with"):
-        read_config(tmp_path / "none.cfg", {}, identity="x", uid=0, bounds=BusLimits())
+        read_config(tmp_path / "none.cfg", {}, identity="x", uid=0, limits=BusLimits())
 
 
 def test_destinations_are_mcollectives() -> None:

@@ -109,7 +109,7 @@ def test_b04_a_lost_connection_is_made_again_and_only_the_unanswered_are_asked_a
     assert [name for name, _ in asked[1]] == ["2", "3"]
     assert asked[0][0][1] != asked[1][0][1]
     # The last of the old replies comes after the call's end.
-    assert counts.lost == 1
+    assert counts.lost_connections == 1
     assert counts.late >= 1
 
 
@@ -203,9 +203,9 @@ def test_b04_losses_count_while_nothing_is_gained() -> None:
     names = [str(number) for number in range(8)]
     left = list(names)
     with run_broker(one) as fake:
-        outcomes, counts = ask(fake, *names, losses=3)
+        outcomes, counts = ask(fake, *names, reconnects=3)
     assert all(isinstance(outcome, Reply) for outcome in outcomes.values())
-    assert counts.lost >= 7
+    assert counts.lost_connections >= 7
 
 
 def test_b04_a_broker_that_refuses_everybody_while_it_starts_again() -> None:
@@ -232,7 +232,7 @@ def test_b04_a_broker_that_is_lost_each_time_ends_the_call() -> None:
         peer.read()
 
     with run_broker(lose) as fake, pytest.raises(BrokerLostError, match="no answer from 2 nodes") as error:
-        ask(fake, "1", "2", losses=2)
+        ask(fake, "1", "2", reconnects=2)
     assert fake.connections == 3
     assert error.value.phase == "call"
 
@@ -292,7 +292,7 @@ def test_strangers_and_forgers_are_counted_and_answer_for_nobody() -> None:
     with run_broker(lie) as fake:
         outcomes, counts = ask(fake, "1")
     assert outcomes == {"1": Reply("1", {"n": 1})}
-    assert counts == ReplyCounts(strangers=1, forged=1, late=1)
+    assert counts == ReplyCounts(unsolicited=1, forged=1, late=1)
 
 
 def test_b10_an_unreadable_reply_spoils_that_node_alone() -> None:
@@ -361,7 +361,7 @@ def test_a_reply_beyond_the_limit_spoils_that_node_alone() -> None:
                 clock.advance()
 
     with run_broker(big) as fake:
-        outcomes, counts = ask(fake, "1", "2", "3", clock=clock, frame=1 << 20)
+        outcomes, counts = ask(fake, "1", "2", "3", clock=clock, frame_bytes=1 << 20)
     two = outcomes["2"]
     assert isinstance(two, NoReply)
     assert "beyond the limit" in two.reason
@@ -569,7 +569,7 @@ def test_an_idle_connection_that_was_lost_is_made_again_without_a_word() -> None
             while fake.closed_connections <= number:
                 assert time.monotonic() < end
                 time.sleep(0.01)
-        assert rpc.counts.lost == 0
+        assert rpc.counts.lost_connections == 0
 
 
 def test_nothing_is_asked_of_nobody() -> None:
@@ -642,5 +642,5 @@ def test_discovery_survives_a_lost_connection() -> None:
 
     with run_broker(lose, ping) as fake, BusRpc(fake.build_settings()) as rpc:
         assert rpc.discover(timeout=60, expected=["1"]) == ["1"]
-    with run_broker(lose) as fake, BusRpc(fake.build_settings(losses=1)) as rpc, pytest.raises(BrokerLostError):
+    with run_broker(lose) as fake, BusRpc(fake.build_settings(reconnects=1)) as rpc, pytest.raises(BrokerLostError):
         rpc.discover(timeout=0.3)

@@ -33,12 +33,12 @@ def authority(tmp_path_factory: pytest.TempPathFactory) -> Authority:
 def trusting(authority: Authority, port: int, limit: float = 30, name: str = "127.0.0.1") -> BusSettings:
     told = build_settings(port)
     host = replace(told.hosts[0], name=name, tls=BrokerTLS(ca=(str(authority.certificate),)))
-    return replace(told, hosts=(host,), bounds=replace(told.bounds, connect=limit, attempts=1))
+    return replace(told, hosts=(host,), limits=replace(told.limits, connect_timeout=limit, attempts=1))
 
 
 def patient(told: BusSettings) -> BusSettings:
     """Have it try three times."""
-    return replace(told, bounds=replace(told.bounds, attempts=3))
+    return replace(told, limits=replace(told.limits, attempts=3))
 
 
 @contextlib.contextmanager

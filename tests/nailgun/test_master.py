@@ -166,4 +166,4 @@ def test_the_masters_own_certificate_verifies_keystone_too(keystone: peer.Keysto
         environ = {**keystone.create_master_login(), "OS_AUTH_URL": f"{front.https_url}/keystone/v3"}
         with connect(front.http_url, environ=environ, master_certificate=pair[0]) as client:
             assert client.list_nodes(found.env)
-            assert client.address == front.https_url
+            assert client.resolved_url == front.https_url

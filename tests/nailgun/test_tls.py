@@ -63,7 +63,7 @@ def test_http_leads_to_https_and_nothing_secret_goes_the_first_way(secure: Nailg
     with serve_redirects(secure.url, seen) as url, ask(url, own_certificate=master[0]) as client:
         assert len(client.list_nodes(5)) == 3
         client.get_cluster(5)
-        assert client.address == secure.url
+        assert client.resolved_url == secure.url
     assert seen == [("/api/version", None)]
     paths = ["/api/version", "/api/version", "/api/nodes?cluster_id=5", "/api/clusters/5"]
     assert [path for path, _ in secure.requests] == paths

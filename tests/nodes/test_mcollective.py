@@ -62,7 +62,7 @@ def trees(lab: Laboratory, tmp_path: Path) -> Path:
 @pytest.fixture
 def nodes(lab: Laboratory, trees: Path) -> Iterator[MCollectiveNodes]:
     with BusRpc(lab.build_settings()) as bus:
-        yield MCollectiveNodes(bus, env=ENVIRONMENT, timeout=20, expected=NODES)
+        yield MCollectiveNodes(bus, env=ENVIRONMENT, timeout=20, expected_ids=NODES)
 
 
 @pytest.fixture

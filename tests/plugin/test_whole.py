@@ -270,7 +270,7 @@ def test_real_nodes(
         nailguns(found.nailgun),
     ):
         for node in lab.nodes.values():
-            shutil.copytree(found.directory / f"node-{node.identity}/etc", node.etc, symlinks=True, dirs_exist_ok=True)
+            shutil.copytree(found.directory / f"node-{node.node_id}/etc", node.etc, symlinks=True, dirs_exist_ok=True)
         meet(master, lab)
         found.enable(own)
         own.password("CANARY-task")

@@ -70,7 +70,7 @@ def simulated(lab: Laboratory, count: int, *faults: str) -> Iterator[SimulatedNo
 @contextmanager
 def asked(lab: Laboratory, *, timeout: float = SLOW) -> Iterator[MCollectiveNodes]:
     with BusRpc(lab.build_settings()) as bus:
-        yield MCollectiveNodes(bus, env=ENVIRONMENT, timeout=timeout, patience=1.0)
+        yield MCollectiveNodes(bus, env=ENVIRONMENT, timeout=timeout, discovery_timeout=1.0)
 
 
 def errors(items: Sequence[NodeSnapshot | NodeError]) -> dict[str, str]:
@@ -114,7 +114,7 @@ def test_each_fault_is_that_nodes_alone_and_within_the_time(lab: Laboratory) -> 
 def test_second_answers_and_small_delays_do_no_harm(lab: Laboratory) -> None:
     faults = ("1=duplicate", "2=delay:0.3")
     with simulated(lab, 3, *faults), BusRpc(lab.build_settings()) as bus:
-        nodes = MCollectiveNodes(bus, env=ENVIRONMENT, timeout=20, patience=1.0)
+        nodes = MCollectiveNodes(bus, env=ENVIRONMENT, timeout=20, discovery_timeout=1.0)
         assert list(nodes.list_ids()) == ["1", "2", "3"]
         found = list(nodes.read(["1", "2", "3"]))
         assert errors(found) == {}

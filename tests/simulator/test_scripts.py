@@ -61,7 +61,7 @@ class Both:
         self.tree = Tree(load_tree(node))
         simulated = SimulatedNodes({"46": self.tree}, SIGNER)
         token = iter(f"{number:08x}" for number in range(1000))
-        options: dict[str, Any] = {"env": 16, "token": lambda: next(token)}
+        options: dict[str, Any] = {"env": 16, "generate_token": lambda: next(token)}
         self.real = MCollectiveNodes(ShellRpc(), root=str(node), **options)
         self.simulated = MCollectiveNodes(DirectRpc(simulated), **options)
 

@@ -42,7 +42,7 @@ class Simulator:
             own = f"/exchange/{collective}_directed/{_READY_KEY}"
             link.subscribe(own, _READY_KEY)
             link.send(Destination(own, {}), b"ready")
-            while (message := link.receive(self.settings.bounds.connect)) is not None:
+            while (message := link.receive(self.settings.limits.connect_timeout)) is not None:
                 if message.destination.endswith(_READY_KEY):
                     break
                 self._handle_request(link, message)
