@@ -1,1 +1,1 @@
-"""How a service takes requests from sockets: whole requests only, within limits of time and memory (R4, R5)."""
+"""HTTP building blocks shared by the services: authentication, request parsing and the server process (R4, R5)."""

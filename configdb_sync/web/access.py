@@ -1,6 +1,6 @@
-"""Who calls a service (T12): anyone, whoever has a token, or a user of Keystone; and how many bad tokens one may send.
+"""Authentication (T12): open access, a shared token or Keystone, with a rate limit on failed attempts.
 
-What a caller may do is for the service to say.
+Authorization is left to each service.
 """
 
 from __future__ import annotations
@@ -11,11 +11,12 @@ import io
 import logging
 import math
 import threading
-from collections import OrderedDict
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
+
+from cachetools import LRUCache, TLRUCache
 
 from configdb_sync.common.clock import Clock
 from configdb_sync.web.errors import HTTPError, http_error
@@ -29,15 +30,22 @@ if TYPE_CHECKING:
 log = logging.getLogger(__name__)
 
 _MAX_CACHE_ENTRIES = 10_000
-"""Clients and tokens that are remembered."""
+"""The maximum number of entries in each cache of clients or tokens."""
 _MAX_TOKEN_LENGTH = 8192
 TOKEN_CACHE_SECONDS = 10.0
 
 
 @dataclass(frozen=True)
 class Caller:
-    """Who calls. ``admin``: is told of other tenants (what it may do, the policy says). ``project``: of its token,
-    None without one; ``tenant``: the one whose own token it has."""
+    """The authenticated sender of a request.
+
+    Attributes:
+        name: The user name, for logs and the audit trail.
+        admin: Whether the caller may see other tenants. The policy decides what it may do.
+        project: The Keystone project that the token is scoped to, if any.
+        tenant: The tenant that the token was issued for, if it is a tenant token.
+        roles: The caller's role names.
+    """
 
     name: str
     admin: bool
@@ -47,61 +55,64 @@ class Caller:
 
 
 class Access(Protocol):
-    """A way to tell who sends a request. ``place``: what its URL names, where tokens are for single places."""
+    """An authentication method."""
 
     def authenticate(self, environ: Environ, resource: Any = None) -> Caller:
-        """Return who calls. Raises ``RefusalError`` 401, 403."""
+        """Return the caller, or raise ``HTTPError`` 401 or 403.
+
+        ``resource`` is the target of the URL, for tokens that are valid for a single resource.
+        """
 
 
 @dataclass(frozen=True)
 class OpenAccess:
-    """Anyone, as an operator (by ``role``): without a socket, and on loopback where the user asked for it."""
+    """Treats everyone as an operator with ``role``. For in-process use, and for loopback with ``--auth none``."""
 
     role: str = "admin"
 
     def authenticate(self, environ: Environ, resource: Any = None) -> Caller:
-        """Return an operator without a name."""
+        """Return an anonymous operator."""
         del environ, resource
         return Caller("anonymous", admin=True, roles=frozenset({self.role}))
 
 
 @dataclass(frozen=True)
 class TokenAccess:
-    """Whoever has the one token is an operator (by ``role``). ``realm`` names the service in a 401."""
+    """Treats holders of a shared token as operators with ``role``. ``realm`` names the service in a 401 response."""
 
     token: str = field(repr=False)
     role: str = "admin"
     realm: str = "tenants"
 
     def authenticate(self, environ: Environ, resource: Any = None) -> Caller:
-        """Return the operator."""
+        """Return the operator, or raise ``HTTPError`` 401."""
         del resource
         check_token(environ, self.token, self.realm)
         return Caller("token", admin=True, roles=frozenset({self.role}))
 
 
 def get_request_token(environ: Environ) -> str | None:
-    """Return the token of a request: ``X-Auth-Token``, or ``Authorization: Bearer``."""
-    given = environ.get("HTTP_X_AUTH_TOKEN")
-    scheme, _, bearer = str(environ.get("HTTP_AUTHORIZATION", "")).partition(" ")
-    if given is None and scheme.lower() == "bearer":
-        given = bearer.strip()
-    return None if not given else str(given)
+    """Return the token from ``X-Auth-Token`` or ``Authorization: Bearer``, if there is one."""
+    token = environ.get("HTTP_X_AUTH_TOKEN")
+    scheme, _, credentials = str(environ.get("HTTP_AUTHORIZATION", "")).partition(" ")
+    if token is None and scheme.lower() == "bearer":
+        token = credentials.strip()
+    return str(token) if token else None
 
 
 def check_token(environ: Environ, token: str, realm: str = "tenants") -> None:
-    """Raise ``RefusalError`` 401 unless a request has this token."""
-    given = get_request_token(environ)
-    named = ("WWW-Authenticate", f'Bearer realm="{realm}"')
-    if given is None:
-        raise http_error(401, "no token was given: send it as X-Auth-Token", named)
-    # In bytes, since compare_digest takes no text beyond ASCII; the time tells nothing of the token.
-    if not hmac.compare_digest(given.encode("latin-1", "replace"), token.encode("utf-8")):
-        raise http_error(401, "the token is not the one that is asked for here", named)
+    """Raise ``HTTPError`` 401 unless the request carries ``token``."""
+    request_token = get_request_token(environ)
+    challenge = ("WWW-Authenticate", f'Bearer realm="{realm}"')
+    if request_token is None:
+        raise http_error(401, "authentication required; send a token in the X-Auth-Token header", challenge)
+    # Compare in constant time, and as bytes because compare_digest rejects non-ASCII strings.
+    if not hmac.compare_digest(request_token.encode("latin-1", "replace"), token.encode("utf-8")):
+        raise http_error(401, "the token is not valid for this service", challenge)
 
 
 def has_token(environ: Environ, token: str | None) -> bool:
-    """Return whether a request has this token; not if there is none."""
+    """Return whether the request carries ``token``. Always false if ``token`` is None."""
     try:
         check_token(environ, token or "")
     except HTTPError:
@@ -109,31 +120,35 @@ def has_token(environ: Environ, token: str | None) -> bool:
     return token is not None
 
 
-@dataclass
-class TokenBuckets:
-    """A bucket for each name: ``burst`` requests at once, ``rate`` a second in the long run. Safe for threads.
+def _hash_token(token: str) -> bytes:
+    return hashlib.sha256(token.encode("latin-1", "replace")).digest()
 
-    The names not seen for longest are forgotten first; a forgotten bucket is a full one.
+
+class TokenBuckets:
+    """A thread-safe rate limiter with one token bucket per name.
+
+    Each name may make ``burst`` requests at once and ``rate`` requests per second on average. Beyond ``max_buckets``
+    names, the least recently used bucket is evicted and starts out full the next time.
     """
 
-    clock: Clock
-    rate: float
-    burst: float
-    max_buckets: int = _MAX_CACHE_ENTRIES
-    _levels: OrderedDict[str, tuple[float, float]] = field(default_factory=OrderedDict, repr=False)
-    _lock: threading.Lock = field(default_factory=threading.Lock, repr=False)
+    def __init__(self, clock: Clock, rate: float, burst: float, max_buckets: int = _MAX_CACHE_ENTRIES) -> None:
+        self.clock = clock
+        self.rate = rate
+        self.burst = burst
+        self._buckets: LRUCache[str, tuple[float, float]] = LRUCache(max_buckets)
+        self._lock = threading.Lock()
 
     def take(self, name: str) -> None:
-        """Take one from a bucket. Raises ``RefusalError`` 429 with Retry-After where it is empty."""
+        """Take a token from a bucket, or raise ``HTTPError`` 429 with Retry-After if it is empty."""
         with self._lock:
             now, level = self._refill(name)
             if level >= 1.0:
-                self._levels[name] = (now, level - 1.0)
+                self._buckets[name] = (now, level - 1.0)
                 return
         raise self._build_error(level)
 
     def check(self, name: str) -> None:
-        """Raise ``RefusalError`` 429 if a bucket is empty; take nothing."""
+        """Raise ``HTTPError`` 429 if a bucket is empty, without taking a token."""
         with self._lock:
             _, level = self._refill(name)
         if level < 1.0:
@@ -141,153 +156,154 @@ class TokenBuckets:
 
     def _refill(self, name: str) -> tuple[float, float]:
         now = self.clock.monotonic()
-        known = self._levels.get(name)
-        if known is None:
-            level = self.burst
-        else:
-            level = min(self.burst, known[1] + (now - known[0]) * self.rate)
-        self._levels[name] = (now, level)
-        self._levels.move_to_end(name)
-        if len(self._levels) > self.max_buckets:
-            self._levels.popitem(last=False)
+        updated_at, level = self._buckets.get(name, (now, self.burst))
+        level = min(self.burst, level + (now - updated_at) * self.rate)
+        self._buckets[name] = (now, level)
         return now, level
 
     def _build_error(self, level: float) -> HTTPError:
-        wait = math.ceil((1.0 - level) / self.rate)
-        return http_error(429, "too many requests; send fewer, or later", ("Retry-After", str(max(1, wait))))
+        retry_after = max(1, math.ceil((1.0 - level) / self.rate))
+        return http_error(429, "too many requests; try again later", ("Retry-After", str(retry_after)))
 
 
 def create_buckets(clock: Clock, rate: float, burst_seconds: float = 2) -> TokenBuckets | None:
-    """Return buckets that let ``rate`` requests a second through, and at once those of ``at_once`` seconds; None for a
-    rate of 0: no limit."""
+    """Return a limiter for ``rate`` requests per second, or None (no limit) if ``rate`` is 0.
+
+    A burst may use up ``burst_seconds`` worth of requests.
+    """
     return TokenBuckets(clock, rate, max(1.0, burst_seconds * rate)) if rate > 0 else None
 
 
 class RateLimitedAccess:
-    """As ``others``, but one address may send only so many bad tokens. Safe for several threads.
+    """Wraps an authentication method to limit the invalid tokens per client address. Thread-safe.
 
-    While an address has sent too many, a token isn't even looked at, nor is Keystone asked, unless it was good from
-    there before: who works goes on, and who guesses learns nothing.
+    While an address is over the limit, only tokens that were accepted from it before are checked. Legitimate clients
+    keep working, while guesses reveal nothing and never reach Keystone.
     """
 
     def __init__(self, inner: Access, failures: TokenBuckets) -> None:
         self.inner = inner
         self._failures = failures
         self._lock = threading.Lock()
-        self._accepted: OrderedDict[tuple[str, bytes], None] = OrderedDict()
+        self._accepted_tokens: LRUCache[tuple[str, bytes], bool] = LRUCache(_MAX_CACHE_ENTRIES)
 
     def authenticate(self, environ: Environ, resource: Any = None) -> Caller:
-        """Return who calls. Raises ``RefusalError`` 429, too."""
-        address, given = str(environ.get("REMOTE_ADDR") or ""), get_request_token(environ)
-        key = (address, hashlib.sha256((given or "").encode("latin-1", "replace")).digest())
+        """Return the caller. Raises ``HTTPError`` 429 in addition to the errors of the wrapped method."""
+        address, token = str(environ.get("REMOTE_ADDR") or ""), get_request_token(environ)
+        key = (address, _hash_token(token or ""))
         with self._lock:
-            known = key in self._accepted
-        if not known:
+            was_accepted = key in self._accepted_tokens
+        if not was_accepted:
             self._failures.check(address)
         try:
             caller = self.inner.authenticate(environ, resource)
-        except HTTPError as refusal:
-            if refusal.status == 401 and given is not None:
+        except HTTPError as error:
+            if error.status == 401 and token is not None:
                 with self._lock:
-                    self._accepted.pop(key, None)
+                    self._accepted_tokens.pop(key, None)
                 self._failures.take(address)
             raise
         with self._lock:
-            self._accepted[key] = None
-            self._accepted.move_to_end(key)
-            if len(self._accepted) > _MAX_CACHE_ENTRIES:
-                self._accepted.popitem(last=False)
+            self._accepted_tokens[key] = True
         return caller
 
 
 def limit_failures(inner: Access, clock: Clock, rate: float, *, keystone: bool = False) -> Access:
-    """Return an access that lets one address send ``rate`` bad tokens a second to this process; 0: no limit.
+    """Limit each address to ``rate`` invalid tokens per second in this process. A rate of 0 means no limit.
 
-    No process knows what another one refused: each has its part of the rate. Keystone is asked about every bad token; a
-    comparison here costs nothing, and many clients may share an address.
+    Processes do not share their counts, so ``rate`` is one process's share. Bursts are shorter with Keystone, where
+    every invalid token costs a request. A local comparison is free, and many clients may share an address.
     """
-    few = create_buckets(clock, rate, 2 if keystone else 8)
-    return inner if few is None else RateLimitedAccess(inner, few)
+    buckets = create_buckets(clock, rate, 2 if keystone else 8)
+    return inner if buckets is None else RateLimitedAccess(inner, buckets)
+
+
+class _CachedCaller(NamedTuple):
+    caller: Caller
+    expires_at: float
 
 
 class KeystoneAccess:
-    """Whoever has a good token of Keystone's; ``role`` makes an operator (None: nobody is one).
+    """Authenticates Keystone tokens. Users with ``role`` are operators; if it is None, nobody is. Thread-safe.
 
-    Nothing of the request's own headers is believed: who calls is read from what keystonemiddleware puts into a blank
-    request with the token. Its verdict is kept in a bounded cache: a token that was revoked is believed for at most
-    ten seconds; checking each again costs Keystone 7 ms. Safe for several threads.
+    Identity headers sent by the client are ignored, because keystonemiddleware only sees a blank request with the
+    token. Each validation costs Keystone about 7 ms, so results are cached. A revoked token therefore stays valid for
+    up to ``TOKEN_CACHE_SECONDS``.
     """
 
     def __init__(self, login: Cloud, role: str | None, clock: Clock, *, name: str) -> None:
-        """``login`` is the service's own, by which it has tokens checked; ``name`` tells this instance from others in
-        one process."""
-        self._uri = login.auth["auth_url"]
+        """Validate tokens with the service credentials ``login``. ``name`` must be unique within the process."""
+        self._auth_url = login.auth["auth_url"]
         self._role = None if role is None else role.lower()
         self._clock = clock
         self._lock = threading.Lock()
-        self._cache: dict[bytes, tuple[float, Caller]] = {}
+        self._cache: TLRUCache[bytes, _CachedCaller] = TLRUCache(
+            _MAX_CACHE_ENTRIES, ttu=lambda _key, entry, _now: entry.expires_at, timer=clock.monotonic
+        )
         self._middleware = _create_middleware(login, name)
 
     def authenticate(self, environ: Environ, resource: Any = None) -> Caller:
-        """Return who calls. Raises ``RefusalError`` 401, 503."""
+        """Return the caller, or raise ``HTTPError`` 401 or 503."""
         del resource
         token = environ.get("HTTP_X_AUTH_TOKEN")
         if not token or len(token) > _MAX_TOKEN_LENGTH:
-            raise self._build_unauthorized_error("no token was given" if not token else "the token is too long")
-        key = hashlib.sha256(token.encode("latin-1", "replace")).digest()
-        # Without the lock, which every request would wait for: one read of a dictionary is whole in itself.
-        kept = self._cache.get(key)
-        if kept is not None and self._clock.monotonic() < kept[0]:
-            return kept[1]
-        return self._judged(key, token)
-
-    def _judged(self, key: bytes, token: str) -> Caller:
-        asked, now = self._clock.monotonic(), self._clock.now().timestamp()
-        confirmed = self._validate(token)
-        caller = self._build_caller(confirmed)
+            raise self._build_unauthorized_error("the token is too long" if token else "authentication required")
+        key = _hash_token(token)
         with self._lock:
-            # Put behind all others: those that end first are at the front.
-            self._cache.pop(key, None)
-            self._cache[key] = (asked + min(TOKEN_CACHE_SECONDS, _get_token_expiry(confirmed) - now), caller)
-            while len(self._cache) > _MAX_CACHE_ENTRIES:
-                self._cache.pop(next(iter(self._cache)))
-        return caller
+            entry = self._cache.get(key)
+        if entry is None:
+            entry = self._fetch_caller(token)
+            with self._lock:
+                self._cache[key] = entry
+        return entry.caller
 
-    def _build_caller(self, confirmed: WSGIEnvironment) -> Caller:
-        told = (role.strip().lower() for role in (_decode_header(confirmed, "HTTP_X_ROLES") or "").split(","))
-        roles = frozenset(role for role in told if role)
-        name = _decode_header(confirmed, "HTTP_X_USER_NAME") or _decode_header(confirmed, "HTTP_X_USER_ID") or "unknown"
-        admin = self._role is not None and self._role in roles
-        return Caller(name, admin=admin, project=_decode_header(confirmed, "HTTP_X_PROJECT_ID"), roles=roles)
+    def _fetch_caller(self, token: str) -> _CachedCaller:
+        started_at, now = self._clock.monotonic(), self._clock.now().timestamp()
+        environ = self._validate(token)
+        lifetime = min(TOKEN_CACHE_SECONDS, _get_token_expiry(environ) - now)
+        return _CachedCaller(self._build_caller(environ), started_at + lifetime)
+
+    def _build_caller(self, environ: WSGIEnvironment) -> Caller:
+        role_names = (_decode_header(environ, "HTTP_X_ROLES") or "").split(",")
+        roles = frozenset(role.strip().lower() for role in role_names if role.strip())
+        name = _decode_header(environ, "HTTP_X_USER_NAME") or _decode_header(environ, "HTTP_X_USER_ID") or "unknown"
+        is_admin = self._role is not None and self._role in roles
+        return Caller(name, admin=is_admin, project=_decode_header(environ, "HTTP_X_PROJECT_ID"), roles=roles)
 
     def _validate(self, token: str) -> WSGIEnvironment:
-        """Return the blank request as the middleware hands it on. Raises ``RefusalError`` 401, 503."""
-        seen: list[WSGIEnvironment] = []
-        status: list[int] = []
+        """Return a WSGI environment with the token's identity headers, or raise ``HTTPError`` 401 or 503."""
+        forwarded_environs: list[WSGIEnvironment] = []
+        statuses: list[int] = []
 
-        def start(line: str, _headers: list[tuple[str, str]], _error: Any = None) -> Callable[[bytes], object]:
-            status.append(int(line[:3]))
+        def start_response(line: str, _headers: list[tuple[str, str]], _error: Any = None) -> Callable[[bytes], object]:
+            statuses.append(int(line[:3]))
             return lambda _: None
 
-        environ = {**_BLANK_ENVIRON, "HTTP_X_AUTH_TOKEN": token, "wsgi.input": io.BytesIO(), "configdb.seen": seen}
+        environ = {
+            **_BLANK_ENVIRON,
+            "HTTP_X_AUTH_TOKEN": token,
+            "wsgi.input": io.BytesIO(),
+            _FORWARDED_KEY: forwarded_environs,
+        }
         try:
-            body = self._middleware(environ, start)
+            body = self._middleware(environ, start_response)
             if hasattr(body, "close"):
                 body.close()
         except Exception:
-            log.exception("Keystone's answer can't be used")
-            status.append(503)
-        if seen and seen[0].get("HTTP_X_IDENTITY_STATUS") == "Confirmed":
-            return seen[0]
-        if status and status[-1] == 401:
-            raise self._build_unauthorized_error("the token isn't valid (any more)")
-        raise http_error(503, "Keystone can't be asked whether the token is valid", ("Retry-After", "5"))
+            log.exception("cannot process the response from Keystone")
+            statuses.append(503)
+        if forwarded_environs and forwarded_environs[0].get("HTTP_X_IDENTITY_STATUS") == "Confirmed":
+            return forwarded_environs[0]
+        if statuses and statuses[-1] == 401:
+            raise self._build_unauthorized_error("the token is invalid or has expired")
+        raise http_error(503, "cannot validate the token because Keystone is unavailable", ("Retry-After", "5"))
 
-    def _build_unauthorized_error(self, what: str) -> HTTPError:
-        named = ("WWW-Authenticate", f'Keystone uri="{self._uri}"')
-        return http_error(401, f"{what}: send one of Keystone's as X-Auth-Token", named)
+    def _build_unauthorized_error(self, problem: str) -> HTTPError:
+        challenge = ("WWW-Authenticate", f'Keystone uri="{self._auth_url}"')
+        return http_error(401, f"{problem}; send a Keystone token in the X-Auth-Token header", challenge)
 
 
+_FORWARDED_KEY = "configdb_sync.forwarded_environs"
 _BLANK_ENVIRON: dict[str, Any] = {
     "REQUEST_METHOD": "GET",
     "SCRIPT_NAME": "",
@@ -307,10 +323,10 @@ _BLANK_ENVIRON: dict[str, Any] = {
 
 
 def _create_middleware(login: Cloud, name: str) -> WSGIApplication:
-    # Late: it takes long to load.
+    # Imported here because it is slow to load and only needed with Keystone.
     from keystonemiddleware.auth_token import AuthProtocol
 
-    # It warns of options that it doesn't know, such as the domains of a login, and of its own defaults.
+    # The middleware warns about its defaults and about options it does not know, such as the login's domains.
     logging.getLogger("keystonemiddleware").setLevel(logging.ERROR)
     options: dict[str, Any] = {
         **login.build_auth_options(),
@@ -330,17 +346,17 @@ def _create_middleware(login: Cloud, name: str) -> WSGIApplication:
     if login.ca_file:
         options["cafile"] = str(login.ca_file)
 
-    def inner(environ: WSGIEnvironment, start_response: StartResponse) -> Iterable[bytes]:
-        environ["configdb.seen"].append(environ)
+    def record_request(environ: WSGIEnvironment, start_response: StartResponse) -> Iterable[bytes]:
+        environ[_FORWARDED_KEY].append(environ)
         start_response("204 No Content", [])
         return ()
 
-    middleware: WSGIApplication = AuthProtocol(inner, options)
+    middleware: WSGIApplication = AuthProtocol(record_request, options)
     return middleware
 
 
 def _decode_header(environ: WSGIEnvironment, name: str) -> str | None:
-    # Attributes that the token lacks are there with the value None; WSGI's texts are bytes in disguise.
+    # Attributes that the token lacks are set to None. WSGI passes UTF-8 bytes as Latin-1 strings.
     value = environ.get(name)
     if not value:
         return None
@@ -351,10 +367,10 @@ def _decode_header(environ: WSGIEnvironment, name: str) -> str | None:
 
 
 def _get_token_expiry(environ: WSGIEnvironment) -> float:
-    """Return the seconds since 1970 at which a token ends by itself; 0, so that it isn't kept, if that isn't told."""
-    told = environ.get("keystone.token_info")
-    text = told.get("token", {}).get("expires_at") if isinstance(told, dict) else None
+    """Return the token's expiry as a Unix timestamp, or 0 if it is unknown, which prevents caching."""
+    token_info = environ.get("keystone.token_info")
+    expires_at = token_info.get("token", {}).get("expires_at") if isinstance(token_info, dict) else None
     try:
-        return datetime.fromisoformat(str(text)).replace(tzinfo=UTC).timestamp()
+        return datetime.fromisoformat(str(expires_at)).replace(tzinfo=UTC).timestamp()
     except ValueError:
         return 0.0

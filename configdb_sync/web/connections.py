@@ -1,4 +1,4 @@
-"""A client's connection, for which nobody waits: what has arrived, what is still to be sent, and until when."""
+"""A non-blocking client connection, with its input buffer, output buffer and deadline."""
 
 from __future__ import annotations
 
@@ -23,10 +23,15 @@ from configdb_sync.web.framing import HEAD_END, BodyScanner, BodyState, ChunkedB
 
 @dataclass(frozen=True)
 class ClientTimeouts:
-    """How long clients are waited for. ``grace``: seconds in which a TLS handshake or a head must be through, and
-    which a body or an answer may lag behind ``pace`` bytes a second. ``idle``: seconds that a connection stays open
-    between two requests, longer than a proxy keeps idle ones (nginx: 60 s). ``linger``: seconds for a client to read
-    a last answer, while what it still sends is thrown away (RFC 9112 9.6)."""
+    """How long the server waits for clients.
+
+    Attributes:
+        grace: Seconds allowed for a TLS handshake or a request head. A body or response may also fall this far behind
+            the minimum rate.
+        min_bytes_per_second: The minimum transfer rate for bodies and responses.
+        idle: Seconds between two requests. This must exceed the idle timeout of a proxy (60 s in nginx).
+        linger: Seconds for the client to read the last response while its input is discarded (RFC 9112 9.6).
+    """
 
     grace: float = 10.0
     min_bytes_per_second: int = 32 * 1024
@@ -39,8 +44,8 @@ MAX_HEAD_BYTES = 128 * 1024
 _CHUNK_BYTES = 64 * 1024
 
 
-class WouldBlock(Exception):  # noqa: N818  # no error: the socket must be waited for
-    """The socket has nothing to read, or takes no more; ``event`` is what to wait for."""
+class WouldBlock(Exception):  # noqa: N818  # control flow, not an error
+    """The socket is not ready. ``event`` is the selector event to wait for."""
 
     def __init__(self, event: int) -> None:
         super().__init__()
@@ -48,7 +53,7 @@ class WouldBlock(Exception):  # noqa: N818  # no error: the socket must be waite
 
 
 class Phase(Enum):
-    """What a connection is at."""
+    """The state of a connection."""
 
     HANDSHAKE = "handshake"
     HEAD = "head"
@@ -60,7 +65,7 @@ class Phase(Enum):
 
 
 class _RequestBuffer:
-    """Stands for the socket that gunicorn's parser reads from: it ends where the request does."""
+    """A socket substitute that gives gunicorn's parser exactly one request."""
 
     def __init__(self, content: bytes) -> None:
         self._content = io.BytesIO(content)
@@ -73,26 +78,26 @@ class _RequestBuffer:
 
 
 class ResponseBuffer:
-    """Stands for the socket that gunicorn writes an answer to."""
+    """A socket substitute that collects the response written by gunicorn."""
 
     def __init__(self) -> None:
         self.content = bytearray()
 
     def sendall(self, data: bytes) -> None:
-        """Take a part of the answer."""
+        """Append data to the response."""
         self.content += data
 
     def shutdown(self, _how: int) -> None:
-        """Raise ``OSError``: there is no client here."""
+        """Raise ``OSError``, as an unconnected socket would."""
         raise OSError(errno.ENOTCONN, "no socket")
 
     def close(self) -> None:
-        """Do nothing: the connection is closed elsewhere."""
+        """Do nothing; the worker closes the real socket."""
 
 
 @dataclass(eq=False)
 class Connection:
-    """One client. All but ``send`` belongs to the thread that polls the sockets."""
+    """A client connection. Apart from ``send``, it may only be used by the polling thread."""
 
     sock: socket.socket
     client: Any
@@ -114,11 +119,11 @@ class Connection:
 
     @property
     def buffered_bytes(self) -> int:
-        """How many bytes are kept for it."""
+        """The number of bytes buffered for this connection."""
         return len(self.received) + self.body_bytes + len(self.unsent)
 
     def handshake(self) -> None:
-        """Go on with the TLS handshake. Raises ``Blocked``, ``OSError``."""
+        """Continue the TLS handshake. Raises ``WouldBlock`` or ``OSError``."""
         assert isinstance(self.sock, ssl.SSLSocket)
         try:
             self.sock.do_handshake()
@@ -128,7 +133,7 @@ class Connection:
             raise WouldBlock(selectors.EVENT_WRITE) from None
 
     def receive(self) -> int:
-        """Take what has arrived and return how much; 0 is the client's end. Raises ``Blocked``, ``OSError``."""
+        """Read the available bytes and return their number, 0 at EOF. Raises ``WouldBlock`` or ``OSError``."""
         try:
             data = self.sock.recv(_CHUNK_BYTES)
         except (BlockingIOError, ssl.SSLWantReadError):
@@ -141,45 +146,45 @@ class Connection:
         return len(data)
 
     def send(self) -> None:
-        """Send what is to be sent. Raises ``Blocked``, ``OSError``."""
+        """Send the pending output. Raises ``WouldBlock`` or ``OSError``."""
         while self.unsent:
             try:
-                sent = self.sock.send(self.unsent[:_CHUNK_BYTES])
+                sent_bytes = self.sock.send(self.unsent[:_CHUNK_BYTES])
             except (BlockingIOError, ssl.SSLWantWriteError):
                 raise WouldBlock(selectors.EVENT_WRITE) from None
             except ssl.SSLWantReadError:
                 raise WouldBlock(selectors.EVENT_READ) from None
-            self.unsent = self.unsent[sent:]
-            self.extend_deadline(sent)
+            self.unsent = self.unsent[sent_bytes:]
+            self.extend_deadline(sent_bytes)
 
     def set_timeout(self, seconds: float) -> None:
-        """Say how long what it is at may take."""
+        """Set the deadline of the current phase."""
         self.deadline = time.monotonic() + seconds
 
     def extend_deadline(self, size: int) -> None:
-        """Give more time for what has been sent or has arrived, never more than at the start."""
+        """Extend the deadline for ``size`` transferred bytes, to at most the grace period from now."""
         self.deadline = min(
             self.deadline + size / self.timeouts.min_bytes_per_second, time.monotonic() + self.timeouts.grace
         )
 
     def parse_request(self, cfg: Any) -> BodyState:
-        """Return how much of the next request is there; it is in ``request`` once its head is.
+        """Parse the buffered input and return the state of the body. Sets ``request`` once the head is complete.
 
-        Raises ``ParseException`` and ``NoMoreData`` for what is no HTTP.
+        Raises ``ParseException`` or ``NoMoreData`` for invalid HTTP.
         """
         if self.request is None and not self._parse_head(cfg):
             return BodyState.INCOMPLETE
         assert self._body is not None
         assert self._source is not None
-        arrived = self._body.scan(self.received)
-        if arrived is BodyState.COMPLETE or (self.at_eof and arrived is BodyState.INCOMPLETE):
-            end = self._body.end if arrived is BodyState.COMPLETE else len(self.received)
+        state = self._body.scan(self.received)
+        if state is BodyState.COMPLETE or (self.at_eof and state is BodyState.INCOMPLETE):
+            end = self._body.end if state is BodyState.COMPLETE else len(self.received)
             self._source.reset(bytes(memoryview(self.received)[:end]))
             del self.received[:end]
             self.body_bytes = end
-            self.keep_alive = arrived is BodyState.COMPLETE
+            self.keep_alive = state is BodyState.COMPLETE
             return BodyState.COMPLETE
-        return arrived
+        return state
 
     def _parse_head(self, cfg: Any) -> bool:
         end = self.received.find(HEAD_END, max(0, self._scanned_bytes - len(HEAD_END)))
@@ -187,7 +192,7 @@ class Connection:
         if end < 0 and not is_invalid_head(self.received, MAX_HEAD_BYTES):
             return False
         if (end < 0 and len(self.received) > MAX_HEAD_BYTES) or end > MAX_HEAD_BYTES:
-            raise LimitRequestHeaders("the head is too long")
+            raise LimitRequestHeaders("the request head is too long")
         size = end + len(HEAD_END) if end >= 0 else len(self.received)
         source = _RequestBuffer(bytes(self.received[:size]))
         del self.received[:size]
@@ -196,45 +201,45 @@ class Connection:
         if request.unreader.take_buffered():
             raise NoMoreData
         reader = request.body.reader
-        chunked = isinstance(reader, ChunkedReader)
-        self._body = ChunkedBody(self.body_limit) if chunked else FixedLengthBody(reader.length, self.body_limit)
+        is_chunked = isinstance(reader, ChunkedReader)
+        self._body = ChunkedBody(self.body_limit) if is_chunked else FixedLengthBody(reader.length, self.body_limit)
         self._source, self.request = source, request
         return True
 
     @property
     def is_chunked(self) -> bool:
-        """Whether its request's body comes in chunks."""
+        """Whether the request uses chunked transfer encoding."""
         return isinstance(self._body, ChunkedBody)
 
     def decode_body(self) -> None:
-        """Make the body ready to be read. Raises ``ParseException`` and ``NoMoreData`` if its chunks are broken."""
+        """Prepare the body for reading. Raises ``ParseException`` or ``NoMoreData`` for malformed chunks."""
         assert self._source is not None
-        # gunicorn's reader copies a body kilobyte by kilobyte: only chunks need it.
+        # gunicorn's reader copies one kilobyte at a time, so use it only for chunked bodies.
         self.request.body = io.BytesIO(
             self.request.body.read() if self.is_chunked else self._source.recv(self.body_bytes)
         )
 
     def pop_expect_continue(self) -> bool:
-        """Tell, once, whether the client waits for a word before it sends the body (RFC 9110 10.1.1)."""
-        expects = bool(self.request._expected_100_continue) and not self.received  # noqa: SLF001
+        """Return whether the client is waiting for 100 Continue (RFC 9110 10.1.1), and clear that flag."""
+        is_waiting = bool(self.request._expected_100_continue) and not self.received  # noqa: SLF001
         self.request._expected_100_continue = False  # noqa: SLF001
-        return expects
+        return is_waiting
 
     def clear_request(self) -> None:
-        """Forget the request that was answered."""
+        """Discard the finished request."""
         self.request = self._source = self._body = None
         self.body_bytes = 0
 
     def finish_sending(self) -> None:
-        """Tell the client that nothing more comes."""
+        """Shut down the sending side of the connection."""
         if isinstance(self.sock, ssl.SSLSocket):
-            # It is to be told by TLS too (RFC 8446 6.1); the client's own word isn't waited for.
+            # Send the TLS close_notify alert (RFC 8446 6.1) without waiting for the client's.
             with contextlib.suppress(OSError, ValueError):
                 self.sock.unwrap()
         self.sock.shutdown(socket.SHUT_WR)
 
     def close(self) -> None:
-        """Close it."""
+        """Close the socket and release the buffers."""
         self.phase = Phase.CLOSED
         self.received = bytearray()
         self.unsent = memoryview(b"")

@@ -1,4 +1,4 @@
-"""How a service refuses a request: one error, which the service answers in its own JSON shape."""
+"""The exception that aborts a request. Each service renders it in its own JSON format."""
 
 from __future__ import annotations
 
@@ -6,24 +6,24 @@ from dataclasses import dataclass, field
 
 from configdb_sync.errors import ConfigDBSyncError
 
-INTERNAL_ERROR_MESSAGE = "the service failed; its log tells more"
-"""What a client is told of a fault of the service's own."""
+INTERNAL_ERROR_MESSAGE = "internal server error; see the service log for details"
+"""The message that clients get for an unexpected exception."""
 
 
 @dataclass(eq=False)
 class HTTPError(ConfigDBSyncError):
-    """An answer of 3xx, 4xx or 5xx that ends a request. ``what`` is its text; ``headers`` go with it."""
+    """Aborts a request with a 3xx, 4xx or 5xx ``status`` and extra response ``headers``."""
 
     status: int = 500
     headers: tuple[tuple[str, str], ...] = field(default=())
 
 
 def http_error(status: int, message: str, *headers: tuple[str, str]) -> HTTPError:
-    """Return the refusal to raise."""
+    """Create an ``HTTPError``."""
     return HTTPError(message, status=status, headers=headers)
 
 
 def quote_value(value: object, limit: int = 80) -> str:
-    """Return a name or a number from a request as it may stand in an error: quoted and cut."""
+    """Quote and truncate a value from a request for use in an error message."""
     text = repr(value) if isinstance(value, str) else str(value)
     return text if len(text) <= limit else f"{text[:limit]}..."

@@ -1,4 +1,4 @@
-"""Finds where a request ends (RFC 9112 2, 6 and 7.1) in the bytes that have arrived so far."""
+"""Finds the end of a request in the bytes received so far (RFC 9112 sections 2, 6 and 7.1)."""
 
 from __future__ import annotations
 
@@ -16,36 +16,36 @@ _BARE_LINE_END = re.compile(rb"(?<!\r)\n")
 
 
 class BodyState(Enum):
-    """How much of a body is there. OVER: it is longer than the service takes; BROKEN: its framing is not HTTP."""
+    """The result of scanning a partly received body."""
 
-    INCOMPLETE = "part"
-    COMPLETE = "whole"
-    TOO_LARGE = "over"
-    MALFORMED = "broken"
+    INCOMPLETE = "incomplete"
+    COMPLETE = "complete"
+    TOO_LARGE = "too large"
+    MALFORMED = "malformed"
 
 
-def is_invalid_head(start: bytes | bytearray, limit: int) -> bool:
-    """Return whether no request can come of bytes without the end of a head: it is too long, or its lines are no HTTP."""
-    line = start.find(b"\r\n", 2)
-    first = bytes(start if line < 0 else start[:line])
+def is_invalid_head(data: bytes | bytearray, limit: int) -> bool:
+    """Return whether an incomplete request head is already too long or malformed."""
+    line_end = data.find(b"\r\n", 2)
+    request_line = bytes(data if line_end < 0 else data[:line_end])
     return (
-        len(start) > limit
-        or (line < 0 and len(start) > _MAX_LINE_BYTES + 4)
-        or _NON_PRINTABLE.search(first) is not None
-        or _BARE_LINE_END.search(start) is not None
+        len(data) > limit
+        or (line_end < 0 and len(data) > _MAX_LINE_BYTES + 4)
+        or _NON_PRINTABLE.search(request_line) is not None
+        or _BARE_LINE_END.search(data) is not None
     )
 
 
 @dataclass
 class FixedLengthBody:
-    """A body of a known length."""
+    """Scans a body that has a Content-Length."""
 
     length: int
     limit: int
     end: int = 0
 
     def scan(self, body: bytes | bytearray) -> BodyState:
-        """Return how much of it has arrived; ``end`` is where it ends."""
+        """Return the state of the body, and set ``end`` to the offset after it."""
         if self.length > self.limit:
             return BodyState.TOO_LARGE
         self.end = self.length
@@ -54,44 +54,44 @@ class FixedLengthBody:
 
 @dataclass
 class ChunkedBody:
-    """A body in chunks; each call goes on where the last one stopped."""
+    """Scans a chunked body incrementally: each call resumes where the previous one stopped."""
 
     limit: int
     end: int = 0
     _size: int = 0
-    _chunks: int = 0
+    _chunk_count: int = 0
     _in_trailers: bool = False
 
     def scan(self, body: bytes | bytearray) -> BodyState:
-        """Return how much of it has arrived; ``end`` is where it ends."""
+        """Return the state of the body, and advance ``end`` past the scanned bytes."""
         while not self._in_trailers:
-            line = body.find(b"\r\n", self.end, self.end + _MAX_LINE_BYTES + 2)
-            if line < 0:
+            line_end = body.find(b"\r\n", self.end, self.end + _MAX_LINE_BYTES + 2)
+            if line_end < 0:
                 return BodyState.MALFORMED if len(body) - self.end > _MAX_LINE_BYTES else BodyState.INCOMPLETE
-            size = _CHUNK_SIZE.fullmatch(bytes(body[self.end : line]).partition(b";")[0].rstrip(b" \t"))
-            if size is None:
+            size_match = _CHUNK_SIZE.fullmatch(bytes(body[self.end : line_end]).partition(b";")[0].rstrip(b" \t"))
+            if size_match is None:
                 return BodyState.MALFORMED
-            length = int(size[0], 16)
-            if self._size + length > self.limit or self._chunks >= _MAX_CHUNKS:
+            length = int(size_match[0], 16)
+            if self._size + length > self.limit or self._chunk_count >= _MAX_CHUNKS:
                 return BodyState.TOO_LARGE
             if length:
-                after = line + 2 + length
-                if len(body) < after + 2:
+                chunk_end = line_end + 2 + length
+                if len(body) < chunk_end + 2:
                     return BodyState.INCOMPLETE
-                if body[after : after + 2] != b"\r\n":
+                if body[chunk_end : chunk_end + 2] != b"\r\n":
                     return BodyState.MALFORMED
-                self.end, self._size, self._chunks = after + 2, self._size + length, self._chunks + 1
+                self.end, self._size, self._chunk_count = chunk_end + 2, self._size + length, self._chunk_count + 1
             else:
-                self.end, self._in_trailers = line + 2, True
+                self.end, self._in_trailers = line_end + 2, True
         return self._scan_trailers(body)
 
     def _scan_trailers(self, body: bytes | bytearray) -> BodyState:
         if body.startswith(b"\r\n", self.end):
             self.end += 2
             return BodyState.COMPLETE
-        found = body.find(HEAD_END, self.end)
-        if found >= 0:
-            self.end = found + len(HEAD_END)
+        trailers_end = body.find(HEAD_END, self.end)
+        if trailers_end >= 0:
+            self.end = trailers_end + len(HEAD_END)
             return BodyState.COMPLETE
         return BodyState.MALFORMED if len(body) - self.end > _MAX_TRAILER_BYTES else BodyState.INCOMPLETE
 

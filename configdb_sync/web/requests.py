@@ -1,7 +1,6 @@
-"""What a request says, read strictly: its raw target (T1), its conditions (RFC 9110, 13.1) and its body.
+"""Strict parsing of the raw request target (T1), preconditions (RFC 9110 13.1) and the body.
 
-The target is decoded segment by segment, never joined, never normalised. A malformed header is an error, never no
-header.
+The path is decoded one segment at a time and is never normalized. A malformed header is an error, not a missing header.
 """
 
 from __future__ import annotations
@@ -20,7 +19,7 @@ from configdb_sync.web.errors import HTTPError, http_error
 Environ = Mapping[str, Any]
 
 _RAW_TARGET_KEYS = ("RAW_URI", "REQUEST_URI")
-"""Where servers put the raw target: gunicorn, then waitress, uWSGI, mod_wsgi."""
+"""The WSGI keys for the raw target: the first is gunicorn's, the second that of waitress, uWSGI and mod_wsgi."""
 
 _VALID_TARGET = re.compile(r"[\x21\x22\x24-\x7e]*")
 _ABSOLUTE_FORM = re.compile(r"[A-Za-z][A-Za-z0-9+.-]*://[^/?]*")
@@ -29,86 +28,89 @@ _INVALID_ESCAPE = re.compile(r"%(?![0-9A-Fa-f]{2})")
 
 @dataclass(frozen=True)
 class RequestTarget:
-    """A request target: its decoded path segments (none holds a slash or NUL), and the query as it came."""
+    """The decoded path segments of a request, which contain no slash or NUL, and its raw query string."""
 
     segments: tuple[str, ...]
     query: str | None = None
 
 
 def get_target(environ: Environ) -> RequestTarget:
-    """Return the request's target. Raises ``RefusalError``: 500 if the server doesn't give it raw, 400."""
+    """Return the parsed target. Raises ``HTTPError`` 400, or 500 if the WSGI server hides the raw target."""
     for key in _RAW_TARGET_KEYS:
         if key in environ:
             return parse_target(environ[key])
-    raise http_error(500, "this server gives no raw request target; see the documentation for those that do")
+    raise http_error(500, "the WSGI server must provide the raw request target in RAW_URI or REQUEST_URI")
 
 
 def get_client_address(environ: Environ, *, behind_proxy: bool) -> str:
-    """Return the client's address; behind a proxy the one that the proxy itself added last to X-Forwarded-For."""
-    told = str(environ.get("HTTP_X_FORWARDED_FOR", "")).rpartition(",")[2].strip() if behind_proxy else ""
-    return told[:64] or str(environ.get("REMOTE_ADDR") or "")
+    """Return the client's address. Behind a proxy, this is the last X-Forwarded-For entry, which the proxy added."""
+    forwarded_for = str(environ.get("HTTP_X_FORWARDED_FOR", "")).rpartition(",")[2].strip() if behind_proxy else ""
+    return forwarded_for[:64] or str(environ.get("REMOTE_ADDR") or "")
 
 
 @lru_cache(maxsize=1024)
 def parse_target(raw: str) -> RequestTarget:
-    """Return what a raw request target says. Raises ``RefusalError`` 400.
+    """Parse a request target in origin-form or absolute-form.
 
-    Taken are origin-form and absolute-form. Refused are raw spaces, control characters, bytes from 0x80 and ``#``,
-    ``%`` without two hexadecimal digits, bytes that aren't UTF-8, an encoded slash and NUL.
+    Raises ``HTTPError`` 400 for unencoded spaces, control characters, non-ASCII bytes or ``#``, and for anything that
+    ``percent_decode`` rejects.
     """
     if not _VALID_TARGET.fullmatch(raw):
-        raise http_error(400, "the request target holds a character that must be percent-encoded")
+        raise http_error(400, "the request target contains a character that must be percent-encoded")
     if not raw.startswith("/"):
-        absolute = _ABSOLUTE_FORM.match(raw)
-        if absolute is None:
-            raise http_error(400, "the request target is no path")
-        raw = raw[absolute.end() :]
+        origin_match = _ABSOLUTE_FORM.match(raw)
+        if origin_match is None:
+            raise http_error(400, "the request target must be a path or an absolute URL")
+        raw = raw[origin_match.end() :]
         raw = raw if raw.startswith("/") else f"/{raw}"
-    path, mark, query = raw.partition("?")
+    path, separator, query = raw.partition("?")
     parts = path[1:].split("/")
     segments = tuple([percent_decode(part, "the path") for part in parts] if "%" in path else parts)
-    return RequestTarget(segments, query if mark else None)
+    return RequestTarget(segments, query if separator else None)
 
 
 def percent_decode(text: str, label: str, *, allow_slash: bool = False) -> str:
-    """Return percent-encoded UTF-8 as text. ``+`` is a plus. ``slash``: an encoded one is taken.
+    """Decode percent-encoded UTF-8, leaving ``+`` unchanged.
 
-    Raises ``RefusalError`` 400 (``where`` names it).
+    Raises ``HTTPError`` 400 for a bad escape, invalid UTF-8, NUL, or an encoded slash unless ``allow_slash`` is set.
+    The message refers to the text as ``label``.
     """
     if "%" not in text:
         return text
     if _INVALID_ESCAPE.search(text):
-        raise http_error(400, f"{label} has a % that no two hexadecimal digits follow")
+        raise http_error(400, f"{label} contains a % that is not followed by two hexadecimal digits")
     content = unquote_to_bytes(text)
     if (b"/" in content and not allow_slash) or b"\0" in content:
-        raise http_error(400, f"{label} has an encoded slash or NUL, which no ID can hold")
+        raise http_error(400, f"{label} contains an encoded slash or NUL, which is not allowed in an ID")
     try:
         return content.decode("utf-8")
     except UnicodeDecodeError:
-        raise http_error(400, f"{label} isn't percent-encoded UTF-8") from None
+        raise http_error(400, f"{label} is not valid percent-encoded UTF-8") from None
 
 
-def parse_query(query: str | None, known: frozenset[str]) -> dict[str, str]:
-    """Return the query's parameters by name. Raises ``RefusalError`` 400 for one unknown or given twice."""
-    found: dict[str, str] = {}
+def parse_query(query: str | None, allowed_names: frozenset[str]) -> dict[str, str]:
+    """Return the query parameters by name. Raises ``HTTPError`` 400 for an unknown or repeated parameter."""
+    parameters: dict[str, str] = {}
     if not query:
-        return found
+        return parameters
     for part in query.split("&"):
         if not part:
             continue
         name, _, value = part.partition("=")
         name = percent_decode(name, "the query")
-        if name not in known:
-            raise http_error(400, f"the query has a parameter that isn't known here; known: {', '.join(sorted(known))}")
-        if name in found:
-            raise http_error(400, f"the query gives {name} twice")
-        found[name] = percent_decode(value, f"the query's {name}", allow_slash=name != "dest")
-    return found
+        if name not in allowed_names:
+            raise http_error(
+                400, f"unknown query parameter; allowed parameters: {', '.join(sorted(allowed_names)) or 'none'}"
+            )
+        if name in parameters:
+            raise http_error(400, f"query parameter {name} appears more than once")
+        parameters[name] = percent_decode(value, f"query parameter {name}", allow_slash=name != "dest")
+    return parameters
 
 
-@lru_cache(maxsize=1024)  # one answer names its tenant several times
+@lru_cache(maxsize=1024)  # a response repeats its tenant's name in several links
 def percent_encode(text: str) -> str:
-    """Return a text as one path segment or query value. Dots alone are encoded too, since clients collapse them."""
+    """Encode a path segment or query value. ``.`` and ``..`` are encoded too, because clients collapse them."""
     if text in {".", ".."}:
         return text.replace(".", "%2E")
     return quote_from_bytes(text.encode("utf-8"), safe="~")
@@ -121,7 +123,7 @@ _TAG_LENGTH = 40
 
 @dataclass(frozen=True)
 class EntityTags:
-    """One header: ``any`` is ``*``; ``strong`` and ``weak`` hold opaque tags without quotes."""
+    """A parsed If-Match or If-None-Match header. ``any`` means ``*``. The tags are stored without quotes."""
 
     any: bool = False
     strong: frozenset[str] = frozenset()
@@ -130,42 +132,43 @@ class EntityTags:
 
 @dataclass(frozen=True)
 class Preconditions:
-    """If-Match and If-None-Match of a request; None where it has no such header.
+    """The If-Match and If-None-Match headers of a request; None for a missing header.
 
-    Each method gets the tags that the thing has now. ``exists``, by default whether it has any, is what ``*`` asks.
+    The methods take the current ETags of the resource. ``*`` is matched against ``exists``, which defaults to whether
+    there are any ETags.
     """
 
     match: EntityTags | None = None
     none_match: EntityTags | None = None
 
-    def passes_if_match(self, *current: str, exists: bool | None = None) -> bool:
-        """Return whether If-Match lets the request through."""
+    def passes_if_match(self, *etags: str, exists: bool | None = None) -> bool:
+        """Return whether the If-Match condition is met."""
         if self.match is None:
             return True
         if self.match.any:
-            return bool(current) if exists is None else exists
-        return not self.match.strong.isdisjoint(current)
+            return bool(etags) if exists is None else exists
+        return not self.match.strong.isdisjoint(etags)
 
-    def passes_if_none_match(self, *current: str, exists: bool | None = None) -> bool:
-        """Return whether If-None-Match lets the request through; a read that it doesn't is answered with 304."""
+    def passes_if_none_match(self, *etags: str, exists: bool | None = None) -> bool:
+        """Return whether the If-None-Match condition is met. If it is not, a GET should return 304."""
         if self.none_match is None:
             return True
         if self.none_match.any:
-            return not (bool(current) if exists is None else exists)
-        return (self.none_match.strong | self.none_match.weak).isdisjoint(current)
+            return not (bool(etags) if exists is None else exists)
+        return (self.none_match.strong | self.none_match.weak).isdisjoint(etags)
 
-    def are_met(self, *current: str, exists: bool | None = None) -> bool:
-        """Return whether both let a change through."""
-        return self.passes_if_match(*current, exists=exists) and self.passes_if_none_match(*current, exists=exists)
+    def are_met(self, *etags: str, exists: bool | None = None) -> bool:
+        """Return whether both conditions are met."""
+        return self.passes_if_match(*etags, exists=exists) and self.passes_if_none_match(*etags, exists=exists)
 
-    def check(self, *current: str) -> None:
-        """Raise ``RefusalError`` 412 unless what has these tags (none: it isn't there) may be changed."""
-        if not self.are_met(*current):
-            raise http_error(412, "it has changed, or is there, since the ETag in the condition")
+    def check(self, *etags: str) -> None:
+        """Raise ``HTTPError`` 412 unless both conditions are met. Pass no ETags for a missing resource."""
+        if not self.are_met(*etags):
+            raise http_error(412, "precondition failed: the resource was changed or created in the meantime")
 
 
 def read_preconditions(environ: Environ) -> Preconditions:
-    """Return the conditions of a request. Raises ``RefusalError`` 400 for a malformed header."""
+    """Parse the preconditions of a request. Raises ``HTTPError`` 400 for a malformed header."""
     return Preconditions(
         _read_condition(environ, "If-Match", "HTTP_IF_MATCH"),
         _read_condition(environ, "If-None-Match", "HTTP_IF_NONE_MATCH"),
@@ -178,7 +181,7 @@ def is_conditional(environ: Environ) -> bool:
 
 
 def _read_condition(environ: Environ, name: str, key: str) -> EntityTags | None:
-    # Asked by presence: an empty header is malformed, not absent.
+    # Test for presence, because an empty header is malformed rather than missing.
     if key not in environ:
         return None
     try:
@@ -188,106 +191,109 @@ def _read_condition(environ: Environ, name: str, key: str) -> EntityTags | None:
 
 
 def parse_entity_tags(name: str, text: str) -> EntityTags:
-    """Return the tags of a header's text. Raises ``ValueError`` that names the header and what is wrong.
+    """Parse the value of the header ``name``. Raises ``ValueError`` if it is malformed.
 
-    Werkzeug's ``parse_etags`` takes a malformed header for none, and the change would go through.
+    Werkzeug's ``parse_etags`` treats a malformed header as missing, which would make a conditional write unconditional.
     """
     if len(text) > _MAX_CONDITION_LENGTH:
         raise ValueError(f"{name} is longer than {_MAX_CONDITION_LENGTH} characters")
     text = text.strip(" \t")
     if text == "*":
         return EntityTags(any=True)
-    strong: set[str] = set()
-    weak: set[str] = set()
-    due = True
-    place = 0
-    while place < len(text):
-        character = text[place]
-        found = _TAG.match(text, place) if due else None
+    strong_tags: set[str] = set()
+    weak_tags: set[str] = set()
+    expects_tag = True
+    position = 0
+    while position < len(text):
+        character = text[position]
+        match = _TAG.match(text, position) if expects_tag else None
         if character in " \t":
-            place += 1
+            position += 1
         elif character == ",":
-            due = True
-            place += 1
-        elif found:
-            (weak if found[1] else strong).add(found[2])
-            due = False
-            place = found.end()
+            expects_tag = True
+            position += 1
+        elif match:
+            (weak_tags if match[1] else strong_tags).add(match[2])
+            expects_tag = False
+            position = match.end()
         else:
-            raise ValueError(f"{name} is malformed at character {place + 1}")
-    if not strong and not weak:
-        raise ValueError(f"{name} names no entity tag")
-    return EntityTags(strong=frozenset(strong), weak=frozenset(weak))
+            raise ValueError(f"{name} is malformed at character {position + 1}")
+    if not strong_tags and not weak_tags:
+        raise ValueError(f"{name} contains no entity tag")
+    return EntityTags(strong=frozenset(strong_tags), weak=frozenset(weak_tags))
 
 
 def compute_etag(*parts: object) -> str:
-    """Return the entity tag (T2) of what these parts (texts and numbers) tell apart."""
+    """Return an ETag (T2) computed from strings and numbers that identify a version of a resource."""
     text = "\0".join(map(str, parts))
     return hashlib.sha256(text.encode("utf-8", "surrogatepass")).hexdigest()[:_TAG_LENGTH]
 
 
 def compute_body_etag(body: bytes) -> str:
-    """Return the entity tag of an answer by its bytes."""
+    """Return an ETag computed from a response body."""
     return hashlib.sha256(body).hexdigest()[:_TAG_LENGTH]
 
 
 def read_body(environ: Environ, limit: int) -> bytes:
-    """Return the body's bytes, empty if there is none. Raises ``RefusalError`` 400, 411, 413.
+    """Return the request body, which may be empty. Raises ``HTTPError`` 400, 411 or 413.
 
-    Werkzeug's ``get_data`` returns a body that was cut as if it were whole.
+    Werkzeug's ``get_data`` does not detect a truncated body.
     """
-    told = environ.get("CONTENT_LENGTH") or ""
-    chunked = "HTTP_TRANSFER_ENCODING" in environ
-    if chunked and not environ.get("wsgi.input_terminated"):
-        raise http_error(411, "this server needs a Content-Length")
-    if told and not (told.isascii() and told.isdigit()):
-        raise http_error(400, "Content-Length is no number, or given twice")
-    length = int(told) if told else 0
+    content_length = environ.get("CONTENT_LENGTH") or ""
+    is_chunked = "HTTP_TRANSFER_ENCODING" in environ
+    if is_chunked and not environ.get("wsgi.input_terminated"):
+        raise http_error(411, "the Content-Length header is required")
+    if content_length and not (content_length.isascii() and content_length.isdigit()):
+        raise http_error(400, "Content-Length must be a single number")
+    length = int(content_length) if content_length else 0
     if length > limit:
         raise http_error(413, f"the body is larger than {limit} bytes")
-    content = _read_input(environ, limit + 1 if chunked else length)
+    content = _read_input(environ, limit + 1 if is_chunked else length)
     if len(content) > limit:
         raise http_error(413, f"the body is larger than {limit} bytes")
-    if not chunked and len(content) < length:
-        raise http_error(400, f"the body was cut: {len(content)} of {length} bytes came")
+    if not is_chunked and len(content) < length:
+        raise http_error(400, f"the body is truncated: received {len(content)} of {length} bytes")
     return content
 
 
 def drain(environ: Environ, limit: int) -> None:
-    """Read what is left of a refused request's body, up to a limit: a connection that is closed on it would be reset,
-    and the client might never see the answer."""
-    told = environ.get("CONTENT_LENGTH") or ""
-    if told.isascii() and told.isdigit() and 0 < int(told) <= limit:
+    """Discard the body of a rejected request, unless it is larger than ``limit`` bytes.
+
+    Closing a connection with unread input resets it, and the client might never see the response.
+    """
+    content_length = environ.get("CONTENT_LENGTH") or ""
+    if content_length.isascii() and content_length.isdigit() and 0 < int(content_length) <= limit:
         with contextlib.suppress(HTTPError):
-            _read_input(environ, int(told))
+            _read_input(environ, int(content_length))
 
 
-def _read_input(environ: Environ, wanted: int) -> bytes:
+def _read_input(environ: Environ, remaining_bytes: int) -> bytes:
     parts = []
     try:
-        while wanted > 0 and (part := environ["wsgi.input"].read(wanted)):
+        while remaining_bytes > 0 and (part := environ["wsgi.input"].read(remaining_bytes)):
             parts.append(part)
-            wanted -= len(part)
+            remaining_bytes -= len(part)
     except (OSError, ValueError):
-        raise http_error(400, "the body was cut") from None
+        raise http_error(400, "the body is truncated") from None
     return b"".join(parts)
 
 
 def get_media_type(environ: Environ) -> str:
-    """Return the type of the body in lower case, without parameters; empty if none is given."""
+    """Return the lowercase Content-Type without parameters, or an empty string."""
     return str(environ.get("CONTENT_TYPE") or "").partition(";")[0].strip().lower()
 
 
 def get_content_encoding(environ: Environ) -> str:
-    """Return the Content-Encoding in lower case, empty for none."""
+    """Return the lowercase Content-Encoding, or an empty string if the body is not encoded."""
     coding = str(environ.get("HTTP_CONTENT_ENCODING", "identity")).strip().lower()
     return "" if coding == "identity" else coding
 
 
 def describe_json_error(error: ValueError) -> str:
-    """Return why a text is no JSON as it is taken here, for the client.
+    """Describe a JSON decoding error for the client.
 
-    The error's own text names a place and never holds the document, but for long numbers it is advice to programmers.
+    The decoder's message gives a position and never quotes the document, so it is safe to pass on. Only the message for
+    very long integers is replaced, because it is aimed at Python programmers.
     """
     text = str(error)
-    return "a number has more digits than are taken" if "integer string conversion" in text else text[:200]
+    return "a number has too many digits" if "integer string conversion" in text else text[:200]

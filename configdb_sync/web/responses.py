@@ -1,4 +1,4 @@
-"""Answers of the services: Werkzeug's responses, without the headers that these APIs don't have."""
+"""Response classes and helpers for the services."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ METRICS_CONTENT_TYPE = "text/plain; version=0.0.4; charset=utf-8"
 
 
 class ApiResponse(Response):
-    """One answer; ``kind`` is the media type of a body, if there is one."""
+    """A Werkzeug response that has a Content-Type only if it has a body."""
 
     default_mimetype = None
 
@@ -30,9 +30,9 @@ class ApiResponse(Response):
         super().__init__(body, status, list(headers), content_type=content_type if body else None)
 
     def get_wsgi_headers(self, environ: dict[str, Any]) -> Headers:
-        """Return the headers as WSGI has them. A 304 keeps Last-Modified, which Werkzeug would drop."""
+        """Return the WSGI headers. A 304 keeps Last-Modified, which Werkzeug would drop."""
         if self.status_code == 200:
-            return self.headers  # Werkzeug's copy would be the same, and takes a fifth of a tenant's GET
+            return self.headers  # Werkzeug would only copy them, which costs a fifth of a tenant GET
         headers = super().get_wsgi_headers(environ)
         if self.status_code == 304 and "Last-Modified" in self.headers:
             headers["Last-Modified"] = self.headers["Last-Modified"]
@@ -40,10 +40,10 @@ class ApiResponse(Response):
 
 
 def encode_json_body(value: jsonvalues.Json) -> bytes:
-    """Return a value as the body of an answer: compact JSON with a line end."""
+    """Encode a value as compact JSON with a trailing newline."""
     return jsonvalues.dumps(value).encode("ascii") + b"\n"
 
 
 def json_response(value: jsonvalues.Json, status: int = 200, headers: HeaderLines = ()) -> ApiResponse:
-    """Return an answer with a value as JSON."""
+    """Return a JSON response."""
     return ApiResponse(status, encode_json_body(value), headers)

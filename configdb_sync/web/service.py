@@ -1,7 +1,7 @@
-"""A service as a process: where it listens, who may reach it, how gunicorn runs it, and its log lines.
+"""Running a service: listen addresses, safety checks, the gunicorn application and log formatters.
 
-A log line names the request that its thread is at work on, also where a library logs: the formatter looks the request
-up when it makes the line. Threads that work for a request run in a copy of its context.
+The formatters look up the current request in a context variable, so messages from libraries carry the request ID too.
+Threads that work for a request must run in a copy of its context.
 """
 
 from __future__ import annotations
@@ -32,14 +32,14 @@ _GRACEFUL_TIMEOUT_SECONDS = 10
 
 @dataclass(frozen=True)
 class ListenAddress:
-    """Where to listen; port 0 has the system choose one."""
+    """A host and port to listen on. With port 0, the system picks a free port."""
 
     host: str
     port: int
 
     @property
     def is_loopback(self) -> bool:
-        """Return whether only this machine can reach it."""
+        """Whether the address is reachable only from this machine."""
         if self.host == "localhost":
             return True
         try:
@@ -48,14 +48,14 @@ class ListenAddress:
             return False
 
     def format(self, port: int | None = None) -> str:
-        """Return host and port as a URL has them."""
+        """Return ``host:port`` as written in a URL."""
         host = f"[{self.host}]" if ":" in self.host else self.host
         return f"{host}:{self.port if port is None else port}"
 
 
 @dataclass(frozen=True)
 class GunicornOptions:
-    """How a service is reached. ``certificate`` and ``key`` are PEM files, both or none."""
+    """TLS, proxy and concurrency options. ``certificate`` and ``key`` are PEM files and must be set together."""
 
     certificate: Path | None = None
     key: Path | None = None
@@ -70,7 +70,7 @@ class GunicornOptions:
 
 
 def parse_listen_address(text: str, flag: str = "--listen") -> ListenAddress:
-    """Return ``HOST:PORT`` (``[::1]:8082`` for IPv6). Raises ``SettingsError``."""
+    """Parse ``HOST:PORT``, such as ``[::1]:8082``. Raises ``SettingsError``."""
     host, colon, port = text.rpartition(":")
     if host.startswith("[") and host.endswith("]"):
         host = host[1:-1]
@@ -78,56 +78,57 @@ def parse_listen_address(text: str, flag: str = "--listen") -> ListenAddress:
         host = ""
     if not (host and colon and port.isascii() and port.isdigit() and int(port) < 65536):
         raise SettingsError(
-            f"{flag} {text!r} is no HOST:PORT", hint="for example 127.0.0.1:8082, or [::1]:8082; port 0 takes any"
+            f"{flag} must be HOST:PORT, not {text!r}",
+            hint="for example, use 127.0.0.1:8082 or [::1]:8082; port 0 picks a free port",
         )
     return ListenAddress(host, int(port))
 
 
-def check_exposure(listen: ListenAddress, transport: GunicornOptions, *, unauthenticated: bool) -> None:
-    """Raise ``SettingsError`` if a service would be open to whom it must not; ``unguarded``: it asks for no token."""
-    certificate, key = transport.certificate, transport.key
+def check_exposure(listen: ListenAddress, options: GunicornOptions, *, unauthenticated: bool) -> None:
+    """Raise ``SettingsError`` if the service would expose secrets or its TLS files are unusable."""
+    certificate, key = options.certificate, options.key
     if (certificate is None) != (key is None):
-        raise SettingsError("TLS needs both a certificate and a key", hint="give --tls-cert and --tls-key")
-    if unauthenticated and (not listen.is_loopback or transport.behind_proxy):
+        raise SettingsError("TLS needs both a certificate and a key", hint="pass both --tls-cert and --tls-key")
+    if unauthenticated and (not listen.is_loopback or options.behind_proxy):
         raise SettingsError(
-            f"--auth none would give every password to whoever reaches {listen.format()}",
+            f"--auth none would expose all passwords to anyone who can reach {listen.format()}",
             hint="use --auth token, or listen on 127.0.0.1 without a proxy",
         )
-    if not listen.is_loopback and certificate is None and not transport.behind_proxy:
+    if not listen.is_loopback and certificate is None and not options.behind_proxy:
         raise SettingsError(
-            f"passwords would cross the network in clear at {listen.format()}",
-            hint="give --tls-cert and --tls-key, or --behind-proxy if a proxy does TLS, or listen on 127.0.0.1",
+            f"listening on {listen.format()} without TLS would send passwords in clear text",
+            hint="pass --tls-cert and --tls-key, pass --behind-proxy if a proxy terminates TLS, or listen on 127.0.0.1",
         )
     if certificate is not None and key is not None:
         try:
             ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER).load_cert_chain(certificate, key, password=_get_empty_password)
         except (OSError, ValueError) as error:
             raise SettingsError(
-                f"the certificate {certificate} and its key can't be used: {error}",
-                hint="give both in PEM form, the key without a password",
+                f"cannot load the certificate {certificate} and its key: {error}",
+                hint="both files must be in PEM format, and the key must not have a passphrase",
             ) from None
 
 
 def check_bindable(listen: ListenAddress, flag: str = "--listen") -> None:
-    """Raise ``SettingsError`` if an address can't be listened on."""
-    # gunicorn would try five times and end with a log line; asked here, it is an error that names the address.
+    """Raise ``SettingsError`` if the address cannot be bound."""
+    # gunicorn would retry five times and then exit with only a log line.
     try:
-        family, kind, protocol, _, address = socket.getaddrinfo(
+        family, socket_type, protocol, _, address = socket.getaddrinfo(
             listen.host, listen.port, type=socket.SOCK_STREAM, flags=socket.AI_PASSIVE
         )[0]
-        with socket.socket(family, kind, protocol) as probe:
+        with socket.socket(family, socket_type, protocol) as probe:
             probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
             probe.bind(address)
     except OSError as error:
         raise SettingsError(
-            f"{listen.format()} can't be listened on: {error.strerror}", hint=f"choose another {flag}"
+            f"cannot listen on {listen.format()}: {error.strerror}", hint=f"pass a different address to {flag}"
         ) from None
 
 
 class WorkerLoads:
-    """How many connections each worker has, in memory that all of them share. Workers are known by their ``age``.
+    """The connection count of each worker, in shared memory. Workers are identified by their gunicorn ``age``.
 
-    It is only advice, so there is no lock, and two workers may share a slot.
+    The counts are only a hint, so there is no lock and two workers may share a slot.
     """
 
     _SLOTS, _NO_WORKER = 64, 255
@@ -137,33 +138,39 @@ class WorkerLoads:
         self._loads[:] = bytes([self._NO_WORKER]) * self._SLOTS
 
     def record(self, age: int, load: int) -> None:
-        """Note the load of a worker."""
+        """Record a worker's connection count."""
         self._loads[age % self._SLOTS] = min(load, self._NO_WORKER)
 
     def forget(self, age: int) -> None:
-        """Note that a worker has ended."""
+        """Clear the slot of a worker that has exited."""
         self.record(age, self._NO_WORKER)
 
     def get_minimum(self) -> int:
-        """Return the load of the worker that has the least."""
+        """Return the lowest connection count of any worker."""
         return min(self._loads[:])
 
 
 class Gunicorn(BaseApplication):  # type: ignore[misc]  # gunicorn has no types
-    """A service under gunicorn, with threads; ``run`` never returns but by ``SystemExit``.
+    """Runs a service under gunicorn with threaded workers. ``run`` exits only by raising ``SystemExit``.
 
-    ``make`` gives, in each worker, what is to be closed at its end and the WSGI application, from the ports that are
-    listened on; ``ready`` is called once in the parent, ``started`` in each worker, with the ports. ``formatter``
-    makes gunicorn's own log lines. ``refused`` makes the answers by which the server itself refuses a request, in the
-    service's one shape of errors; ``body_limit`` is how many bytes of a body are waited for: beyond that the
-    application gets none.
+    Args:
+        name: The process name.
+        listen: The addresses to listen on.
+        options: TLS, proxy and concurrency options.
+        app_factory: Called in each worker with the bound ports. Returns an object to close at exit, and the WSGI
+            application.
+        render_error: Renders protocol errors in the service's error format.
+        body_limit: The maximum body size in bytes. A larger body is not passed to the application.
+        on_ready: Called once in the parent process with the bound ports.
+        on_started: Called in each worker with its age and the bound ports.
+        formatter: The formatter for gunicorn's log.
     """
 
     def __init__(
         self,
         name: str,
         listen: list[ListenAddress],
-        transport: GunicornOptions,
+        options: GunicornOptions,
         app_factory: Callable[[list[int]], tuple[Any, Any]],
         *,
         render_error: Callable[[HTTPError], Response],
@@ -178,26 +185,26 @@ class Gunicorn(BaseApplication):  # type: ignore[misc]  # gunicorn has no types
         self.loads = WorkerLoads()
         self._formatter = formatter
         self._listen = listen
-        self._transport = transport
+        self._options = options
         self._app_factory = app_factory
         self._on_ready = on_ready
         self._on_started = on_started
         self._ports: list[int] = []
-        self._closeable: Any = None  # a worker's own
+        self._closeable: Any = None  # set in each worker
         super().__init__()
 
     def load_config(self) -> None:
-        """Give gunicorn its settings."""
-        transport = self._transport
+        """Configure gunicorn."""
+        options = self._options
         settings: dict[str, Any] = {
             "bind": [listen.format() for listen in self._listen],
             "worker_class": "configdb_sync.web.worker.Worker",
-            "workers": transport.workers,
-            "threads": transport.threads,
+            "workers": options.workers,
+            "threads": options.threads,
             "limit_request_line": 8190,
             "limit_request_fields": 64,
             "http_parser": "python",
-            # No header says which scheme, path or address a request had; what a proxy tells is read by the services.
+            # Do not let headers override the scheme, path or address. The services read proxy headers themselves.
             "forwarded_allow_ips": "",
             "secure_scheme_headers": {},
             "forwarder_headers": "",
@@ -212,9 +219,9 @@ class Gunicorn(BaseApplication):  # type: ignore[misc]  # gunicorn has no types
             "worker_exit": self._handle_worker_exit,
             "child_exit": lambda _arbiter, worker: self.loads.forget(worker.age),
         }
-        if transport.certificate is not None:
-            settings.update(certfile=str(transport.certificate), keyfile=str(transport.key))
-        # Newer releases open a control socket in the user's home, and there may be none.
+        if options.certificate is not None:
+            settings.update(certfile=str(options.certificate), keyfile=str(options.key))
+        # Newer releases open a control socket in the home directory, which may not exist.
         if "control_socket_disable" in self.cfg.settings:
             settings["control_socket_disable"] = True
         if self._formatter is not None:
@@ -223,11 +230,11 @@ class Gunicorn(BaseApplication):  # type: ignore[misc]  # gunicorn has no types
             self.cfg.set(name, value)
 
     def serialize_error(self, status: int) -> bytes:
-        """Return the answer by which the server itself refuses a request."""
+        """Return the raw HTTP response for a protocol error."""
         return serialize_protocol_error(self._render_error, status)
 
     def load(self) -> Any:
-        """Return the application, in a worker."""
+        """Create the WSGI application. Called in each worker."""
         self._closeable, application = self._app_factory(self._ports)
         return application
 
@@ -246,44 +253,42 @@ class Gunicorn(BaseApplication):  # type: ignore[misc]  # gunicorn has no types
 
 
 def _build_logger_class(formatter: logging.Formatter) -> type[Logger]:
-    class Formatted(Logger):  # type: ignore[misc]  # gunicorn has no types
+    class FormattedLogger(Logger):  # type: ignore[misc]  # gunicorn has no types
         def setup(self, cfg: Any) -> None:
             super().setup(cfg)
             for handler in self.error_log.handlers:
                 handler.setFormatter(formatter)
 
-    return Formatted
+    return FormattedLogger
 
 
 _PROTOCOL_ERRORS = {
-    408: "the request came too slowly",
-    413: "the body is too large, or comes in more than 100000 chunks",
-    414: "the request line is longer than the 8190 characters that are taken",
-    417: "no such expectation can be met",
-    431: "the headers are too long, or more than 64",
+    408: "timed out waiting for the request",
+    413: "the body is too large or has more than 100000 chunks",
+    414: "the request line is longer than 8190 characters",
+    417: "the value of the Expect header is not supported",
+    431: "the headers are too long, or there are more than 64 of them",
     500: INTERNAL_ERROR_MESSAGE,
-    501: "no such transfer coding is taken",
+    501: "the transfer coding is not supported",
 }
 
 
 def serialize_protocol_error(render_error: Callable[[HTTPError], Response], status: int) -> bytes:
-    """Return an answer as it goes to a client whose connection ends with it."""
-    answer = render_error(
-        http_error(status, _PROTOCOL_ERRORS.get(status, "the request isn't HTTP as it is taken here"))
-    )
-    headers = [*answer.get_wsgi_headers({}), ("Connection", "close")]
-    lines = [f"HTTP/1.1 {answer.status}", *(f"{name}: {value}" for name, value in headers), "", ""]
-    return "\r\n".join(lines).encode("latin-1") + answer.get_data()
+    """Return a raw HTTP error response that closes the connection."""
+    response = render_error(http_error(status, _PROTOCOL_ERRORS.get(status, "malformed HTTP request")))
+    headers = [*response.get_wsgi_headers({}), ("Connection", "close")]
+    lines = [f"HTTP/1.1 {response.status}", *(f"{name}: {value}" for name, value in headers), "", ""]
+    return "\r\n".join(lines).encode("latin-1") + response.get_data()
 
 
 def _get_empty_password() -> bytes:
-    # An encrypted key would otherwise stop at a prompt on the terminal.
+    # Without this callback, an encrypted key would prompt for its passphrase on the terminal.
     return b""
 
 
 @dataclass
 class LoggedRequest:
-    """The request that this thread is at work on; the tenant is known once the URL has been read."""
+    """The request that the current thread is handling. ``tenant`` is set once the URL has been parsed."""
 
     request_id: str
     tenant: str | None = None
@@ -293,50 +298,50 @@ CURRENT_REQUEST: ContextVar[LoggedRequest | None] = ContextVar("configdb_sync_te
 
 
 class TextFormatter(logging.Formatter):
-    """Makes a line of text: level, the request and its tenant, or the service where there is no request; logger."""
+    """Formats records as text, with the request ID and tenant, or with the service name outside a request."""
 
     def __init__(self, service: str) -> None:
         super().__init__()
         self._service = service
 
-    def formatMessage(self, record: logging.LogRecord) -> str:  # noqa: N802  logging's own name
-        """Return the line, without what is told of an exception."""
-        asked = CURRENT_REQUEST.get()
-        about = self._service
-        if asked is not None:
-            tenant = "no tenant" if asked.tenant is None else f"tenant {asked.tenant!a}"
-            about = f"{asked.request_id} {tenant}"
-        return f"{record.levelname} {about} {record.name}: {record.message}"
+    def formatMessage(self, record: logging.LogRecord) -> str:  # noqa: N802  # overrides logging.Formatter
+        """Format the record without its traceback."""
+        request = CURRENT_REQUEST.get()
+        context = self._service
+        if request is not None:
+            tenant = "no tenant" if request.tenant is None else f"tenant {request.tenant!a}"
+            context = f"{request.request_id} {tenant}"
+        return f"{record.levelname} {context} {record.name}: {record.message}"
 
 
 class JsonFormatter(logging.Formatter):
-    """Makes one line of ASCII of a record, whatever it holds. ``more`` stands in every line."""
+    """Formats each record as one line of ASCII JSON. ``extra_fields`` are added to every line."""
 
-    def __init__(self, **more: str) -> None:
+    def __init__(self, **extra_fields: str) -> None:
         super().__init__()
-        self._extra_fields = more
+        self._extra_fields = extra_fields
 
     def format(self, record: logging.LogRecord) -> str:
-        """Return the line."""
-        time = datetime.fromtimestamp(record.created, UTC).replace(tzinfo=None)
-        line: dict[str, Any] = {
-            "time": f"{time.isoformat(timespec='microseconds')}Z",
+        """Format the record as JSON."""
+        created_at = datetime.fromtimestamp(record.created, UTC).replace(tzinfo=None)
+        fields: dict[str, Any] = {
+            "time": f"{created_at.isoformat(timespec='microseconds')}Z",
             "level": record.levelname.lower(),
             "logger": record.name,
             "message": record.getMessage(),
             "process": record.process,
             **self._extra_fields,
         }
-        asked = CURRENT_REQUEST.get()
-        if asked is not None:
-            line |= {"request_id": asked.request_id, "tenant": asked.tenant}
+        request = CURRENT_REQUEST.get()
+        if request is not None:
+            fields |= {"request_id": request.request_id, "tenant": request.tenant}
         if record.exc_info:
-            line["exception"] = self.formatException(record.exc_info)
-        return json.dumps(line)
+            fields["exception"] = self.formatException(record.exc_info)
+        return json.dumps(fields)
 
 
 def install_formatter(formatter: logging.Formatter) -> None:
-    """Have the lines on standard error made by this one, warnings of libraries among them."""
+    """Use ``formatter`` for all log output on standard error, including Python warnings."""
     logging.captureWarnings(True)
     for handler in logging.getLogger().handlers:
         if type(handler) is logging.StreamHandler:

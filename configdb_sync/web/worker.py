@@ -1,7 +1,7 @@
-"""gunicorn's worker with threads, which get whole requests only: no slow client keeps a thread (R4, R5).
+"""A threaded gunicorn worker that buffers requests and responses, so slow clients cannot tie up threads (R4, R5).
 
-The thread that polls the sockets reads heads and bodies and sends what a socket didn't take at once. The threads of
-the pool answer requests from memory to memory.
+The polling thread reads each request completely and sends any output that the socket did not accept at once. Pool
+threads never wait for a socket.
 """
 
 from __future__ import annotations
@@ -25,10 +25,11 @@ from configdb_sync.web.framing import BodyState
 
 _SWEEP_INTERVAL_SECONDS = 0.25
 _ACCEPT_DELAY_SECONDS = 0.001
-"""Seconds that a worker with fewer connections has to take a new one. Else the first worker that wakes often takes all
-connections of a run, and keeps them while the others are idle."""
+"""How long a busy worker waits so that a less busy one can accept a connection. Without this, the first worker to wake
+up often gets all connections of a sync while the others stay idle.
+"""
 _BYTES_PER_TURN = 1024 * 1024
-"""Bytes that are read from one client before others have their turn."""
+"""How much is read from one client before the others get a turn."""
 
 _PARSE_ERRORS = {
     errors.LimitRequestLine: (414, "request line too long"),
@@ -39,8 +40,7 @@ _PARSE_ERRORS = {
 
 
 class Worker(ThreadWorker):  # type: ignore[misc]  # gunicorn has no types
-    """Takes whole requests from sockets. The application (``serving.Gunicorn``) says how refusals look, and how large
-    a body may be."""
+    """Buffers whole requests. ``service.Gunicorn`` supplies the error responses and the body size limit."""
 
     def __init__(self, *args: Any, **kwargs: Any) -> None:
         super().__init__(*args, **kwargs)
@@ -49,24 +49,24 @@ class Worker(ThreadWorker):  # type: ignore[misc]  # gunicorn has no types
         self._timeouts = connections.TIMEOUTS
         self._rejections = RejectionLog(self.log.warning)
 
-    # What gunicorn's loop calls.
+    # Hooks called by gunicorn's event loop.
 
     def accept(self, listener: Any) -> None:
-        """Take a client, in place of the one that has kept a connection unused for longest if there are too many."""
-        if self.app.loads.least() < min(self.nr_conns, self.cfg.threads):
+        """Accept a connection. At the connection limit, evict the one that is closest to its deadline."""
+        if self.app.loads.get_minimum() < min(self.nr_conns, self.cfg.threads):
             time.sleep(_ACCEPT_DELAY_SECONDS)
         try:
             sock, client = listener.accept()
         except (BlockingIOError, ConnectionAbortedError):
             return
         except OSError as error:
-            self._log_rejection(None, f"connections not taken: {error.strerror}")
+            self._log_rejection(None, f"accept failed: {error.strerror}")
             self._evict_connection()
             return
         phase = Phase.HANDSHAKE if self.cfg.is_ssl else Phase.HEAD
-        patience, limit = self._timeouts, self.app.body_limit
-        connection = Connection(sock, client, listener.getsockname(), limit, patience, phase, 0.0)
-        connection.set_timeout(patience.grace)
+        timeouts, limit = self._timeouts, self.app.body_limit
+        connection = Connection(sock, client, listener.getsockname(), limit, timeouts, phase, 0.0)
+        connection.set_timeout(timeouts.grace)
         self._connections.add(connection)
         self.nr_conns += 1
         if self.nr_conns >= self.worker_connections:
@@ -78,18 +78,18 @@ class Worker(ThreadWorker):  # type: ignore[misc]  # gunicorn has no types
                     sock, server_side=True, do_handshake_on_connect=False
                 )
         except (OSError, ValueError) as error:
-            self._log_rejection(connection, f"TLS not begun: {type(error).__name__}")
+            self._log_rejection(connection, f"TLS setup failed: {type(error).__name__}")
             self._close(connection)
             return
         self._service_connection(connection)
 
     def murder_keepalived(self, force: bool = False) -> None:
-        """Close what is late; at the worker's end everything."""
+        """Close connections that have timed out, or all connections if ``force`` is set."""
         now = time.monotonic()
         if force:
             for connection in list(self._connections):
                 self._close(connection)
-            self._rejections.tick(now, last=True)
+            self._rejections.tick(now, final=True)
             return
         if now - self._last_sweep < _SWEEP_INTERVAL_SECONDS:
             return
@@ -103,20 +103,19 @@ class Worker(ThreadWorker):  # type: ignore[misc]  # gunicorn has no types
         self._rejections.tick(now)
 
     def notify(self) -> None:
-        """Tell the other workers how many connections this one has, and gunicorn that it lives."""
-        self.app.loads.note(self.age, self.nr_conns)
+        """Publish this worker's connection count and send gunicorn a heartbeat."""
+        self.app.loads.record(self.age, self.nr_conns)
         now = time.monotonic()
-        if (
-            now - self._last_heartbeat >= _SWEEP_INTERVAL_SECONDS
-        ):  # it changes a file, and the loop comes here twice in each request
+        # The heartbeat touches a file, and the event loop calls this twice per request.
+        if now - self._last_heartbeat >= _SWEEP_INTERVAL_SECONDS:
             self._last_heartbeat = now
             super().notify()
 
     def murder_pending(self) -> None:
-        """Do nothing: all are looked at together."""
+        """Do nothing; ``murder_keepalived`` checks all connections."""
 
     def finish_request(self, conn: Connection, fs: Any) -> None:
-        """Send the rest of an answer, then take the next request."""
+        """Send the rest of the response, then read the next request."""
         if fs.cancelled() or fs.exception() is not None:
             self._close(conn)
             return
@@ -124,53 +123,53 @@ class Worker(ThreadWorker):  # type: ignore[misc]  # gunicorn has no types
         if fs.result():
             conn.phase = Phase.SENDING
         else:
-            self._reject(conn, 400, "broken chunks")
+            self._reject(conn, 400, "malformed chunks")
         self._service_connection(conn)
 
     def handle(self, conn: Connection) -> bool:
-        """Answer a request, in a thread of the pool; return False if its body is broken."""
+        """Handle a request in a pool thread. Return False if its body is malformed."""
         try:
             conn.decode_body()
         except (errors.ParseException, errors.NoMoreData):
             return False
-        answer = ResponseBuffer()
-        keep = False
+        response = ResponseBuffer()
+        keep_alive = False
         try:
-            keep = self.handle_request(
-                conn.request, SimpleNamespace(sock=answer, client=conn.client, server=conn.server)
+            keep_alive = self.handle_request(
+                conn.request, SimpleNamespace(sock=response, client=conn.client, server=conn.server)
             )
         except BaseException as error:
-            # The error's text may hold what the client sent.
-            where = "".join(traceback.format_tb(error.__traceback__))
-            self.log.error("a request failed: %s\n%s", type(error).__name__, where)
-            answer.content[:] = self.app.refusal(500)
-        conn.keep_alive = conn.keep_alive and keep
-        conn.unsent = memoryview(bytes(answer.content))
+            # Omit the exception message, which may contain client data.
+            stack = "".join(traceback.format_tb(error.__traceback__))
+            self.log.error("unhandled error in request: %s\n%s", type(error).__name__, stack)
+            response.content[:] = self.app.serialize_error(500)
+        conn.keep_alive = conn.keep_alive and keep_alive
+        conn.unsent = memoryview(bytes(response.content))
         conn.set_timeout(self._timeouts.grace)
         with contextlib.suppress(WouldBlock, OSError):
             conn.send()
         return True
 
-    # A connection's way.
+    # The connection state machine.
 
     def _service_connection(self, connection: Connection, _fileobj: object = None) -> None:
-        """Go on with a connection for as long as its socket allows."""
+        """Advance a connection until its socket would block."""
         if connection.phase in {Phase.CLOSED, Phase.BUSY}:
             return
         try:
             try:
                 self._advance(connection)
-            except WouldBlock as blocked:
-                self._register(connection, blocked.event)
+            except WouldBlock as would_block:
+                self._register(connection, would_block.event)
         except OSError:
             self._close(connection)
         except Exception as error:
-            where = "".join(traceback.format_tb(error.__traceback__))
-            self.log.error("a connection failed: %s\n%s", type(error).__name__, where)
+            stack = "".join(traceback.format_tb(error.__traceback__))
+            self.log.error("unhandled error in connection: %s\n%s", type(error).__name__, stack)
             self._close(connection)
 
     def _advance(self, connection: Connection) -> None:
-        turn = 0
+        received_bytes = 0
         while connection.phase not in {Phase.CLOSED, Phase.BUSY}:
             if connection.phase is Phase.HANDSHAKE:
                 connection.handshake()
@@ -182,44 +181,44 @@ class Worker(ThreadWorker):  # type: ignore[misc]  # gunicorn has no types
                 if not connection.receive():
                     self._close(connection)
             elif not self._process_input(connection):
-                if turn >= _BYTES_PER_TURN:
+                if received_bytes >= _BYTES_PER_TURN:
                     self._enforce_memory_limit()
                     self._unregister(connection)
                     self.method_queue.defer(self._service_connection, connection)
                     return
-                turn += self._receive(connection)
+                received_bytes += self._receive(connection)
 
     def _receive(self, connection: Connection) -> int:
-        unused = connection.phase is Phase.HEAD and not connection.received
+        was_idle = connection.phase is Phase.HEAD and not connection.received
         size = connection.receive()
         if not size and connection.phase is Phase.HEAD:
             self._close(connection)
-        if size and unused:
+        if size and was_idle:
             connection.set_timeout(self._timeouts.grace)
         elif connection.phase is Phase.BODY:
             connection.extend_deadline(size)
         return size
 
     def _process_input(self, connection: Connection) -> bool:
-        """Hand a request over if it is whole, or refuse it; return False if more of it must come."""
-        head = connection.request is None
+        """Dispatch a complete request or reject an invalid one. Return False if more input is needed."""
+        was_reading_head = connection.request is None
         try:
-            arrived = connection.parse_request(self.cfg)
+            state = connection.parse_request(self.cfg)
         except (errors.ParseException, errors.NoMoreData) as error:
-            self._reject(connection, *_PARSE_ERRORS.get(type(error), (400, "not HTTP")))
+            self._reject(connection, *_PARSE_ERRORS.get(type(error), (400, "malformed request")))
             return True
-        if arrived is BodyState.MALFORMED:
-            self._reject(connection, 400, "broken chunks")
-        elif arrived is BodyState.TOO_LARGE and not connection.is_chunked:
-            # The application knows what to say: whether the caller may do it at all comes first.
+        if state is BodyState.MALFORMED:
+            self._reject(connection, 400, "malformed chunks")
+        elif state is BodyState.TOO_LARGE and not connection.is_chunked:
+            # Let the application respond, because authorization errors take precedence over 413.
             connection.keep_alive = False
             self._dispatch(connection)
-        elif arrived is BodyState.TOO_LARGE:
+        elif state is BodyState.TOO_LARGE:
             self._reject(connection, 413, "body too large")
-        elif arrived is BodyState.COMPLETE:
+        elif state is BodyState.COMPLETE:
             self._dispatch(connection)
         else:
-            if head and connection.request is not None:
+            if was_reading_head and connection.request is not None:
                 connection.phase = Phase.BODY
                 connection.set_timeout(self._timeouts.grace)
                 if connection.pop_expect_continue():
@@ -234,22 +233,22 @@ class Worker(ThreadWorker):  # type: ignore[misc]  # gunicorn has no types
         self.enqueue_req(connection)
 
     def _finish_response(self, connection: Connection) -> None:
-        patience = self._timeouts
+        timeouts = self._timeouts
         if connection.keep_alive:
             connection.phase = Phase.HEAD
-            connection.set_timeout(patience.grace if connection.received else patience.idle)
+            connection.set_timeout(timeouts.grace if connection.received else timeouts.idle)
             return
         if connection.at_eof:
             self._close(connection)
             return
         connection.finish_sending()
         connection.phase = Phase.LINGERING
-        connection.set_timeout(patience.linger)
+        connection.set_timeout(timeouts.linger)
         connection.received = bytearray()
 
     def _reject(self, connection: Connection, status: int, reason: str) -> None:
         self._log_rejection(connection, f"{status} {reason}")
-        connection.unsent = memoryview(self.app.refusal(status))
+        connection.unsent = memoryview(self.app.serialize_error(status))
         connection.keep_alive = False
         connection.phase = Phase.SENDING
         connection.set_timeout(self._timeouts.grace)
@@ -266,31 +265,35 @@ class Worker(ThreadWorker):  # type: ignore[misc]  # gunicorn has no types
             self._close(connection)
 
     def _evict_connection(self) -> None:
-        waiting = [one for one in self._connections if one.phase is not Phase.BUSY]
-        if waiting:
-            self._close(min(waiting, key=lambda one: one.deadline))
+        candidates = [connection for connection in self._connections if connection.phase is not Phase.BUSY]
+        if candidates:
+            self._close(min(candidates, key=lambda connection: connection.deadline))
 
     def _enforce_memory_limit(self) -> None:
-        """Close clients that hold most until what is held is no more than all threads could be at work on."""
-        most = max(self.app.body_limit * self.cfg.threads, 64 * _BYTES_PER_TURN)
-        held = sum(one.buffered_bytes for one in self._connections)
-        while held > most:
-            waiting = [one for one in self._connections if one.phase is not Phase.BUSY and one.buffered_bytes]
-            if not waiting:
+        """Close the connections with the largest buffers until the total is within the limit."""
+        max_bytes = max(self.app.body_limit * self.cfg.threads, 64 * _BYTES_PER_TURN)
+        total_bytes = sum(connection.buffered_bytes for connection in self._connections)
+        while total_bytes > max_bytes:
+            candidates = [
+                connection
+                for connection in self._connections
+                if connection.phase is not Phase.BUSY and connection.buffered_bytes
+            ]
+            if not candidates:
                 return
-            largest = max(waiting, key=lambda one: one.buffered_bytes)
-            held -= largest.buffered_bytes
-            self._log_rejection(largest, "closed, since too much came at once")
+            largest = max(candidates, key=lambda connection: connection.buffered_bytes)
+            total_bytes -= largest.buffered_bytes
+            self._log_rejection(largest, "buffer memory exhausted")
             self._close(largest)
 
     def _register(self, connection: Connection, event: int) -> None:
         if connection.awaited_event == event:
             return
-        call = partial(self._service_connection, connection)
+        callback = partial(self._service_connection, connection)
         if connection.awaited_event:
-            self.poller.modify(connection.sock, event, call)
+            self.poller.modify(connection.sock, event, callback)
         else:
-            self.poller.register(connection.sock, event, call)
+            self.poller.register(connection.sock, event, callback)
         connection.awaited_event = event
 
     def _unregister(self, connection: Connection) -> None:
@@ -312,33 +315,33 @@ LOG_INTERVAL_SECONDS = 60.0
 
 
 class RejectionLog:
-    """Counts refusals: the first is told at once, what comes within a minute after it in one line."""
+    """Logs the first rejected request immediately, and later ones in one summary line per minute."""
 
     def __init__(self, warn: Callable[[str], object]) -> None:
         self._warn = warn
         self._counts: Counter[str] = Counter()
-        self._address = ""
-        self._since: float | None = None
+        self._last_address = ""
+        self._interval_start: float | None = None
 
     def record(self, reason: str, address: str, now: float) -> None:
-        """Count one; the reason is in words of the server's own."""
+        """Count a rejection. ``reason`` must not contain client data."""
         self._counts[reason] += 1
-        self._address = address
-        if self._since is None:
+        self._last_address = address
+        if self._interval_start is None:
             self._flush("")
-            self._since = now
+            self._interval_start = now
 
-    def tick(self, now: float, *, last: bool = False) -> None:
-        """Tell of what has come since the last line, if it is a minute old or there will be no other."""
-        if self._since is None or (now - self._since < LOG_INTERVAL_SECONDS and not last):
+    def tick(self, now: float, *, final: bool = False) -> None:
+        """Log the summary if the interval has passed or ``final`` is set."""
+        if self._interval_start is None or (now - self._interval_start < LOG_INTERVAL_SECONDS and not final):
             return
         if self._counts:
-            self._flush(f" in {now - self._since:.0f} s")
-            self._since = now
+            self._flush(f" in {now - self._interval_start:.0f} s")
+            self._interval_start = now
         else:
-            self._since = None
+            self._interval_start = None
 
-    def _flush(self, span: str) -> None:
+    def _flush(self, period: str) -> None:
         counts = ", ".join(f"{count} x {reason}" for reason, count in sorted(self._counts.items()))
-        self._warn(f"requests refused before the service saw them{span}: {counts}; the last from {self._address}")
+        self._warn(f"HTTP server rejected requests{period}: {counts}; most recently from {self._last_address}")
         self._counts.clear()
