@@ -125,7 +125,7 @@ def sync(
         if deployment is not None:
             return deployment.say(report, statuses)
         writer.show(report)
-        return report.exit
+        return report.exit_code
 
     def create_watchdog(job: SyncJob) -> Watchdog:
         nonlocal statuses
@@ -178,14 +178,16 @@ class Deployment:
 
     def say(self, report: Report, nodes: NodeStatuses) -> ExitCode:
         """Print the lines about a run and return the exit code."""
-        found = evaluate_report(report, self.stage, self.policy, None if report.exit is ExitCode.OK else nodes.statuses)
+        found = evaluate_report(
+            report, self.stage, self.policy, None if report.exit_code is ExitCode.OK else nodes.statuses
+        )
         click.echo("\n".join(format_stage_log(report, found)))
-        return found.exit
+        return found.exit_code
 
     def _say_error(self, error: ConfigDBSyncError, code: ExitCode) -> ExitCode:
         found = evaluate_error(error, code, self.stage, self.policy)
         click.echo("\n".join(format_stage_error(error, found)))
-        return found.exit
+        return found.exit_code
 
 
 def _internal(error: Exception) -> ConfigDBSyncError:

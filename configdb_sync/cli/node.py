@@ -137,7 +137,7 @@ def forget_nodes(
                 "environment_gone": result.is_environment_gone,
                 "notes": list(result.notes),
                 "nodes": [_serialize_gone_node(gone) for gone in result.nodes],
-                "forgotten": None if result.forgotten is None else list(result.forgotten),
+                "forgotten": None if result.forgotten_ids is None else list(result.forgotten_ids),
                 "problems": [problem_json(error) for error in result.errors],
             }
         )
@@ -185,11 +185,11 @@ def _format_forget_result(environment_id: int, result: ForgetResult) -> Iterator
     yield from (f"Failed: {error}" for error in result.errors)
     if not result.nodes:
         yield f"There is no node to forget in environment {environment_id}."
-    elif result.forgotten is None:
+    elif result.forgotten_ids is None:
         yield "Nothing was removed. Add --remove to forget these nodes."
     else:
-        yield f"Forgotten nodes: {format_names(result.forgotten) or 'none'}"
-    attempted = {*(result.forgotten or ()), *(error.node for error in result.errors)}
+        yield f"Forgotten nodes: {format_names(result.forgotten_ids) or 'none'}"
+    attempted = {*(result.forgotten_ids or ()), *(error.node for error in result.errors)}
     if kept := [gone.node.id for gone in result.nodes if gone.has_overrides and gone.node.id not in attempted]:
         yield f"Nodes with overrides are kept: {format_names(kept)}"
         yield "Use `configdb-sync node replace` first, or add --remove-overrides."

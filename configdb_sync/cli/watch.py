@@ -182,7 +182,7 @@ class _Watcher:
             return get_exit_code(error)
         finally:
             set_log_run_id(self.session.run_id)
-        return report.exit
+        return report.exit_code
 
     def _notify(self, environment: int, count: int) -> None:
         """Tell the Fuel UI, if the settings name Nailgun. A failure is logged: the next round tells it."""

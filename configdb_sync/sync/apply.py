@@ -103,7 +103,7 @@ class _NodeApplier:
         for move in moves:
             self._move_override(move)
         for document in self.active.copy():
-            if document.change and document.change.uploads:
+            if document.change and document.change.uploads_values:
                 with self._guard_step(document, "upload"), self.context.deadline.time_step("upload"):
                     self._upload_document(document)
                     self.uploaded.append(document.data_source)
@@ -285,28 +285,42 @@ class _NodeApplier:
         """Return what was done."""
         return NodeReport(
             plan=self.work.plan,
-            uploaded=tuple(self.uploaded),
-            written=tuple(self.written),
+            uploaded_sources=tuple(self.uploaded),
+            written_sources=tuple(self.written),
             problems=(*self.work.plan.problems, *self.problems),
             fingerprint=self._build_fingerprint(),
-            bytes=self.transferred_bytes,
-            moved=tuple(self.moved),
+            transferred_bytes=self.transferred_bytes,
+            applied_moves=tuple(self.moved),
         )
 
     def _build_fingerprint(self) -> NodeFingerprint | None:
         """Return the fingerprint of a node in sync: nothing was to be done, or all of it is done and verified."""
         plan, stored = self.work.plan, self.work.remote
-        if self.work.files_digest is None or stored is None or plan.details is None or self.ledger_changed:
+        if self.work.files_digest is None or stored is None or plan.inventory_node is None or self.ledger_changed:
             return None
-        if plan.problems or self.problems or plan.unsafe or plan.moves or plan.stranded or self.written:
+        if (
+            plan.problems
+            or self.problems
+            or plan.unsafe_changes
+            or plan.moves
+            or plan.stranded_overrides
+            or self.written
+        ):
             return None
         state = stored.compute_state(self.work.files_digest, self.etags)
-        names = (*plan.unchanged, *(change.data_source for change in plan.changes))
+        names = (*plan.unchanged_sources, *(change.data_source for change in plan.changes))
         if state is None:
             return None
-        rules_digest = self.context.rules.compute_digest(plan.details, self.work.rule_set)
+        rules_digest = self.context.rules.compute_digest(plan.inventory_node, self.work.rule_set)
         return NodeFingerprint(
-            state, plan.details, rules_digest, names, plan.undeclared, plan.notes, self.work.data_sources, plan.warnings
+            state,
+            plan.inventory_node,
+            rules_digest,
+            names,
+            plan.undeclared_files,
+            plan.notes,
+            self.work.data_sources,
+            plan.warnings,
         )
 
 

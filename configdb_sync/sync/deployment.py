@@ -51,7 +51,7 @@ class WithoutNailgun:
 class DeploymentResult:
     """What a run says to the deployment: the exit code, and whether failures are left that don't count."""
 
-    exit: ExitCode
+    exit_code: ExitCode
     has_warning: bool = False
 
 
@@ -59,17 +59,17 @@ def evaluate_report(
     report: Report, stage: Stage, policy: FailurePolicy, statuses: Mapping[str, str] | None
 ) -> DeploymentResult:
     """Return what a run says to the deployment."""
-    if report.exit is ExitCode.OK:
+    if report.exit_code is ExitCode.OK:
         return DeploymentResult(ExitCode.OK)
     failed = {node.plan.node for node in report.nodes if not all(map(_is_outage, node.problems))}
-    if report.stopped is not None and not _is_outage(report.stopped):
+    if report.fatal_error is not None and not _is_outage(report.fatal_error):
         # Out of time, the lock lost, the plan no longer true: it failed for the nodes that it kept from their turn.
-        failed.update(report.not_attempted)
+        failed.update(report.unattempted_nodes)
         if not failed and not report.nodes:
-            return _build_result(report.exit, stage, policy, is_fatal=bool(policy))
+            return _build_result(report.exit_code, stage, policy, is_fatal=bool(policy))
     counts = FailureKind.CONFIGDB in policy and any(map(_is_outage, report.problems))
     counts = counts or _has_fatal_node(failed, policy, statuses)
-    return _build_result(report.exit, stage, policy, is_fatal=counts)
+    return _build_result(report.exit_code, stage, policy, is_fatal=counts)
 
 
 def evaluate_error(error: ConfigDBSyncError, code: ExitCode, stage: Stage, policy: FailurePolicy) -> DeploymentResult:
@@ -100,9 +100,9 @@ MAX_LINE_CHARS = 300
 
 def format_stage_log(report: Report, result: DeploymentResult) -> Iterator[str]:
     """Yield the lines about a run."""
-    skipped = [node.plan for node in report.nodes if node.plan.skipped]
+    skipped = [node.plan for node in report.nodes if node.plan.is_skipped]
     yield (
-        f"configdb-sync {report.stage}: environment {report.environment}, run {report.run}:"
+        f"configdb-sync {report.stage}: environment {report.environment}, run {report.run_id}:"
         f" {format_count(len(report.nodes) - len(skipped), 'node')}, {format_count(report.uploads, 'document')} uploaded,"
         f" {format_count(report.writes, 'file')} written in {report.seconds:.0f} s"
     )
@@ -112,14 +112,14 @@ def format_stage_log(report: Report, result: DeploymentResult) -> Iterator[str]:
     for warning in warnings[:MAX_LOGGED_PROBLEMS]:
         yield sanitize_line(f"note: {warning}", MAX_LINE_CHARS)
     if len(warnings) > MAX_LOGGED_PROBLEMS:
-        yield f"note: ... and {len(warnings) - MAX_LOGGED_PROBLEMS} more: configdb-sync history show {report.run}"
+        yield f"note: ... and {len(warnings) - MAX_LOGGED_PROBLEMS} more: configdb-sync history show {report.run_id}"
     for problem in report.problems[:MAX_LOGGED_PROBLEMS]:
         yield sanitize_line(str(problem), MAX_LINE_CHARS)
     if len(report.problems) > MAX_LOGGED_PROBLEMS:
-        yield f"... and {len(report.problems) - MAX_LOGGED_PROBLEMS} more: configdb-sync history show {report.run}"
-    if report.not_attempted:
-        yield f"not worked on: {sanitize_line(format_names(report.not_attempted), MAX_LINE_CHARS)}"
-    if report.exit is ExitCode.OK and len(skipped) == len(report.nodes):
+        yield f"... and {len(report.problems) - MAX_LOGGED_PROBLEMS} more: configdb-sync history show {report.run_id}"
+    if report.unattempted_nodes:
+        yield f"not worked on: {sanitize_line(format_names(report.unattempted_nodes), MAX_LINE_CHARS)}"
+    if report.exit_code is ExitCode.OK and len(skipped) == len(report.nodes):
         yield f"warning: no node was synced: check the nodes with `configdb-sync doctor --env {report.environment}`"
     else:
         yield f"{_format_status(result)}: {_suggest_next_step(report)}"
@@ -140,15 +140,15 @@ def format_stage_error(error: ConfigDBSyncError, result: DeploymentResult) -> It
 def _format_status(result: DeploymentResult) -> str:
     if result.has_warning:
         return "warning"
-    return "ok" if result.exit is ExitCode.OK else "failed"
+    return "ok" if result.exit_code is ExitCode.OK else "failed"
 
 
 def _suggest_next_step(report: Report) -> str:
-    if report.exit is ExitCode.OK:
+    if report.exit_code is ExitCode.OK:
         return "all in sync, nothing to do"
     if report.unsafe_digest:
         return (
-            f"changes were withheld as unsafe: look at `configdb-sync plan --env {report.environment}`, allow exactly"
+            f"changes were withheld as unsafe_changes: look at `configdb-sync plan --env {report.environment}`, allow exactly"
             f" these with `configdb-sync approve {report.unsafe_digest}`, and deploy again"
         )
     failed = sanitize_line(format_names(node.plan.node for node in report.nodes if node.problems), MAX_LINE_CHARS)
@@ -158,5 +158,5 @@ def _suggest_next_step(report: Report) -> str:
         ExitCode.BUSY: "another run is active: wait until it ends, and deploy again",
         ExitCode.OUT_OF_TIME: "the time limit was reached: the next attempt continues with the remaining nodes",
         ExitCode.CHANGED: "something changed after the plan was made: look at `configdb-sync plan` again",
-    }.get(report.exit, f"nodes {failed} have problems: fix what the lines above name, and deploy again")
-    return f"{way} (full report: configdb-sync history show {report.run})"
+    }.get(report.exit_code, f"nodes {failed} have problems: fix what the lines above name, and deploy again")
+    return f"{way} (full report: configdb-sync history show {report.run_id})"

@@ -29,10 +29,10 @@ class NodeFingerprint:
     state: str
     node: Node
     rules_digest: str
-    unchanged: tuple[str, ...]
-    undeclared: tuple[str, ...]
+    unchanged_sources: tuple[str, ...]
+    undeclared_files: tuple[str, ...]
     notes: tuple[str, ...]
-    wanted: tuple[str, ...]
+    required_sources: tuple[str, ...]
     warnings: tuple[OverrideWarning, ...]
 
 

@@ -99,7 +99,7 @@ class ForgetResult:
     nodes: tuple[RemovedNode, ...]
     is_environment_gone: bool
     notes: tuple[str, ...]
-    forgotten: tuple[str, ...] | None = None
+    forgotten_ids: tuple[str, ...] | None = None
     errors: tuple[ConfigDBSyncError, ...] = ()
 
 
@@ -165,7 +165,7 @@ class NodeCollector:
         errors = [error for gone in nodes for error in self._remove_node(gone)]
         failed_ids = {error.node for error in errors}
         forgotten = tuple(gone.node.id for gone in nodes if gone.node.id not in failed_ids)
-        return replace(result, forgotten=forgotten, errors=tuple(errors))
+        return replace(result, forgotten_ids=forgotten, errors=tuple(errors))
 
     def _select_candidates(self, names: Sequence[str]) -> list[Node]:
         candidates = self._list_candidates()

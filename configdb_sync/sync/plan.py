@@ -44,21 +44,21 @@ class DocumentChange:
     data_source: str
     path: str
     is_first_upload: bool
-    upload: tuple[LeafChange, ...]
-    write: FileAction
-    written: tuple[LeafChange, ...]
+    value_changes: tuple[LeafChange, ...]
+    file_action: FileAction
+    file_changes: tuple[LeafChange, ...]
     digests: Digests
-    renders: bool = False
+    updates_overrides: bool = False
 
     @property
-    def uploads(self) -> bool:
+    def uploads_values(self) -> bool:
         """Whether values are to be sent."""
         return self.digests.stored != self.digests.values
 
     @property
     def intent(self) -> tuple[str | None, ...]:
         """What the plan's digest covers of it: equal intents do the same to the same."""
-        return (self.data_source, self.path, self.write.value, *vars(self.digests).values())
+        return (self.data_source, self.path, self.file_action.value, *vars(self.digests).values())
 
 
 @dataclass(frozen=True)
@@ -72,16 +72,16 @@ class NodePlan:
     node: str
     fqdn: str | None = None
     changes: tuple[DocumentChange, ...] = ()
-    unchanged: tuple[str, ...] = ()
-    undeclared: tuple[str, ...] = ()
+    unchanged_sources: tuple[str, ...] = ()
+    undeclared_files: tuple[str, ...] = ()
     notes: tuple[str, ...] = ()
     problems: tuple[ConfigDBSyncError, ...] = ()
-    unsafe: tuple[UnsafeChange, ...] = ()
+    unsafe_changes: tuple[UnsafeChange, ...] = ()
     warnings: tuple[OverrideWarning, ...] = ()
     moves: tuple[OverrideMove, ...] = ()
-    stranded: tuple[StrandedOverride, ...] = ()
-    skipped: bool = False
-    details: Node | None = None
+    stranded_overrides: tuple[StrandedOverride, ...] = ()
+    is_skipped: bool = False
+    inventory_node: Node | None = None
 
 
 @dataclass(frozen=True)
@@ -104,7 +104,7 @@ class Plan:
     """
 
     environment: int
-    change: EnvironmentChange
+    environment_change: EnvironmentChange
     nodes: tuple[NodePlan, ...]
     warnings: tuple[OverrideWarning, ...] = ()
 
@@ -117,17 +117,17 @@ class Plan:
     @property
     def uploads(self) -> int:
         """How many documents are to be sent."""
-        return sum(change.uploads for _, change in self.iter_changes())
+        return sum(change.uploads_values for _, change in self.iter_changes())
 
     @property
     def writes(self) -> int:
         """How many files are to be written, created or removed."""
-        return sum(change.write is not FileAction.NONE for _, change in self.iter_changes())
+        return sum(change.file_action is not FileAction.NONE for _, change in self.iter_changes())
 
     @property
     def has_changes(self) -> bool:
         """Whether there is anything to do at all."""
-        return bool(self.change) or any(node.changes or node.moves for node in self.nodes)
+        return bool(self.environment_change) or any(node.changes or node.moves for node in self.nodes)
 
     @property
     def problems(self) -> tuple[ConfigDBSyncError, ...]:
@@ -135,25 +135,25 @@ class Plan:
         return tuple(problem for node in self.nodes for problem in node.problems)
 
     @property
-    def unsafe(self) -> tuple[UnsafeChange, ...]:
+    def unsafe_changes(self) -> tuple[UnsafeChange, ...]:
         """All that the safety gate withholds."""
-        return tuple(change for node in self.nodes for change in node.unsafe)
+        return tuple(change for node in self.nodes for change in node.unsafe_changes)
 
     @property
     def unsafe_digest(self) -> str | None:
         """The digest that lets exactly the withheld changes through; None if none is withheld."""
-        return hash_unsafe_changes(self.unsafe) if self.unsafe else None
+        return hash_unsafe_changes(self.unsafe_changes) if self.unsafe_changes else None
 
     @property
     def digest(self) -> str:
         """The plan's digest (16 hex digits)."""
         rows: list[list[str | None]] = [[node.node, *change.intent] for node, change in self.iter_changes()]
         rows += [[node.node, *move.intent] for node in self.nodes for move in node.moves]
-        held = sorted([change.node, change.data_source, change.before, change.after] for change in self.unsafe)
+        held = sorted([change.node, change.data_source, change.before, change.after] for change in self.unsafe_changes)
         whole = [
             self.environment,
-            self.change.creates_environment,
-            sorted(self.change.data_sources),
+            self.environment_change.creates_environment,
+            sorted(self.environment_change.data_sources),
             sorted(rows, key=dumps_canonical),
             held,
         ]
@@ -207,10 +207,10 @@ def let_through(plan: Plan, digest: str) -> frozenset[UnsafeChange]:
     if plan.unsafe_digest != digest:
         raise UnsafeError(
             f"the unsafe changes are not those of digest {digest[:40]}; nothing was done"
-            if plan.unsafe
+            if plan.unsafe_changes
             else f"nothing is withheld now, so digest {digest[:40]} allows nothing",
             hint=f"look at `configdb-sync plan`; its digest is {plan.unsafe_digest}"
-            if plan.unsafe
+            if plan.unsafe_changes
             else "run without --force",
         )
-    return frozenset(plan.unsafe)
+    return frozenset(plan.unsafe_changes)

@@ -28,16 +28,16 @@ class PlanBuilder:
 
     node: str
     fqdn: str | None
-    undeclared: tuple[str, ...]
+    undeclared_files: tuple[str, ...]
     notes: list[str]
     problems: list[ConfigDBSyncError]
     changes: list[DocumentChange] = field(default_factory=list)
-    unchanged: list[str] = field(default_factory=list)
-    unsafe: list[UnsafeChange] = field(default_factory=list)
+    unchanged_sources: list[str] = field(default_factory=list)
+    unsafe_changes: list[UnsafeChange] = field(default_factory=list)
     warnings: list[OverrideWarning] = field(default_factory=list)
-    details: Node | None = None
+    inventory_node: Node | None = None
     moves: tuple[OverrideMove, ...] = ()
-    stranded: tuple[StrandedOverride, ...] = ()
+    stranded_overrides: tuple[StrandedOverride, ...] = ()
 
     @classmethod
     def from_map(cls, node: str, fqdn: str | None, mapped: NodeMap) -> PlanBuilder:
@@ -74,9 +74,9 @@ def describe_change(
         data_source=name,
         path=examined.path,
         is_first_upload=first,
-        upload=upload,
-        write=decision.write,
-        written=written,
+        value_changes=upload,
+        file_action=decision.write,
+        file_changes=written,
         digests=Digests(
             file=None if examined.file is None else examined.file.sha256,
             stored=before_digest,

@@ -97,7 +97,7 @@ class NodePlanner:
         if isinstance(read, NodeError):
             return NodeWork(NodePlan(read.node or "?", problems=(read,)))
         if isinstance(read, SkippedNode):
-            plan = NodePlan(read.node_id, read.fqdn, notes=(f"skipped: {read.reason}",), skipped=True)
+            plan = NodePlan(read.node_id, read.fqdn, notes=(f"skipped: {read.reason}",), is_skipped=True)
             return NodeWork(plan)
         try:
             return self._plan_node(read)
@@ -115,20 +115,20 @@ class NodePlanner:
         if fingerprint is None or fingerprint.rules_digest != run.rules.compute_digest(fingerprint.node):
             return None, None
         remote = self._open_remote(fingerprint.node.levels)
-        if not run.remote.can_sync(fingerprint.wanted) or remote.compute_state(files) != fingerprint.state:
+        if not run.remote.can_sync(fingerprint.required_sources) or remote.compute_state(files) != fingerprint.state:
             return None, remote
         if run.roster is not None:
             run.roster.check(read.node_id, fingerprint.node.fqdn)
         run.remote.claim_level(fingerprint.node.levels, read.node_id)
-        run.remote.require(fingerprint.wanted)
+        run.remote.require(fingerprint.required_sources)
         plan = NodePlan(
             read.node_id,
             fingerprint.node.fqdn,
-            unchanged=fingerprint.unchanged,
-            undeclared=fingerprint.undeclared,
+            unchanged_sources=fingerprint.unchanged_sources,
+            undeclared_files=fingerprint.undeclared_files,
             notes=fingerprint.notes,
             warnings=fingerprint.warnings,
-            details=fingerprint.node,
+            inventory_node=fingerprint.node,
         )
         return NodeWork(plan, remote), remote
 
@@ -162,7 +162,7 @@ class NodePlanner:
             directories = detect_directory_documents(mapped, sources, paths, run.remote.data_sources)
             if directories is not None:
                 remote = TakeoverNode(remote, directories, own or remote.get_records())
-                plan.moves, plan.stranded = remote.moves, remote.stranded
+                plan.moves, plan.stranded_overrides = remote.moves, remote.stranded
                 plan.notes += remote.notes
         order = _read_hierarchy(read, plan)
         records = RecordResolver(own, elsewhere, remote, order)
@@ -200,8 +200,8 @@ class NodePlanner:
         with suppress(NodeError):
             # Roles come from Fuel's values, so that a rule cannot change which rules apply.
             facts = extract_facts(node.guard.layout, {**node.guard.base, **own_base})
-        plan.details = Node.from_facts(facts, node.remote.levels)
-        rule_set, rendering = self._render(node, plan.details, {**mapped.sources, **source_paths}, readable)
+        plan.inventory_node = Node.from_facts(facts, node.remote.levels)
+        rule_set, rendering = self._render(node, plan.inventory_node, {**mapped.sources, **source_paths}, readable)
         decided = self._try_each(
             node,
             {name: source_paths[name] for name in readable},
@@ -369,12 +369,14 @@ class NodePlanner:
         if before_digest != meant.digest or decision.write is not FileAction.NONE or renders:
             change = describe_change(examined, remote, before_digest, decision, run.rules.masker)
             if rendering is not None:
-                change = replace(change, written=add_provenance(change.written, name, rendering), renders=renders)
+                change = replace(
+                    change, file_changes=add_provenance(change.file_changes, name, rendering), updates_overrides=renders
+                )
             if document is not None:
                 self._check_safety(node, change, document, decision)
             plan.changes.append(change)
         else:
-            plan.unchanged.append(name)
+            plan.unchanged_sources.append(name)
         return DocumentWork(
             name, examined.path, examined.file, document, decision, record, change, remote.get_directory_keys(name)
         )
@@ -388,13 +390,13 @@ class NodePlanner:
     def _check_safety(
         self, node: _NodeInputs, change: DocumentChange, document: HieraDocument, decision: Decision
     ) -> None:
-        before = node.remote.get_values(change.data_source) if change.uploads else {}
+        before = node.remote.get_values(change.data_source) if change.uploads_values else {}
         share = self._context.options.unsafe_share
         unsafe = find_unsafe_change(
             node.plan.node, change, decision, file_values=document.values, stored=before, share=share
         )
         if unsafe is not None and unsafe not in self._context.approved:
-            node.plan.unsafe.append(unsafe)
+            node.plan.unsafe_changes.append(unsafe)
             raise build_unsafe_error(unsafe)
 
 

@@ -43,18 +43,20 @@ class NodeReport:
     """
 
     plan: NodePlan
-    uploaded: tuple[str, ...] = ()
-    written: tuple[str, ...] = ()
+    uploaded_sources: tuple[str, ...] = ()
+    written_sources: tuple[str, ...] = ()
     problems: tuple[ConfigDBSyncError, ...] = ()
     fingerprint: NodeFingerprint | None = None
-    bytes: int = 0
-    moved: tuple[OverrideMove, ...] = ()
+    transferred_bytes: int = 0
+    applied_moves: tuple[OverrideMove, ...] = ()
 
     @property
     def journal_entry(self) -> RunNode:
         """What the journal keeps of it."""
         outcome = FAILED if self.problems else DONE
-        return RunNode(self.plan.node, outcome, len(self.uploaded), len(self.written), len(self.problems))
+        return RunNode(
+            self.plan.node, outcome, len(self.uploaded_sources), len(self.written_sources), len(self.problems)
+        )
 
     @property
     def applied_changes(self) -> tuple[DocumentChange, ...]:
@@ -62,13 +64,13 @@ class NodeReport:
         failed = {problem.data_source for problem in self.problems}
         found = []
         for change in self.plan.changes:
-            sent, written = change.data_source in self.uploaded, change.data_source in self.written
+            sent, written = change.data_source in self.uploaded_sources, change.data_source in self.written_sources
             found.append(
                 replace(
                     change,
                     digests=change.digests if sent else replace(change.digests, values=change.digests.stored),
-                    write=change.write if written else FileAction.NONE,
-                    renders=change.renders and failed.isdisjoint({None, change.data_source}),
+                    file_action=change.file_action if written else FileAction.NONE,
+                    updates_overrides=change.updates_overrides and failed.isdisjoint({None, change.data_source}),
                 )
             )
         return tuple(found)
@@ -82,14 +84,14 @@ class Report:
     ``warnings`` concern the overrides of the environment as a whole.
     """
 
-    run: str
+    run_id: str
     environment: int
-    started: datetime
+    started_at: datetime
     seconds: float
-    change: EnvironmentChange
+    environment_change: EnvironmentChange
     nodes: tuple[NodeReport, ...]
-    stopped: ConfigDBSyncError | None = None
-    not_attempted: tuple[str, ...] = ()
+    fatal_error: ConfigDBSyncError | None = None
+    unattempted_nodes: tuple[str, ...] = ()
     stage: str | None = None
     planned_change: EnvironmentChange | None = None
     warnings: tuple[OverrideWarning, ...] = ()
@@ -97,22 +99,22 @@ class Report:
     @property
     def uploads(self) -> int:
         """How many documents were sent."""
-        return sum(len(node.uploaded) for node in self.nodes)
+        return sum(len(node.uploaded_sources) for node in self.nodes)
 
     @property
     def writes(self) -> int:
         """How many files were written, created or removed."""
-        return sum(len(node.written) for node in self.nodes)
+        return sum(len(node.written_sources) for node in self.nodes)
 
     @property
-    def bytes(self) -> int:
+    def transferred_bytes(self) -> int:
         """How many bytes were sent as values, and written into files."""
-        return sum(node.bytes for node in self.nodes)
+        return sum(node.transferred_bytes for node in self.nodes)
 
     @property
     def problems(self) -> tuple[ConfigDBSyncError, ...]:
         """Everything that went wrong, what stopped the run first."""
-        stopped = () if self.stopped is None else (self.stopped,)
+        stopped = () if self.fatal_error is None else (self.fatal_error,)
         return (*stopped, *(problem for node in self.nodes for problem in node.problems))
 
     @property
@@ -123,32 +125,32 @@ class Report:
             "uploads": self.uploads,
             "writes": self.writes,
             "problems": len(self.problems),
-            "bytes": self.bytes,
+            "bytes": self.transferred_bytes,
             "digest": self.plan_digest,
         }
 
     @property
-    def unsafe(self) -> tuple[UnsafeChange, ...]:
+    def unsafe_changes(self) -> tuple[UnsafeChange, ...]:
         """What the safety gate withheld."""
-        return tuple(change for node in self.nodes for change in node.plan.unsafe)
+        return tuple(change for node in self.nodes for change in node.plan.unsafe_changes)
 
     @property
     def unsafe_digest(self) -> str | None:
         """The digest that lets exactly the withheld changes through; None if none is withheld."""
-        return hash_unsafe_changes(self.unsafe) if self.unsafe else None
+        return hash_unsafe_changes(self.unsafe_changes) if self.unsafe_changes else None
 
     @property
     def plan_digest(self) -> str:
         """The digest that a plan of the same nodes, made just before, would have had."""
-        lacked = self.change if self.planned_change is None else self.planned_change
+        lacked = self.environment_change if self.planned_change is None else self.planned_change
         nodes = tuple(node.plan for node in self.nodes)
         return Plan(self.environment, lacked, nodes).digest
 
     @property
-    def exit(self) -> ExitCode:
+    def exit_code(self) -> ExitCode:
         """The exit code of the run."""
-        if self.stopped is not None and not self.nodes:
-            return get_exit_code(self.stopped)
+        if self.fatal_error is not None and not self.nodes:
+            return get_exit_code(self.fatal_error)
         return get_run_exit_code(self.problems, successful_nodes=sum(not node.problems for node in self.nodes))
 
 
@@ -235,14 +237,14 @@ class RunProgress:
         reports = sorted(self.reports, key=lambda report: natural_sort_key(report.plan.node))
         left = sorted((name for name in self._node_ids if name not in self._attempted), key=natural_sort_key)
         return Report(
-            run=self._run,
+            run_id=self._run,
             environment=self._environment,
-            started=self._started,
+            started_at=self._started,
             seconds=self._clock.monotonic() - self._start_monotonic,
-            change=self._get_applied_change(),
+            environment_change=self._get_applied_change(),
             nodes=tuple(reports),
-            stopped=self._stopped,
-            not_attempted=tuple(left) if self._stopped else (),
+            fatal_error=self._stopped,
+            unattempted_nodes=tuple(left) if self._stopped else (),
             stage=self._stage,
             planned_change=self._get_planned_change(),
             warnings=self.warnings,

@@ -127,7 +127,7 @@ class Run:
                 continue
             self.listener.on_node_done(identity, len(outcome.problems))
             progress.add_node(identity, outcome)
-            if not outcome.plan.skipped and self.journal is not None:
+            if not outcome.plan.is_skipped and self.journal is not None:
                 self.journal.record_node(
                     outcome.journal_entry, [Problem(one.data_source, one.message) for one in outcome.problems]
                 )
@@ -147,7 +147,9 @@ class Run:
         if isinstance(progress.stopped, ConfigDBError | BusyError):
             return
         try:
-            run.remote.index_nodes([plan.details for plan in plans if plan.details], self.options.data_sources)
+            run.remote.index_nodes(
+                [plan.inventory_node for plan in plans if plan.inventory_node], self.options.data_sources
+            )
         except ConfigDBError as error:
             progress.stop(error)
 
@@ -200,7 +202,7 @@ class Run:
         inventory = load_inventory(
             self.client, options.environment, levels=options.levels, data_sources=options.data_sources, fqdns=fqdns
         )
-        examined = [plan.details for plan in plans if plan.details]
+        examined = [plan.inventory_node for plan in plans if plan.inventory_node]
         return tuple(find_orphans(run.remote.overrides, inventory, run.rules, examined, node_ids))
 
 
@@ -271,7 +273,7 @@ class RunSession:
         approvals, environment = Approvals(self.run.database, self.run.clock), self.run.options.environment
         changes, digests = approvals.list_approved(environment)
         if digests:
-            unsafe = replace(self.run, deadline=deadline).plan().unsafe
+            unsafe = replace(self.run, deadline=deadline).plan().unsafe_changes
             if unsafe and hash_unsafe_changes(unsafe) in digests:
                 approvals.attach_changes(environment, unsafe)
                 changes |= frozenset(unsafe)
@@ -279,12 +281,14 @@ class RunSession:
 
     def _record_outcome(self, report: Report) -> None:
         approvals, environment = Approvals(self.run.database, self.run.clock), self.run.options.environment
-        changed = {(node.plan.node, name) for node in report.nodes for name in (*node.uploaded, *node.written)}
+        changed = {
+            (node.plan.node, name) for node in report.nodes for name in (*node.uploaded_sources, *node.written_sources)
+        }
         failed = {(node.plan.node, problem.data_source) for node in report.nodes for problem in node.problems}
-        approvals.consume(environment, report.run, frozenset(changed - failed))
-        approvals.withhold(environment, report.run, report.unsafe)
-        whole = {""} if report.exit is ExitCode.OK else set()
-        in_sync = {node.plan.node for node in report.nodes if not node.problems and not node.plan.skipped}
+        approvals.consume(environment, report.run_id, frozenset(changed - failed))
+        approvals.withhold(environment, report.run_id, report.unsafe_changes)
+        whole = {""} if report.exit_code is ExitCode.OK else set()
+        in_sync = {node.plan.node for node in report.nodes if not node.problems and not node.plan.is_skipped}
         # The value of an expired rule stays in every file that this run left out.
         is_complete = self.run.options.stage is not Stage.PRE and in_sync.issuperset(self.run.nodes.list_ids())
         kinds = RESOLVED_BY_RUNS if is_complete else RESOLVED_BY_RUNS - {FindingKind.OVERRIDE_EXPIRED}
@@ -292,7 +296,7 @@ class RunSession:
 
     def _finish(self, journal: RunJournal, report: Report) -> None:
         journal.finish(
-            report.exit, report.totals, render_for_storage(report), self.run.nodes.list_ids(), self.keep_runs
+            report.exit_code, report.totals, render_for_storage(report), self.run.nodes.list_ids(), self.keep_runs
         )
         self._notify_owners()
 

@@ -77,7 +77,7 @@ def build_recheck_filter(plan: Plan | None) -> Callable[[Finding], bool]:
     ``plan``: None if there could be none.
     """
     blind = set() if plan is None else {node.node for node in plan.nodes if is_unreadable(node)}
-    skipped = set() if plan is None else {node.node for node in plan.nodes if node.skipped}
+    skipped = set() if plan is None else {node.node for node in plan.nodes if node.is_skipped}
     partly = set() if plan is None else {(node.node, one.data_source) for node in plan.nodes for one in node.problems}
 
     def settled(finding: Finding) -> bool:
@@ -107,8 +107,8 @@ def get_findings_exit_code(found: Iterable[Finding], failure: ConfigDBSyncError 
 
 def _find_drift(plan: Plan) -> Iterator[Finding]:
     environment = plan.environment
-    if plan.change:
-        lacks = plan.change.data_sources
+    if plan.environment_change:
+        lacks = plan.environment_change.data_sources
         text = f"ConfigDB lacks {abbreviate_names(lacks)}" if lacks else "ConfigDB does not have the environment"
         yield Finding(environment, FindingKind.DRIFT, text, count=max(1, len(lacks)))
     for node in plan.nodes:
@@ -130,8 +130,8 @@ def _find_drift(plan: Plan) -> Iterator[Finding]:
 
 def _describe_change(change: DocumentChange) -> tuple[str, int]:
     """Return how a document differs, and in how many keys."""
-    on_node = {leaf.path for leaf in change.upload}
-    written = {leaf.path for leaf in change.written}
+    on_node = {leaf.path for leaf in change.value_changes}
+    written = {leaf.path for leaf in change.file_changes}
     count = max(1, len(on_node | written))
     if change.is_first_upload:
         return "ConfigDB holds nothing of it yet", count
@@ -146,7 +146,9 @@ def _describe_change(change: DocumentChange) -> tuple[str, int]:
 def _format_change_lines(change: DocumentChange) -> Iterator[str]:
     if change.is_first_upload:
         return
-    leaves = [("on the node", leaf) for leaf in change.upload] + [("to be written", leaf) for leaf in change.written]
+    leaves = [("on the node", leaf) for leaf in change.value_changes] + [
+        ("to be written", leaf) for leaf in change.file_changes
+    ]
     for where, leaf in leaves[:_MAX_CHANGE_LINES]:
         yield f"{where}: {sanitize_line(format_leaf_change(leaf), _MAX_LINE_LENGTH)}"
     if len(leaves) > _MAX_CHANGE_LINES:
@@ -155,7 +157,7 @@ def _format_change_lines(change: DocumentChange) -> Iterator[str]:
 
 def _find_problems(plan: Plan) -> Iterator[Finding]:
     for node in plan.nodes:
-        for one in node.unsafe:
+        for one in node.unsafe_changes:
             text = f"{one.reason}: withheld until someone approves it"
             lost = max(1, len(one.removed_keys))
             yield Finding(plan.environment, FindingKind.WITHHELD, text, node.node, one.data_source, count=lost)

@@ -71,7 +71,7 @@ class OverrideFindings:
     @cached_property
     def _unexamined_nodes(self) -> dict[str, Node | None]:
         known = {node.id: node for node in self.nodes}
-        return {node.node: known.get(node.node) for node in self.plan.nodes if node.skipped or node.problems}
+        return {node.node: known.get(node.node) for node in self.plan.nodes if node.is_skipped or node.problems}
 
     @cached_property
     def _unverified_overrides(self) -> set[tuple[str, str, str]]:
@@ -119,5 +119,5 @@ class OverrideFindings:
 
 def _is_reader(node: NodePlan, subject: _Subject) -> bool:
     """Return whether the plan examined a file of the node that a raw override applies to."""
-    sources = (*node.unchanged, *(change.data_source for change in node.changes))
-    return subject.data_source in sources and subject.may_reach(node.details)
+    sources = (*node.unchanged_sources, *(change.data_source for change in node.changes))
+    return subject.data_source in sources and subject.may_reach(node.inventory_node)

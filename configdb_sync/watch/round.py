@@ -103,7 +103,7 @@ class Watch:
             return self._skip(findings, environment, started, newest)
         now = self.clock.now()
         last, nodes = runs.get_last_sync_times(environment), () if seen.plan is None else seen.plan.nodes
-        done_at = {node.node: last.get(node.node) for node in nodes if not node.skipped and not is_unreadable(node)}
+        done_at = {node.node: last.get(node.node) for node in nodes if not node.is_skipped and not is_unreadable(node)}
         found = [*seen.findings, *collect_run_findings(environment, newest, done_at, now, self.limits.max_run_age)]
         was_checked = build_recheck_filter(seen.plan)
         findings.save(environment, found, lambda finding: was_checked(finding) and not seen.may_still_hold(finding))
@@ -155,7 +155,7 @@ def _get_latest_run(runs: RunStore, environment: int) -> StoredRun | None:
 
 
 def _read_overrides(run: Run, plan: Plan) -> OverrideFindings:
-    if plan.change.creates_environment:
+    if plan.environment_change.creates_environment:
         return OverrideFindings(plan)
     options, fqdns = run.options, load_fqdns(run.database, plan.environment)
     inventory = load_inventory(

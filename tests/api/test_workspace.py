@@ -44,7 +44,7 @@ def workspace(product: Product) -> Iterator[Workspace]:
 def test_each_sync_is_a_new_silent_run(workspace: Workspace, tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
     env = workspace.environment(5, create_cloud(tmp_path, 5))
     assert [node.node for node in env.plan(node="12").nodes] == ["12"]
-    assert [env.sync().exit, env.sync(node=[12]).exit] == [ExitCode.OK, ExitCode.OK]
+    assert [env.sync().exit_code, env.sync(node=[12]).exit_code] == [ExitCode.OK, ExitCode.OK]
     with closing(env.session.open_database()) as database:
         runs = RunStore(database, FixedClock()).list_recent()
     assert len({run.identity for run in runs}) == 2

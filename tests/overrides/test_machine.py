@@ -300,11 +300,11 @@ class OverridesMachine(RuleBasedStateMachine):
         if not sync:
             return
         report = self.cloud.env.sync()
-        if report.exit and self.are_records_in_doubt and self.has_fuel_written:
+        if report.exit_code and self.are_records_in_doubt and self.has_fuel_written:
             # Without reliable records, the product asks who changed an overridden block rather than guess (U18).
             assert {type(problem) for node in report.nodes for problem in node.problems} == {AmbiguousError}
             report = self.cloud.env.sync(accept="node")
-        assert report.exit == 0, str(report)
+        assert report.exit_code == 0, str(report)
         self.are_records_in_doubt = self.has_fuel_written = False
         self.synced_nodes = list(self.model.fuel)
         self.check_files()

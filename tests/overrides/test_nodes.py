@@ -63,7 +63,7 @@ def test_replacement_gets_the_gateway_and_keeps_its_addresses(cloud: Cloud) -> N
     after = read_rules(cloud)
     assert after.revision == before.revision + 1
     assert [rule.provenance for rule in after.rules] == [replace(before.rules[0].provenance, scope=Scope("node", "7"))]
-    assert cloud.env.nodes.forget(remove=True).forgotten == ("2",)
+    assert cloud.env.nodes.forget(remove=True).forgotten_ids == ("2",)
     assert list_ids(cloud) == ["1", "7"]
 
 
@@ -162,7 +162,7 @@ def test_forget_waits_for_the_lease_of_another_master(cloud: Cloud) -> None:
             with pytest.raises(BusyError):
                 cloud.env.nodes.forget(remove=True)
             assert cloud.read_effective(2)["workers"] == 2
-    assert cloud.env.nodes.forget(remove=True).forgotten == ("2",)
+    assert cloud.env.nodes.forget(remove=True).forgotten_ids == ("2",)
 
 
 @sqlite_only
@@ -175,7 +175,7 @@ def test_forget_spares_a_node_that_appears_while_it_waits(cloud: Cloud, monkeypa
         take(lease, wait)
 
     monkeypatch.setattr(Lease, "acquire", add_node_and_take)
-    assert cloud.env.nodes.forget(remove=True).forgotten == ()
+    assert cloud.env.nodes.forget(remove=True).forgotten_ids == ()
 
 
 @pytest.mark.parametrize("is_new_master", [False, True])
@@ -185,7 +185,7 @@ def test_forgotten_node_comes_back_with_its_old_files(cloud: Cloud, tmp_path: Pa
     cloud.sync()
     tree = (cloud.root / "node-2").rename(tmp_path / "offline")
 
-    assert cloud.env.nodes.forget(remove=True).forgotten == ("2",)
+    assert cloud.env.nodes.forget(remove=True).forgotten_ids == ("2",)
     assert list_ids(cloud) == ["1"]
     assert cloud.env.nodes.forget().nodes == ()
     assert cloud.env.plan().warnings == ()

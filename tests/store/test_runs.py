@@ -63,7 +63,7 @@ def finish(journal: RunJournal, run: str, *nodes: NodeReport, keep: int = 50) ->
     for one in nodes:
         done(journal, one)
     found = report(*nodes, run=run)
-    journal.finish(found.exit, found.totals, render_for_storage(found), THERE, keep)
+    journal.finish(found.exit_code, found.totals, render_for_storage(found), THERE, keep)
 
 
 def test_a_run_is_remembered_with_its_report(begin: Begin, past: RunStore) -> None:
@@ -211,7 +211,7 @@ def test_what_was_wrong_with_a_node_that_is_gone_is_forgotten(
 
 
 def test_the_end_of_a_run_without_nodes_is_kept(begin: Begin, past: RunStore) -> None:
-    stopped = replace(report(), stopped=errors.SettingsError("wrong", "way out"))
+    stopped = replace(report(), fatal_error=errors.SettingsError("wrong", "way out"))
     begin("req-1").abort("USAGE", ExitCode.USAGE, render_for_storage(stopped))
     run = past.find("req-1")
     assert (run.outcome, run.exit, run.nodes) == ("USAGE", 2, None)

@@ -82,7 +82,7 @@ class Cloud:
     def sync(self, **options: Any) -> Report:
         """Run a sync, which must succeed."""
         report = self.env.sync(**options)
-        assert report.exit == 0, str(report)
+        assert report.exit_code == 0, str(report)
         return report
 
     def add_master(self, name: str = "second-master") -> Cloud:

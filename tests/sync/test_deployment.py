@@ -78,7 +78,9 @@ def test_nodes_that_got_no_turn_count_unless_configdb_is_why() -> None:
 def test_post_never_fails_the_deployment_unless_set_so() -> None:
     for found in (report(("2", BROKEN)), report(stopped=AWAY)):
         assert evaluate_report(found, Stage.POST, DEFAULT_POLICY, None) == WARNS
-        assert evaluate_report(found, Stage.POST, DEFAULT_POLICY | {FailureKind.POST}, None).exit is found.exit
+        assert (
+            evaluate_report(found, Stage.POST, DEFAULT_POLICY | {FailureKind.POST}, None).exit_code is found.exit_code
+        )
     wrong = errors.SettingsError("wrong", "way out")
     assert evaluate_error(wrong, ExitCode.USAGE, Stage.POST, DEFAULT_POLICY) == WARNS
     assert evaluate_error(wrong, ExitCode.USAGE, Stage.MAIN, DEFAULT_POLICY) == DeploymentResult(ExitCode.USAGE)
@@ -107,7 +109,7 @@ def test_the_last_line_says_what_to_do_and_every_line_is_short_and_plain() -> No
 
 def test_what_was_withheld_is_said_with_the_command_that_lets_it_through() -> None:
     change = UnsafeChange("1", "astute", "astute.yaml", ("a",), 1, "x", "y")
-    unsafe = NodeReport(NodePlan("1", unsafe=(change,)), problems=(errors.UnsafeError("would remove"),))
+    unsafe = NodeReport(NodePlan("1", unsafe_changes=(change,)), problems=(errors.UnsafeError("would remove"),))
     found = Report("req-1", 5, datetime(2026, 1, 1, tzinfo=UTC), 2.0, EnvironmentChange(False, "", ()), (unsafe,))
     last = list(format_stage_log(found, evaluate_report(found, Stage.MAIN, DEFAULT_POLICY, None)))[-1]
     assert last.startswith("failed: ")

@@ -57,7 +57,7 @@ def test_nothing_from_outside_becomes_markup(key: str, value: str, name: str) ->
         "1",
         fqdn=name,
         changes=(document,),
-        undeclared=(name,),
+        undeclared_files=(name,),
         notes=(value,),
         problems=(problem,),
         warnings=(OverrideWarning(WarningKind.SHADOWED, (key,), value, data_source=name),),
@@ -65,7 +65,7 @@ def test_nothing_from_outside_becomes_markup(key: str, value: str, name: str) ->
     environment = EnvironmentChange(True, name, (key,))
     done = NodeReport(node, (name,), (name,), (problem,))
     began = datetime(2026, 1, 1, tzinfo=UTC)
-    report = Report("req-1", 5, began, 1.0, environment, (done,), stopped=problem, not_attempted=(name,))
+    report = Report("req-1", 5, began, 1.0, environment, (done,), fatal_error=problem, unattempted_nodes=(name,))
     for text in (
         "\n".join(render_plan_markdown(Plan(5, environment, (node,)))),
         "\n".join(render_report_markdown(report)),
@@ -81,7 +81,9 @@ def test_nothing_from_outside_becomes_markup(key: str, value: str, name: str) ->
 @given(hostile)
 def test_no_form_lets_text_break_out_of_its_line(text: str) -> None:
     document = DocumentChange(text, text, True, (), FileAction.REPLACE, (), Digests("f", "s", "e", "v", "t"))
-    node = NodePlan("1", changes=(document,), notes=(text,), undeclared=(text,), problems=(errors.NodeError(text),))
+    node = NodePlan(
+        "1", changes=(document,), notes=(text,), undeclared_files=(text,), problems=(errors.NodeError(text),)
+    )
     plan = Plan(5, EnvironmentChange(False, "c", ()), (node,))
     for form in ("text", "markdown", "json"):
         assert all(line.isprintable() for line in render_result(plan, form))

@@ -57,7 +57,7 @@ def test_a_document_that_differs_is_one_finding_with_its_keys() -> None:
     found = collect_plan_findings(
         plan(
             NodePlan("3", changes=(change("astute", ["nova.debug"], ["nova.debug", "a"]), change("globals", many))),
-            NodePlan("4", changes=(change("globals", first=True),), unchanged=("astute",)),
+            NodePlan("4", changes=(change("globals", first=True),), unchanged_sources=("astute",)),
             NodePlan("5", changes=(change("globals"),)),
         )
     )
@@ -82,7 +82,7 @@ def test_what_configdb_lacks_is_one_finding() -> None:
 def test_problems_of_a_node_are_one_finding_and_withheld_changes_another() -> None:
     change = UnsafeChange("3", "globals", "globals.yaml", ("a", "b"), 3, "x", "y")
     problems = (UnsafeError("it would"), NodeError("no answer", node="3"), NodeError("more\nlines", node="3"))
-    found = collect_plan_findings(plan(NodePlan("3", problems=problems, unsafe=(change,))))
+    found = collect_plan_findings(plan(NodePlan("3", problems=problems, unsafe_changes=(change,))))
     assert texts(found) == [
         "withheld 3 globals 2: would remove 2 of 3 keys: withheld until someone approves it",
         "node-failed 3  2: node 3: no answer (and 1 more)",
@@ -96,9 +96,11 @@ def test_a_skipped_node_neither_hides_nor_settles_override_findings() -> None:
         OverrideWarning(WarningKind.GLOBALS_STALE, ("b",), "stale"),
         OverrideWarning(WarningKind.GLOBALS_INPUT, ("c",), "part of the drift"),
     )
-    findings = OverrideFindings(plan(NodePlan("1", warnings=warnings), NodePlan("2", skipped=True)), raw=raw).collect()
+    findings = OverrideFindings(
+        plan(NodePlan("1", warnings=warnings), NodePlan("2", is_skipped=True)), raw=raw
+    ).collect()
     assert [finding.kind for finding in findings] == [FindingKind.OVERRIDE_WITHOUT_EFFECT, FindingKind.GLOBALS_STALE]
-    assert all(map(OverrideFindings(plan(NodePlan("1", skipped=True)), raw=raw).may_still_hold, findings))
+    assert all(map(OverrideFindings(plan(NodePlan("1", is_skipped=True)), raw=raw).may_still_hold, findings))
     assert not any(map(OverrideFindings(plan(NodePlan("1")), raw=raw).may_still_hold, findings))
 
 

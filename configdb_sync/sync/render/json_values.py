@@ -25,7 +25,7 @@ def plan_json(plan: Plan) -> dict[str, Any]:
         "unsafe_digest": plan.unsafe_digest,
         "uploads": plan.uploads,
         "writes": plan.writes,
-        "configdb": _environment(plan.change),
+        "configdb": _environment(plan.environment_change),
         "nodes": [_node(node) for node in plan.nodes],
         "warnings": [warning.to_json() for warning in plan.warnings],
         "exit": int(get_plan_exit_code(plan)),
@@ -37,27 +37,27 @@ def report_json(report: Report) -> dict[str, Any]:
     nodes = []
     for node in report.nodes:
         shown = _node(node.plan)
-        shown["uploaded"], shown["written"] = list(node.uploaded), list(node.written)
-        shown["moves"] = [_move(move) for move in node.moved]
+        shown["uploaded"], shown["written"] = list(node.uploaded_sources), list(node.written_sources)
+        shown["moves"] = [_move(move) for move in node.applied_moves]
         shown["problems"] = [problem_json(problem) for problem in node.problems]
         nodes.append(shown)
     return {
         "version": OUTPUT_VERSION,
-        "run": report.run,
+        "run": report.run_id,
         "environment": report.environment,
-        "started": report.started.isoformat(timespec="seconds"),
+        "started": report.started_at.isoformat(timespec="seconds"),
         "stage": report.stage,
         "seconds": round(report.seconds, 3),
         "uploads": report.uploads,
         "writes": report.writes,
         "digest": report.plan_digest,
         "unsafe_digest": report.unsafe_digest,
-        "configdb": _environment(report.change),
+        "configdb": _environment(report.environment_change),
         "nodes": nodes,
-        "stopped": None if report.stopped is None else problem_json(report.stopped),
-        "not_attempted": list(report.not_attempted),
+        "stopped": None if report.fatal_error is None else problem_json(report.fatal_error),
+        "not_attempted": list(report.unattempted_nodes),
         "warnings": [warning.to_json() for warning in report.warnings],
-        "exit": int(report.exit),
+        "exit": int(report.exit_code),
     }
 
 
@@ -88,16 +88,16 @@ def _node(node: NodePlan) -> dict[str, Any]:
         "node": node.node,
         "fqdn": node.fqdn,
         "documents": [_document(change) for change in node.changes],
-        "unchanged": list(node.unchanged),
-        "undeclared": list(node.undeclared),
+        "unchanged": list(node.unchanged_sources),
+        "undeclared": list(node.undeclared_files),
         "notes": list(node.notes),
         "problems": [problem_json(problem) for problem in node.problems],
-        "unsafe": [_unsafe(change) for change in node.unsafe],
+        "unsafe": [_unsafe(change) for change in node.unsafe_changes],
         "warnings": [warning.to_json() for warning in node.warnings],
         "moves": [_move(move) for move in node.moves],
         "held": [
             {"directory": one.directory, "key": one.stem, "level": one.level_path, "why": one.reason}
-            for one in node.stranded
+            for one in node.stranded_overrides
         ],
     }
 
@@ -122,11 +122,11 @@ def _document(change: DocumentChange) -> dict[str, Any]:
         "data_source": change.data_source,
         "file": change.path,
         "first": change.is_first_upload,
-        "uploads": change.uploads,
-        "upload": [_shared_change_json(one) for one in change.upload],
-        "write": change.write.value,
-        "written": [_shared_change_json(one) for one in change.written],
-        "renders": change.renders,
+        "uploads": change.uploads_values,
+        "upload": [_shared_change_json(one) for one in change.value_changes],
+        "write": change.file_action.value,
+        "written": [_shared_change_json(one) for one in change.file_changes],
+        "renders": change.updates_overrides,
     }
 
 

@@ -51,7 +51,7 @@ def render_plan_markdown(plan: Plan, *, brief: bool = False) -> Iterator[str]:
         f"{format_count(len(plan.nodes), 'node')}, {format_count(plan.uploads, 'document')} to upload,"
         f" {format_count(plan.writes, 'file')} to write. Digest {format_code(plan.digest)}"
     )
-    yield from _render_environment_change(plan.change)
+    yield from _render_environment_change(plan.environment_change)
     yield from _render_groups(plan.nodes) if brief else _render_nodes(plan.nodes)
     yield from _render_section("Notes", append_node_ids(find_shared_notes(plan.nodes, 1 if brief else 2)))
     yield from _render_section("Warnings", format_warnings(plan.nodes, plan.warnings))
@@ -60,29 +60,29 @@ def render_plan_markdown(plan: Plan, *, brief: bool = False) -> Iterator[str]:
 
 def render_report_markdown(report: Report) -> Iterator[str]:
     """Yield the lines of a run's report."""
-    yield f"## Run {format_code(report.run)} on environment {report.environment}"
+    yield f"## Run {format_code(report.run_id)} on environment {report.environment}"
     yield ""
     yield (
         f"{format_count(len(report.nodes), 'node')}, {format_count(report.uploads, 'document')} uploaded,"
         f" {format_count(report.writes, 'file')} written in {report.seconds:.1f} s; begun"
-        f" {report.started.isoformat(' ', 'seconds')}. Outcome {format_code(report.exit.name)}: {format_code(summarize_outcome(report))}"
+        f" {report.started_at.isoformat(' ', 'seconds')}. Outcome {format_code(report.exit_code.name)}: {format_code(summarize_outcome(report))}"
     )
-    yield from _render_environment_change(report.change)
+    yield from _render_environment_change(report.environment_change)
     done = [
-        replace(node.plan, changes=tuple(filter(_has_effect, node.applied_changes)), moves=node.moved)
+        replace(node.plan, changes=tuple(filter(_has_effect, node.applied_changes)), moves=node.applied_moves)
         for node in report.nodes
     ]
     yield from _render_nodes(done)
     yield from _render_section("Notes", append_node_ids(find_shared_notes(done)))
-    if report.not_attempted:
+    if report.unattempted_nodes:
         yield ""
-        yield f"Not worked on: {', '.join(map(format_code, report.not_attempted))}"
+        yield f"Not worked on: {', '.join(map(format_code, report.unattempted_nodes))}"
     yield from _render_section("Warnings", format_warnings(done, report.warnings))
     yield from _render_footer(done, report.problems, report.unsafe_digest)
 
 
 def _has_effect(change: DocumentChange) -> bool:
-    return change.uploads or change.write is not FileAction.NONE
+    return change.uploads_values or change.file_action is not FileAction.NONE
 
 
 def _render_environment_change(change: EnvironmentChange) -> Iterator[str]:
@@ -125,14 +125,14 @@ def _render_groups(nodes: Sequence[NodePlan]) -> Iterator[str]:
 
 
 def _render_document_change(change: DocumentChange) -> Iterator[str]:
-    if change.uploads:
-        keys = format_count(len(change.upload), "key" if change.is_first_upload else "change")
+    if change.uploads_values:
+        keys = format_count(len(change.value_changes), "key" if change.is_first_upload else "change")
         yield f"- {format_code(change.data_source)}: upload {keys}{', the first time' if change.is_first_upload else ''}"
         if not change.is_first_upload:
-            yield from _render_leaf_changes(change.upload)
-    if change.write is not FileAction.NONE:
-        yield f"- {format_code(change.path)}: {WRITE_ACTIONS[change.write]}"
-        yield from _render_leaf_changes(change.written)
+            yield from _render_leaf_changes(change.value_changes)
+    if change.file_action is not FileAction.NONE:
+        yield f"- {format_code(change.path)}: {WRITE_ACTIONS[change.file_action]}"
+        yield from _render_leaf_changes(change.file_changes)
 
 
 def _render_leaf_changes(changes: Sequence[LeafChange]) -> Iterator[str]:

@@ -50,11 +50,11 @@ def group_changes(nodes: Iterable[NodePlan]) -> list[ChangeGroup]:
 
 
 def _list_actions(document: DocumentChange) -> Iterator[tuple[str, str, Sequence[LeafChange]]]:
-    if document.uploads and document.is_first_upload:
+    if document.uploads_values and document.is_first_upload:
         yield document.data_source, "upload, the first time", ()
-    elif document.uploads:
-        yield document.data_source, "upload", document.upload
-    if document.renders and document.write is FileAction.NONE:
+    elif document.uploads_values:
+        yield document.data_source, "upload", document.value_changes
+    if document.updates_overrides and document.file_action is FileAction.NONE:
         yield document.data_source, RENDER_ACTION, ()
-    if document.write is not FileAction.NONE:
-        yield document.path, WRITE_ACTIONS[document.write], document.written
+    if document.file_action is not FileAction.NONE:
+        yield document.path, WRITE_ACTIONS[document.file_action], document.file_changes

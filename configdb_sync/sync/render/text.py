@@ -39,7 +39,7 @@ def render_plan_text(plan: Plan, *, brief: bool = False) -> Iterator[str]:
         f"Plan for environment {plan.environment}: {format_count(len(plan.nodes), 'node')},"
         f" {format_count(plan.uploads, 'document')} to upload, {format_count(plan.writes, 'file')} to write"
     )
-    yield from _render_environment_change(plan.change, "will create", "will add")
+    yield from _render_environment_change(plan.environment_change, "will create", "will add")
     shared = find_shared_notes(plan.nodes, 1 if brief else 2)
     if brief:
         yield from render_groups(group_changes(plan.nodes))
@@ -71,7 +71,7 @@ def render_report_text(report: Report) -> Iterator[str]:
         f" {format_count(report.uploads, 'document')} uploaded, {format_count(report.writes, 'file')} written"
         f" in {report.seconds:.1f} s"
     )
-    yield from _render_environment_change(report.change, "created", "added")
+    yield from _render_environment_change(report.environment_change, "created", "added")
     shared = find_shared_notes(node.plan for node in report.nodes)
     unchanged = [node.plan for node in report.nodes if _is_unchanged(node.plan, shared) and not node.problems]
     for node in report.nodes:
@@ -83,16 +83,16 @@ def render_report_text(report: Report) -> Iterator[str]:
             yield from _render_notes(node.plan, shared)
     yield from _render_unchanged_nodes(unchanged)
     yield from _render_section("Notes:", append_node_ids(shared))
-    done = [replace(node.plan, moves=node.moved) for node in report.nodes]
+    done = [replace(node.plan, moves=node.applied_moves) for node in report.nodes]
     yield from _render_section("Overrides moved out of directories' documents:", format_override_moves(done))
     yield from _render_section("Warnings:", format_warnings(done, report.warnings))
     yield from _render_section(f"Problems ({len(report.problems)}):", list(map(str, report.problems)))
-    if report.not_attempted:
-        yield f"Not worked on: {format_names(report.not_attempted)}"
+    if report.unattempted_nodes:
+        yield f"Not worked on: {format_names(report.unattempted_nodes)}"
     if report.unsafe_digest:
         yield _format_approval_hint(report.unsafe_digest)
     yield ""
-    yield f"Run {report.run}: {summarize_outcome(report)}"
+    yield f"Run {report.run_id}: {summarize_outcome(report)}"
 
 
 def summarize_outcome(report: Report) -> str:
@@ -100,8 +100,8 @@ def summarize_outcome(report: Report) -> str:
     failed = [node.plan.node for node in report.nodes if node.problems]
     if not report.problems:
         return "all in sync."
-    if report.stopped is not None:
-        return f"stopped before its end: {sanitize_line(report.stopped.message)}. It is safe to run it again."
+    if report.fatal_error is not None:
+        return f"stopped before its end: {sanitize_line(report.fatal_error.message)}. It is safe to run it again."
     nodes = f"{format_count(len(failed), 'node')} with problems ({format_names(failed)})"
     return f"{nodes}, the others are in sync. It is safe to run it again."
 
@@ -134,17 +134,17 @@ def _format_node_heading(node: NodePlan) -> str:
 
 
 def _render_document_change(change: DocumentChange, upload: str, writes: Mapping[FileAction, str]) -> Iterator[str]:
-    if change.uploads:
+    if change.uploads_values:
         if change.is_first_upload:
-            yield f"  {sanitize_line(change.data_source)}: {upload} {format_count(len(change.upload), 'key')}, the first time"
+            yield f"  {sanitize_line(change.data_source)}: {upload} {format_count(len(change.value_changes), 'key')}, the first time"
         else:
-            yield f"  {sanitize_line(change.data_source)}: {upload} {format_count(len(change.upload), 'change')}"
-            yield from _render_leaf_changes(change.upload)
-    if change.renders and change.write is FileAction.NONE:
+            yield f"  {sanitize_line(change.data_source)}: {upload} {format_count(len(change.value_changes), 'change')}"
+            yield from _render_leaf_changes(change.value_changes)
+    if change.updates_overrides and change.file_action is FileAction.NONE:
         yield f"  {sanitize_line(change.data_source)}: {RENDER_ACTION}"
-    if change.write is not FileAction.NONE:
-        yield f"  {sanitize_line(change.path)}: {writes[change.write]}"
-        yield from _render_leaf_changes(change.written)
+    if change.file_action is not FileAction.NONE:
+        yield f"  {sanitize_line(change.path)}: {writes[change.file_action]}"
+        yield from _render_leaf_changes(change.file_changes)
 
 
 def _render_leaf_changes(changes: Sequence[LeafChange]) -> Iterator[str]:

@@ -38,7 +38,7 @@ def format_leaf_change(change: LeafChange) -> str:
 
 def collect_notes(node: NodePlan) -> list[str]:
     """Return all that is noted of a node."""
-    left = [f"not a data source, left alone: {', '.join(node.undeclared)}"] if node.undeclared else []
+    left = [f"not a data source, left alone: {', '.join(node.undeclared_files)}"] if node.undeclared_files else []
     return [*node.notes, *left]
 
 
@@ -69,7 +69,7 @@ def format_override_moves(nodes: Iterable[NodePlan]) -> list[str]:
     for node in listed:
         for move in node.moves:
             where[_format_move(move)].append(node.node)
-        for held in node.stranded:
+        for held in node.stranded_overrides:
             # What one node can't place may be another's.
             if (held.directory, held.stem, held.level_path) not in moved:
                 text = f"{format_printable_key([held.directory, held.stem])} at {held.level_path} stays, and reaches no node: {held.reason}"
