@@ -76,7 +76,7 @@ class ResultWriter:
 
     def show(self, found: Plan | Report) -> None:
         """Print the result."""
-        show_lines(render_result(found, self.form, brief=self.brief), coloured=self.form == "text")
+        show_lines(render_result(found, self.form, brief=self.brief), color=self.form == "text")
 
 
 _ANOTHER = "name another file with --report"

@@ -1,8 +1,7 @@
-"""How results reach the user: standard streams that never break a command, JSON, private files, progress.
+"""Command output: JSON, private files, progress, and standard streams that survive a closed reader.
 
-A command does its work whether or not its output is read: ``configdb-sync plan | head -1`` ends with the
-command's own exit code, and a run isn't stopped because its log is gone. Progress goes to standard error, so that
-results stay clean.
+A command completes whether or not its output is read: ``configdb-sync plan | head -1`` exits with the command's own
+code, and a run continues if its log is closed. Progress goes to standard error.
 """
 
 from __future__ import annotations
@@ -15,57 +14,81 @@ import os
 import secrets
 import select
 import sys
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Sequence
 from contextlib import AbstractContextManager
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Self, TextIO
+from typing import TYPE_CHECKING, Any, Self, TextIO, TypeVar
 
 import click
+import msgspec
 
 from configdb_sync.cli.help import is_quiet
-from configdb_sync.common.jsonvalues import OUTPUT_VERSION, Json
+from configdb_sync.common.jsonvalues import OUTPUT_VERSION
+from configdb_sync.configdb import typed
 from configdb_sync.errors import SettingsError
 
 if TYPE_CHECKING:
     from configdb_sync.sync.report import ProgressListener
 
-_COLOURS = {"+": "green", "-": "red", "~": "yellow"}
+F = TypeVar("F", bound=Callable[..., Any])
+
+DATA_FORMATS = ("json", "yaml")
+
+_SIGN_COLORS = {"+": "green", "-": "red", "~": "yellow"}
 
 
-def show_lines(text: Iterable[str], *, coloured: bool = True) -> None:
-    """Print lines; on a terminal, lines that describe a change get its colour."""
-    for line in text:
-        sign = line.lstrip()[:2]
-        colour = _COLOURS.get(sign[:1]) if coloured and sign[1:] == " " and line.startswith("    ") else None
-        click.echo(click.style(line, fg=colour) if colour else line)
+class FormatOption(click.Option):
+    """``--format``, with the type of the command's JSON output. ``cli.schema`` generates the schema from it."""
+
+    def __init__(self, *args: Any, output_type: Any, **kwargs: Any) -> None:
+        super().__init__(*args, **kwargs)
+        self.output_type = output_type
 
 
-def show_json(fields: Mapping[str, Json], form: str = "json") -> None:
-    """Print fields as an object with the version of its form (``outputs.schema.json`` beside this module).
+def output_option(output_type: Any, *, formats: Sequence[str] = ("text", *DATA_FORMATS)) -> Callable[[F], F]:
+    """Add ``--format`` to a command, which receives it as ``output_format``. The first format is the default.
 
-    ``form``: ``json`` or ``yaml``.
+    ``output_type`` is the ``msgspec.Struct`` or dataclass that the command passes to ``show_json``, or a union of them.
     """
-    whole = {"version": OUTPUT_VERSION, **fields}
-    if form == "yaml":
-        from configdb_sync.configdb import typed
+    return click.option(
+        "--format",
+        "-f",
+        "output_format",
+        cls=FormatOption,
+        output_type=output_type,
+        type=click.Choice(formats),
+        default=formats[0],
+        show_default=True,
+        help="Output format.",
+    )
 
-        click.echo(typed.render(whole, form))
-    else:
-        click.echo(json.dumps(whole, indent=2))
+
+def show_json(output: Any, output_format: str = "json") -> None:
+    """Print a command's output as a JSON or YAML object, with the ``version`` of the output format."""
+    fields = {"version": OUTPUT_VERSION, **msgspec.to_builtins(output)}
+    click.echo(typed.render(fields, "yaml") if output_format == "yaml" else json.dumps(fields, indent=2))
+
+
+def show_lines(lines: Iterable[str], *, color: bool = True) -> None:
+    """Print lines. On a terminal, indented lines that start with ``+``, ``-`` or ``~`` are colored."""
+    for line in lines:
+        sign = line.lstrip()[:2]
+        line_color = _SIGN_COLORS.get(sign[:1]) if color and sign[1:] == " " and line.startswith("    ") else None
+        click.echo(click.style(line, fg=line_color) if line_color else line)
 
 
 def write_file_atomically(path: Path, text: str, mode: int = 0o600) -> None:
-    """Write a file that only its owner reads, or one of another mode, whole or not at all. Raises ``OSError``."""
-    temporary = path.with_name(f".{path.name}.{secrets.token_hex(6)}")
+    """Write a file atomically, by default readable only by its owner. Raises ``OSError``."""
+    temporary_path = path.with_name(f".{path.name}.{secrets.token_hex(6)}")
     try:
-        handle = os.open(temporary, os.O_CREAT | os.O_EXCL | os.O_WRONLY, 0o600)
-        with os.fdopen(handle, "w", encoding="utf-8", errors="backslashreplace") as file:
-            os.fchmod(handle, mode)
+        descriptor = os.open(temporary_path, os.O_CREAT | os.O_EXCL | os.O_WRONLY, 0o600)
+        with os.fdopen(descriptor, "w", encoding="utf-8", errors="backslashreplace") as file:
+            os.fchmod(descriptor, mode)
             file.write(text)
-        temporary.replace(path)
+        temporary_path.replace(path)
     except OSError:
         with contextlib.suppress(OSError):
-            temporary.unlink(missing_ok=True)
+            temporary_path.unlink(missing_ok=True)
         raise
 
 
@@ -79,13 +102,13 @@ _MAX_PROGRESS_LINES = 10
 
 
 class LineProgress:
-    """Progress as a few plain lines, for logs; ``quiet``: as none."""
+    """Reports progress as a few plain lines, for logs. Prints nothing if ``quiet``."""
 
     def __init__(self, *, quiet: bool = False) -> None:
         self._quiet = quiet
         self._total = 0
-        self._done = 0
-        self._said = 0
+        self._done_count = 0
+        self._last_step = 0
 
     def __enter__(self) -> Self:
         return self
@@ -94,55 +117,54 @@ class LineProgress:
         pass
 
     def on_start(self, nodes: int) -> None:
-        """Start to count this many nodes."""
-        self._total, self._done, self._said = nodes, 0, 0
+        """Reset the count for a run on this many nodes."""
+        self._total, self._done_count, self._last_step = nodes, 0, 0
 
     def on_node_done(self, node: str, problems: int) -> None:
         """Print a line for every tenth of the nodes, and for every node with problems."""
-        self._done += 1
+        self._done_count += 1
         if self._quiet:
             return
         if problems:
             print(f"node {node}: {problems} problem{'s' if problems > 1 else ''}", file=sys.stderr)
-        part = self._done * _MAX_PROGRESS_LINES // self._total if self._total else 0
-        if part > self._said and self._total > _MAX_PROGRESS_LINES:
-            self._said = part
-            print(f"{self._done} of {self._total} nodes done", file=sys.stderr)
+        step = self._done_count * _MAX_PROGRESS_LINES // self._total if self._total else 0
+        if step > self._last_step and self._total > _MAX_PROGRESS_LINES:
+            self._last_step = step
+            print(f"{self._done_count} of {self._total} nodes done", file=sys.stderr)
 
 
 def set_log_run_id(run_id: str) -> None:
     """Include the ID of the run or service in every log line and, with ``--debug``, the time."""
-    time = "%(asctime)s " if logging.getLogger(__name__).isEnabledFor(logging.DEBUG) else ""
+    time_format = "%(asctime)s " if logging.getLogger(__name__).isEnabledFor(logging.DEBUG) else ""
     for handler in logging.getLogger().handlers:
         if type(handler) is logging.StreamHandler:
-            handler.setFormatter(logging.Formatter(f"{time}%(levelname)s {run_id} %(name)s: %(message)s"))
+            handler.setFormatter(logging.Formatter(f"{time_format}%(levelname)s {run_id} %(name)s: %(message)s"))
 
 
 def create_progress() -> AbstractContextManager[ProgressListener]:
-    """Return the progress that fits standard error, one without output after ``--quiet``."""
+    """Return a progress bar if standard error is a terminal, and plain lines otherwise. Honors ``--quiet``."""
     if not is_quiet() and sys.stderr.isatty() and os.environ.get("TERM", "dumb") != "dumb":
         return BarProgress()
     return LineProgress(quiet=is_quiet())
 
 
 class BarProgress:
-    """Progress as a bar on a terminal."""
+    """Reports progress as a bar on a terminal."""
 
     def __init__(self) -> None:
-        # Late: most runs have no terminal, and loading it takes longer than a small run.
-        from rich import progress as bars
-        from rich.console import Console
+        # Deferred: most runs have no terminal, and loading rich takes longer than a small run.
+        from rich import console, progress
 
-        self._bar = bars.Progress(
-            bars.TextColumn("{task.description}"),
-            bars.BarColumn(),
-            bars.MofNCompleteColumn(),
-            bars.TimeElapsedColumn(),
-            console=Console(stderr=True),
+        self._bar = progress.Progress(
+            progress.TextColumn("{task.description}"),
+            progress.BarColumn(),
+            progress.MofNCompleteColumn(),
+            progress.TimeElapsedColumn(),
+            console=console.Console(stderr=True),
             transient=True,
         )
         self._task: Any = None
-        self._failed = 0
+        self._failed_count = 0
 
     def __enter__(self) -> Self:
         self._bar.start()
@@ -159,22 +181,22 @@ class BarProgress:
 
     def on_node_done(self, node: str, problems: int) -> None:
         """Advance the bar."""
-        self._failed += bool(problems)
+        self._failed_count += bool(problems)
         if self._task is not None:
-            failed = f" ({self._failed} with problems)" if self._failed else ""
-            self._bar.update(self._task, advance=1, description=f"nodes{failed}")
+            suffix = f" ({self._failed_count} with problems)" if self._failed_count else ""
+            self._bar.update(self._task, advance=1, description=f"nodes{suffix}")
 
 
 class GuardedStream(io.RawIOBase):
-    """A stream on a file descriptor. After a failed write it drops everything that follows.
+    """A stream on a file descriptor that discards all output after a failed write.
 
-    A reader that has gone is no error. With ``heed``, any other failure is a ``SettingsError``.
+    A broken pipe is ignored. With ``raise_errors``, any other failure raises ``SettingsError``.
     """
 
-    def __init__(self, descriptor: int, *, heed: bool) -> None:
+    def __init__(self, descriptor: int, *, raise_errors: bool) -> None:
         super().__init__()
         self._descriptor = descriptor
-        self._heed = heed
+        self._raise_errors = raise_errors
         self._broken = False
 
     def fileno(self) -> int:
@@ -190,7 +212,7 @@ class GuardedStream(io.RawIOBase):
         return True
 
     def write(self, data: Any, /) -> int:
-        """Write what can be written now and return its length; wait for a descriptor that is not ready."""
+        """Write as much as possible and return the number of bytes. Blocks until the descriptor is ready."""
         while not self._broken:
             try:
                 return os.write(self._descriptor, data)
@@ -198,17 +220,17 @@ class GuardedStream(io.RawIOBase):
                 select.select((), (self._descriptor,), ())
             except OSError as error:
                 self._broken = True
-                if self._heed and not isinstance(error, BrokenPipeError):
+                if self._raise_errors and not isinstance(error, BrokenPipeError):
                     raise SettingsError(
-                        f"the output can't be written: {error.strerror}", hint="redirect it elsewhere"
+                        f"cannot write the output: {error.strerror}", hint="redirect it elsewhere"
                     ) from None
         return len(data)
 
 
 def guard_standard_streams() -> None:
-    """Replace this process's standard streams by guarded ones, unless something else has replaced them already."""
+    """Wrap the standard streams in ``GuardedStream``, unless they have already been replaced."""
     for descriptor in (0, 1, 2):
-        # Otherwise the next file to be opened, a database, gets the number that messages are printed to.
+        # Reopen closed descriptors. Otherwise a database could be opened as descriptor 1 and be printed to.
         with contextlib.suppress(OSError):
             os.fstat(descriptor)
             continue
@@ -216,21 +238,21 @@ def guard_standard_streams() -> None:
     if sys.stdin is None:
         sys.stdin = open(0, encoding="utf-8", closefd=False)  # noqa: SIM115
     if sys.stdout is sys.__stdout__:
-        sys.stdout = _guard_stream(sys.__stdout__, 1, heed=True)
+        sys.stdout = _guard_stream(sys.__stdout__, 1, raise_errors=True)
     if sys.stderr is sys.__stderr__:
-        sys.stderr = _guard_stream(sys.__stderr__, 2, heed=False)
+        sys.stderr = _guard_stream(sys.__stderr__, 2, raise_errors=False)
 
 
-def _guard_stream(stream: TextIO | None, descriptor: int, *, heed: bool) -> TextIO:
-    encoding, by_line = "utf-8", True
+def _guard_stream(stream: TextIO | None, descriptor: int, *, raise_errors: bool) -> TextIO:
+    encoding, line_buffering = "utf-8", True
     if isinstance(stream, io.TextIOWrapper):
         stream.flush()
-        # PYTHONUNBUFFERED replaces the buffering by lines: without either, progress would come at the end.
-        encoding, by_line = stream.encoding, stream.line_buffering or stream.write_through
-    # Names that are no text, and characters that the terminal lacks, are shown escaped rather than raise an error.
+        # With PYTHONUNBUFFERED, line_buffering is off. Turn it on, or progress would only appear at the end.
+        encoding, line_buffering = stream.encoding, stream.line_buffering or stream.write_through
+    # Escape undecodable file names, and characters that the terminal lacks, instead of raising an error.
     return io.TextIOWrapper(
-        io.BufferedWriter(GuardedStream(descriptor, heed=heed)),
+        io.BufferedWriter(GuardedStream(descriptor, raise_errors=raise_errors)),
         encoding=encoding,
         errors="backslashreplace",
-        line_buffering=by_line,
+        line_buffering=line_buffering,
     )

@@ -81,8 +81,8 @@ ELSEWHERE = {"ping", "tenant usage"}
 
 
 def test_every_command_that_prints_json_has_a_schema() -> None:
-    Draft202012Validator.check_schema(outputs.SCHEMA)
-    assert PRINTING - outputs.SCHEMA["$defs"].keys() == set()
+    Draft202012Validator.check_schema(outputs.get_schema())
+    assert PRINTING - outputs.get_schema()["$defs"].keys() == set()
     assert PRINTING | {"lookup --explain"} == commands(Path()).keys() | ELSEWHERE
 
 

@@ -119,7 +119,7 @@ def test_a_line_of_progress_comes_at_once(*, unbuffered: bool) -> None:
     stream = io.TextIOWrapper(
         os.fdopen(writer, "wb", 0 if unbuffered else -1), write_through=unbuffered, line_buffering=not unbuffered
     )
-    with stream, output._guard_stream(stream, kept, heed=False) as guarded:
+    with stream, output._guard_stream(stream, kept, raise_errors=False) as guarded:
         print("1 of 2 nodes done", file=guarded)
         assert select.select([reader], [], [], 5)[0]
         assert os.read(reader, 100) == b"1 of 2 nodes done\n"

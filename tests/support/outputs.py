@@ -1,4 +1,4 @@
-"""What commands print for programs, checked against the schema that ships with them."""
+"""Validate the JSON output of commands against the schema of their declared types."""
 
 from __future__ import annotations
 
@@ -13,40 +13,38 @@ import click
 from jsonschema import Draft202012Validator  # type: ignore[import-untyped]
 
 from configdb_sync.cli.main import cli
+from configdb_sync.cli.schema import build_schema
 
-SCHEMA: dict[str, Any] = json.loads(
-    resources.files("configdb_sync.cli").joinpath("outputs.schema.json").read_text("utf-8")
-)
 MAX_CHECKED_LENGTH = 500_000
-"""Longer outputs, those of a thousand nodes, are checked by none: it takes longer than making them."""
-
-
-def get_command_name(arguments: Sequence[str]) -> str:
-    """Return the name of the command that arguments call, as the schema has it."""
-    command: click.Command | None = cli
-    words: list[str] = []
-    for word in arguments:
-        if not isinstance(command, click.Group):
-            break
-        found = command.get_command(click.Context(command), word)
-        if found is None:
-            break
-        command = found
-        words.append(word)
-    if words == ["lookup"] and "--explain" in arguments:
-        words.append("--explain")
-    return " ".join(words)
+"""Longer outputs, such as those of a thousand nodes, take too long to validate."""
 
 
 @functools.cache
-def get_validator(name: str) -> Draft202012Validator:
-    """Return what checks the output of a command."""
-    assert name in SCHEMA["$defs"], f"{name} prints JSON that outputs.schema.json does not describe"
-    return Draft202012Validator(SCHEMA | {"$ref": f"#/$defs/{name.replace(' ', '%20')}"})
+def get_schema() -> dict[str, Any]:
+    schema = json.loads(resources.files("configdb_sync.cli").joinpath("outputs.schema.json").read_text("utf-8"))
+    return schema | {"$defs": schema["$defs"] | build_schema()["$defs"]}
 
 
-def check(arguments: Sequence[str], text: str) -> None:
-    """Fail if a command printed JSON that isn't as the schema says. Other outputs pass."""
-    asked = any(pair in {("--format", "json"), ("-f", "json")} for pair in itertools.pairwise(arguments))
-    if asked and text and len(text) < MAX_CHECKED_LENGTH and not {"--column", "-c", "--stage"} & {*arguments}:
-        get_validator(get_command_name(arguments)).validate(json.loads(text))
+def get_command_name(arguments: Sequence[str]) -> str:
+    """Return the full name of the command that the arguments invoke."""
+    command: click.Command | None = cli
+    words: list[str] = []
+    for word in arguments:
+        command = command.get_command(click.Context(command), word) if isinstance(command, click.Group) else None
+        if command is None:
+            break
+        words.append(word)
+    return " ".join(words) + (" --explain" if "--explain" in arguments else "")
+
+
+@functools.cache
+def get_validator(command_name: str) -> Draft202012Validator:
+    assert command_name in get_schema()["$defs"], f"{command_name} prints JSON but declares no output type"
+    return Draft202012Validator(get_schema() | {"$ref": f"#/$defs/{command_name.replace(' ', '%20')}"})
+
+
+def check(arguments: Sequence[str], stdout: str) -> None:
+    """Fail if a command printed JSON that does not match its schema. Other output is ignored."""
+    is_json = any(pair in {("--format", "json"), ("-f", "json")} for pair in itertools.pairwise(arguments))
+    if is_json and 0 < len(stdout) < MAX_CHECKED_LENGTH and not {"--column", "-c", "--stage"} & {*arguments}:
+        get_validator(get_command_name(arguments)).validate(json.loads(stdout))

@@ -1,0 +1,223 @@
+"""Print lists as tables, CSV, JSON or YAML, with a choice of columns (U16)."""
+
+from __future__ import annotations
+
+import csv
+import functools
+import io
+import shutil
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
+from datetime import UTC, datetime
+from typing import Any
+
+import click
+import msgspec
+
+from configdb_sync.cli.output import DATA_FORMATS, F, output_option, show_json
+from configdb_sync.common.jsonvalues import ABSENT, JsonOrAbsent, dumps
+from configdb_sync.common.names import sanitize_line
+from configdb_sync.errors import SettingsError
+from configdb_sync.hiera.keys import format_key
+
+_COLUMN_GAP = "  "
+_MIN_COLUMN_WIDTH = 8
+_CSV_ESCAPED_PREFIXES = ("=", "+", "-", "@", "\t", "\r", "\n", "'")
+"""Characters that start a spreadsheet formula, and the apostrophe that escapes them."""
+
+
+@dataclass(frozen=True)
+class Table:
+    """The layout of a list. Each field of ``row_type`` is a column; a nested field is named ``outer.inner``."""
+
+    list_field: str
+    """The field of the command's output that holds the list."""
+    row_type: Any
+    """A ``msgspec.Struct`` or dataclass, or a union of them."""
+    default_columns: Sequence[str]
+    truncate: Collection[str] = ()
+    """The columns that may be shortened to fit the terminal. Never list an ID here."""
+    formatters: Mapping[str, Callable[[Any], str]] = field(default_factory=dict)
+    """Functions from a row to the text of a cell, by column. They apply to the default table only."""
+    headings: Mapping[str, str] = field(default_factory=dict)
+    """Shorter headings for the default table, by column."""
+
+    @property
+    def columns(self) -> tuple[str, ...]:
+        """The names of all columns."""
+        return tuple(dict.fromkeys(_list_columns(msgspec.inspect.type_info(self.row_type))))
+
+    def format(self, rows: Iterable[Any]) -> list[str]:
+        """Return the lines of the default table, fitted to the terminal or, without one, to 80 columns."""
+        columns = self.default_columns
+        cells = [
+            [
+                self.formatters[column](row) if column in self.formatters else value
+                for column, value in _read_cells(row, columns, keep_datetimes=True)
+            ]
+            for row in rows
+        ]
+        headings = [self.headings.get(column, column) for column in columns]
+        return format_table(headings, cells, truncate=[self.headings.get(column, column) for column in self.truncate])
+
+
+@dataclass(frozen=True)
+class TableOutput:
+    """The format and columns that the user chose for a list."""
+
+    table: Table
+    format: str
+    columns: tuple[str, ...] = ()
+
+    @property
+    def is_text(self) -> bool:
+        """Whether the user chose neither a shared format nor columns, so the command may print its own text."""
+        return self.format not in {"table", "csv", *DATA_FORMATS} and not self.columns
+
+    def show(self, output: Any, *, rows: Iterable[Any] | None = None, empty_message: str | None = None) -> None:
+        """Print a command's output. Tables and CSV have only its list, or ``rows`` if that list is not flat.
+
+        In text format, ``empty_message`` is printed instead of a table without rows.
+        """
+        if self.format in DATA_FORMATS and not self.columns:
+            show_json(output, self.format)
+            return
+        if unknown_columns := [column for column in self.columns if column not in self.table.columns]:
+            raise SettingsError(
+                f"this list has no column {unknown_columns[0]!r}", hint=f"use one of {', '.join(self.table.columns)}"
+            )
+        rows = list(getattr(output, self.table.list_field) if rows is None else rows)
+        columns = self.columns or self.table.columns
+        cells = (_read_cells(row, columns) for row in rows)
+        if self.format in DATA_FORMATS:
+            entries = [{column: value for column, value in row if value is not ABSENT} for row in cells]
+            show_json({**msgspec.to_builtins(output), self.table.list_field: entries}, self.format)
+        elif self.format == "csv":
+            click.echo(format_csv(columns, ([value for _, value in row] for row in cells)), nl=False)
+        elif self.columns:
+            click.echo("\n".join(format_table(columns, ([value for _, value in row] for row in cells))))
+        elif not rows and empty_message and self.is_text:
+            click.echo(empty_message)
+        else:
+            click.echo("\n".join(self.table.format(rows)))
+
+
+def table_options(output_type: Any, *tables: Table, text_formats: Sequence[str] = ("text",)) -> Callable[[F], F]:
+    """Add ``--format`` and ``--column`` to a command, which receives them as a ``TableOutput`` named ``output``.
+
+    A command with several ``tables`` gets the first, and selects another with ``dataclasses.replace``.
+    """
+    all_columns = tuple(dict.fromkeys(column for table in tables for column in table.columns))
+
+    def decorate(function: F) -> F:
+        @output_option(output_type, formats=(*text_formats, "table", *DATA_FORMATS, "csv"))
+        @click.option(
+            "--column",
+            "-c",
+            "columns",
+            multiple=True,
+            type=click.Choice(all_columns),
+            metavar="NAME",
+            help=f"Show this column in full; may be repeated. One of: {', '.join(all_columns)}.",
+        )
+        @functools.wraps(function)
+        def wrapper(*args: Any, output_format: str, columns: tuple[str, ...], **kwargs: Any) -> Any:
+            return function(*args, output=TableOutput(tables[0], output_format, columns), **kwargs)
+
+        return wrapper  # type: ignore[return-value]
+
+    return decorate
+
+
+def format_table(
+    headings: Sequence[str], rows: Iterable[Sequence[Any]], *, truncate: Collection[str] = ()
+) -> list[str]:
+    """Return a heading line and one line per row.
+
+    The columns named in ``truncate`` are shortened, the widest first, until the table fits the terminal.
+    """
+    # Deferred: most commands print no table.
+    from rich.cells import cell_len, set_cell_size
+
+    lines = [list(headings), *([sanitize_line(_format_table_cell(value)) for value in row] for row in rows)]
+    widths = [max(map(cell_len, column)) for column in zip(*lines, strict=True)]
+    min_widths = [
+        max(len(heading), _MIN_COLUMN_WIDTH) if heading in truncate else width
+        for heading, width in zip(headings, widths, strict=True)
+    ]
+    widths = _fit_widths(widths, min_widths, shutil.get_terminal_size().columns - len(_COLUMN_GAP) * (len(widths) - 1))
+
+    def fit_cell(text: str, width: int) -> str:
+        return set_cell_size(text, width) if cell_len(text) <= width else f"{set_cell_size(text, width - 1)}…"
+
+    return [_COLUMN_GAP.join(map(fit_cell, line, widths)).rstrip() for line in lines]
+
+
+def _fit_widths(widths: Sequence[int], min_widths: Sequence[int], max_total: int) -> list[int]:
+    """Cap all widths at the largest value that keeps their sum within ``max_total``, but respect ``min_widths``."""
+    capped_widths = list(widths)
+    for cap in range(max_total, -1, -1):
+        capped_widths = [min(width, max(cap, minimum)) for width, minimum in zip(widths, min_widths, strict=True)]
+        if sum(capped_widths) <= max_total:
+            break
+    return capped_widths
+
+
+def format_csv(headings: Sequence[str], rows: Iterable[Sequence[Any]]) -> str:
+    """Return CSV with quoted strings and bare numbers. Lists and mappings are compact JSON.
+
+    A string that a spreadsheet would evaluate as a formula, or that starts with an apostrophe, is prefixed with an
+    apostrophe.
+    """
+    buffer = io.StringIO()
+    writer = csv.writer(buffer, quoting=csv.QUOTE_NONNUMERIC, lineterminator="\n")
+    writer.writerow(headings)
+    writer.writerows([_format_csv_cell(value) for value in row] for row in rows)
+    return buffer.getvalue()
+
+
+def _format_csv_cell(value: JsonOrAbsent) -> str | float:
+    if isinstance(value, (int, float)) and not isinstance(value, bool):
+        return value
+    text = _format_cell(value)
+    return f"'{text}" if text.startswith(_CSV_ESCAPED_PREFIXES) else text
+
+
+def _format_table_cell(value: Any) -> str:
+    if isinstance(value, datetime):
+        return f"{value.astimezone(UTC):%Y-%m-%d %H:%M}"
+    if isinstance(value, (list, tuple)) and all(isinstance(element, str) for element in value):
+        return ", ".join(value)
+    return _format_cell(value)
+
+
+def _format_cell(value: JsonOrAbsent) -> str:
+    if value is None or value is ABSENT:
+        return ""
+    return value if isinstance(value, str) else dumps(value)
+
+
+def _read_cells(row: Any, columns: Sequence[str], *, keep_datetimes: bool = False) -> list[tuple[str, JsonOrAbsent]]:
+    """Return each column with its value in a row, or with ``ABSENT``. A key path is formatted in Puppet's syntax."""
+    fields = msgspec.to_builtins(row, builtin_types=(datetime,) if keep_datetimes else ())
+    cells = []
+    for column in columns:
+        value = fields
+        for name in column.split("."):
+            value = value.get(name, ABSENT) if isinstance(value, dict) else ABSENT
+        cells.append((column, format_key(value) if column == "key" and isinstance(value, (list, tuple)) else value))
+    return cells
+
+
+def _list_columns(type_info: msgspec.inspect.Type) -> list[str]:
+    """Return the dotted field names of a record type, or an empty list for any other type."""
+    if isinstance(type_info, msgspec.inspect.UnionType):
+        return [column for member in type_info.types for column in _list_columns(member)]
+    if not isinstance(type_info, (msgspec.inspect.StructType, msgspec.inspect.DataclassType)):
+        return []
+    tag_field = getattr(type_info, "tag_field", None)
+    columns = [tag_field] if tag_field else []
+    for field_info in type_info.fields:
+        name = field_info.encode_name
+        columns += [f"{name}.{column}" for column in _list_columns(field_info.type)] or [name]
+    return columns

@@ -1,0 +1,125 @@
+"""U16: lists as tables, CSV, JSON and YAML, with a choice of columns."""
+
+from __future__ import annotations
+
+import csv
+import io
+from datetime import UTC, datetime
+from typing import Any
+
+import click
+import msgspec
+import pytest
+from click.testing import CliRunner
+from hypothesis import given
+from hypothesis import strategies as st
+
+from configdb_sync.cli.tables import Table, TableOutput, format_csv, format_table, table_options
+from configdb_sync.common.jsonvalues import loads
+from configdb_sync.configdb import typed
+
+
+class Run(msgspec.Struct):
+    outcome: str
+
+
+class Row(msgspec.Struct):
+    node: str
+    key: tuple[str, ...]
+    value: Any
+    run: Run | None
+    nodes: list[str]
+
+
+class RowList(msgspec.Struct):
+    environment: int
+    keys: list[Row]
+
+
+ROWS = [Row("1", ("a", "b.c"), "=1+1", Run("OK"), ["1", "2"]), Row("2", ("x",), -5, None, [])]
+
+
+@click.command()
+@table_options(RowList, Table("keys", Row, ("node", "key", "run.outcome", "nodes"), headings={"run.outcome": "run"}))
+def list_rows(output: TableOutput) -> None:
+    output.show(RowList(5, ROWS))
+
+
+def run(*arguments: str) -> str:
+    result = CliRunner().invoke(list_rows, arguments, catch_exceptions=False)
+    assert result.exit_code == 0, result.output
+    return result.stdout
+
+
+@pytest.fixture(autouse=True)
+def narrow_terminal(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("COLUMNS", "80")
+
+
+def test_default_table_has_default_columns() -> None:
+    assert run() == run("-f", "table") == 'node  key      run  nodes\n1     a."b.c"  OK   1, 2\n2     x\n'
+
+
+def test_only_truncatable_columns_are_shortened() -> None:
+    _, line = format_table(["id", "text", "note"], [["i" * 40, "t" * 500, "short"]], truncate=["text", "note"])
+    assert line.split() == ["i" * 40, f"{'t' * 30}…", "short"]
+    assert len(line) == 80
+    assert format_table(["id"], [["i" * 500]]) == ["id", "i" * 500]
+
+
+def test_truncation_counts_wide_characters_twice() -> None:
+    _, line = format_table(["text"], [["界" * 100]], truncate=["text"])
+    assert line.count("界") == 39
+
+
+def test_table_shows_times_to_the_minute() -> None:
+    assert format_table(["time"], [[datetime(2030, 1, 2, 3, 4, 5, tzinfo=UTC)]])[1] == "2030-01-02 03:04"
+
+
+def test_control_characters_in_cells_are_escaped() -> None:
+    assert format_table(["a", "b"], [["x\ny\x1b[31m[bold]", None]])[1:] == ["x\\u000ay\\u001b[31m[bold]"]
+
+
+def test_csv_has_all_columns_and_escapes_formulas() -> None:
+    assert run("--format", "csv").splitlines() == [
+        '"node","key","value","run.outcome","nodes"',
+        '"1","a.""b.c""","\'=1+1","OK","[""1"",""2""]"',
+        '"2","x",-5,"","[]"',
+    ]
+
+
+def test_chosen_columns_keep_their_order_in_every_format() -> None:
+    options = ("-c", "value", "-c", "run.outcome", "-f")
+    assert run(*options, "csv") == '"value","run.outcome"\n"\'=1+1","OK"\n-5,""\n'
+    assert run(*options, "table") == run(*options, "text") == "value  run.outcome\n=1+1   OK\n-5\n"
+    expected = {"version": 1, "environment": 5, "keys": [{"value": "=1+1", "run.outcome": "OK"}, {"value": -5}]}
+    assert loads(run(*options, "json")) == typed.load_yaml(run(*options, "yaml")) == expected
+
+
+def test_json_and_yaml_encode_the_declared_type() -> None:
+    assert msgspec.json.decode(run("-f", "json"), type=RowList) == RowList(5, ROWS)
+    assert typed.load_yaml(run("-f", "yaml")) == loads(run("-f", "json"))
+
+
+def test_unknown_column_error_lists_valid_columns() -> None:
+    result = CliRunner().invoke(list_rows, ["-c", "nodee"])
+    assert result.exit_code == 2
+    assert "'node', 'key', 'value'" in result.output
+
+
+texts = st.text(st.characters(exclude_categories=["Cs"])) | st.sampled_from(
+    ["=1", "+1", "-1", "@a", "\t=", "\r\n", "'='"]
+)
+values = st.none() | st.booleans() | st.integers() | st.floats(allow_nan=False, allow_infinity=False) | texts
+
+
+@given(st.lists(st.tuples(values, texts), max_size=5))
+def test_csv_round_trips(rows: list[tuple[Any, str]]) -> None:
+    headings, *parsed_rows = csv.reader(io.StringIO(format_csv(["a", "b"], rows), newline=""))
+    assert headings == ["a", "b"]
+    for row, (value, text) in zip(parsed_rows, rows, strict=True):
+        assert row[1].removeprefix("'") == text
+        if isinstance(value, (int, float)) and not isinstance(value, bool):
+            assert type(value)(row[0]) == value
+        else:
+            assert row[0][:1] not in tuple("=+-@\t\r\n")
