@@ -17,7 +17,7 @@ from tests.support import skips
 
 def pytest_configure(config):
     rules = skips.load(Path(__file__).with_name("skips.txt"))
-    config.pluginmanager.register(skips.Plugin(rules, {{"always", "no-root"}}, strict=STRICT))
+    config.pluginmanager.register(skips.SkipPolicy(rules, {{"always", "no-root"}}, strict=STRICT))
 """
 TESTS = """
 import pytest

@@ -21,7 +21,7 @@ GRACE = 3.0
 WAIT = 30.0
 _RUN = f"""
 from configdb_sync.web import connections
-connections.PATIENCE = connections.Patience(grace={GRACE}, linger=1.0)
+connections.TIMEOUTS = connections.ClientTimeouts(grace={GRACE}, linger=1.0)
 from configdb_sync.cli.main import main
 main()
 """

@@ -36,10 +36,10 @@ def connection(worker: Any, size: int, phase: Phase) -> Connection:
 
 def test_who_holds_most_is_closed_when_it_is_too_much(worker: Any) -> None:
     small, large = connection(worker, 20 * MIB, Phase.BODY), connection(worker, 40 * MIB, Phase.BODY)
-    worker._bound_memory()
+    worker._enforce_memory_limit()
     assert worker.nr_conns == 2
     busy = connection(worker, 41 * MIB, Phase.BUSY)
-    worker._bound_memory()
+    worker._enforce_memory_limit()
     assert worker._connections == {small, busy}
     assert (large.phase, large.buffered_bytes, worker.nr_conns) == (Phase.CLOSED, 0, 2)
     assert worker.lines == [
