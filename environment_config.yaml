@@ -6,7 +6,7 @@
 attributes:
   metadata:
     group: other
-    label: ConfigDB synchronisation
+    label: ConfigDB synchronization
     weight: 90
     toggleable: true
     # Do not set `enabled` here: Nailgun would copy it over the real state in the deployment data.

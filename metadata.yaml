@@ -1,6 +1,6 @@
 # What Fuel knows of the plugin. Its version is the product's: a test compares them.
 name: configdb-sync
-title: ConfigDB synchronisation
+title: ConfigDB synchronization
 version: '0.1.0'
 description: >-
   Uploads the settings of the environment's nodes to ConfigDB before they are deployed, and brings the overrides made

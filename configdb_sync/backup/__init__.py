@@ -1,1 +1,1 @@
-"""The product's state as one file, and back: what is in it, how it is copied while everything runs, how it is read."""
+"""Back up the state (databases, tokens and keys) to a single file, and restore it."""

@@ -1,6 +1,6 @@
-"""A backup as a file: a compressed tar that begins with its manifest. Nothing that is read from it is trusted.
+"""The backup file format: a gzipped tar archive whose first member is a manifest.
 
-The manifest has the digests of all files, and the addresses of databases that aren't in the backup.
+The manifest lists the size and digest of every file. Archives are treated as untrusted input.
 """
 
 from __future__ import annotations
@@ -8,15 +8,14 @@ from __future__ import annotations
 import contextlib
 import hashlib
 import io
-import json
 import os
-import re
 import tarfile
 import zlib
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass
 from pathlib import Path
-from typing import IO, Any
+from typing import IO, Annotated
+
+import msgspec
 
 from configdb_sync.common.private_files import create_private_file, open_private_file
 from configdb_sync.errors import StateError
@@ -29,11 +28,11 @@ STATE_DATABASE_NAME = "configdb-sync.sqlite"
 CONFIGDB_DATABASE_NAME = "configdb.sqlite"
 SECRET_NAMES = ("mask.key", "configdb.token", "tenants.token", "tenants-public.key")
 PART_NAMES = (STATE_DATABASE_NAME, CONFIGDB_DATABASE_NAME, *SECRET_NAMES)
-"""All files that a backup may hold, by their names in the archive. No name of an archive is used as a path."""
+"""The files that a backup may contain. Any other member name is rejected, so it is never used as a path."""
 
-_SHA256_PATTERN = re.compile(r"[0-9a-f]{64}")
 _CHUNK_BYTES = 1 << 20
-_BAD_BACKUP_HINT = "name another backup"
+_BAD_BACKUP_HINT = "use another backup"
+_NEWER_VERSION_HINT = "restore it with the version that created it, or a newer one"
 _EXTENDED_HEADER_TYPES = frozenset(
     {
         tarfile.XHDTYPE,
@@ -46,109 +45,102 @@ _EXTENDED_HEADER_TYPES = frozenset(
 )
 
 
-@dataclass(frozen=True)
-class BackupFile:
-    """One file of a backup: its size in bytes and its sha256 in hexadecimal."""
+class BackupFile(msgspec.Struct, frozen=True):
+    """The size in bytes and the hexadecimal SHA-256 digest of a file in a backup."""
 
-    size: int
-    sha256: str
+    size: Annotated[int, msgspec.Meta(ge=0)]
+    sha256: Annotated[str, msgspec.Meta(pattern=r"\A[0-9a-f]{64}\Z")]
 
 
-@dataclass(frozen=True)
-class Manifest:
-    """``version`` of the product that made the backup; ``created``: ISO 8601; ``elsewhere``: the databases that aren't
-    SQLite's, with their addresses without a password."""
+class Manifest(msgspec.Struct, frozen=True):
+    """The table of contents of a backup.
+
+    ``version`` is the version of configdb-sync that wrote it, and ``created`` is an ISO 8601 time.
+    ``external_databases`` holds the URLs, without passwords, of the non-SQLite databases that were left out.
+    """
 
     version: str
     created: str
     parts: Mapping[str, BackupFile]
     external_databases: Mapping[str, str]
+    format: int = FORMAT_VERSION
+
+
+class _ManifestHeader(msgspec.Struct):
+    """The only field that manifests of all formats share."""
+
+    format: int
 
 
 def encode_manifest(manifest: Manifest) -> bytes:
-    """Return a manifest as JSON; ``decode`` gives the same one back."""
-    content = {
-        "format": FORMAT_VERSION,
-        "version": manifest.version,
-        "created": manifest.created,
-        "parts": {name: {"size": part.size, "sha256": part.sha256} for name, part in manifest.parts.items()},
-        "elsewhere": dict(manifest.external_databases),
-    }
-    return (json.dumps(content, indent=1) + "\n").encode("ascii")
+    """Serialize a manifest to JSON."""
+    return msgspec.json.format(msgspec.json.encode(manifest)) + b"\n"
 
 
 def decode_manifest(content: bytes) -> Manifest:
-    """Return the manifest that the bytes hold. Raises ``StateError`` if there is none, or of another format."""
+    """Parse a manifest. Raises ``StateError`` if it is invalid or has an unsupported format."""
     try:
-        found: Any = json.loads(content)
-    except (ValueError, RecursionError):
-        found = None
-    if not isinstance(found, dict) or not isinstance(found.get("format"), int):
-        raise StateError("the archive is no backup of configdb-sync", hint=_BAD_BACKUP_HINT)
-    if found["format"] != FORMAT_VERSION:
-        raise StateError(
-            f"the backup is of format {found['format']}, this version reads {FORMAT_VERSION}",
-            hint="restore it with the version that made it, or a newer one",
-        )
-    version, created, parts, elsewhere = (found.get(name) for name in ("version", "created", "parts", "elsewhere"))
-    if not isinstance(parts, dict) or not isinstance(elsewhere, dict):
-        raise StateError("the backup's manifest isn't as it must be", hint=_BAD_BACKUP_HINT)
-    if not all(isinstance(one, str) and one.isprintable() for one in (version, created, *elsewhere.values())):
-        raise StateError("the backup's manifest isn't as it must be", hint=_BAD_BACKUP_HINT)
-    return Manifest(str(version), str(created), {name: _part(name, part) for name, part in parts.items()}, elsewhere)
-
-
-def _part(name: str, found: Any) -> BackupFile:
-    if name not in PART_NAMES:
-        raise StateError(
-            f"the backup has a part {name[:60]!r} that this version doesn't know",
-            hint="restore it with the version that made it, or a newer one",
-        )
-    size, digest = (found.get("size"), found.get("sha256")) if isinstance(found, dict) else (None, None)
-    if type(size) is not int or size < 0 or not isinstance(digest, str) or not _SHA256_PATTERN.fullmatch(digest):
-        raise StateError(f"the backup's manifest isn't as it must be: {name}", hint=_BAD_BACKUP_HINT)
-    return BackupFile(size, digest)
+        format_version = msgspec.json.decode(content, type=_ManifestHeader).format
+        if format_version != FORMAT_VERSION:
+            raise StateError(
+                f"the backup has format {format_version}, but this version only reads format {FORMAT_VERSION}",
+                hint=_NEWER_VERSION_HINT,
+            )
+        manifest = msgspec.json.decode(content, type=Manifest)
+    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+        raise StateError("the backup has an invalid manifest", hint=_BAD_BACKUP_HINT) from None
+    # These strings are printed, so they must not contain terminal escape sequences.
+    if not all(map(str.isprintable, (manifest.version, manifest.created, *manifest.external_databases.values()))):
+        raise StateError("the backup's manifest contains control characters", hint=_BAD_BACKUP_HINT)
+    for name in manifest.parts:
+        if name not in PART_NAMES:
+            raise StateError(f"the backup contains an unknown file {name[:60]!r}", hint=_NEWER_VERSION_HINT)
+    return manifest
 
 
 class _PlainTarInfo(tarfile.TarInfo):
-    """A member as ``write`` makes it. Further headers are refused before they are read: they are read into memory, and
-    may follow each other without end."""
+    """A tar member without extended headers, which ``write`` never produces.
 
-    # Only the member's first block is read here. Not all versions of Python call `frombuf`.
+    ``tarfile`` reads extended headers into memory and follows chains of them without limit, so they are rejected
+    before they are read.
+    """
+
+    # Only the member's first block has been read at this point. The public `frombuf` is not called by every Python
+    # version.
     def _proc_member(self, archive: tarfile.TarFile) -> tarfile.TarInfo:
         if self.type in _EXTENDED_HEADER_TYPES or self.size < 0:
-            raise tarfile.ReadError("a header that no backup has")
+            raise tarfile.ReadError("unsupported tar header")
         return super()._proc_member(archive)  # type: ignore[misc,no-any-return]
 
 
 def describe_file(path: Path) -> BackupFile:
-    """Return size and digest of a file."""
+    """Return the size and digest of a file."""
     with path.open("rb") as file:
         return BackupFile(path.stat().st_size, hashlib.file_digest(file, "sha256").hexdigest())
 
 
 def write(path: Path, manifest: Manifest, files: Mapping[str, Path]) -> None:
-    """Write an archive of mode 0600, whole or not at all; ``files`` by their names in it.
+    """Atomically write an archive with mode 0600. ``files`` maps member names to source paths.
 
-    Raises ``StateError`` if it is there already or can't be written.
+    Raises ``StateError`` if ``path`` exists or cannot be written.
     """
     temporary = path.with_name(f".{path.name}.{os.getpid()}")
     try:
         if path.exists():
-            raise StateError(f"{path} is there already", hint="name another file")
+            raise StateError(f"{path} already exists", hint="choose another file name")
         with (
             create_private_file(temporary) as file,
             tarfile.open(fileobj=file, mode="w:gz", compresslevel=6, format=tarfile.USTAR_FORMAT) as tar,
         ):
             _add_member(tar, MANIFEST_NAME, io.BytesIO(content := encode_manifest(manifest)), len(content))
             for name, source in files.items():
-                with source.open("rb") as opened:
-                    _add_member(tar, name, opened, manifest.parts[name].size)
-        # A link, not a rename: it takes no other file's place.
+                with source.open("rb") as source_file:
+                    _add_member(tar, name, source_file, manifest.parts[name].size)
+        # Unlike a rename, a hard link fails if the target exists.
         os.link(temporary, path)
     except OSError as error:
         raise StateError(
-            f"the backup {path} can't be written: {error.strerror or error}", hint="name another file"
+            f"the backup {path} can't be written: {error.strerror or error}", hint="choose another file name"
         ) from None
     finally:
         with contextlib.suppress(OSError):
@@ -162,39 +154,39 @@ def _add_member(tar: tarfile.TarFile, name: str, source: IO[bytes], size: int) -
 
 
 def unpack(path: Path, directory: Path) -> Manifest:
-    """Unpack a backup into a directory and return its manifest.
+    """Extract a backup into a directory and return its manifest.
 
-    The directory then holds plain files with names of ``PARTS``, each as the manifest says. Raises ``StateError`` for
-    anything else in the archive, ``SettingsError`` for one that is open to others.
+    Only regular files named in ``PART_NAMES`` that match the manifest are extracted. Raises ``StateError`` if the
+    archive contains anything else, and ``SettingsError`` if other users can access it.
     """
     try:
-        # Its readers have every password in it, and its writers decide on the state.
+        # Anyone who can read a backup has all its passwords, and anyone who can write it controls the restored state.
         with (
             open_private_file(path, "the backup", hint=_BAD_BACKUP_HINT) as file,
             tarfile.open(fileobj=file, mode="r:gz", tarinfo=_PlainTarInfo) as tar,
         ):
             members = _iter_members(tar)
-            name, first = next(members, (None, None))
-            if name != MANIFEST_NAME or first is None:
-                raise StateError(f"{path} is no backup of configdb-sync", hint=_BAD_BACKUP_HINT)
-            described = decode_manifest(first.read(MAX_MANIFEST_BYTES + 1)[:MAX_MANIFEST_BYTES])
-            left = dict(described.parts)
+            name, manifest_file = next(members, (None, None))
+            if name != MANIFEST_NAME or manifest_file is None:
+                raise StateError(f"{path} is not a configdb-sync backup", hint=_BAD_BACKUP_HINT)
+            manifest = decode_manifest(manifest_file.read(MAX_MANIFEST_BYTES + 1)[:MAX_MANIFEST_BYTES])
+            pending_parts = dict(manifest.parts)
             for name, content in members:
-                if name not in left:
+                if name not in pending_parts:
                     raise StateError(
-                        f"{path} holds {str(name)[:60]!r}, which its manifest doesn't name (once)",
+                        f"{path} contains a duplicate or unlisted file {name[:60]!r}",
                         hint=_BAD_BACKUP_HINT,
                     )
-                _extract(directory / name, content, left.pop(name))
+                _extract(directory / name, content, pending_parts.pop(name))
     except (tarfile.TarError, EOFError, zlib.error) as error:
-        raise StateError(f"{path} is no whole backup: {type(error).__name__}", hint=_BAD_BACKUP_HINT) from None
+        raise StateError(f"{path} is damaged or not a backup: {type(error).__name__}", hint=_BAD_BACKUP_HINT) from None
     except OSError as error:
         raise StateError(
-            f"the backup {path} can't be read: {error.strerror or 'it is no archive'}", hint=_BAD_BACKUP_HINT
+            f"the backup {path} can't be read: {error.strerror or 'not an archive'}", hint=_BAD_BACKUP_HINT
         ) from None
-    if left:
-        raise StateError(f"{path} is no whole backup: it lacks {', '.join(sorted(left))}", hint=_BAD_BACKUP_HINT)
-    return described
+    if pending_parts:
+        raise StateError(f"{path} is incomplete: missing {', '.join(sorted(pending_parts))}", hint=_BAD_BACKUP_HINT)
+    return manifest
 
 
 def _iter_members(tar: tarfile.TarFile) -> Iterator[tuple[str, IO[bytes]]]:
@@ -202,23 +194,23 @@ def _iter_members(tar: tarfile.TarFile) -> Iterator[tuple[str, IO[bytes]]]:
         content = tar.extractfile(member) if member.isreg() else None
         if content is None or member.name not in {MANIFEST_NAME, *PART_NAMES}:
             raise StateError(
-                f"the archive holds {member.name[:60]!r}, which no backup has: nothing of it was used",
-                hint="was it made by `configdb-sync admin backup`, and is it as it was?",
+                f"the archive contains an unexpected entry {member.name[:60]!r}; nothing was restored",
+                hint="use an unmodified file created by `configdb-sync admin backup FILE`",
             )
         yield member.name, content
 
 
 def _extract(target: Path, content: IO[bytes], part: BackupFile) -> None:
-    digest, left = hashlib.sha256(), part.size
+    digest, remaining_bytes = hashlib.sha256(), part.size
     with create_private_file(target) as file:
         while chunk := content.read(_CHUNK_BYTES):
-            left -= len(chunk)
-            if left < 0:
+            remaining_bytes -= len(chunk)
+            if remaining_bytes < 0:
                 break
             digest.update(chunk)
             file.write(chunk)
-    if left or digest.hexdigest() != part.sha256:
+    if remaining_bytes or digest.hexdigest() != part.sha256:
         raise StateError(
-            f"{target.name} in the backup isn't what its manifest says: the archive was changed or broken",
+            f"{target.name} in the backup does not match the manifest: the archive is damaged or was modified",
             hint=_BAD_BACKUP_HINT,
         )

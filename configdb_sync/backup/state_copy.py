@@ -1,6 +1,6 @@
-"""The state as a whole: copied to a backup while services and runs are active, and restored from one.
+"""Back up and restore the state while services and runs are active.
 
-SQLite's databases are copied while others write to them, and written over while others read them.
+SQLite's online backup API copies databases that are being written, and overwrites databases that are being read.
 """
 
 from __future__ import annotations
@@ -36,9 +36,11 @@ _LOCK_FILE_PATTERN = re.compile(r"environment-(\d+)\.lock")
 
 @dataclass(frozen=True)
 class StateFiles:
-    """Where the parts of the state are, by their names in a backup: ``databases`` are SQLite's files, ``secrets`` the
-    small files of the state directory, ``elsewhere`` the addresses (without a password) of other databases. ``key_file``
-    encrypts the databases, and is no part of a backup."""
+    """The locations of the parts of the state, keyed by their names in a backup.
+
+    ``databases`` are SQLite files, ``secrets`` are tokens and keys in the state directory, and ``external_databases``
+    are URLs without passwords. ``key_file`` encrypts the databases and is never backed up.
+    """
 
     databases: Mapping[str, Path]
     secrets: Mapping[str, Path]
@@ -47,97 +49,105 @@ class StateFiles:
 
 
 def locate_state_files(
-    state: StateDirectory, database: str, configdb_database: str, key_file: Path | None = None
+    state: StateDirectory, database_url: str, configdb_database_url: str, key_file: Path | None = None
 ) -> StateFiles:
-    """Return where everything is, or would be. Raises ``StateError`` for an unusable URL."""
+    """Return the locations of the state's files, which need not exist. Raises ``StateError`` for an invalid URL."""
     databases: dict[str, Path] = {}
-    elsewhere: dict[str, str] = {}
-    for name, text in ((STATE_DATABASE_NAME, database), (CONFIGDB_DATABASE_NAME, configdb_database)):
-        url = parse_database_url(text, name)
+    external_databases: dict[str, str] = {}
+    for name, raw_url in ((STATE_DATABASE_NAME, database_url), (CONFIGDB_DATABASE_NAME, configdb_database_url)):
+        url = parse_database_url(raw_url, name)
         if url.get_backend_name() == "sqlite" and url.database:
             databases[name] = Path(url.database)
         else:
-            elsewhere[name] = f"{url.get_backend_name()}://{format_hosts(url)}/{url.database or ''}"
-    return StateFiles(databases, {name: state.path / name for name in SECRET_NAMES}, elsewhere, key_file)
+            external_databases[name] = f"{url.get_backend_name()}://{format_hosts(url)}/{url.database or ''}"
+    return StateFiles(databases, {name: state.path / name for name in SECRET_NAMES}, external_databases, key_file)
 
 
 def create_backup(path: Path, files: StateFiles, now: datetime) -> Manifest:
-    """Write the state's backup to a new file and return what is in it. Raises ``StateError``."""
+    """Write a backup to a new file and return its manifest. Raises ``StateError``."""
     databases = {name: source for name, source in files.databases.items() if source.is_file()}
     secrets = {name: source for name, source in files.secrets.items() if source.is_file()}
     if not databases and not files.external_databases:
-        raise StateError("there is nothing to back up: the state has no database yet", hint="see --state")
+        raise StateError(
+            "there is nothing to back up: the state has no database yet",
+            hint="check that `state` is the right directory",
+        )
     try:
-        # Beside the archive: it holds the same secrets, on the same disk, for its owner alone.
+        # The copies hold the same secrets as the archive, so keep them on the same disk, in a private directory.
         with tempfile.TemporaryDirectory(prefix=".configdb-sync-backup-", dir=path.parent) as temporary:
             copies = {name: Path(temporary) / name for name in databases}
             snapshot_databases({databases[name]: copies[name] for name in databases})
-            packed = {**copies, **secrets}
-            parts = {name: archive.describe_file(file) for name, file in packed.items()}
-            described = Manifest(__version__, now.isoformat(timespec="seconds"), parts, files.external_databases)
-            archive.write(path, described, packed)
+            members = {**copies, **secrets}
+            parts = {name: archive.describe_file(file) for name, file in members.items()}
+            manifest = Manifest(__version__, now.isoformat(timespec="seconds"), parts, files.external_databases)
+            archive.write(path, manifest, members)
     except OSError as error:
-        raise StateError(f"the backup {path} can't be written: {error.strerror}", hint="name another file") from None
-    return described
+        raise StateError(
+            f"the backup {path} can't be written: {error.strerror}", hint="choose another file name"
+        ) from None
+    return manifest
 
 
 def restore_backup(
     path: Path, directory: Path, files: StateFiles, *, replace: bool, wait: float, clock: Clock
 ) -> Manifest:
-    """Restore the state (``directory`` and ``files``) from a backup; return the backup's manifest.
+    """Restore the state in ``directory`` from a backup, and return the backup's manifest.
 
-    Nothing is changed before the whole archive is checked. Each database is written over in one transaction, so
-    services may go on. With a key file the databases are encrypted, whether or not those in the backup are. Raises
-    ``StateError`` for a bad archive, for one of a newer version or whose key isn't there, and for a state that isn't
-    empty unless ``replace`` is set; ``BusyError`` if a run is still at work after ``wait`` seconds.
+    The whole archive is verified before anything is changed. Each database is overwritten in one transaction, so
+    services can keep running. If a key file is set, the restored databases are encrypted even if the backup is not.
+
+    Raises ``StateError`` if the archive is invalid, comes from a newer version or needs a missing key, or if the state
+    is not empty and ``replace`` is false. Raises ``BusyError`` if a run is still active after ``wait`` seconds.
     """
-    if not replace and (there := list(_iter_existing_parts(files))):
+    if not replace and (existing_parts := list(_iter_existing_parts(files))):
         raise StateError(
-            f"the state isn't empty: {', '.join(there)}; nothing was changed",
-            hint="--replace puts the backup in its place; make a backup of it before",
+            f"the state directory already contains {', '.join(existing_parts)}; nothing was changed",
+            hint="back it up first, then pass `replace=True` to overwrite it",
         )
     with tempfile.TemporaryDirectory(prefix=".restore-", dir=directory) as temporary:
-        unpacked = Path(temporary)
-        found = archive.unpack(path, unpacked)
+        staging = Path(temporary)
+        manifest = archive.unpack(path, staging)
         for name in (STATE_DATABASE_NAME, CONFIGDB_DATABASE_NAME):
-            if name in found.parts:
-                _prepare_database(unpacked / name, name, files)
-        if {STATE_DATABASE_NAME, CONFIGDB_DATABASE_NAME} <= found.parts.keys():
-            # If ConfigDB isn't restored with it, ConfigDB's digests show what was written since the backup (U18).
+            if name in manifest.parts:
+                _prepare_database(staging / name, name, files)
+        if {STATE_DATABASE_NAME, CONFIGDB_DATABASE_NAME} <= manifest.parts.keys():
+            # If an external ConfigDB is newer than the backup, its digests reveal what was written since (U18).
             with closing(
-                open_store(with_key_file(f"sqlite:///{unpacked / STATE_DATABASE_NAME}", files.key_file))
+                open_store(with_key_file(f"sqlite:///{staging / STATE_DATABASE_NAME}", files.key_file))
             ) as database:
                 mark_records_restored(database)
         with _lock_all_environments(directory, wait, clock):
-            for name in found.parts:
+            for name in manifest.parts:
                 if name in files.databases:
-                    overwrite_database(unpacked / name, files.databases[name])
+                    overwrite_database(staging / name, files.databases[name])
                 else:
-                    (unpacked / name).replace(files.secrets[name])
-    return found
+                    (staging / name).replace(files.secrets[name])
+    return manifest
 
 
 def _iter_existing_parts(files: StateFiles) -> Iterator[str]:
-    for each in (files.databases, files.secrets):
-        yield from (name for name, path in each.items() if path.exists() and path.stat().st_size)
+    for paths in (files.databases, files.secrets):
+        yield from (name for name, path in paths.items() if path.exists() and path.stat().st_size)
 
 
 def _prepare_database(path: Path, name: str, files: StateFiles) -> None:
     if name not in files.databases:
         raise StateError(
-            f"the backup holds {name}, and by the settings this is kept at {files.external_databases[name]}",
-            hint="restore without that setting, or bring the content there by other means",
+            f"the backup contains {name}, but the settings place that database at {files.external_databases[name]}",
+            hint="restore without that setting, or copy the data with the database's own tools",
         )
     check_integrity(path, name)
     url = with_key_file(f"sqlite:///{path}", files.key_file)
-    # Opening refuses a newer version's tables and brings an older one's up to date.
-    opened, tables = (open_configdb, CONFIGDB_SCHEMA) if name == CONFIGDB_DATABASE_NAME else (open_store, STORE_TABLES)
+    # Opening the database rejects a newer schema and upgrades an older one.
+    open_database, tables = (
+        (open_configdb, CONFIGDB_SCHEMA) if name == CONFIGDB_DATABASE_NAME else (open_store, STORE_TABLES)
+    )
     try:
-        with closing(opened(url)) as database:
+        with closing(open_database(url)) as database:
             if files.key_file is not None:
                 convert(database, tables)
     except EncryptionKeyError as error:
-        raise StateError(f"in the backup {error.message}; nothing was changed", hint=error.hint) from None
+        raise StateError(f"cannot restore the backup: {error.message}; nothing was changed", hint=error.hint) from None
 
 
 @contextlib.contextmanager
@@ -153,10 +163,10 @@ _BUSY_TIMEOUT_SECONDS = 60.0
 
 
 def snapshot_databases(sources: Mapping[Path, Path]) -> None:
-    """Copy databases to new files of mode 0600, all as they were at one moment. Raises ``StateError``.
+    """Copy databases to new files with mode 0600, as one consistent snapshot. Raises ``StateError``.
 
-    Writers wait only for the moment in which reading begins. The copy is what a product that was killed then would
-    have left, and it continues from that.
+    ``sources`` maps each database to its copy. Writers are only blocked while the read transactions start. The snapshot
+    looks like the state after a crash, which the next run recovers from.
     """
     with contextlib.ExitStack() as stack, _translate_errors("copied"):
         writers = [stack.enter_context(_connect(source)) for source in sources]
@@ -172,14 +182,14 @@ def snapshot_databases(sources: Mapping[Path, Path]) -> None:
             _create_empty_private_file(target)
             with _connect(target) as copy:
                 reader.backup(copy)
-                # One file, without the side files of the other mode.
+                # Leave WAL mode, so that the copy is a single file.
                 copy.execute("PRAGMA journal_mode=DELETE")
 
 
 def overwrite_database(source: Path, target: Path) -> None:
-    """Replace a database's content (in a new file of mode 0600 if there is none) by another one's, in one transaction.
+    """Replace the contents of ``target`` with those of ``source`` in one transaction. Raises ``StateError``.
 
-    Its users see the old content or the new. Raises ``StateError``.
+    A missing target is created with mode 0600.
     """
     with _translate_errors("restored"):
         if not target.exists():
@@ -190,14 +200,14 @@ def overwrite_database(source: Path, target: Path) -> None:
 
 
 def check_integrity(path: Path, name: str) -> None:
-    """Raise ``StateError`` if a file is no sound SQLite database."""
+    """Raise ``StateError`` unless the file is an intact SQLite database."""
     try:
         with _connect(path) as connection:
-            found = connection.execute("PRAGMA quick_check(1)").fetchone()
+            row = connection.execute("PRAGMA quick_check(1)").fetchone()
     except sqlite3.Error:
-        found = None
-    if found is None or found[0] != "ok":
-        raise StateError(f"{name} in the backup is no sound database", hint="restore another backup")
+        row = None
+    if row is None or row[0] != "ok":
+        raise StateError(f"{name} in the backup is not a valid SQLite database", hint="restore another backup")
 
 
 @contextlib.contextmanager
@@ -210,13 +220,15 @@ def _connect(path: Path) -> Iterator[sqlite3.Connection]:
 
 
 @contextlib.contextmanager
-def _translate_errors(what: str) -> Iterator[None]:
+def _translate_errors(action: str) -> Iterator[None]:
     try:
         yield
     except sqlite3.Error as error:
-        raise StateError(f"a database can't be {what} now: {error}", hint="try again later") from None
+        raise StateError(f"a database can't be {action} now: {error}", hint="try again later") from None
     except OSError as error:
-        raise StateError(f"a database can't be {what}: {error.strerror}", hint="is the disk full?") from None
+        raise StateError(
+            f"a database can't be {action}: {error.strerror}", hint="check that the disk is not full"
+        ) from None
 
 
 def _create_empty_private_file(path: Path) -> None:

@@ -44,7 +44,7 @@ def keystone() -> None:
 )
 @click.option("--user", metavar="NAME", help="User for the task or the service.  [default: no user is changed]")
 @file_option("--password-file", text="File with the user's password; - is standard input.", stdin=True)
-@click.option("--new-password", "renew", is_flag=True, help="Change the password of an existing user to this one.")
+@click.option("--new-password", "new_password", is_flag=True, help="Change the password of an existing user to this one.")
 @click.option("--project", default="services", show_default=True, metavar="NAME", help="The user's project.")
 @click.option(
     "--user-role", "role", default="admin", show_default=True, metavar="ROLE", help="The user's role in the project."
@@ -70,7 +70,7 @@ def register(
     from configdb_sync.keystone import registration
     from configdb_sync.keystone.login import read_login
 
-    if given["user"] is None and (password_file is not None or given["renew"]):
+    if given["user"] is None and (password_file is not None or given["new_password"]):
         raise SettingsError("a password is given without a user", hint="give --user NAME")
     trust = session.get_default_trust(session.environ.get("OS_AUTH_URL", ""))
     limits = TransferLimits(connect=5.0, read=30.0, total=60.0)

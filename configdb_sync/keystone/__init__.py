@@ -1,1 +1,1 @@
-"""Keystone: how to log in, tokens, the service catalog, and the registration of ConfigDB. All by keystoneauth1."""
+"""Keystone login, service catalog lookup and registration of ConfigDB, built on keystoneauth1."""

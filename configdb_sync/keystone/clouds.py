@@ -1,4 +1,4 @@
-"""What ``OS_*`` variables and ``clouds.yaml`` say about logging in to Keystone (U3, U5)."""
+"""Read Keystone credentials from ``OS_*`` variables and ``clouds.yaml`` (U3, U5)."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ _NON_AUTH_OPTIONS = frozenset(
 
 @dataclass(frozen=True)
 class Domain:
-    """A reference to a Keystone domain. ``attribute`` says what ``value`` is: its ``id`` or its ``name``."""
+    """A reference to a Keystone domain. ``attribute`` is ``"id"`` or ``"name"``."""
 
     attribute: str
     value: str
@@ -50,8 +50,7 @@ _DEFAULT_DOMAIN = Domain("id", "default")
 
 @dataclass(frozen=True)
 class Cloud:
-    """How to log in. ``auth`` holds what the auth type takes (``auth_url``, ``username``, ``password``, ...): never
-    shown."""
+    """The parameters of a Keystone login. ``auth`` holds the auth plugin's options, including secrets."""
 
     auth_type: str
     auth: Mapping[str, str] = field(repr=False)
@@ -107,32 +106,33 @@ def get_master_defaults(environ: Mapping[str, str], master_hosts: Collection[str
 
 
 def read(environ: Mapping[str, str]) -> Cloud:
-    """Return the cloud that the environment's variables name; a variable goes before the file.
+    """Return the login described by the environment. Variables take precedence over ``clouds.yaml``.
 
-    ``OS_CLOUD`` picks one of ``clouds.yaml`` (``OS_CLIENT_CONFIG_FILE``, the working directory, ``~/.config/openstack``,
-    ``/etc/openstack``; ``secure.yaml`` beside it is laid over it). Raises ``SettingsError``.
+    ``OS_CLOUD`` selects an entry of ``clouds.yaml``, which is searched for in ``OS_CLIENT_CONFIG_FILE``, the working
+    directory, ``~/.config/openstack`` and ``/etc/openstack``. A ``secure.yaml`` next to it is merged in. Raises
+    ``SettingsError``.
     """
-    named = environ.get("OS_CLOUD")
-    entry = _load_cloud_entry(named, environ) if named else {}
-    given = {name[3:].lower(): value for name, value in environ.items() if name.startswith("OS_") and value != ""}
+    cloud_name = environ.get("OS_CLOUD")
+    entry = _load_cloud_entry(cloud_name, environ) if cloud_name else {}
+    variables = {name[3:].lower(): value for name, value in environ.items() if name.startswith("OS_") and value != ""}
     auth = dict(entry.get("auth", {}))
-    auth |= {name: value for name, value in given.items() if name not in _NON_AUTH_OPTIONS}
+    auth |= {name: value for name, value in variables.items() if name not in _NON_AUTH_OPTIONS}
     if "tenant_name" in auth:
         auth.setdefault("project_name", auth.pop("tenant_name"))
 
-    def one(*names: str) -> str | None:
-        return next((place[name] for place in (given, entry) for name in names if place.get(name)), None)
+    def get_option(*names: str) -> str | None:
+        return next((source[name] for source in (variables, entry) for name in names if source.get(name)), None)
 
     if "auth_url" not in auth:
-        raise SettingsError("Keystone's address isn't known", hint="set OS_AUTH_URL, or OS_CLOUD and a clouds.yaml")
-    ca_file = one("cacert")
+        raise SettingsError("the Keystone URL is not set", hint="set OS_AUTH_URL, or OS_CLOUD and a clouds.yaml")
+    ca_file = get_option("cacert")
     return Cloud(
-        auth_type=one("auth_type") or "password",
+        auth_type=get_option("auth_type") or "password",
         auth=auth,
-        region=one("region_name"),
-        interface=(one("interface", "endpoint_type") or "public").removesuffix("URL"),
+        region=get_option("region_name"),
+        interface=(get_option("interface", "endpoint_type") or "public").removesuffix("URL"),
         ca_file=Path(ca_file) if ca_file else None,
-        insecure=given.get("insecure", "").lower() in {"1", "true", "yes"} or entry.get("verify") is False,
+        insecure=variables.get("insecure", "").lower() in {"1", "true", "yes"} or entry.get("verify") is False,
     )
 
 
@@ -140,7 +140,9 @@ def _load_cloud_entry(name: str, environ: Mapping[str, str]) -> dict[str, Any]:
     path = _find_clouds_file(environ)
     clouds = _load_clouds(path)
     if name not in clouds:
-        raise SettingsError(f"{path} has no cloud {name!r}", hint=f"it has {', '.join(clouds) or 'none'}: set OS_CLOUD")
+        raise SettingsError(
+            f"{path} has no cloud {name!r}", hint=f"set OS_CLOUD to one of its clouds: {', '.join(clouds) or 'none'}"
+        )
     entry = _require_mapping(clouds[name], f"cloud {name} of {path}")
     secure_file = path.with_name("secure.yaml")
     if secure_file.is_file():
@@ -153,44 +155,49 @@ def _load_cloud_entry(name: str, environ: Mapping[str, str]) -> dict[str, Any]:
     return _validate_entry(f"{path}, cloud {name}", entry)
 
 
-def _validate_entry(place: str, entry: Mapping[str, Any]) -> dict[str, Any]:
-    """Return what is used of a cloud, each value by the rule of all settings; what is empty is left out."""
-    auth = _require_mapping(entry.get("auth", {}), f"auth of {place}")
-    texts = {
-        name: parsers.parse_optional_setting(place, entry, name, parsers.get_login_parser(name))
+def _validate_entry(origin: str, entry: Mapping[str, Any]) -> dict[str, Any]:
+    """Validate the options of a cloud entry that we use, and drop empty auth options."""
+    auth = _require_mapping(entry.get("auth", {}), f"auth of {origin}")
+    options = {
+        name: parsers.parse_optional_setting(origin, entry, name, parsers.get_login_parser(name))
         for name in ("auth_type", "region_name", "interface", "endpoint_type", "cacert")
     }
-    logins = {
+    auth_options = {
         str(name): parsers.parse_optional_setting(
-            place, {f"auth.{name}": value}, f"auth.{name}", parsers.get_login_parser(str(name))
+            origin, {f"auth.{name}": value}, f"auth.{name}", parsers.get_login_parser(str(name))
         )
         for name, value in auth.items()
     }
     return {
-        **texts,
-        "auth": {name: value for name, value in logins.items() if value is not None},
-        "verify": parsers.parse_optional_setting(place, entry, "verify", parsers.parse_bool),
+        **options,
+        "auth": {name: value for name, value in auth_options.items() if value is not None},
+        "verify": parsers.parse_optional_setting(origin, entry, "verify", parsers.parse_bool),
     }
 
 
 def _find_clouds_file(environ: Mapping[str, str]) -> Path:
-    named = environ.get("OS_CLIENT_CONFIG_FILE")
-    if named and not Path(named).is_file():
-        raise SettingsError(f"OS_CLIENT_CONFIG_FILE names {named}, which is no file", hint="name a clouds.yaml")
-    home = environ.get("XDG_CONFIG_HOME") or (f"{environ['HOME']}/.config" if environ.get("HOME") else None)
-    places = [
-        *([Path(named)] if named else []),
+    explicit_path = environ.get("OS_CLIENT_CONFIG_FILE")
+    if explicit_path and not Path(explicit_path).is_file():
+        raise SettingsError(
+            f"OS_CLIENT_CONFIG_FILE points to {explicit_path}, which is not a file",
+            hint="set it to the path of a clouds.yaml",
+        )
+    config_home = environ.get("XDG_CONFIG_HOME") or (f"{environ['HOME']}/.config" if environ.get("HOME") else None)
+    candidates = [
+        *([Path(explicit_path)] if explicit_path else []),
         Path("clouds.yaml"),
-        *([Path(home) / "openstack/clouds.yaml"] if home else []),
+        *([Path(config_home) / "openstack/clouds.yaml"] if config_home else []),
         Path("/etc/openstack/clouds.yaml"),
     ]
-    found = next((place for place in places if place.is_file()), None)
-    if found is None:
-        raise SettingsError("OS_CLOUD is set, but there is no clouds.yaml", hint="name it with OS_CLIENT_CONFIG_FILE")
-    if not has_trusted_owner(found.stat()):
-        # The working directory may belong to anybody. Whoever writes this file decides which Keystone gets the password.
-        raise SettingsError(f"{found} belongs to another user", hint="name another with OS_CLIENT_CONFIG_FILE")
-    return found
+    path = next((candidate for candidate in candidates if candidate.is_file()), None)
+    if path is None:
+        raise SettingsError(
+            "OS_CLOUD is set, but there is no clouds.yaml", hint="set OS_CLIENT_CONFIG_FILE to its path"
+        )
+    if not has_trusted_owner(path.stat()):
+        # Anyone may own the working directory, and whoever writes this file chooses which server receives the password.
+        raise SettingsError(f"{path} belongs to another user", hint="set OS_CLIENT_CONFIG_FILE to a file that you own")
+    return path
 
 
 def _load_clouds(path: Path) -> dict[str, Any]:
@@ -198,12 +205,12 @@ def _load_clouds(path: Path) -> dict[str, Any]:
         content = yaml.safe_load(path.read_bytes())
     except (OSError, yaml.YAMLError, UnicodeDecodeError) as error:
         raise SettingsError(
-            f"{path} can't be read: {type(error).__name__}", hint="is it the clouds.yaml that openstackclient reads?"
+            f"{path} can't be read: {type(error).__name__}", hint="check that it is readable and valid YAML"
         ) from None
     return _require_mapping(_require_mapping(content, str(path)).get("clouds", {}), f"clouds of {path}")
 
 
-def _require_mapping(value: Any, what: str) -> dict[str, Any]:
+def _require_mapping(value: Any, description: str) -> dict[str, Any]:
     if not isinstance(value, dict):
-        raise SettingsError(f"{what} is no mapping", hint="write `name: value` lines")
+        raise SettingsError(f"{description} is not a mapping", hint="write `name: value` lines")
     return value

@@ -1,4 +1,4 @@
-"""Registers ConfigDB in Keystone: its user with a role, its service and endpoints (U5). What exists stays."""
+"""Register ConfigDB's service, endpoints and user in Keystone (U5). Registration is idempotent."""
 
 from __future__ import annotations
 
@@ -6,9 +6,9 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from keystoneauth1 import exceptions as faults
-from keystoneauth1 import plugin as plugins
+from keystoneauth1.exceptions import Unauthorized
 from keystoneauth1.identity import v3
+from keystoneauth1.plugin import AUTH_INTERFACE
 
 from configdb_sync.errors import AccessError, NotFoundError, SettingsError, UnexpectedResponseError
 from configdb_sync.http import urls
@@ -16,17 +16,19 @@ from configdb_sync.keystone.clouds import SERVICE_TYPE, Domain
 from configdb_sync.keystone.login import Login, choose_version_url
 
 KeystoneObject = Mapping[str, Any]
-"""An object of the API, with its ``id``."""
+"""A resource as the API returns it. It always has an ``id``."""
 
 INTERFACES = ("public", "internal", "admin")
+_AUTH_URL_HINT = "check OS_AUTH_URL"
 
 
 @dataclass(frozen=True)
 class Registration:
-    """What is to be there. ``user`` None: no user is touched. ``region`` None: the only one that there is.
+    """The resources that should exist in Keystone.
 
-    ``renew``: whether a user that is there already, with another password, gets this one. ``domain``: the name of the
-    domain of user and project; None for the domain of the administrator who is logged in.
+    Without ``user``, no user is created or changed. ``region`` defaults to the only region. ``new_password`` allows
+    changing the password of an existing user. ``domain`` is the name of the domain of the user and the project, and
+    defaults to that of the logged-in administrator.
     """
 
     url: str
@@ -35,7 +37,7 @@ class Registration:
     service: str = "configdb"
     user: str | None = None
     password: str | None = field(default=None, repr=False)
-    renew: bool = False
+    new_password: bool = False
     project: str = "services"
     role: str = "admin"
     domain: str | None = None
@@ -43,212 +45,228 @@ class Registration:
 
 @dataclass(frozen=True)
 class RegistrationStep:
-    """One object. ``done``: what was done for it, None if it was there already."""
+    """A resource and what was done to it. ``action`` is None if it was already up to date."""
 
     description: str
     action: str | None = None
 
 
-def register(login: Login, wanted: Registration) -> Iterator[RegistrationStep]:
-    """Make what is missing and yield each object. What can't be made is refused before anything is changed.
+def register(login: Login, registration: Registration) -> Iterator[RegistrationStep]:
+    """Create or update the resources, yielding a step for each. All lookups happen before the first change.
 
-    Raises ``SettingsError``, ``AccessError``, ``MissingError``, ``UnavailableError``, ``UnexpectedAnswerError``.
+    Raises ``SettingsError``, ``AccessError``, ``NotFoundError``, ``UnavailableError`` or ``UnexpectedResponseError``.
     """
     api = KeystoneApi(login)
-    region = _region(api, wanted.region)
-    service = _only(api, f"services of type {SERVICE_TYPE}", _services(api, wanted.service))
-    endpoints = {interface: _endpoint(api, service, interface, region) for interface in wanted.interfaces}
-    if wanted.user is not None:
-        domain = login.cloud.user_domain if wanted.domain is None else Domain("name", wanted.domain)
-        domain_id = domain.value if domain.attribute == "id" else _one(api, "domain", domain.value)["id"]
-        yield from _user_steps(api, wanted, wanted.user, domain_id)
-    done = None
+    region = _choose_region(api, registration.region)
+    service = _find_service(api, registration.service)
+    endpoints = {interface: _find_endpoint(api, service, interface, region) for interface in registration.interfaces}
+    if registration.user is not None:
+        domain = login.cloud.user_domain if registration.domain is None else Domain("name", registration.domain)
+        domain_id = domain.value if domain.attribute == "id" else _get_by_name(api, "domain", domain.value)["id"]
+        yield from _register_user(api, registration, registration.user, domain_id)
+    action = None
     if service is None:
-        service = api.make("services", type=SERVICE_TYPE, name=wanted.service, enabled=True)
-        done = "made"
-    elif service.get("enabled", True) is False:
-        api.change("services", service, enabled=True)
-        done = "enabled"
-    yield RegistrationStep(f"service {service.get('name')} of type {SERVICE_TYPE}", done)
+        service = api.create("services", type=SERVICE_TYPE, name=registration.service, enabled=True)
+        action = "created"
+    elif _is_disabled(service):
+        api.update("services", service, enabled=True)
+        action = "enabled"
+    yield RegistrationStep(f"service {service.get('name')} of type {SERVICE_TYPE}", action)
+    url = registration.url
     for interface, endpoint in endpoints.items():
-        done = None
+        action = None
         if endpoint is None:
-            place = {"service_id": service["id"], "interface": interface, "region_id": region}
-            api.make("endpoints", **place, url=wanted.url, enabled=True)
-            done = "made"
-        elif endpoint.get("url") != wanted.url:
-            api.change("endpoints", endpoint, url=wanted.url, enabled=True)
-            done = f"changed, it was {urls.redact_url(str(endpoint.get('url')))}"
-        elif endpoint.get("enabled", True) is False:
-            api.change("endpoints", endpoint, enabled=True)
-            done = "enabled"
-        yield RegistrationStep(f"{interface} endpoint {wanted.url} in {region}", done)
+            api.create(
+                "endpoints", service_id=service["id"], interface=interface, region_id=region, url=url, enabled=True
+            )
+            action = "created"
+        elif endpoint.get("url") != url:
+            api.update("endpoints", endpoint, url=url, enabled=True)
+            action = f"changed from {urls.redact_url(str(endpoint.get('url')))}"
+        elif _is_disabled(endpoint):
+            api.update("endpoints", endpoint, enabled=True)
+            action = "enabled"
+        yield RegistrationStep(f"{interface} endpoint {url} in {region}", action)
 
 
-def _user_steps(api: KeystoneApi, wanted: Registration, name: str, domain_id: str) -> Iterator[RegistrationStep]:
-    project = _one(api, "project", wanted.project, domain_id=domain_id)
-    role = next(iter(api.listed("roles", name=wanted.role)), None)
-    user = next(iter(api.listed("users", name=name, domain_id=domain_id)), None)
-    done = None
+def _register_user(
+    api: KeystoneApi, registration: Registration, name: str, domain_id: str
+) -> Iterator[RegistrationStep]:
+    project = _get_by_name(api, "project", registration.project, domain_id=domain_id)
+    role = next(iter(api.search("roles", name=registration.role)), None)
+    user = next(iter(api.search("users", name=name, domain_id=domain_id)), None)
+    action = None
     if user is None:
-        if wanted.password is None:
-            raise SettingsError(f"user {name!r} is to be made, and has no password", hint="give --password-file")
-        user = api.make("users", name=name, domain_id=domain_id, enabled=True, password=wanted.password)
-        done = "made"
-    elif _needs_password(api, user, wanted):
-        api.change("users", user, password=wanted.password)
-        done = "given the new password"
-    yield RegistrationStep(f"user {name}", done)
+        if registration.password is None:
+            raise SettingsError(f"a password is required to create user {name!r}", hint="pass `password_file`")
+        user = api.create("users", name=name, domain_id=domain_id, enabled=True, password=registration.password)
+        action = "created"
+    elif _needs_new_password(api, user, registration):
+        api.update("users", user, password=registration.password)
+        action = "password changed"
+    yield RegistrationStep(f"user {name}", action)
     if role is None:
-        role = api.make("roles", name=wanted.role)
-        yield RegistrationStep(f"role {wanted.role}", "made")
-    given = api.give_role(project, user, role)
-    yield RegistrationStep(f"role {wanted.role} of {name} on project {wanted.project}", "given" if given else None)
+        role = api.create("roles", name=registration.role)
+        yield RegistrationStep(f"role {registration.role}", "created")
+    action = "granted" if api.grant_role(project, user, role) else None
+    yield RegistrationStep(f"role {registration.role} of {name} on project {registration.project}", action)
 
 
-def _needs_password(api: KeystoneApi, user: KeystoneObject, wanted: Registration) -> bool:
-    """Return whether a user is to get the password that is given; it was asked whether it has it already."""
-    if user.get("enabled", True) is False:
-        raise AccessError(f"user {wanted.user!r} is disabled", hint="enable it: `openstack user set --enable`")
-    if wanted.password is None or api.takes(user, wanted.password):
+def _needs_new_password(api: KeystoneApi, user: KeystoneObject, registration: Registration) -> bool:
+    """Return whether an existing user's password must be changed. Raises ``AccessError`` if that is not allowed."""
+    if _is_disabled(user):
+        raise AccessError(f"user {registration.user!r} is disabled", hint="run `openstack user set --enable`")
+    if registration.password is None or api.has_password(user, registration.password):
         return False
-    if not wanted.renew:
+    if not registration.new_password:
         raise AccessError(
-            f"user {wanted.user!r} is there already, with another password", hint="--new-password gives it this one"
+            f"user {registration.user!r} already exists with a different password",
+            hint="pass `new_password=True` to change it",
         )
     return True
 
 
-def _region(api: KeystoneApi, wanted: str | None) -> str:
-    there = sorted(str(region["id"]) for region in api.listed("regions"))
-    known = f"there are: {', '.join(there) or 'none'}"
-    if wanted is None and len(there) != 1:
-        raise SettingsError("which region isn't said", hint=f"give --region; {known}")
-    if wanted is not None and wanted not in there:
+def _is_disabled(resource: KeystoneObject) -> bool:
+    return resource.get("enabled", True) is False
+
+
+def _choose_region(api: KeystoneApi, requested_id: str | None) -> str:
+    region_ids = sorted(str(region["id"]) for region in api.search("regions"))
+    choices = f"available regions: {', '.join(region_ids) or 'none'}"
+    if requested_id is None and len(region_ids) != 1:
+        raise SettingsError("no region was specified", hint=f"pass `region`; {choices}")
+    if requested_id is not None and requested_id not in region_ids:
         raise NotFoundError(
-            f"Keystone {api.where} has no region {wanted!r}",
-            hint=f"{known}; `openstack region create` makes one",
+            f"Keystone {api.display_url} has no region {requested_id!r}",
+            hint=f"{choices}; create one with `openstack region create`",
         )
-    return wanted or there[0]
+    return requested_id or region_ids[0]
 
 
-def _services(api: KeystoneApi, name: str) -> list[KeystoneObject]:
-    """Return the services of this name, else all: clients go by the type."""
-    found = api.listed("services", type=SERVICE_TYPE)
-    return [service for service in found if service.get("name") == name] or found
+def _find_service(api: KeystoneApi, name: str) -> KeystoneObject | None:
+    """Return ConfigDB's service. Clients look it up by type, so one with another name is reused."""
+    services = api.search("services", type=SERVICE_TYPE)
+    exact_matches = [service for service in services if service.get("name") == name]
+    return _get_one_or_none(api, f"services of type {SERVICE_TYPE}", exact_matches or services)
 
 
-def _endpoint(api: KeystoneApi, service: KeystoneObject | None, interface: str, region: str) -> KeystoneObject | None:
+def _find_endpoint(
+    api: KeystoneApi, service: KeystoneObject | None, interface: str, region: str
+) -> KeystoneObject | None:
     if service is None:
         return None
-    listed = api.listed("endpoints", service_id=str(service["id"]), interface=interface)
-    found = [one for one in listed if region in {one.get("region_id"), one.get("region")}]
-    return _only(api, f"{interface} endpoints of ConfigDB in {region}", found)
+    endpoints = [
+        endpoint
+        for endpoint in api.search("endpoints", service_id=str(service["id"]), interface=interface)
+        if region in {endpoint.get("region_id"), endpoint.get("region")}
+    ]
+    return _get_one_or_none(api, f"{interface} endpoints of ConfigDB in {region}", endpoints)
 
 
-def _only(api: KeystoneApi, what: str, found: list[KeystoneObject]) -> KeystoneObject | None:
-    if len(found) > 1:
-        numbers = ", ".join(str(one["id"]) for one in found)
+def _get_one_or_none(api: KeystoneApi, description: str, resources: list[KeystoneObject]) -> KeystoneObject | None:
+    if len(resources) > 1:
+        resource_ids = ", ".join(str(resource["id"]) for resource in resources)
         raise UnexpectedResponseError(
-            f"Keystone {api.where} has several {what}: {numbers}", hint="delete all but one of them"
+            f"Keystone {api.display_url} has several {description}: {resource_ids}", hint="delete all but one of them"
         )
-    return found[0] if found else None
+    return resources[0] if resources else None
 
 
-def _one(api: KeystoneApi, kind: str, name: str, **more: str) -> KeystoneObject:
-    found = api.listed(f"{kind}s", name=name, **more)
-    if not found:
+def _get_by_name(api: KeystoneApi, kind: str, name: str, **filters: str) -> KeystoneObject:
+    resources = api.search(f"{kind}s", name=name, **filters)
+    if not resources:
         raise NotFoundError(
-            f"Keystone {api.where} has no {kind} {name!r}",
-            hint=f"give --{kind}, or make it: `openstack {kind} create`",
+            f"Keystone {api.display_url} has no {kind} {name!r}",
+            hint=f"choose another with `{kind}`, or create it with `openstack {kind} create`",
         )
-    return found[0]
+    return resources[0]
 
 
 class KeystoneApi:
-    """The API of the Keystone of a login. All methods raise ``AccessError``, ``UnavailableError`` and
-    ``UnexpectedAnswerError``; no text of Keystone's is repeated, it may hold what was sent."""
+    """A minimal client for the Keystone v3 API.
+
+    All methods may raise ``AccessError``, ``UnavailableError`` or ``UnexpectedResponseError``. Errors never quote the
+    response body, which may echo a password.
+    """
 
     def __init__(self, login: Login) -> None:
         self._login = login
-        self._base = self._v3()
+        self.display_url = login.display_url
+        self._base_url = self._discover_v3_url()
 
-    @property
-    def where(self) -> str:
-        """Keystone's address, fit to be shown."""
-        return self._login.display_url
-
-    def listed(self, kind: str, *, parent: str = "", **query: str) -> list[KeystoneObject]:
-        """Return the things of a kind (``users``) that the query (``name``, ``domain_id``) finds.
+    def search(self, collection: str, *, parent: str = "", **filters: str) -> list[KeystoneObject]:
+        """Return the resources in a collection, such as ``users``, that match all filters.
 
         ``parent`` is the path of the resource that the collection belongs to, if any.
         """
-        answer = self._asked("GET", f"{parent}/{kind}", params=query)
-        found = answer.get(kind) if isinstance(answer, dict) else None
-        if not isinstance(found, list) or not all(isinstance(one, dict) and "id" in one for one in found):
-            raise UnexpectedResponseError(f"Keystone {self.where} lists no {kind}", hint="is OS_AUTH_URL right?")
+        body = self._request("GET", f"{parent}/{collection}", params=filters)
+        resources = body.get(collection) if isinstance(body, dict) else None
+        if not isinstance(resources, list) or not all(map(_is_resource, resources)):
+            raise UnexpectedResponseError(
+                f"Keystone {self.display_url} returned an invalid list of {collection}", hint=_AUTH_URL_HINT
+            )
         # The master's nginx drops the query string of requests below /keystone, and Keystone then lists everything.
-        return [item for item in found if all(item.get(name) == value for name, value in query.items())]
+        return [resource for resource in resources if filters.items() <= resource.items()]
 
-    def make(self, kind: str, **facts: Any) -> KeystoneObject:
-        """Make a thing of a kind (``users``) and return it."""
-        name = kind.removesuffix("s")
-        answer = self._asked("POST", f"/{kind}", {name: facts})
-        found = answer.get(name) if isinstance(answer, dict) else None
-        if not isinstance(found, dict) or "id" not in found:
-            raise UnexpectedResponseError(f"Keystone {self.where} made no {name}")
-        return found
+    def create(self, collection: str, **attributes: Any) -> KeystoneObject:
+        """Create a resource in a collection and return it."""
+        kind = collection.removesuffix("s")
+        body = self._request("POST", f"/{collection}", {kind: attributes})
+        resource: Any = body.get(kind) if isinstance(body, dict) else None
+        if not _is_resource(resource):
+            raise UnexpectedResponseError(f"Keystone {self.display_url} did not return the new {kind}")
+        return dict(resource)
 
-    def change(self, kind: str, thing: KeystoneObject, **facts: Any) -> None:
-        """Change facts of a thing."""
-        self._asked("PATCH", f"/{kind}/{thing['id']}", {kind.removesuffix("s"): facts})
+    def update(self, collection: str, resource: KeystoneObject, **attributes: Any) -> None:
+        """Change attributes of a resource."""
+        self._request("PATCH", f"/{collection}/{resource['id']}", {collection.removesuffix("s"): attributes})
 
-    def give_role(self, project: KeystoneObject, user: KeystoneObject, role: KeystoneObject) -> bool:
-        """Give a user a role on a project; tell whether it hadn't got it yet."""
+    def grant_role(self, project: KeystoneObject, user: KeystoneObject, role: KeystoneObject) -> bool:
+        """Grant a user a role on a project. Return False if the user already has it."""
         member = f"/projects/{project['id']}/users/{user['id']}"
         # Keystone's own check is a HEAD request, which the master's nginx refuses.
-        if any(granted["id"] == role["id"] for granted in self.listed("roles", parent=member)):
+        if any(granted["id"] == role["id"] for granted in self.search("roles", parent=member)):
             return False
-        self._asked("PUT", f"{member}/roles/{role['id']}")
+        self._request("PUT", f"{member}/roles/{role['id']}")
         return True
 
-    def takes(self, user: KeystoneObject, password: str) -> bool:
-        """Return whether a user has this password."""
-        plugin = v3.Password(self._base, user_id=str(user["id"]), password=password, unscoped=True)
+    def has_password(self, user: KeystoneObject, password: str) -> bool:
+        """Return whether the user can log in with this password."""
+        plugin = v3.Password(self._base_url, user_id=str(user["id"]), password=password, unscoped=True)
 
-        def taken() -> bool:
+        def try_login() -> bool:
             try:
                 plugin.get_access(self._login.connection)
-            except faults.Unauthorized:
+            except Unauthorized:
                 return False
             return True
 
-        return self._login.run(taken)
+        return self._login.run(try_login)
 
-    def _v3(self) -> str:
+    def _discover_v3_url(self) -> str:
         login = self._login
         login.get_token()
         try:
-            found = login.run(
+            url = login.run(
                 lambda: login.plugin.get_endpoint(
                     login.connection,
-                    interface=plugins.AUTH_INTERFACE,  # type: ignore[arg-type]  # a mark of keystoneauth's own
+                    interface=AUTH_INTERFACE,  # type: ignore[arg-type]  # a sentinel that selects the auth URL
                     service_type="identity",
                     version="3",
                 )
             )
         except UnexpectedResponseError:
-            found = None
-        if not found:
-            raise UnexpectedResponseError(f"Keystone {login.display_url} has no v3", hint="is OS_AUTH_URL right?")
-        return choose_version_url(login.cloud.auth["auth_url"], str(found), (3,)).rstrip("/")
+            url = None
+        if not url:
+            raise UnexpectedResponseError(f"Keystone {self.display_url} does not offer API v3", hint=_AUTH_URL_HINT)
+        return choose_version_url(login.cloud.auth["auth_url"], str(url), (3,)).rstrip("/")
 
-    def _asked(self, method: str, path: str, body: Any = None, *, params: Mapping[str, str] | None = None) -> Any:
-        """Return the answer's JSON, an empty text without any."""
+    def _request(self, method: str, path: str, body: Any = None, *, params: Mapping[str, str] | None = None) -> Any:
+        """Send a request and return the decoded JSON response, or None if it has no body."""
         login = self._login
-        answer = login.run(
+        response = login.run(
             lambda: login.connection.request(
-                self._base + path,
+                self._base_url + path,
                 method,
                 json=body,
                 params=dict(params or {}),
@@ -257,18 +275,22 @@ class KeystoneApi:
                 headers={"Accept": "application/json"},
             )
         )
-        what = f"{method} {urls.redact_url(self._base + path)}"
-        if answer.status_code in {401, 403}:
+        request_line = f"{method} {urls.redact_url(self._base_url + path)}"
+        if response.status_code in {401, 403}:
             raise AccessError(
-                f"Keystone refuses {what} to this user", hint="log in as an administrator of the cloud: OS_*"
+                f"Keystone does not allow this user to {request_line}", hint="log in as an administrator of the cloud"
             )
-        if not 200 <= answer.status_code < 300:
+        if not 200 <= response.status_code < 300:
             raise UnexpectedResponseError(
-                f"{what} answered {answer.status_code}",
+                f"{request_line} returned HTTP {response.status_code}",
                 hint="see Keystone's log",
-                request_id=answer.headers.get("x-openstack-request-id"),
+                request_id=response.headers.get("x-openstack-request-id"),
             )
         try:
-            return answer.json() if answer.content else ""
+            return response.json() if response.content else None
         except ValueError:
-            raise UnexpectedResponseError(f"{what} answered no JSON", hint="is OS_AUTH_URL right?") from None
+            raise UnexpectedResponseError(f"{request_line} did not return JSON", hint=_AUTH_URL_HINT) from None
+
+
+def _is_resource(candidate: object) -> bool:
+    return isinstance(candidate, dict) and "id" in candidate

@@ -1,1 +1,1 @@
-"""The Fuel plugin's side of the product: its settings on a master, its services, its link in the Fuel UI."""
+"""Integration with the Fuel master: plugin settings, systemd units and the link in the Fuel UI."""

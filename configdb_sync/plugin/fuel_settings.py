@@ -1,7 +1,7 @@
-"""The plugin's settings as a Fuel Master has them, made layers of the product's settings (U3, F3).
+"""Read the plugin's settings on a Fuel master and convert them to settings layers (U3, F3).
 
-``Master`` reads the master's files. An environment's file holds the plugin's attributes flattened below its name,
-``metadata`` verbatim with Nailgun's own keys and the plugin's constants.
+In an environment's file, the plugin's attributes are flattened under the plugin's name. Their ``metadata`` is copied
+verbatim and holds Nailgun's own keys and the plugin's constants.
 """
 
 from __future__ import annotations
@@ -25,16 +25,16 @@ from configdb_sync.settings.loader import Settings, SettingsLayer
 from configdb_sync.settings.parsers import is_empty, parse_bool, parse_optional_setting, parse_setting, parse_string
 
 PLUGIN_NAME = "configdb-sync"
-"""The plugin's name, and so the key of its settings."""
+"""The plugin's name, which is also the key of its settings."""
 
-# A safe one, of libyaml where it is there.
+# Prefer the faster libyaml loader. Both are safe loaders.
 _YAML_LOADER: Any = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 _ENVIRONMENT_KEYS = (PLUGIN_NAME, "master_ip", "plugins")
 
 
 @dataclass(frozen=True)
 class PluginSection:
-    """The plugin's attributes at ``place``: by name, a password among them; its metadata; the master's address."""
+    """The plugin's attributes and metadata as read from ``origin``. The attributes include a password."""
 
     origin: str
     attributes: Mapping[str, Any] = field(repr=False)
@@ -44,7 +44,7 @@ class PluginSection:
 
 @dataclass(frozen=True)
 class Master:
-    """The file system of a Fuel Master below ``root``. Another machine has none of these files."""
+    """The files of a Fuel master under ``root``. They do not exist on other machines."""
 
     root: Path = Path("/")
 
@@ -53,25 +53,25 @@ class Master:
 
         Fuel 10 and later have ``cluster.yaml`` in one of two places, 9 has ``astute.yaml``.
         """
-        places = (
+        candidates = (
             f"etc/fuel/cluster/{env}/cluster.yaml",
             f"var/lib/fuel/configs/{env}/cluster.yaml",
             f"etc/fuel/cluster/{env}/astute.yaml",
         )
-        return next((self.root / place for place in places if (self.root / place).is_file()), None)
+        return next((self.root / candidate for candidate in candidates if (self.root / candidate).is_file()), None)
 
     def read_environment(self, env: int) -> tuple[PluginSection | None, str | None]:
-        """Return the plugin's settings in an environment, None unless it is enabled there, and the master's address.
+        """Return the plugin's settings for an environment (None if it is disabled) and the master's address.
 
-        Raises ``SettingsError`` if the file can't be read.
+        Raises ``SettingsError`` if the file cannot be read.
         """
         path = self.find_environment_file(env)
         if path is None:
             return None, None
-        found = _read_yaml_keys(path, _ENVIRONMENT_KEYS)
-        address = parse_optional_setting(str(path), found, "master_ip", parse_string)
-        section = _get_mapping(path, found, PLUGIN_NAME)
-        if not _is_enabled(path, found):
+        cluster = _read_yaml_keys(path, _ENVIRONMENT_KEYS)
+        address = parse_optional_setting(str(path), cluster, "master_ip", parse_string)
+        section = _get_mapping(path, cluster, PLUGIN_NAME)
+        if not _is_enabled(path, cluster):
             return None, address
         return PluginSection(
             f"{path} ({PLUGIN_NAME})", section, _get_mapping(path, section, "metadata"), address
@@ -101,7 +101,7 @@ class Master:
         return frozenset(str(host).lower() for host in hosts if host)
 
     def find_plugin_directory(self, package: Path) -> Path | None:
-        """Return the directory of the installed plugin: ``package``'s (this product) own, else the newest."""
+        """Return the directory of the installed plugin that contains ``package``, or else of the newest version."""
         plugins = self.root / "var/www/nailgun/plugins"
         if package.parent.parent == plugins:
             return package.parent
@@ -112,7 +112,7 @@ class Master:
         path = directory / "environment_config.yaml"
         attributes = _get_mapping(path, _read_yaml_keys(path, ("attributes",)), "attributes")
         if not attributes:
-            raise SettingsError(f"{path} has no attributes", hint="install the plugin again")
+            raise SettingsError(f"{path} has no attributes", hint="reinstall the plugin")
         values = {name: _get_mapping(path, attributes, name).get("value") for name in attributes if name != "metadata"}
         return PluginSection(str(path), values, _get_mapping(path, attributes, "metadata"))
 
@@ -136,42 +136,46 @@ def _is_enabled(path: Path, data: Mapping[str, Any]) -> bool:
 def _get_rows(path: Path, data: Mapping[str, Any], key: str) -> list[Mapping[str, Any]]:
     rows = data[key]
     if not isinstance(rows, list) or not all(isinstance(row, dict) for row in rows):
-        raise SettingsError(f"{path}: {key} is not a list of mappings", hint="deploy again: Fuel writes it")
+        raise SettingsError(
+            f"{path}: {key} is not a list of mappings", hint="redeploy the environment so that Fuel rewrites the file"
+        )
     return rows
 
 
-def _read_yaml_keys(path: Path, wanted: tuple[str, ...]) -> Mapping[str, Any]:
-    """Return the wanted top-level keys of a YAML file, those that it has."""
+def _read_yaml_keys(path: Path, keys: tuple[str, ...]) -> Mapping[str, Any]:
+    """Parse a YAML file and return a mapping that includes the given top-level keys, if present."""
     try:
         content = path.read_text(encoding="utf-8")
     except (OSError, UnicodeDecodeError) as error:
         raise SettingsError(f"{path} can't be read: {type(error).__name__}", hint="run as root") from None
     try:
-        # The file tells of every node, and only a few lines of it are wanted.
-        return _ensure_mapping(yaml.load("".join(_extract_blocks(content, wanted)), Loader=_YAML_LOADER))  # noqa: S506
+        # The file describes every node, so try to parse only the few blocks that are needed.
+        return _ensure_mapping(yaml.load("".join(_extract_blocks(content, keys)), Loader=_YAML_LOADER))  # noqa: S506
     except (yaml.YAMLError, ValueError):
         pass
     try:
         return _ensure_mapping(yaml.load(content, Loader=_YAML_LOADER))  # noqa: S506
     except (yaml.YAMLError, ValueError) as error:
         mark = getattr(error, "problem_mark", None)
-        where = f" at line {mark.line + 1}" if mark else ""
-        raise SettingsError(f"{path} is not YAML{where}", hint="deploy again: Fuel writes it") from None
+        location = f" at line {mark.line + 1}" if mark else ""
+        raise SettingsError(
+            f"{path} is not valid YAML{location}", hint="redeploy the environment so that Fuel rewrites the file"
+        ) from None
 
 
-def _get_mapping(path: Path, whole: Mapping[str, Any], name: str) -> Mapping[str, Any]:
-    """Return the mapping under a name, an empty one if there is none."""
-    found = whole.get(name)
-    if found is not None and not isinstance(found, dict):
-        raise SettingsError(f"{path}: {name} is no mapping", hint="write `name: value` lines below it")
-    return found or {}
+def _get_mapping(path: Path, parent: Mapping[str, Any], name: str) -> Mapping[str, Any]:
+    """Return the mapping stored under ``name``, or an empty one if the key is missing."""
+    mapping = parent.get(name)
+    if mapping is not None and not isinstance(mapping, dict):
+        raise SettingsError(f"{path}: {name} is not a mapping", hint="write `name: value` lines below it")
+    return mapping or {}
 
 
-def _extract_blocks(text: str, wanted: tuple[str, ...]) -> list[str]:
+def _extract_blocks(text: str, keys: tuple[str, ...]) -> list[str]:
     return [
-        found[0]
-        for name in wanted
-        for found in re.finditer(
+        match[0]
+        for name in keys
+        for match in re.finditer(
             rf"^['\"]?{re.escape(name)}['\"]?:.*\n?(?:(?:[ \t#-].*)?\n|[ \t#-].*\Z)*", text, flags=re.MULTILINE
         )
     ]
@@ -205,11 +209,10 @@ _LOGIN_VARIABLES = {
 def build_layer(
     origin: str, attributes: Mapping[str, Any], metadata: Mapping[str, Any], master_ip: Any
 ) -> SettingsLayer:
-    """Return the attributes as a layer of settings. Empty attributes are left to the next layer.
+    """Convert the plugin's attributes to a settings layer. Empty attributes fall through to the next layer.
 
-    ``place``: its name in errors and origins. ``master_ip``: where Keystone and Nailgun are, unless an attribute says.
-    Raises ``SettingsError`` that names the place and the field. The settings' own rules are checked when the layers are
-    read.
+    ``origin`` names the layer in errors. ``master_ip`` is the default host of Keystone and Nailgun. Raises
+    ``SettingsError`` for an invalid attribute; the settings themselves are validated when the layers are read.
     """
     read = partial(parse_optional_setting, origin)
     verify_tls = read(attributes, "verify_tls", parsers.parse_bool)
@@ -217,7 +220,7 @@ def build_layer(
         "configdb": _parse_configdb(origin, attributes),
         "configdb_ca": read(attributes, "ca_file", parsers.parse_string),
         "failure_policy": _parse_failure_policy(origin, attributes),
-        # What these may hold is the settings' own rule, under the same names.
+        # These have the same names as the settings, and are validated with them.
         **{name: attributes.get(name) for name in ("tenant", "parallel", "unsafe_share", "page_url")},
         "data_sources": _parse_metadata_list(origin, metadata, "data_sources", parsers.parse_name_list),
         "writable": _parse_metadata_list(origin, metadata, "writable", parsers.parse_writable_paths),
@@ -244,61 +247,61 @@ def build_layer(
     )
 
 
-def _parse_configdb(place: str, attributes: Mapping[str, Any]) -> str | None:
-    chosen = parse_optional_setting(place, attributes, "configdb", parsers.parse_string)
-    if chosen != "url":
-        return chosen
-    url = parse_optional_setting(place, attributes, "configdb_url", parsers.parse_url)
+def _parse_configdb(origin: str, attributes: Mapping[str, Any]) -> str | None:
+    choice = parse_optional_setting(origin, attributes, "configdb", parsers.parse_string)
+    if choice != "url":
+        return choice
+    url = parse_optional_setting(origin, attributes, "configdb_url", parsers.parse_url)
     if url is None:
-        raise SettingsError(f"{place}: ConfigDB is said to be at an address, and there is none", hint="give one")
+        raise SettingsError(f"{origin}: configdb is 'url', but configdb_url is empty", hint="enter ConfigDB's address")
     return url
 
 
-def _parse_failure_policy(place: str, attributes: Mapping[str, Any]) -> tuple[str, ...] | None:
+def _parse_failure_policy(origin: str, attributes: Mapping[str, Any]) -> tuple[str, ...] | None:
     if _FAILURE_POLICY_ATTRIBUTES.keys().isdisjoint(attributes):
         return None
-    chosen = [
+    failure_kinds = [
         name
         for field, name in _FAILURE_POLICY_ATTRIBUTES.items()
-        if parse_optional_setting(place, attributes, field, parsers.parse_bool)
+        if parse_optional_setting(origin, attributes, field, parsers.parse_bool)
     ]
-    return tuple(chosen) or ("none",)
+    return tuple(failure_kinds) or ("none",)
 
 
 def _parse_metadata_list(
-    place: str, metadata: Mapping[str, Any], name: str, reader: Callable[[Any], tuple[str, ...]]
+    origin: str, metadata: Mapping[str, Any], name: str, parse: Callable[[Any], tuple[str, ...]]
 ) -> tuple[str, ...]:
     value = metadata.get(name)
     if value is None or value == []:
         return ()
     if not isinstance(value, list):
-        raise SettingsError(f"{place}: metadata.{name} is no list", hint=f"write `{name}: [..., ...]`")
-    return parse_setting(place, f"metadata.{name}", value, reader)
+        raise SettingsError(f"{origin}: metadata.{name} is not a list", hint=f"write `{name}: [..., ...]`")
+    return parse_setting(origin, f"metadata.{name}", value, parse)
 
 
 NailgunSectionFetcher = Callable[[Sequence[SettingsLayer]], "PluginSection | None"]
-"""Asks Nailgun for the plugin's settings, with the layers known so far; None if it can't tell."""
+"""Fetches the plugin's settings from Nailgun, using the layers known so far. Returns None if they are unavailable."""
 
 
 def load_plugin_layers(
     master: Master, package: Path, env: int, *, staged: bool, fetch_from_nailgun: NailgunSectionFetcher | None = None
 ) -> tuple[SettingsLayer, ...]:
-    """Return the plugin's settings for an environment, the most important first; none where it isn't enabled.
+    """Return the plugin's settings layers for an environment, highest priority first. Empty if the plugin is disabled.
 
-    In a deployment (``staged``) the environment's file comes first: the deployment uses it. Otherwise Nailgun's newer
-    settings come first, if Nailgun can be asked. The plugin's own defaults come last. Raises ``SettingsError``.
+    During a deployment (``staged``) the environment's file wins, because the deployment uses it. Otherwise Nailgun's
+    newer settings win if Nailgun is reachable. The plugin's defaults come last. Raises ``SettingsError``.
     """
     section, address = master.read_environment(env)
     if section is None and not staged:
         return ()
-    own = [] if section is None else [_build_section_layer(section, address)]
+    from_file = [] if section is None else [_build_section_layer(section, address)]
     directory = master.find_plugin_directory(package)
     defaults = [] if directory is None else [_build_section_layer(master.read_defaults(directory), address)]
-    asked = []
-    if fetch_from_nailgun is not None and not (staged and own):
-        found = fetch_from_nailgun([*own, *defaults])
-        asked = [] if found is None else [_build_section_layer(found, address)]
-    return (*own, *asked, *defaults) if staged else (*asked, *own, *defaults)
+    from_nailgun = []
+    if fetch_from_nailgun is not None and not (staged and from_file):
+        fetched_section = fetch_from_nailgun([*from_file, *defaults])
+        from_nailgun = [] if fetched_section is None else [_build_section_layer(fetched_section, address)]
+    return (*from_file, *from_nailgun, *defaults) if staged else (*from_nailgun, *from_file, *defaults)
 
 
 def add_master_defaults(settings: Settings, master: Master, environ: Mapping[str, str]) -> Settings:
@@ -312,12 +315,12 @@ def add_master_defaults(settings: Settings, master: Master, environ: Mapping[str
 
 
 def drop_nailgun_without_login(settings: Settings, layers: Sequence[SettingsLayer]) -> Settings:
-    """Return the settings without Nailgun if only the plugin names it, and there is no user to log in as.
+    """Unset the Nailgun URL if it only comes from the plugin and there are no credentials.
 
-    Nailgun on a master always wants a login, and an embedded ConfigDB needs none.
+    Nailgun on a master always requires a login, while the embedded ConfigDB works without one.
     """
-    named = settings.origins.get("nailgun") in {each.origin for each in layers}
-    if not named or settings.has_credentials:
+    is_from_plugin = settings.origins.get("nailgun") in {layer.origin for layer in layers}
+    if not is_from_plugin or settings.has_credentials:
         return settings
     origins = {**settings.origins, "nailgun": "not used: no user to log in as"}
     return dataclasses.replace(settings, nailgun=None, origins=origins)

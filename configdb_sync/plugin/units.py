@@ -1,4 +1,4 @@
-"""The systemd units of the services that the plugin brings: what their settings change in them, and ``systemctl``."""
+"""The systemd units of the plugin's services: drop-in files, state changes and ``systemctl`` calls."""
 
 from __future__ import annotations
 
@@ -21,53 +21,55 @@ WRITABLE_DIRECTORIES = {
     "tenants": frozenset({Path("/var/lib/configdb-sync"), Path("/var/log/configdb-sync")}),
     "watch": frozenset({Path("/var/lib/configdb-sync")}),
 }
-"""Where the units themselves let their services write."""
+"""The directories that each installed unit may write to without a drop-in."""
 
 
 UNITS = {service: f"configdb-sync-{service}.service" for service in SERVICES}
 TIMERS = {"watch": "configdb-sync-watch.timer"}
-"""What starts a unit that does not run all the time: it is what is switched on in the unit's place."""
+"""Services that run periodically. Their timer is enabled and started instead of the service."""
 
 
-def render_service_drop_in(service: str, written: Iterable[Path]) -> str | None:
-    """Return the drop-in that lets a unit's service write into these directories, None if it may already.
+def render_service_drop_in(service: str, directories: Iterable[Path]) -> str | None:
+    """Return a drop-in that lets a service write to ``directories``, or None if its unit already allows that.
 
-    Raises ``ValueError`` for a path that no unit file can hold.
+    Raises ``ValueError`` for a path that cannot be written in a unit file.
     """
     allowed = WRITABLE_DIRECTORIES[service]
-    more = sorted({str(path) for path in written if not any(path.is_relative_to(one) for one in allowed)})
-    if not more:
-        return None
-    if any(ord(one) < 32 or one in '"\\' for path in more for one in path):
+    extra_paths = sorted({str(path) for path in directories if not any(map(path.is_relative_to, allowed))})
+    if any(ord(character) < 32 or character in '"\\' for path in extra_paths for character in path):
         raise ValueError("a control character, a quote or a backslash")
-    paths = " ".join('"' + path.replace("%", "%%") + '"' for path in more)
-    return f"# Written by `configdb-sync admin services apply`.\n[Service]\nReadWritePaths={paths}\n"
+    if not extra_paths:
+        return None
+    quoted_paths = " ".join('"' + path.replace("%", "%%") + '"' for path in extra_paths)
+    return f"# Written by `configdb-sync admin services apply`.\n[Service]\nReadWritePaths={quoted_paths}\n"
 
 
 def render_timer_drop_in(seconds: float) -> str:
     """Return the drop-in that sets the time between the end of one round and the next."""
-    # An empty line takes all times back, in every release.
+    # An empty assignment resets all inherited timers, in every systemd version.
     return (
         "# Written by `configdb-sync admin services apply`.\n"
         f"[Timer]\nOnActiveSec=\nOnActiveSec=60\nOnUnitInactiveSec={seconds:.0f}\n"
     )
 
 
-def compute_fingerprint(key: bytes, told: Mapping[str, Any], contents: Mapping[str, bytes]) -> str:
-    """Return a text that changes with the settings that a service is started with and with the files that they name.
+def compute_fingerprint(key: bytes, config: Mapping[str, Any], contents: Mapping[str, bytes]) -> str:
+    """Return a digest of a service's configuration and of the contents of the files that it refers to.
 
-    ``key``: of the state directory, since a password can be guessed from a bare digest.
+    The digest is keyed with a secret, because a password could be guessed from a plain hash.
     """
     files = {name: hashlib.sha256(content).hexdigest() for name, content in contents.items()}
-    body = json.dumps([told, files], sort_keys=True, default=str)
+    body = json.dumps([config, files], sort_keys=True, default=str)
     return hmac.new(key, body.encode("utf-8", "surrogatepass"), hashlib.sha256).hexdigest()
 
 
 @dataclass(frozen=True)
 class UnitState:
-    """What systemd says of a unit. ``enabled``: it starts with the machine. ``active``: it runs now. ``failed``: it
-    failed, or is being started again after that. ``drop_in``: what its files of this product hold, None without any.
-    ``fingerprint``: of the settings that it started with, if known."""
+    """The current state of a unit.
+
+    ``failed`` includes a unit that is restarting after a failure. ``drop_in`` is the content of our drop-ins, or None
+    if there are none. ``fingerprint`` identifies the configuration that the unit was started with, if known.
+    """
 
     installed: bool
     enabled: bool
@@ -79,7 +81,7 @@ class UnitState:
 
 @dataclass(frozen=True)
 class DesiredUnitState:
-    """What the settings say of a service."""
+    """The state that the settings file asks for."""
 
     enabled: bool
     drop_in: Hashable = None
@@ -87,7 +89,7 @@ class DesiredUnitState:
 
 
 class UnitStep(StrEnum):
-    """One change of a unit, in the order of execution."""
+    """A change to a unit. Members are listed in the order in which they run."""
 
     WRITE = "write"
     REMOVE = "remove"
@@ -99,55 +101,55 @@ class UnitStep(StrEnum):
     RESET = "reset-failed"
 
 
-def plan_steps(found: UnitState, wanted: DesiredUnitState) -> tuple[UnitStep, ...]:
-    """Return the steps to the wanted state, none if the unit is in it. A unit that runs as it should is left alone."""
-    done: list[UnitStep] = []
-    if found.drop_in != wanted.drop_in:
-        done.append(UnitStep.REMOVE if wanted.drop_in is None else UnitStep.WRITE)
-    if found.enabled != wanted.enabled:
-        done.append(UnitStep.ENABLE if wanted.enabled else UnitStep.DISABLE)
-    if not wanted.enabled:
-        if found.active or found.failed:
-            done.append(UnitStep.STOP)
-        if found.failed:
-            done.append(UnitStep.RESET)
-    elif not found.active:
-        done.append(UnitStep.START)
-    elif found.fingerprint != wanted.fingerprint or done[:1] in ([UnitStep.WRITE], [UnitStep.REMOVE]):
-        done.append(UnitStep.RESTART)
-    return tuple(done)
+def plan_steps(current: UnitState, desired: DesiredUnitState) -> tuple[UnitStep, ...]:
+    """Return the steps that take a unit from its current to the desired state."""
+    steps: list[UnitStep] = []
+    if current.drop_in != desired.drop_in:
+        steps.append(UnitStep.REMOVE if desired.drop_in is None else UnitStep.WRITE)
+    if current.enabled != desired.enabled:
+        steps.append(UnitStep.ENABLE if desired.enabled else UnitStep.DISABLE)
+    if not desired.enabled:
+        if current.active or current.failed:
+            steps.append(UnitStep.STOP)
+        if current.failed:
+            steps.append(UnitStep.RESET)
+    elif not current.active:
+        steps.append(UnitStep.START)
+    elif current.fingerprint != desired.fingerprint or steps[:1] in ([UnitStep.WRITE], [UnitStep.REMOVE]):
+        steps.append(UnitStep.RESTART)
+    return tuple(steps)
 
 
 _SYSTEMCTL_TIMEOUT_SECONDS = 330
-"""Longer than the units' own ``TimeoutStartSec``."""
+"""Longer than the units' ``TimeoutStartSec``."""
 DROP_IN_NAME = "configdb-sync.conf"
 
 
 class ServiceError(ConfigDBSyncError):
-    """systemd didn't carry out a command."""
+    """A systemd operation failed."""
 
 
 @dataclass(frozen=True)
 class Systemd:
-    """systemd below ``root``, its units' changes in ``directory`` there."""
+    """The systemd installation under ``root``. Drop-ins are written to ``unit_directory``."""
 
     root: Path = Path("/")
     unit_directory: str = "etc/systemd/system"
 
     def check_running(self) -> None:
-        """Raise ``SettingsError`` on a machine that systemd doesn't run."""
+        """Raise ``SettingsError`` unless this machine is running systemd."""
         if shutil.which("systemctl") is None or not (self.root / "run/systemd/system").is_dir():
             raise SettingsError(
-                "systemd doesn't run this machine",
-                hint="start `configdb-sync serve configdb` and `configdb-sync serve tenants` in another way",
+                "systemd is not running on this machine",
+                hint="run `configdb-sync serve configdb` and `configdb-sync serve tenants` under another supervisor",
             )
 
     def is_enabled(self, unit: str) -> bool:
-        """Return whether a unit starts with the machine."""
+        """Return whether a unit starts at boot."""
         return self._call_systemctl("is-enabled", "--quiet", unit).returncode == 0
 
     def get_active_state(self, unit: str) -> str:
-        """Return systemd's word for it: ``active``, ``inactive``, ``failed``, ``activating``, ..."""
+        """Return the unit's ``ActiveState``, such as ``active``, ``inactive`` or ``failed``."""
         return self._get_property("ActiveState", unit)
 
     def is_installed(self, unit: str) -> bool:
@@ -155,7 +157,7 @@ class Systemd:
         return self._get_property("LoadState", unit) == "loaded"
 
     def read_drop_in(self, unit: str) -> str | None:
-        """Return the unit's drop-in of this product, None if there is none."""
+        """Return the content of our drop-in for a unit, or None if there is none."""
         try:
             return self._get_drop_in_path(unit).read_text(encoding="utf-8")
         except FileNotFoundError:
@@ -164,7 +166,7 @@ class Systemd:
             raise ServiceError(f"{self._get_drop_in_path(unit)} can't be read: {type(error).__name__}") from None
 
     def write_drop_in(self, unit: str, text: str | None) -> None:
-        """Write a unit's drop-in, or remove it for None, and have systemd read it. Raises ``ServiceError``."""
+        """Write a unit's drop-in, or remove it if ``text`` is None, and reload systemd. Raises ``ServiceError``."""
         path = self._get_drop_in_path(unit)
         try:
             if text is None:
@@ -178,13 +180,13 @@ class Systemd:
         self.run("daemon-reload")
 
     def run(self, verb: str, *unit: str) -> None:
-        """Run ``systemctl VERB [UNIT]``. Raises ``ServiceError`` that says how to find the reason."""
-        done = self._call_systemctl(verb, *unit)
-        if done.returncode:
-            said = (done.stderr.strip().splitlines() or ["no reason was given"])[0]
+        """Run ``systemctl VERB [UNIT]``. Raises ``ServiceError`` if it fails."""
+        process = self._call_systemctl(verb, *unit)
+        if process.returncode:
+            reason = (process.stderr.strip().splitlines() or ["no error output"])[0]
             raise ServiceError(
-                f"systemctl {' '.join([verb, *unit])}: {said}",
-                hint=f"journalctl -u {unit[0]} -n 20 tells why" if unit else "run as root",
+                f"systemctl {' '.join([verb, *unit])}: {reason}",
+                hint=f"see `journalctl -u {unit[0]} -n 20`" if unit else "run as root",
             )
 
     def _get_property(self, name: str, unit: str) -> str:
@@ -193,10 +195,10 @@ class Systemd:
     def _get_drop_in_path(self, unit: str) -> Path:
         return self.root / self.unit_directory / f"{unit}.d" / DROP_IN_NAME
 
-    def _call_systemctl(self, *words: str) -> subprocess.CompletedProcess[str]:
+    def _call_systemctl(self, *arguments: str) -> subprocess.CompletedProcess[str]:
         try:
-            return subprocess.run(  # noqa: S603  # fixed words, and the names of our own units
-                ["systemctl", *words],  # noqa: S607  # where it lies differs
+            return subprocess.run(  # noqa: S603  # only fixed verbs and our own unit names
+                ["systemctl", *arguments],  # noqa: S607  # its path varies between distributions
                 capture_output=True,
                 text=True,
                 check=False,
@@ -204,4 +206,4 @@ class Systemd:
                 stdin=subprocess.DEVNULL,
             )
         except (OSError, subprocess.TimeoutExpired) as error:
-            raise ServiceError(f"systemctl {words[0]} failed: {type(error).__name__}") from None
+            raise ServiceError(f"systemctl {arguments[0]} failed: {type(error).__name__}") from None

@@ -82,7 +82,7 @@ def test_each_failure_is_said_with_the_way_out_and_the_others_are_tried(
     result = product("doctor", "--nailgun", "http://127.0.0.1:9")
     assert result.code == ExitCode.CONFIGDB  # Keystone's, the first
     assert "FAIL  Keystone" in result.out
-    assert "is OS_AUTH_URL right?" in result.out
+    assert "check OS_AUTH_URL" in result.out
     assert "ok    ConfigDB" in result.out
     assert "FAIL  Nailgun" in result.out
     assert "--nailgun" in result.out
@@ -94,7 +94,7 @@ def test_keystone_that_nothing_asks_is_not_asked(product: Product, monkeypatch: 
     monkeypatch.setenv("OS_AUTH_URL", "http://127.0.0.1:9/v3")
     assert peers(product)["Keystone"][0] == "unused"
     found = peers(product, "--configdb", "catalog", code=ExitCode.USAGE)
-    assert found["Keystone"] == ("failed", "the login to Keystone lacks username and password")
+    assert found["Keystone"] == ("failed", "the Keystone login is missing username and password")
 
 
 def test_an_environment_is_looked_for_at_the_peers(product: Product, tmp_path: Path) -> None:

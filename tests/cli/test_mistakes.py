@@ -250,9 +250,9 @@ MISTAKES: list[tuple[str, ExitCode, str, str, str]] = [
     ("admin dump --env 1 TOP/cloud", USAGE, "TOP/cloud", "isn't empty", "new directory"),
     ("admin load TOP/cloud", USAGE, "TOP/cloud", "environment.json", "`configdb-sync admin dump`"),
     ("admin load TOP/dump", PARTIAL, "TOP/dump/environment.json", "JSON", "`configdb-sync admin dump`"),
-    ("admin backup TOP/ok.yaml", USAGE, "TOP/ok.yaml", "there already", "another file"),
+    ("admin backup TOP/ok.yaml", USAGE, "TOP/ok.yaml", "already exists", "another file"),
     ("admin restore TOP/list.yaml", USAGE, "state", "configdb.sqlite", "--replace"),
-    ("admin restore TOP/list.yaml --replace", USAGE, "backup", "TOP/list.yaml", "name another backup"),
+    ("admin restore TOP/list.yaml --replace", USAGE, "backup", "TOP/list.yaml", "another backup"),
     ("admin restore TOP/backup-open.tgz --replace", USAGE, "backup", "mode 0644", "chmod 0600 TOP/backup-open.tgz"),
     # Settings: options, variables, files
     ("sync --env 1 --from TOP/cloud --parallel 0", USAGE, "--parallel", "'0'", "1 to 64"),

@@ -103,4 +103,4 @@ def test_a_deployment_without_the_environments_file_goes_by_the_defaults(
 ) -> None:
     found = product("sync", "--env", 5, "--from", create_node_trees(tmp_path / "trees", "1"), "--stage", "main")
     assert found.code == 2
-    assert "Keystone's address isn't known" in found.out
+    assert "Keystone URL is not set" in found.out

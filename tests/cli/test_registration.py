@@ -1,4 +1,4 @@
-"""``keystone register`` against a real Keystone (U5): what is made, what stays, what is refused before anything is."""
+"""U5: ``admin keystone register`` against a real Keystone."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ import requests
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.configdb.connect import connect
 from tests.lab.certificates import create_authority
-from tests.peers import fuel_master, proxies
+from tests.peers import fuel_master
 from tests.peers import keystone as peer
 from tests.support.product import Product, Result
 
@@ -21,92 +21,91 @@ USER = ("--user", "configdb", "--password-file", "-", "--project", "admin")
 
 
 @pytest.fixture(scope="module")
-def own(tmp_path_factory: pytest.TempPathFactory) -> Iterator[peer.Keystone]:
-    """A Keystone that nobody else registers with."""
-    with peer.run_server(tmp_path_factory.mktemp("own")) as found:
-        yield found
+def private_keystone(needs_keystone: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[peer.Keystone]:
+    """A Keystone that no other test module uses."""
+    with peer.run_server(tmp_path_factory.mktemp("keystone")) as server:
+        yield server
 
 
 @pytest.fixture
-def keystone(own: peer.Keystone, product: Product, monkeypatch: pytest.MonkeyPatch) -> peer.Keystone:
-    """The same, empty, with the command line logged in as its administrator."""
-    for service in own.request("GET", "/services?type=config")["services"]:
-        own.request("DELETE", f"/services/{service['id']}")
-    for user in own.request("GET", "/users?name=configdb")["users"]:
-        own.request("DELETE", f"/users/{user['id']}")
-    for region in own.request("GET", "/regions")["regions"]:
+def keystone(private_keystone: peer.Keystone, product: Product, monkeypatch: pytest.MonkeyPatch) -> peer.Keystone:
+    """The private Keystone without earlier registrations, and its administrator's credentials in the environment."""
+    for service in private_keystone.request("GET", "/services?type=config")["services"]:
+        private_keystone.request("DELETE", f"/services/{service['id']}")
+    for user in private_keystone.request("GET", "/users?name=configdb")["users"]:
+        private_keystone.request("DELETE", f"/users/{user['id']}")
+    for region in private_keystone.request("GET", "/regions")["regions"]:
         if region["id"] != "RegionOne":
-            own.request("DELETE", f"/regions/{region['id']}")
-    for name, value in own.environ.items():
+            private_keystone.request("DELETE", f"/regions/{region['id']}")
+    for name, value in private_keystone.environ.items():
         monkeypatch.setenv(name, value)
-    return own
+    return private_keystone
 
 
-def register(product: Product, *more: object, url: str = URL, password: str = "CANARY-1\n") -> Result:
-    result = product("admin", "keystone", "register", "--url", url, *more, stdin=password)
+def register(product: Product, *arguments: object, url: str = URL, password: str = "CANARY-1\n") -> Result:
+    result = product("admin", "keystone", "register", "--url", url, *arguments, stdin=password)
     assert "CANARY" not in result.out + result.err
     return result
 
 
-def endpoints(keystone: peer.Keystone) -> dict[tuple[str, str], str]:
+def get_endpoint_urls(keystone: peer.Keystone) -> dict[tuple[str, str], str]:
     (service,) = keystone.request("GET", "/services?type=config")["services"]
-    found = keystone.request("GET", f"/endpoints?service_id={service['id']}")["endpoints"]
-    return {(one["interface"], one["region_id"]): one["url"] for one in found}
+    endpoints = keystone.request("GET", f"/endpoints?service_id={service['id']}")["endpoints"]
+    return {(endpoint["interface"], endpoint["region_id"]): endpoint["url"] for endpoint in endpoints}
 
 
-def test_all_is_made_and_the_second_time_nothing_is_changed(product: Product, keystone: peer.Keystone) -> None:
+def test_registration_is_idempotent(product: Product, keystone: peer.Keystone) -> None:
     result = register(product, *USER)
     assert result.code == ExitCode.OK, result.err
     assert result.out.splitlines() == [
-        "user configdb: made",
-        "role admin of configdb on project admin: given",
-        "service configdb of type config: made",
-        *(f"{kind} endpoint {URL} in RegionOne: made" for kind in ("public", "internal", "admin")),
-        "6 changed.",
+        "user configdb: created",
+        "role admin of configdb on project admin: granted",
+        "service configdb of type config: created",
+        *(f"{kind} endpoint {URL} in RegionOne: created" for kind in ("public", "internal", "admin")),
+        "Resources changed: 6",
     ]
-    assert endpoints(keystone) == {(kind, "RegionOne"): URL for kind in ("public", "internal", "admin")}
-    before = all_of(keystone)
+    assert get_endpoint_urls(keystone) == {(kind, "RegionOne"): URL for kind in ("public", "internal", "admin")}
+    before = list_resources(keystone)
     result = register(product, *USER)
-    assert result.out.count("there already") == 6
+    assert result.out.count("unchanged") == 6
     assert result.out.endswith("Nothing was changed.\n")
-    assert all_of(keystone) == before
-    # The user that was made can log in, and finds ConfigDB.
+    assert list_resources(keystone) == before
+    # The new user can log in and find ConfigDB.
     login = keystone.environ | {"OS_USERNAME": "configdb", "OS_PASSWORD": "CANARY-1", "OS_INTERFACE": "internal"}
     with connect("catalog", environ=login) as client:
         assert client.base_url == URL
 
 
-def all_of(keystone: peer.Keystone) -> list[Any]:
+def list_resources(keystone: peer.Keystone) -> list[Any]:
     return [
         keystone.request("GET", f"/{kind}")[kind] for kind in ("users", "roles", "services", "endpoints", "regions")
     ]
 
 
-def test_another_address_changes_the_endpoints(product: Product, keystone: peer.Keystone) -> None:
+def test_new_url_updates_the_endpoints(product: Product, keystone: peer.Keystone) -> None:
     register(product)
     result = register(product, "--interface", "public", url="https://other.example:8082/")
-    assert f"public endpoint https://other.example:8082 in RegionOne: changed, it was {URL}" in result.out
-    assert result.out.endswith("1 changed.\n")
-    found = endpoints(keystone)
-    assert found["public", "RegionOne"] == "https://other.example:8082"
-    assert found["internal", "RegionOne"] == URL
+    assert f"public endpoint https://other.example:8082 in RegionOne: changed from {URL}" in result.out
+    assert result.out.endswith("Resources changed: 1\n")
+    urls = get_endpoint_urls(keystone)
+    assert urls["public", "RegionOne"] == "https://other.example:8082"
+    assert urls["internal", "RegionOne"] == URL
 
 
-def test_regions_stand_beside_each_other_and_an_unknown_one_is_refused(
-    product: Product, keystone: peer.Keystone
-) -> None:
+def test_regions_are_independent_and_must_exist(product: Product, keystone: peer.Keystone) -> None:
     keystone.request("POST", "/regions", {"region": {"id": "Two"}})
     register(product, "--region", "RegionOne")
     register(product, "--region", "Two", url=f"{URL}/two")
-    found = endpoints(keystone)
-    assert (found["admin", "RegionOne"], found["admin", "Two"]) == (URL, f"{URL}/two")
-    refused = register(product, "--region", "Mars")
-    assert refused.code == ExitCode.CONFIGDB
-    assert "no region 'Mars' (there are: RegionOne, Two" in refused.err
+    urls = get_endpoint_urls(keystone)
+    assert (urls["admin", "RegionOne"], urls["admin", "Two"]) == (URL, f"{URL}/two")
+    result = register(product, "--region", "Mars")
+    assert result.code == ExitCode.CONFIGDB
+    assert "'Mars'" in result.err
+    assert "RegionOne, Two" in result.err
     assert register(product).code == ExitCode.USAGE
 
 
-def test_what_was_switched_off_is_switched_on(product: Product, keystone: peer.Keystone) -> None:
+def test_disabled_service_and_endpoint_are_enabled(product: Product, keystone: peer.Keystone) -> None:
     register(product, "--interface", "public")
     service = keystone.request("GET", "/services?type=config")["services"][0]["id"]
     endpoint = keystone.request("GET", f"/endpoints?service_id={service}")["endpoints"][0]["id"]
@@ -115,83 +114,82 @@ def test_what_was_switched_off_is_switched_on(product: Product, keystone: peer.K
     assert register(product, "--interface", "public").out.count(": enabled") == 2
 
 
-def test_a_service_of_another_name_is_used(product: Product, keystone: peer.Keystone) -> None:
-    """Clients go by the type: a second service would make two endpoints of one."""
+def test_service_with_another_name_is_reused(product: Product, keystone: peer.Keystone) -> None:
+    """Clients look the service up by type, so a second one would make the endpoint ambiguous."""
     keystone.request("POST", "/services", {"service": {"type": "config", "name": "tuning-box"}})
-    assert "service tuning-box of type config: there already" in register(product).out
+    assert "service tuning-box of type config: unchanged" in register(product).out
     for _ in range(2):
         keystone.request("POST", "/services", {"service": {"type": "config", "name": "more"}})
-    refused = register(product, "--service-name", "more")
-    assert refused.code == ExitCode.CONFIGDB
-    assert "several services of type config" in refused.err
+    result = register(product, "--service-name", "more")
+    assert result.code == ExitCode.CONFIGDB
+    assert "several services of type config" in result.err
 
 
-def test_another_password_is_given_only_when_that_is_said(product: Product, keystone: peer.Keystone) -> None:
+def test_password_change_requires_new_password_option(product: Product, keystone: peer.Keystone) -> None:
     register(product, *USER)
-    before = all_of(keystone)
-    refused = register(product, *USER, password="CANARY-2\n", url=f"{URL}/new")
-    assert refused.code == ExitCode.ACCESS
-    assert "--new-password" in refused.err
-    assert all_of(keystone) == before
-    changed = register(product, *USER, "--new-password", password="CANARY-2\n")
-    assert "user configdb: given the new password" in changed.out
+    before = list_resources(keystone)
+    without_option = register(product, *USER, password="CANARY-2\n", url=f"{URL}/new")
+    assert without_option.code == ExitCode.ACCESS
+    assert "--new-password" in without_option.err
+    assert list_resources(keystone) == before
+    with_option = register(product, *USER, "--new-password", password="CANARY-2\n")
+    assert "user configdb: password changed" in with_option.out
     assert register(product, *USER, "--new-password", password="CANARY-2").out.endswith("Nothing was changed.\n")
     assert keystone.issue_token("configdb", "CANARY-2")
     with pytest.raises(requests.HTTPError):
         keystone.issue_token("configdb", "CANARY-1")
 
 
-def test_what_can_not_be_is_refused_before_anything_is_made(
-    product: Product, keystone: peer.Keystone, tmp_path: Path
-) -> None:
-    before = all_of(keystone)
+def test_invalid_request_changes_nothing(product: Product, keystone: peer.Keystone, tmp_path: Path) -> None:
+    before = list_resources(keystone)
     open_file = tmp_path / "open"
     open_file.write_text("CANARY")
     open_file.chmod(0o644)
-    refusals: dict[tuple[object, ...], tuple[ExitCode, str]] = {
-        ("--user", "configdb", "--project", "admin"): (ExitCode.USAGE, "give --password-file"),
+    cases: dict[tuple[object, ...], tuple[ExitCode, str]] = {
+        ("--user", "configdb", "--project", "admin"): (ExitCode.USAGE, "--password-file"),
         ("--user", "configdb", "--password-file", "-", "--project", "none"): (ExitCode.CONFIGDB, "no project 'none'"),
         (*USER, "--domain", "none"): (ExitCode.CONFIGDB, "no domain 'none'"),
         ("--password-file", "-"): (ExitCode.USAGE, "--user"),
-        ("--user", "configdb", "--password-file", open_file): (ExitCode.USAGE, "open to others"),
+        ("--user", "configdb", "--password-file", open_file): (ExitCode.USAGE, "chmod 0600"),
         ("--user", "configdb", "--password-file", tmp_path / "none"): (ExitCode.USAGE, "can't be read"),
-        ("--url", "https://u:CANARY@h"): (ExitCode.USAGE, "holds credentials"),
+        ("--url", "https://u:CANARY@h"): (ExitCode.USAGE, "credentials"),
     }
-    for words, (code, said) in refusals.items():
-        result = register(product, *words)
-        assert (result.code, said in result.err) == (code, True), (words, result.err)
+    for arguments, (code, expected) in cases.items():
+        result = register(product, *arguments)
+        assert (result.code, expected in result.err) == (code, True), (arguments, result.err)
     assert register(product, *USER, password="a\nb").code == ExitCode.USAGE
-    assert all_of(keystone) == before
+    assert list_resources(keystone) == before
 
 
-def test_only_an_administrator_may(product: Product, keystone: peer.Keystone, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_registration_requires_an_administrator(
+    product: Product, keystone: peer.Keystone, monkeypatch: pytest.MonkeyPatch
+) -> None:
     keystone.add_user("member-only", "CANARY-m", "member")
     monkeypatch.setenv("OS_USERNAME", "member-only")
     monkeypatch.setenv("OS_PASSWORD", "CANARY-m")
-    refused = register(product)
-    assert refused.code == ExitCode.ACCESS
-    assert "log in as an administrator" in refused.err
+    result = register(product)
+    assert result.code == ExitCode.ACCESS
+    assert "log in as an administrator" in result.err
     monkeypatch.setenv("OS_PASSWORD", "CANARY-wrong")
     assert "refused the login" in register(product).err
 
 
-@pytest.mark.parametrize("end", ["", "/v2.0"])
-def test_another_version_in_the_address_leads_to_v3(
-    product: Product, keystone: peer.Keystone, monkeypatch: pytest.MonkeyPatch, end: str
+@pytest.mark.parametrize("suffix", ["", "/v2.0"])
+def test_v3_is_discovered_unless_url_names_another_version(
+    product: Product, keystone: peer.Keystone, monkeypatch: pytest.MonkeyPatch, suffix: str
 ) -> None:
-    monkeypatch.setenv("OS_AUTH_URL", keystone.url.removesuffix("/v3") + end)
+    monkeypatch.setenv("OS_AUTH_URL", keystone.url.removesuffix("/v3") + suffix)
     result = register(product)
-    assert (result.code == ExitCode.OK) is (end == ""), result.err
-    if end:
-        assert "is OS_AUTH_URL right?" in result.err
+    assert (result.code == ExitCode.OK) is (suffix == ""), result.err
+    if suffix:
+        assert "check OS_AUTH_URL" in result.err
 
 
+@pytest.mark.needs("nginx")
 def test_registration_works_through_the_masters_web_server(
     product: Product, keystone: peer.Keystone, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """F6: without its query string, a search returns other users and services, which must not be changed."""
-    if reason := proxies.get_skip_reason("nginx"):
-        pytest.skip(reason)
     authority = create_authority(tmp_path, "master")
     pair = authority.sign("nginx", "IP:127.0.0.1")
     with fuel_master.run_server(tmp_path / "nginx", keystone.url, keystone.url, pair) as master:
@@ -202,4 +200,4 @@ def test_registration_works_through_the_masters_web_server(
         assert register(product, *USER).out.endswith("Nothing was changed.\n")
     assert keystone.is_valid(keystone.issue_token("configdb", "CANARY-1"))
     assert keystone.is_valid(keystone.issue_token())
-    assert set(endpoints(keystone).values()) == {URL}
+    assert set(get_endpoint_urls(keystone).values()) == {URL}

@@ -224,7 +224,7 @@ def test_without_its_unit_or_without_systemd(machine: Machine) -> None:
     machine.say("services: {tenants: {enabled: true}}\n")
     assert "the plugin's package installs it" in run("apply", ExitCode.PARTIAL)
     (machine.directory / "run/systemd/system").rmdir()
-    assert "systemd doesn't run this machine" in run("apply", ExitCode.USAGE)
+    assert "systemd is not running" in run("apply", ExitCode.USAGE)
 
 
 def test_the_watch_is_a_timer_with_its_interval(machine: Machine) -> None:

@@ -161,7 +161,7 @@ CASES = {
         r"Keystone http://\S+ refused the login.*check user",
     ),
     "unknown project": Case(region("good", OS_PROJECT_NAME="none"), ExitCode.ACCESS, r"refused the login.*project"),
-    "no password": Case(region("good", OS_PASSWORD=""), ExitCode.USAGE, r"lacks password"),
+    "no password": Case(region("good", OS_PASSWORD=""), ExitCode.USAGE, r"missing password"),
     "Keystone away": Case(
         lambda peers: peers.login(OS_AUTH_URL="http://127.0.0.1:1/v3"),
         ExitCode.CONFIGDB,

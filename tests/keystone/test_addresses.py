@@ -1,4 +1,4 @@
-"""Where a version of Keystone is asked for (U5, U12): pure."""
+"""Choosing the URLs for Keystone's version discovery and API versions (U5, U12)."""
 
 from __future__ import annotations
 
@@ -8,11 +8,11 @@ from hypothesis import strategies as st
 
 from configdb_sync.keystone.login import build_discovery_url, choose_version_url
 
-BEHIND = "https://master:8443/keystone/"
+PROXY_URL = "https://master:8443/keystone/"
 
 
 @pytest.mark.parametrize(
-    ("url", "wanted"),
+    ("url", "expected"),
     [
         ("http://m:5000", "http://m:5000/"),
         ("https://m:8443/keystone", "https://m:8443/keystone/"),
@@ -22,21 +22,21 @@ BEHIND = "https://master:8443/keystone/"
         ("http://m/v3/identity", "http://m/v3/identity/"),
     ],
 )
-def test_an_address_without_a_version_ends_in_a_slash(url: str, wanted: str) -> None:
-    assert build_discovery_url(url) == wanted
+def test_unversioned_url_gets_a_trailing_slash(url: str, expected: str) -> None:
+    assert build_discovery_url(url) == expected
 
 
 @pytest.mark.parametrize(
-    ("given_address", "told", "version", "wanted"),
+    ("configured", "reported", "version", "expected"),
     [
-        (BEHIND, "http://10.20.0.2:5000/v3/", (3, 6), "https://master:8443/keystone/v3"),
-        (BEHIND, "http://10.20.0.2:5000/v2.0/", (2, 0), "https://master:8443/keystone/v2.0"),
+        (PROXY_URL, "http://10.20.0.2:5000/v3/", (3, 6), "https://master:8443/keystone/v3"),
+        (PROXY_URL, "http://10.20.0.2:5000/v2.0/", (2, 0), "https://master:8443/keystone/v2.0"),
         ("https://master:8443/keystone/v3", "http://master:5000/v3/", (3, 6), "https://master:8443/keystone/v3"),
         ("https://master:8443/keystone/v2.0/", "http://x/v2.0/", (2, 0), "https://master:8443/keystone/v2.0"),
-        (BEHIND, "https://master:8443/v3", (3, 6), "https://master:8443/keystone/v3"),
-        (BEHIND, "https://elsewhere:8443/keystone/v3", (3, 6), "https://master:8443/keystone/v3"),
-        (BEHIND, "https://[", (3, 6), "https://master:8443/keystone/v3"),
-        (BEHIND, "/v3", (3, 6), "https://master:8443/keystone/v3"),
+        (PROXY_URL, "https://master:8443/v3", (3, 6), "https://master:8443/keystone/v3"),
+        (PROXY_URL, "https://elsewhere:8443/keystone/v3", (3, 6), "https://master:8443/keystone/v3"),
+        (PROXY_URL, "https://[", (3, 6), "https://master:8443/keystone/v3"),
+        (PROXY_URL, "/v3", (3, 6), "https://master:8443/keystone/v3"),
         ("http://m:5000/", "http://m:5000/v3/", (3, 6), "http://m:5000/v3/"),
         ("http://m:5000/", "http://M:5000/identity/v3/", (3, 6), "http://M:5000/identity/v3/"),
         ("http://m:5000/", "http://127.0.0.1:5000/v3/", (3, 6), "http://m:5000/v3"),
@@ -44,12 +44,12 @@ def test_an_address_without_a_version_ends_in_a_slash(url: str, wanted: str) -> 
         ("http://m:5000/", "https://other:5443/v3/", (3, 6), "http://m:5000/v3"),
     ],
 )
-def test_it_is_believed_on_its_own_server_or_towards_tls(
-    given_address: str, told: str, version: tuple[int, ...], wanted: str
+def test_reported_url_is_trusted_only_on_same_server_or_tls_upgrade(
+    configured: str, reported: str, version: tuple[int, ...], expected: str
 ) -> None:
-    assert choose_version_url(given_address, told, version) == wanted
+    assert choose_version_url(configured, reported, version) == expected
 
 
 @given(st.text())
-def test_what_is_told_never_leads_off_tls_or_to_another_host(told: str) -> None:
-    assert choose_version_url(BEHIND, told, (3, 6)).startswith("https://master:8443/keystone/")
+def test_reported_url_never_leaves_tls_or_the_host(reported: str) -> None:
+    assert choose_version_url(PROXY_URL, reported, (3, 6)).startswith("https://master:8443/keystone/")

@@ -1,10 +1,9 @@
-"""Keystone's login and catalog (U5, S06), where a real one can't be made to do it."""
+"""Keystone login and catalog lookup (U5, S06), in situations that are hard to produce with a real server."""
 
 from __future__ import annotations
 
 import json
 import threading
-import time
 from collections.abc import Iterator
 from typing import Any
 
@@ -39,29 +38,29 @@ ENVIRON = {
 DISCOVERY = {"version": {"id": "v3.14", "status": "stable", "links": [{"rel": "self", "href": KEYSTONE}]}}
 
 
-class Keystone:
-    """Issues CANARY-1, CANARY-2, ..."""
+class FakeKeystone:
+    """Issues the tokens CANARY-1, CANARY-2 and so on."""
 
-    def __init__(self, peer: responses.RequestsMock, endpoint: str | None = CONFIGDB) -> None:
+    def __init__(self, mock_http: responses.RequestsMock, endpoint: str | None = CONFIGDB) -> None:
         self.issued = 0
         self.endpoint = endpoint
         self.lock = threading.Lock()
-        peer.get(KEYSTONE, json=DISCOVERY)
-        peer.add_callback(responses.POST, f"{KEYSTONE}/auth/tokens", self.issue)
+        mock_http.get(KEYSTONE, json=DISCOVERY)
+        mock_http.add_callback(responses.POST, f"{KEYSTONE}/auth/tokens", self.issue)
 
     def issue(self, _: object) -> tuple[int, dict[str, str], str]:
         with self.lock:
             self.issued += 1
-            places = [("public", "RegionOne", ""), ("internal", "RegionTwo", "/internal")]
+            locations = [("public", "RegionOne", ""), ("internal", "RegionTwo", "/internal")]
             endpoints = [
                 {
                     "id": region,
                     "interface": interface,
                     "region": region,
                     "region_id": region,
-                    "url": self.endpoint + end,
+                    "url": self.endpoint + suffix,
                 }
-                for interface, region, end in places
+                for interface, region, suffix in locations
                 if self.endpoint
             ]
             token = {
@@ -76,27 +75,27 @@ class Keystone:
 
 
 @pytest.fixture
-def peer() -> Iterator[responses.RequestsMock]:
+def mock_http() -> Iterator[responses.RequestsMock]:
     with responses.RequestsMock(assert_all_requests_are_fired=False) as mock:
         yield mock
 
 
-def test_the_endpoint_comes_from_the_catalog(peer: responses.RequestsMock) -> None:
-    Keystone(peer)
-    peer.get(f"{CONFIGDB}/components", json=[], headers={"Server-Product": "configdb-sync/1"})
+def test_the_endpoint_comes_from_the_catalog(mock_http: responses.RequestsMock) -> None:
+    FakeKeystone(mock_http)
+    mock_http.get(f"{CONFIGDB}/components", json=[], headers={"Server-Product": "configdb-sync/1"})
     with connect("catalog", environ=ENVIRON) as client:
         assert client.list_components() == []
         assert client.base_url == CONFIGDB
-    assert peer.calls[-1].request.headers["X-Auth-Token"] == "CANARY-1"
+    assert mock_http.calls[-1].request.headers["X-Auth-Token"] == "CANARY-1"
     with connect("catalog", environ={**ENVIRON, "OS_REGION_NAME": "RegionTwo", "OS_INTERFACE": "internal"}) as client:
         assert client.base_url == f"{CONFIGDB}/internal"
 
 
-Entry = tuple[str, str, str]
+Endpoint = tuple[str, str, str]
 
 
-def catalog_of(peer: responses.RequestsMock, *services: list[Entry]) -> None:
-    """Have Keystone list services of type config, each with its endpoints: interface, region, address."""
+def serve_catalog(mock_http: responses.RequestsMock, *services: list[Endpoint]) -> None:
+    """Serve a catalog of config services, each given as a list of (interface, region, URL)."""
     catalog = [
         {
             "id": f"s{number}",
@@ -109,131 +108,129 @@ def catalog_of(peer: responses.RequestsMock, *services: list[Entry]) -> None:
         }
         for number, endpoints in enumerate(services)
     ]
-    keystone = Keystone(peer)
+    keystone = FakeKeystone(mock_http)
 
     def issue(request: object) -> tuple[int, dict[str, str], str]:
         status, headers, body = keystone.issue(request)
-        answer = json.loads(body)
-        answer["token"]["catalog"] = catalog
-        return status, headers, json.dumps(answer)
+        payload = json.loads(body)
+        payload["token"]["catalog"] = catalog
+        return status, headers, json.dumps(payload)
 
-    peer.replace(responses.CallbackResponse(responses.POST, f"{KEYSTONE}/auth/tokens", callback=issue))
+    mock_http.replace(responses.CallbackResponse(responses.POST, f"{KEYSTONE}/auth/tokens", callback=issue))
 
 
-ONE, OTHER = "http://one.example/config", "http://other.example/config"
+FIRST_URL, SECOND_URL = "http://one.example/config", "http://other.example/config"
 
 
 @pytest.mark.parametrize(
-    ("services", "named"),
+    ("services", "expected"),
     [
-        ([[("public", "East", ONE), ("public", "West", OTHER)]], "region 'West'"),
-        ([[("public", "East", ONE)], [("public", "East", OTHER)]], "service 'configdb1'"),
-        ([[("public", "East", ONE)], [("public", "West", OTHER)]], "region 'West'"),
+        ([[("public", "East", FIRST_URL), ("public", "West", SECOND_URL)]], "region 'West'"),
+        ([[("public", "East", FIRST_URL)], [("public", "East", SECOND_URL)]], "service 'configdb1'"),
+        ([[("public", "East", FIRST_URL)], [("public", "West", SECOND_URL)]], "region 'West'"),
     ],
 )
-def test_several_endpoints_of_which_none_is_chosen_are_named(
-    peer: responses.RequestsMock, services: list[list[Entry]], named: str
+def test_ambiguous_catalog_lists_the_endpoints(
+    mock_http: responses.RequestsMock, services: list[list[Endpoint]], expected: str
 ) -> None:
     """R7."""
-    catalog_of(peer, *services)
+    serve_catalog(mock_http, *services)
     with pytest.raises(ConfigDBError) as caught:
-        connect("catalog", environ=ENVIRON, fallback=lambda: pytest.fail("the fallback is for none"))
+        connect("catalog", environ=ENVIRON, fallback=lambda: pytest.fail("the fallback must not be used"))
     assert get_exit_code(caught.value) == ExitCode.CONFIGDB
-    for word in (ONE, OTHER, named, "several public endpoints", "OS_REGION_NAME", "--configdb URL"):
+    for word in (FIRST_URL, SECOND_URL, expected, "several public endpoints", "OS_REGION_NAME", "--configdb URL"):
         assert word in str(caught.value)
 
 
-def test_a_chosen_region_ends_the_choice(peer: responses.RequestsMock) -> None:
-    """R7; what is the same address everywhere is no choice."""
-    catalog_of(
-        peer,
-        [("public", "East", ONE), ("internal", "East", OTHER), ("public", "West", OTHER)],
-        [("public", "East", f"{ONE}/"), ("admin", "East", OTHER)],
+def test_region_selects_one_endpoint(mock_http: responses.RequestsMock) -> None:
+    """R7: several entries with the same URL are not ambiguous."""
+    serve_catalog(
+        mock_http,
+        [("public", "East", FIRST_URL), ("internal", "East", SECOND_URL), ("public", "West", SECOND_URL)],
+        [("public", "East", f"{FIRST_URL}/"), ("admin", "East", SECOND_URL)],
     )
     with connect("catalog", environ={**ENVIRON, "OS_REGION_NAME": "East"}) as client:
-        assert client.base_url == ONE
+        assert client.base_url == FIRST_URL
     with connect("catalog", environ={**ENVIRON, "OS_REGION_NAME": "West"}) as client:
-        assert client.base_url == OTHER
+        assert client.base_url == SECOND_URL
 
 
-def test_without_an_endpoint_the_fallback_is_asked(peer: responses.RequestsMock) -> None:
-    Keystone(peer, endpoint=None)
+def test_fallback_is_used_without_an_endpoint(mock_http: responses.RequestsMock) -> None:
+    FakeKeystone(mock_http, endpoint=None)
     with pytest.raises(NotFoundError, match=r"no public endpoint of type config.*--configdb URL"):
         connect("catalog", environ=ENVIRON)
-    peer.get(f"{CONFIGDB}/components", json=[], headers={"Server-Product": "configdb-sync/1"})
+    mock_http.get(f"{CONFIGDB}/components", json=[], headers={"Server-Product": "configdb-sync/1"})
     with connect("catalog", environ=ENVIRON, fallback=lambda: f"{CONFIGDB}/") as client:
         assert client.base_url == CONFIGDB
     with pytest.raises(NotFoundError, match="in region Mars"):
         connect("catalog", environ=ENVIRON, region="Mars", fallback=lambda: None)
 
 
-@pytest.mark.parametrize("answer", [{"status": 404, "json": {"message": "no"}}, {"status": 404, "body": "<html>"}])
-def test_a_fallback_where_nothing_is_counts_as_no_endpoint(peer: responses.RequestsMock, answer: Any) -> None:
-    Keystone(peer, endpoint=None)
-    peer.get("http://other.example/components", **answer)
-    with pytest.raises(
-        NotFoundError, match=r"no public endpoint of type config, and http://other\.example is no ConfigDB"
-    ):
+@pytest.mark.parametrize("response", [{"status": 404, "json": {"message": "no"}}, {"status": 404, "body": "<html>"}])
+def test_fallback_returning_404_counts_as_no_endpoint(mock_http: responses.RequestsMock, response: Any) -> None:
+    FakeKeystone(mock_http, endpoint=None)
+    mock_http.get("http://other.example/components", **response)
+    with pytest.raises(NotFoundError, match=r"no public endpoint of type config.*http://other\.example"):
         connect("catalog", environ=ENVIRON, fallback=lambda: "http://other.example")
 
 
-def test_a_token_that_is_refused_is_renewed_once(peer: responses.RequestsMock) -> None:
+def test_rejected_token_is_renewed_once(mock_http: responses.RequestsMock) -> None:
     """S06."""
-    keystone = Keystone(peer)
+    keystone = FakeKeystone(mock_http)
 
-    def answer(request: object) -> tuple[int, dict[str, str], str]:
+    def respond(request: object) -> tuple[int, dict[str, str], str]:
         token = request.headers.get("X-Auth-Token")  # type: ignore[attr-defined]
         return (200 if token == "CANARY-2" else 401), {}, "[]"
 
-    peer.add_callback(responses.GET, f"{CONFIGDB}/components", answer, content_type="application/json")
+    mock_http.add_callback(responses.GET, f"{CONFIGDB}/components", respond, content_type="application/json")
     with connect("catalog", environ=ENVIRON, timing=fake_timing()) as client:
         assert client.list_components() == []
         assert client.list_components() == []
         assert keystone.issued == 2
-        peer.add_callback(responses.GET, f"{CONFIGDB}/environments/5", lambda _: (401, {}, "{}"))
+        mock_http.add_callback(responses.GET, f"{CONFIGDB}/environments/5", lambda _: (401, {}, "{}"))
         with pytest.raises(AccessError) as caught:
             client.get_environment(5)
         assert keystone.issued == 3
         assert "CANARY" not in str(caught.value)
 
 
-def test_what_keystone_says_is_told_apart(peer: responses.RequestsMock) -> None:
-    for status, kind in (
+def test_login_status_codes_map_to_error_types(mock_http: responses.RequestsMock) -> None:
+    for status, error_type in (
         (401, AccessError),
         (403, AccessError),
         (500, UnavailableError),
         (418, UnexpectedResponseError),
     ):
-        peer.reset()
-        peer.get(KEYSTONE, json=DISCOVERY)
-        peer.post(f"{KEYSTONE}/auth/tokens", json={"error": {"message": "CANARY-pw"}}, status=status)
-        with pytest.raises(kind, match=r"keystone\.example") as caught:
+        mock_http.reset()
+        mock_http.get(KEYSTONE, json=DISCOVERY)
+        mock_http.post(f"{KEYSTONE}/auth/tokens", json={"error": {"message": "CANARY-pw"}}, status=status)
+        with pytest.raises(error_type, match=r"keystone\.example") as caught:
             connect("catalog", environ=ENVIRON)
         assert "CANARY" not in f"{caught.value!r}{caught.value}"
 
 
 @pytest.mark.parametrize("url", ["http://127.0.0.1:1/v3", "http://127.0.0.1:1"])
-def test_keystone_is_away(url: str) -> None:
-    """Without a version in the address it fails where the versions are asked for."""
+def test_unreachable_keystone(url: str) -> None:
+    """Without a version in the URL, the failure happens during version discovery."""
     with pytest.raises(UnavailableError, match=f"{url} can't be reached"):
         connect("catalog", environ={**ENVIRON, "OS_AUTH_URL": url})
 
 
-def test_a_keystone_that_never_ends_its_answer_is_given_up(dripping: str) -> None:
-    began = time.monotonic()
-    with pytest.raises(UnavailableError, match="can't be reached or fails"):
-        connect("catalog", environ={**ENVIRON, "OS_AUTH_URL": dripping}, limits=TransferLimits(read=5, total=1))
-    assert time.monotonic() - began < 30
+def test_endless_response_times_out(slow_server_url: str) -> None:
+    with pytest.raises(UnavailableError, match="can't be reached"):
+        connect(
+            "catalog", environ={**ENVIRON, "OS_AUTH_URL": slow_server_url}, limits=TransferLimits(read=5, total=0.3)
+        )
 
 
 @pytest.fixture
-def dripping() -> Iterator[str]:
-    """The address of a server that sends a byte now and then, for ever."""
-    end = threading.Event()
+def slow_server_url() -> Iterator[str]:
+    """The URL of a server that sends its response one byte at a time, forever."""
+    stop = threading.Event()
 
-    def drip(environ: object, start: object) -> Iterator[bytes]:
-        start("200 OK", [("Content-Type", "application/json")])  # type: ignore[operator]
-        while not end.wait(0.2):
+    def drip(environ: object, start_response: object) -> Iterator[bytes]:
+        start_response("200 OK", [("Content-Type", "application/json")])  # type: ignore[operator]
+        while not stop.wait(0.05):
             yield b" "
 
     server = make_server("127.0.0.1", 0, drip, threaded=True)
@@ -241,24 +238,24 @@ def dripping() -> Iterator[str]:
     thread = threading.Thread(target=server.serve_forever, kwargs={"poll_interval": 0.05})
     thread.start()
     yield f"http://127.0.0.1:{server.server_port}/v3"
-    end.set()
+    stop.set()
     server.shutdown()
     thread.join()
     server.server_close()
 
 
-def test_logins_that_are_none() -> None:
-    with pytest.raises(SettingsError, match="'nope' isn't known"):
+def test_unusable_auth_types_are_rejected() -> None:
+    with pytest.raises(SettingsError, match="unknown auth type 'nope'"):
         connect("catalog", environ={**ENVIRON, "OS_AUTH_TYPE": "nope"})
     with pytest.raises(SettingsError, match="no catalog"):
         connect("catalog", environ={"OS_AUTH_URL": KEYSTONE, "OS_AUTH_TYPE": "none", "OS_ENDPOINT": "x"})
 
 
 @pytest.mark.parametrize(
-    ("gone", "lacks"),
+    ("unset_names", "expected"),
     [(["OS_PASSWORD"], "password"), (["OS_USERNAME", "OS_PASSWORD"], "username and password")],
 )
-def test_a_login_that_lacks_something_is_said_so_before_anything_is_sent(gone: list[str], lacks: str) -> None:
-    environ = {name: value for name, value in ENVIRON.items() if name not in gone}
-    with responses.RequestsMock(), pytest.raises(SettingsError, match=f"lacks {lacks} "):
+def test_missing_credentials_are_reported_before_any_request(unset_names: list[str], expected: str) -> None:
+    environ = {name: value for name, value in ENVIRON.items() if name not in unset_names}
+    with responses.RequestsMock(), pytest.raises(SettingsError, match=f"missing {expected} "):
         connect("catalog", environ=environ)

@@ -1,4 +1,4 @@
-"""How to log in, by ``OS_*`` and ``clouds.yaml`` (U3, U5)."""
+"""Reading the login from ``OS_*`` variables and ``clouds.yaml`` (U3, U5)."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ def environ(tmp_path: Path) -> dict[str, str]:
     return {"OS_CLIENT_CONFIG_FILE": str(tmp_path / "clouds.yaml")}
 
 
-def test_variables_alone() -> None:
+def test_login_from_variables() -> None:
     cloud = clouds.read(
         {
             "OS_AUTH_URL": "http://k/v3",
@@ -49,14 +49,14 @@ def test_variables_alone() -> None:
     assert "CANARY" not in repr(cloud)
 
 
-def test_a_cloud_of_the_file_and_its_secrets(environ: dict[str, str]) -> None:
+def test_secure_yaml_is_merged_into_the_cloud(environ: dict[str, str]) -> None:
     cloud = clouds.read({**environ, "OS_CLOUD": "fuel"})
     assert cloud.auth["password"] == "CANARY"
     assert cloud.auth["username"] == "admin"
     assert (cloud.region, cloud.interface, cloud.ca_file) == ("RegionTwo", "internal", Path("/etc/ca.pem"))
 
 
-def test_variables_go_before_the_file(environ: dict[str, str]) -> None:
+def test_variables_override_the_file(environ: dict[str, str]) -> None:
     cloud = clouds.read({**environ, "OS_CLOUD": "fuel", "OS_USERNAME": "other", "OS_ENDPOINT_TYPE": "adminURL"})
     assert cloud.auth["username"] == "other"
     assert cloud.interface == "admin"
@@ -69,12 +69,12 @@ def test_verification_is_turned_off_only_explicitly(environ: dict[str, str]) -> 
     assert not clouds.read({"OS_AUTH_URL": "https://k", "OS_INSECURE": "no"}).insecure
 
 
-def test_what_is_wrong_is_named(environ: dict[str, str], tmp_path: Path) -> None:
+def test_invalid_configuration_is_reported(environ: dict[str, str], tmp_path: Path) -> None:
     with pytest.raises(SettingsError, match="OS_AUTH_URL"):
         clouds.read({})
-    with pytest.raises(SettingsError, match=r"no cloud 'other' .it has fuel, bare, open"):
+    with pytest.raises(SettingsError, match=r"no cloud 'other' .*fuel, bare, open"):
         clouds.read({**environ, "OS_CLOUD": "other"})
-    with pytest.raises(SettingsError, match="auth of cloud bare is no mapping"):
+    with pytest.raises(SettingsError, match="auth of cloud bare is not a mapping"):
         clouds.read({**environ, "OS_CLOUD": "bare"})
     (tmp_path / "clouds.yaml").write_text("clouds: [CANARY")
     with pytest.raises(SettingsError, match=r"clouds\.yaml can't be read") as caught:
@@ -82,7 +82,7 @@ def test_what_is_wrong_is_named(environ: dict[str, str], tmp_path: Path) -> None
     assert "CANARY" not in str(caught.value)
 
 
-def test_without_a_file(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_clouds_yaml_is_found_in_the_home_directory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     with pytest.raises(SettingsError, match="there is no clouds"):
         clouds.read({"OS_CLOUD": "x", "HOME": str(tmp_path)})

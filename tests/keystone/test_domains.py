@@ -38,7 +38,7 @@ def test_only_the_masters_keystone_defaults_to_fuel(tmp_path: Path, host: str, d
     assert (cloud.user_domain, cloud.project_domain) == (domain, domain)
 
 
-def test_another_machine_knows_the_master_as_nailguns_host(tmp_path: Path) -> None:
+def test_nailguns_host_counts_as_the_master(tmp_path: Path) -> None:
     login = resolve_login(tmp_path, {"OS_AUTH_URL": "http://master:5000"}, "https://master:8443")
     assert clouds.read(login).user_domain == FUEL
 

@@ -1,7 +1,7 @@
-"""Keystone v2.0, as old masters have it (U5): today's has none, so it is answered for by ``responses``.
+"""Keystone v2.0, which old Fuel masters run (U5). Current releases dropped it, so it is mocked with ``responses``.
 
-The answers are of the form that Keystone of Mitaka gave: versions behind 300 at the root, a token in the body, a
-catalog by kinds of addresses.
+The responses follow Mitaka: status 300 for the version list, the token in the body, and one URL per interface in the
+catalog.
 """
 
 from __future__ import annotations
@@ -23,43 +23,43 @@ ROOT = "http://master.example:5000"
 CONFIGDB = "http://configdb.example:8000/api/v1/config"
 LOGIN = {"OS_USERNAME": "lcm", "OS_PASSWORD": "CANARY-pw", "OS_TENANT_NAME": "services", "OS_REGION_NAME": "RegionOne"}
 V2 = {**LOGIN, "OS_AUTH_URL": f"{ROOT}/v2.0"}
-BARE = {**LOGIN, "OS_AUTH_URL": ROOT}
+UNVERSIONED = {**LOGIN, "OS_AUTH_URL": ROOT}
 
 
-def version(number: str) -> dict[str, Any]:
+def describe_version(number: str) -> dict[str, Any]:
     return {"id": f"v{number}", "status": "stable", "links": [{"rel": "self", "href": f"{ROOT}/v{number}/"}]}
 
 
-class OldKeystone:
-    """Answers as Keystone did; ``life``: seconds that its tokens live; ``versions``: those that it offers."""
+class FakeKeystoneV2:
+    """A Mitaka Keystone that offers ``versions`` and issues tokens valid for ``token_lifetime`` seconds."""
 
     def __init__(
-        self, peer: responses.RequestsMock, *, life: float = 3600, versions: tuple[str, ...] = ("2.0",)
+        self, mock_http: responses.RequestsMock, *, token_lifetime: float = 3600, versions: tuple[str, ...] = ("2.0",)
     ) -> None:
-        self.life = life
+        self.token_lifetime = token_lifetime
         self.bodies: list[dict[str, Any]] = []
         self.services = [("config", "RegionOne", CONFIGDB), ("config", "RegionTwo", f"{CONFIGDB}/two")]
-        offered = {"versions": {"values": [version(number) for number in versions]}}
+        version_list = {"versions": {"values": [describe_version(number) for number in versions]}}
         for root in (ROOT, f"{ROOT}/"):
-            peer.get(root, json=offered, status=300)
+            mock_http.get(root, json=version_list, status=300)
         for number in versions:
             for url in (f"{ROOT}/v{number}", f"{ROOT}/v{number}/"):
-                peer.get(url, json={"version": version(number)})
-        peer.add_callback(responses.POST, f"{ROOT}/v2.0/tokens", self.issue)
+                mock_http.get(url, json={"version": describe_version(number)})
+        mock_http.add_callback(responses.POST, f"{ROOT}/v2.0/tokens", self.issue)
 
     def issue(self, request: Any) -> tuple[int, dict[str, str], str]:
         self.bodies.append(json.loads(request.body))
-        end = datetime.now(UTC) + timedelta(seconds=self.life)
+        expires_at = datetime.now(UTC) + timedelta(seconds=self.token_lifetime)
         token = {
             "id": f"CANARY-{len(self.bodies)}",
             "issued_at": "2026-01-01T00:00:00.000000",
-            "expires": end.strftime("%Y-%m-%dT%H:%M:%SZ"),
+            "expires": expires_at.strftime("%Y-%m-%dT%H:%M:%SZ"),
             "tenant": {"id": "t", "name": "services", "enabled": True},
         }
         catalog: dict[str, Any] = {}
-        for kind, region, url in self.services:
+        for service_type, region, url in self.services:
             entry = catalog.setdefault(
-                kind, {"type": kind, "name": "tuning-box", "endpoints": [], "endpoints_links": []}
+                service_type, {"type": service_type, "name": "tuning-box", "endpoints": [], "endpoints_links": []}
             )
             urls = {"publicURL": url, "internalURL": f"{url}/internal", "adminURL": f"{url}/admin"}
             entry["endpoints"].append({"region": region, "id": region, **urls})
@@ -69,45 +69,45 @@ class OldKeystone:
 
 
 @pytest.fixture
-def peer() -> Iterator[responses.RequestsMock]:
+def mock_http() -> Iterator[responses.RequestsMock]:
     with responses.RequestsMock(assert_all_requests_are_fired=False) as mock:
         yield mock
 
 
-def taking(peer: responses.RequestsMock, *good: str) -> list[str]:
-    """A ConfigDB that takes these tokens alone; the list is of those it was sent."""
-    seen: list[str] = []
+def serve_configdb(mock_http: responses.RequestsMock, *valid_tokens: str) -> list[str]:
+    """Serve a ConfigDB that accepts only ``valid_tokens``, or any if none are given. Return the tokens it receives."""
+    received_tokens: list[str] = []
 
-    def answer(request: Any) -> tuple[int, dict[str, str], str]:
+    def respond(request: Any) -> tuple[int, dict[str, str], str]:
         if "X-Auth-Token" not in request.headers:
-            # A plain http address is asked without one first.
+            # Over plain HTTP, the client first tries without a token.
             return 401, {}, ""
-        seen.append(request.headers["X-Auth-Token"])
-        return (200 if not good or seen[-1] in good else 401), {}, "[]"
+        received_tokens.append(request.headers["X-Auth-Token"])
+        return (200 if not valid_tokens or received_tokens[-1] in valid_tokens else 401), {}, "[]"
 
-    peer.add_callback(responses.GET, f"{CONFIGDB}/components", answer, content_type="application/json")
-    return seen
+    mock_http.add_callback(responses.GET, f"{CONFIGDB}/components", respond, content_type="application/json")
+    return received_tokens
 
 
-@pytest.mark.parametrize("environ", [V2, BARE, {**BARE, "OS_DEFAULT_DOMAIN_NAME": "Default"}])
-def test_user_password_and_tenant_give_a_token_and_the_endpoint(
-    peer: responses.RequestsMock, environ: dict[str, str], caplog: pytest.LogCaptureFixture
+@pytest.mark.parametrize("environ", [V2, UNVERSIONED, {**UNVERSIONED, "OS_DEFAULT_DOMAIN_NAME": "Default"}])
+def test_password_login_returns_token_and_endpoint(
+    mock_http: responses.RequestsMock, environ: dict[str, str], caplog: pytest.LogCaptureFixture
 ) -> None:
     caplog.set_level(logging.DEBUG, "configdb_sync")
-    old = OldKeystone(peer)
-    seen = taking(peer)
+    keystone = FakeKeystoneV2(mock_http)
+    received_tokens = serve_configdb(mock_http)
     with connect("catalog", environ=environ) as client:
         assert client.list_components() == []
         assert client.base_url == CONFIGDB
     credentials = {"username": "lcm", "password": "CANARY-pw"}
-    assert old.bodies == [{"auth": {"passwordCredentials": credentials, "tenantName": "services"}}]
-    assert seen == ["CANARY-1"]
+    assert keystone.bodies == [{"auth": {"passwordCredentials": credentials, "tenantName": "services"}}]
+    assert received_tokens == ["CANARY-1"]
     assert f"POST {ROOT}/v2.0/tokens: 200, " in caplog.text
     assert "CANARY" not in caplog.text
 
 
 @pytest.mark.parametrize(
-    ("more", "base"),
+    ("variables", "base"),
     [
         ({}, CONFIGDB),
         ({"OS_REGION_NAME": "RegionTwo"}, f"{CONFIGDB}/two"),
@@ -115,78 +115,84 @@ def test_user_password_and_tenant_give_a_token_and_the_endpoint(
         ({"OS_ENDPOINT_TYPE": "adminURL", "OS_REGION_NAME": "RegionTwo"}, f"{CONFIGDB}/two/admin"),
     ],
 )
-def test_region_and_interface_choose(peer: responses.RequestsMock, more: dict[str, str], base: str) -> None:
-    OldKeystone(peer)
-    with connect("catalog", environ=V2 | more) as client:
+def test_region_and_interface_select_the_endpoint(
+    mock_http: responses.RequestsMock, variables: dict[str, str], base: str
+) -> None:
+    FakeKeystoneV2(mock_http)
+    with connect("catalog", environ=V2 | variables) as client:
         assert client.base_url == base
 
 
-def test_without_an_endpoint_it_is_on_nailgun(peer: responses.RequestsMock) -> None:
-    old = OldKeystone(peer)
-    old.services = [("compute", "RegionOne", "http://nova.example")]
+def test_missing_endpoint_falls_back_to_nailgun(mock_http: responses.RequestsMock) -> None:
+    keystone = FakeKeystoneV2(mock_http)
+    keystone.services = [("compute", "RegionOne", "http://nova.example")]
     with pytest.raises(NotFoundError, match="no public endpoint of type config"):
         connect("catalog", environ=V2)
-    there = "http://master.example:8000/api/v1/config"
-    peer.get(f"{there}/components", json=[], headers={"Server-Product": "configdb-sync/1"})
-    with connect("catalog", environ=V2, fallback=lambda: there) as client:
-        assert client.base_url == there
+    fallback_url = "http://master.example:8000/api/v1/config"
+    mock_http.get(f"{fallback_url}/components", json=[], headers={"Server-Product": "configdb-sync/1"})
+    with connect("catalog", environ=V2, fallback=lambda: fallback_url) as client:
+        assert client.base_url == fallback_url
 
 
-def test_a_token_about_to_expire_is_renewed_before_it_is_sent(peer: responses.RequestsMock) -> None:
-    old = OldKeystone(peer, life=10)
-    seen = taking(peer)
+def test_a_token_about_to_expire_is_renewed_before_it_is_sent(mock_http: responses.RequestsMock) -> None:
+    keystone = FakeKeystoneV2(mock_http, token_lifetime=10)
+    received_tokens = serve_configdb(mock_http)
     with connect("catalog", environ=V2) as client:
         for _ in range(2):
             assert client.list_components() == []
-    assert seen == [f"CANARY-{number}" for number in range(len(old.bodies) - 1, len(old.bodies) + 1)]
+    assert received_tokens == [
+        f"CANARY-{number}" for number in range(len(keystone.bodies) - 1, len(keystone.bodies) + 1)
+    ]
 
 
-def test_a_token_that_is_refused_is_renewed(peer: responses.RequestsMock) -> None:
-    old = OldKeystone(peer)
-    seen = taking(peer, "CANARY-2")
+def test_rejected_token_is_renewed(mock_http: responses.RequestsMock) -> None:
+    keystone = FakeKeystoneV2(mock_http)
+    received_tokens = serve_configdb(mock_http, "CANARY-2")
     with connect("catalog", environ=V2, timing=fake_timing()) as client:
         assert client.list_components() == []
         assert client.list_components() == []
-    assert seen == ["CANARY-1", "CANARY-2", "CANARY-2"]
-    assert len(old.bodies) == 2
+    assert received_tokens == ["CANARY-1", "CANARY-2", "CANARY-2"]
+    assert len(keystone.bodies) == 2
 
 
-def test_where_both_are_v3_is_taken(peer: responses.RequestsMock) -> None:
-    old = OldKeystone(peer, versions=("3", "2.0"))
+def test_v3_is_preferred_over_v2(mock_http: responses.RequestsMock) -> None:
+    keystone = FakeKeystoneV2(mock_http, versions=("3", "2.0"))
     bodies: list[Any] = []
 
     def issue(request: Any) -> tuple[int, dict[str, str], str]:
         bodies.append(json.loads(request.body))
         return 401, {}, "{}"
 
-    peer.add_callback(responses.POST, f"{ROOT}/v3/auth/tokens", issue)
+    mock_http.add_callback(responses.POST, f"{ROOT}/v3/auth/tokens", issue)
     with pytest.raises(AccessError):
-        connect("catalog", environ=BARE)
-    assert old.bodies == []
+        connect("catalog", environ=UNVERSIONED)
+    assert keystone.bodies == []
     # A login that names no domain means the default one.
     assert bodies[0]["auth"]["identity"]["password"]["user"]["domain"] == {"id": "default"}
     assert bodies[0]["auth"]["scope"]["project"] == {"name": "services", "domain": {"id": "default"}}
 
 
-def test_a_version_in_the_address_is_enough_where_none_are_told(peer: responses.RequestsMock) -> None:
-    OldKeystone(peer, versions=())
-    peer.get(f"{ROOT}/v2.0", status=404)
+def test_versioned_url_works_without_discovery(mock_http: responses.RequestsMock) -> None:
+    FakeKeystoneV2(mock_http, versions=())
+    mock_http.get(f"{ROOT}/v2.0", status=404)
     with connect("catalog", environ=V2) as client:
         assert client.base_url == CONFIGDB
 
 
-def test_domains_are_nothing_for_v2(peer: responses.RequestsMock) -> None:
-    old = OldKeystone(peer)
-    with pytest.raises(UnexpectedResponseError, match=r"offers no version .*v2\.0 takes no OS_\*_DOMAIN") as caught:
-        connect("catalog", environ={**BARE, "OS_USER_DOMAIN_NAME": "Default"})
-    assert old.bodies == []
+def test_user_domain_is_rejected_on_v2(mock_http: responses.RequestsMock) -> None:
+    keystone = FakeKeystoneV2(mock_http)
+    with pytest.raises(UnexpectedResponseError, match=r"offers no version .*OS_DEFAULT_DOMAIN") as caught:
+        connect("catalog", environ={**UNVERSIONED, "OS_USER_DOMAIN_NAME": "Default"})
+    assert keystone.bodies == []
     assert "CANARY" not in str(caught.value)
 
 
-@pytest.mark.parametrize(("status", "kind"), [(401, AccessError), (403, AccessError), (503, UnavailableError)])
-def test_what_it_refuses(peer: responses.RequestsMock, status: int, kind: type[Exception]) -> None:
-    OldKeystone(peer)
-    peer.replace(responses.POST, f"{ROOT}/v2.0/tokens", status=status, json={"error": {"message": "CANARY-pw"}})
-    with pytest.raises(kind, match=r"master\.example:5000/v2\.0") as caught:
+@pytest.mark.parametrize(("status", "error_type"), [(401, AccessError), (403, AccessError), (503, UnavailableError)])
+def test_login_status_codes_map_to_error_types(
+    mock_http: responses.RequestsMock, status: int, error_type: type[Exception]
+) -> None:
+    FakeKeystoneV2(mock_http)
+    mock_http.replace(responses.POST, f"{ROOT}/v2.0/tokens", status=status, json={"error": {"message": "CANARY-pw"}})
+    with pytest.raises(error_type, match=r"master\.example:5000/v2\.0") as caught:
         connect("catalog", environ=V2)
     assert "CANARY" not in f"{caught.value!r}{caught.value}"

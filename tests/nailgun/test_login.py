@@ -160,7 +160,7 @@ def test_an_address_where_another_one_answers_is_no_keystone(small: Nailgun, pat
     environ = {**small.login, "OS_AUTH_URL": small.url + path}
     with (
         connect(small.url, environ=environ, policy=POLICY, timing=fake_timing()) as client,
-        pytest.raises(UnexpectedResponseError, match=r"is no Keystone: .*is OS_AUTH_URL right") as caught,
+        pytest.raises(UnexpectedResponseError, match=r"is not a Keystone server: .*OS_AUTH_URL") as caught,
     ):
         client.list_nodes(5)
     assert get_exit_code(caught.value) is ExitCode.CONFIGDB
@@ -180,5 +180,5 @@ def test_json_of_another_one_is_no_keystone_either(peer: responses.RequestsMock,
 
 def test_a_login_without_a_password_says_what_it_lacks(small: Nailgun) -> None:
     environ = {name: value for name, value in small.login.items() if name != "OS_PASSWORD"}
-    with connect(small.url, environ=environ) as client, pytest.raises(SettingsError, match="lacks password"):
+    with connect(small.url, environ=environ) as client, pytest.raises(SettingsError, match="missing password"):
         client.list_nodes(5)

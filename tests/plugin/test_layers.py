@@ -112,7 +112,7 @@ def test_an_alias_into_another_block_is_followed(master: Master) -> None:
 
 def test_a_broken_file_is_named_without_its_content(master: Master) -> None:
     write(master, "etc/fuel/cluster/5/astute.yaml", "configdb-sync: {password: CANARY\nb: [\n")
-    with pytest.raises(SettingsError, match=r"astute.yaml is not YAML at line 2") as caught:
+    with pytest.raises(SettingsError, match=r"astute.yaml is not valid YAML at line 2") as caught:
         read(master, staged=True)
     assert "CANARY" not in str(caught.value)
 

@@ -89,7 +89,7 @@ def test_an_address_of_ip_version_6_is_bracketed() -> None:
 def test_what_is_wrong_is_named_with_its_place() -> None:
     with pytest.raises(SettingsError, match=r"here.*at an address"):
         read({"configdb": "url", "configdb_url": ""})
-    with pytest.raises(SettingsError, match=r"here.*data_sources is no list"):
+    with pytest.raises(SettingsError, match=r"here.*data_sources is not a list"):
         read({}, {"data_sources": "nova"})
     with pytest.raises(SettingsError, match=r"here: parallel.*1 to 64"):
         read({"parallel": "65"})

@@ -53,7 +53,7 @@ def test_a_unit_holds_what_centos_7_knows_and_what_it_may_leave_out(service: str
     # 219 refuses `strict`, and only that line: the one before must stand.
     assert [value for name, value in found if name == "ProtectSystem"] == ["full", "strict"]
     told = dict(found)
-    command = "watch --service --quiet" if service == "watch" else f"{service} serve"
+    command = "watch --service --quiet" if service == "watch" else f"serve {service}"
     assert told["ExecStart"] == f"/usr/bin/configdb-sync {command}"
     assert (told["NoNewPrivileges"], told["CapabilityBoundingSet"], told["UMask"]) == ("yes", "", "0077")
     assert {Path(path.removeprefix("-")) for path in told["ReadWritePaths"].split()} == {

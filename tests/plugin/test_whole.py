@@ -189,7 +189,7 @@ def test_a_configdb_that_keystones_catalog_tells_of(
         enable(master, FILE, ENVIRONMENT, None, constants(nailgun), **own.login())
         done = astute(master, "main", ENVIRONMENT)
         assert done.returncode == 2
-        assert "lacks password" in done.stdout.splitlines()[-1]
+        assert "missing password" in done.stdout.splitlines()[-1]
         own.password("CANARY-wrong")
         done = astute(master, "main", ENVIRONMENT)
         assert done.returncode == 6

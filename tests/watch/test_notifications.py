@@ -78,9 +78,9 @@ def test_the_dashboards_link_says_how_many_there_are(synced: Product, trees: Pat
     by_hand(trees)
     look(synced, trees, nailgun, *page)
     (link,) = nailgun.links
-    assert link["description"].endswith(". 1 finding of the watch")
+    assert link["description"].endswith(". 1 open finding")
     assert synced("admin", "dashboard-link", "--env", 5, "--nailgun", nailgun.url, *page).code == ExitCode.OK
-    assert link["description"].endswith(". 1 finding of the watch"), "who doesn't know the number leaves it"
+    assert link["description"].endswith(". 1 open finding"), "who doesn't know the number leaves it"
     assert synced("sync", "--env", 5, "--from", trees).code == ExitCode.OK
     look(synced, trees, nailgun, *page)
     assert "watch" not in link["description"]
