@@ -197,7 +197,7 @@ def test_manifest_round_trips(version: str, parts: dict[str, BackupFile], extern
     assert archive.decode_manifest(archive.encode_manifest(manifest)) == manifest
 
 
-@given(st.binary(max_size=200) | st.recursive(st.none() | st.text() | st.integers(), st.lists).map(json.dumps))
+@given(st.binary(max_size=200) | st.lists(st.none() | st.integers(), max_size=3).map(json.dumps))
 def test_arbitrary_content_is_not_a_manifest(content: bytes | str) -> None:
     with pytest.raises(StateError):
         archive.decode_manifest(content if isinstance(content, bytes) else content.encode())

@@ -30,9 +30,9 @@ def new_master(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Product:
 
 
 def run_ok(product: Product, *arguments: object) -> str:
-    done = product(*arguments)
-    assert done.code == ExitCode.OK, done.out + done.err
-    return done.out
+    result = product(*arguments)
+    assert result.code == ExitCode.OK, result.out + result.err
+    return result.out
 
 
 def test_move_to_new_master_keeps_overrides_and_writes_nothing(
@@ -146,14 +146,14 @@ def test_override_set_after_backup_does_not_become_the_nodes_value(
     run_ok(product, *sync)
     run_ok(new_master, "admin", "restore", tmp_path / "a.tgz")
     for _ in range(2):
-        done = new_master(*sync)
-        assert done.code == ExitCode.PARTIAL
-        assert "'nova'" in done.out
-        assert "'x'" in done.out
+        result = new_master(*sync)
+        assert result.code == ExitCode.PARTIAL
+        assert "'nova'" in result.out
+        assert "'x'" in result.out
         assert run_ok(new_master, "config", "get", *NODE_2_KEY, "nova.debug") == "false\n"
     # The operator resolves the conflict in favor of ConfigDB.
-    done = new_master(*sync, "--accept-configdb", "--node", 2)
-    assert done.code == ExitCode.OK, done.out
+    result = new_master(*sync, "--accept-configdb", "--node", 2)
+    assert result.code == ExitCode.OK, result.out
     assert yaml.safe_load(file.read_text()) == original
 
 

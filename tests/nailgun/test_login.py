@@ -15,7 +15,7 @@ from configdb_sync.http.session import RetryPolicy
 from configdb_sync.http.tokens import FixedToken
 from configdb_sync.nailgun.connect import connect
 from tests.configdb.support import fake_timing
-from tests.keystone.test_catalog import ENVIRON, KEYSTONE, Keystone
+from tests.keystone.test_catalog import ENVIRON, KEYSTONE, FakeKeystone
 from tests.nailgun.conftest import create_small_nailgun
 from tests.peers import keystone as peer_keystone
 from tests.support.nailgun import Nailgun
@@ -42,7 +42,7 @@ def nodes(environ: dict[str, str]) -> int:
 
 
 def test_keystones_token_is_used_and_a_revoked_one_renewed(peer: responses.RequestsMock) -> None:
-    keystone = Keystone(peer)
+    keystone = FakeKeystone(peer)
     tokens: list[str] = []
 
     def answer(request: object) -> tuple[int, dict[str, str], str]:
@@ -125,7 +125,7 @@ def test_an_old_master_has_v2_alone(nailgun: Nailgun) -> None:
 WRONG = {
     "user": ({"OS_USERNAME": "nobody"}, r"user nobody in .*domain .*: the user or the password is wrong"),
     "password": ({"OS_PASSWORD": "CANARY-x"}, r"user admin in .*domain .*: the user or the password is wrong"),
-    "project": ({"OS_PROJECT_NAME": "none"}, r"user admin in .* to project none in .*: user and password are right"),
+    "project": ({"OS_PROJECT_NAME": "none"}, r"user admin in .* to project none in .*: the password is correct"),
 }
 
 

@@ -87,7 +87,7 @@ def test_an_address_of_ip_version_6_is_bracketed() -> None:
 
 
 def test_what_is_wrong_is_named_with_its_place() -> None:
-    with pytest.raises(SettingsError, match=r"here.*at an address"):
+    with pytest.raises(SettingsError, match=r"here.*configdb_url"):
         read({"configdb": "url", "configdb_url": ""})
     with pytest.raises(SettingsError, match=r"here.*data_sources is not a list"):
         read({}, {"data_sources": "nova"})
