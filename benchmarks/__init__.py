@@ -1,1 +1,1 @@
-"""How fast and how big the product is, against limits. Run by ``script/bench``."""
+"""Speed and memory benchmarks. Run them with ``script/bench``."""

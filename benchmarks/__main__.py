@@ -1,54 +1,109 @@
-"""Runs modules of benchmarks, each in its own process, and shows their measures in one table."""
+"""Run each benchmark in its own process, print its measurements, and end with a summary."""
 
 from __future__ import annotations
 
 import argparse
 import subprocess
 import sys
+from collections.abc import Collection, Sequence
 from pathlib import Path
 
-from rich.console import Console
-from rich.table import Table
+import msgspec
 
-from benchmarks.measure import Measure, load
+from benchmarks.measurement import Measurement, Summary
 
-HERE = Path(__file__).resolve().parent
+BENCHMARK_DIRECTORY = Path(__file__).resolve().parent
+PEERS = {
+    "mcollective": ("mcollective",),
+    "server": ("postgresql",),
+    "status_page": ("browser",),
+    "sync": ("postgresql",),
+    "tenants": ("postgresql",),
+}
+"""The Debian programs that each benchmark needs, as named in ``script/support/peers.py``."""
 
 
-def names() -> list[str]:
-    """Return the names of all benchmarks, in order."""
-    return sorted(path.stem.removeprefix("bench_") for path in HERE.glob("bench_*.py"))
+def list_benchmarks() -> list[str]:
+    """Return the names of all benchmarks, sorted."""
+    return sorted(path.stem.removeprefix("bench_") for path in BENCHMARK_DIRECTORY.glob("bench_*.py"))
 
 
-def measure(name: str, *, full: bool) -> list[Measure] | None:
-    """Run one benchmark; None if it failed (its own words are on standard error)."""
-    command = [sys.executable, "-m", f"benchmarks.bench_{name}", "--json", *(["--full"] if full else [])]
-    done = subprocess.run(command, cwd=HERE.parent, stdout=subprocess.PIPE, text=True, check=False)
-    lines = done.stdout.strip().splitlines()
-    return load(lines[-1]) if done.returncode == 0 and lines else None
+def install_peers(names: Collection[str]) -> None:
+    """Install the programs that the named benchmarks need, and add them to ``PATH``."""
+    sys.path.append(str(BENCHMARK_DIRECTORY.parent / "script/support"))
+    import peers  # not importable before the line above
+
+    peers.install({peer for name in names for peer in PEERS.get(name, ())})
+
+
+def run_benchmark(name: str, *, full: bool) -> list[Measurement] | None:
+    """Return the measurements of one benchmark, or None if it failed. Its errors go to standard error."""
+    command = [sys.executable, "-m", f"benchmarks.bench_{name}", *(["--full"] if full else [])]
+    process = subprocess.run(command, cwd=BENCHMARK_DIRECTORY.parent, stdout=subprocess.PIPE, check=False)
+    if process.returncode != 0:
+        return None
+    return msgspec.json.decode(process.stdout.splitlines()[-1], type=list[Measurement])
+
+
+def format_row(label: str, measurement: Measurement, width: int) -> str:
+    """Return the label, value and limit of a measurement as one line."""
+    limit = ""
+    if measurement.maximum is not None:
+        limit = f"at most {measurement.maximum:g}"
+    elif measurement.minimum is not None:
+        limit = f"at least {measurement.minimum:g}"
+    value = f"{measurement.value:.3g}" if abs(measurement.value) < 100 else f"{measurement.value:.0f}"
+    verdict = "" if measurement.is_within_limit else "  MISSED"
+    return f"  {label:<{width}} {value:>6} {measurement.unit:<2}  {limit}{verdict}".rstrip()
+
+
+def print_details(measurements: Sequence[Measurement]) -> None:
+    """Print every measurement of a benchmark."""
+    width = max(len(measurement.name) for measurement in measurements)
+    for measurement in measurements:
+        detail = f"  ({measurement.detail})" if measurement.detail else ""
+        print(format_row(measurement.name, measurement, width) + detail, flush=True)
+
+
+def print_summary(measurements: Sequence[Measurement]) -> None:
+    """Print the summary rows that were measured, and how many limits were missed."""
+    by_row = {measurement.summary: measurement for measurement in measurements}
+    width = max(len(row.value) for row in Summary)
+    limited = [row for row in measurements if row.maximum is not None or row.minimum is not None]
+    met_count = sum(row.is_within_limit for row in limited)
+    print(f"\nSummary: {met_count} of {len(limited)} limits met" if limited else "\nSummary (--full adds the limits)")
+    for row in Summary:
+        if row in by_row:
+            print(format_row(row.value, by_row[row], width))
 
 
 def main() -> int:
-    """Return the exit code: 1 if a benchmark failed, or a limit was passed and ``--check`` given."""
+    """Return 1 if a benchmark failed, or if ``--check`` was passed and a limit was missed."""
+    available = list_benchmarks()
     parser = argparse.ArgumentParser(prog="script/bench", description=__doc__)
-    parser.add_argument("names", nargs="*", metavar="NAME", help=f"one of: {', '.join(names()) or 'none yet'}")
-    parser.add_argument("--full", action="store_true", help="the sizes that the limits are meant for")
-    parser.add_argument("--check", action="store_true", help="exit with 1 if a limit is passed")
+    parser.add_argument("names", nargs="*", metavar="NAME", help=f"one of: {', '.join(available)}")
+    parser.add_argument("--full", action="store_true", help="use the sizes that the limits apply to")
+    parser.add_argument("--check", action="store_true", help="like --full, and exit with 1 if a limit is missed")
     arguments = parser.parse_args()
-    unknown = sorted(set(arguments.names) - set(names()))
-    if unknown:
-        parser.error(f"no benchmark {', '.join(unknown)}; there are: {', '.join(names())}")
-    table = Table("benchmark", "measure", "value", "limit", "", box=None)
-    failed = passed = False
-    for name in arguments.names or names():
-        measures = measure(name, full=arguments.full)
-        failed = failed or measures is None
-        for each in measures or [Measure("did not run to its end", float("nan"), "")]:
-            passed = passed or not each.within
-            limit = "" if each.limit is None else f"{each.limit:g} {each.unit}"
-            table.add_row(name, each.name, f"{each.value:.4g} {each.unit}", limit, each.remarks)
-    Console(width=None if sys.stdout.isatty() else 160).print(table)
-    return 1 if failed or (passed and arguments.check) else 0
+    if unknown_names := sorted(set(arguments.names) - set(available)):
+        parser.error(f"unknown benchmark {', '.join(unknown_names)}; choose from {', '.join(available)}")
+    names = arguments.names or available
+    install_peers(names)
+
+    measurements: list[Measurement] = []
+    failed_names = []
+    for name in names:
+        print(name, flush=True)
+        if rows := run_benchmark(name, full=arguments.full or arguments.check):
+            print_details(rows)
+            measurements += rows
+        else:
+            failed_names.append(name)
+    print_summary(measurements)
+    if failed_names:
+        print(f"failed to run: {', '.join(failed_names)}", file=sys.stderr)
+        return 1
+    return int(arguments.check and not all(measurement.is_within_limit for measurement in measurements))
 
 
 if __name__ == "__main__":

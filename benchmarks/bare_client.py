@@ -1,7 +1,7 @@
-"""The floor for a sync: reads and parses the files with ``CSafeLoader``, then makes the very same requests.
+"""The floor for a sync: parse the files with ``CSafeLoader``, then replay the requests of a recorded sync.
 
-``python -m benchmarks.bare_client TREES REQUESTS URL TOKEN_FILE PARALLEL``; REQUESTS holds a JSON list a line:
-method, path, body.
+Usage: ``python -m benchmarks.bare_client TREES REQUEST_LOG URL TOKEN_FILE CONNECTIONS``. ``recording.py`` writes the
+request log.
 """
 
 from __future__ import annotations
@@ -15,33 +15,33 @@ import requests
 import yaml
 from requests.adapters import HTTPAdapter
 
-Sent = tuple[str, str, str | None]
+RecordedRequest = tuple[str, str, str | None]
 
 
-def main() -> None:
-    """Do what the arguments say."""
-    trees, recorded, url, token_file, parallel = sys.argv[1:]
+def main(trees: str, request_log: str, url: str, token_file: str, connections: str) -> None:
+    """Replay the environment's requests in order, and then those of the nodes in parallel."""
     for path in sorted(Path(trees).glob("node-*/etc/hiera/**/*.yaml")):
         yaml.load(path.read_bytes(), yaml.CSafeLoader)
     session = requests.Session()
     session.headers["X-Auth-Token"] = Path(token_file).read_text().strip()
-    session.mount("http://", HTTPAdapter(pool_maxsize=int(parallel)))
-    shared: list[Sent] = []
-    by_node: dict[str, list[Sent]] = {}
-    for line in Path(recorded).read_text().splitlines():
-        sent = json.loads(line)
-        node = sent[1].partition("/nodes/")[2].partition("/")[0]
-        (by_node.setdefault(node, []) if node else shared).append(sent)
+    session.mount("http://", HTTPAdapter(pool_maxsize=int(connections)))
+    environment_requests: list[RecordedRequest] = []
+    node_requests: dict[str, list[RecordedRequest]] = {}
+    for line in Path(request_log).read_text().splitlines():
+        request = json.loads(line)
+        node_id = request[1].partition("/nodes/")[2].partition("/")[0]
+        (node_requests.setdefault(node_id, []) if node_id else environment_requests).append(request)
 
-    def send(batch: list[Sent]) -> None:
+    def send(batch: list[RecordedRequest]) -> None:
         for method, path, body in batch:
             headers = {"Content-Type": "application/json"} if body is not None else None
-            answer = session.request(method, url + path, data=body, headers=headers, timeout=60)
-            assert answer.status_code < 500, (method, path, answer.status_code)
+            response = session.request(method, url + path, data=body, headers=headers, timeout=60)
+            assert response.status_code < 500, (method, path, response.status_code)
 
-    send(shared)
-    with ThreadPoolExecutor(int(parallel)) as pool:
-        list(pool.map(send, by_node.values()))
+    send(environment_requests)
+    with ThreadPoolExecutor(int(connections)) as pool:
+        list(pool.map(send, node_requests.values()))
 
 
-main()
+if __name__ == "__main__":
+    main(*sys.argv[1:])

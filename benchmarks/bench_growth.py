@@ -1,48 +1,39 @@
-"""How a run grows with the number of nodes: time and memory, with files of 400 KB a node (embedded, one process).
-
-``docs/decisions/growth.md`` says where the limits are, and what to do beyond them.
-"""
+"""How the CPU time and memory of a sync grow with the number of nodes, at 400 KB of files per node."""
 
 from __future__ import annotations
 
 import tempfile
 from collections.abc import Iterator
-from dataclasses import replace
 from pathlib import Path
 
-from benchmarks.measure import Measure, run
-from benchmarks.processes import Cost, cost
-from benchmarks.serving import COMMAND
-from benchmarks.trees import write_environment
-
-ENV = 5
-LISTED = 75
-"""As many nodes in ``astute.yaml`` make 400 KB of files on each node."""
+from benchmarks.measurement import Measurement, Summary, main
+from benchmarks.processes import CLI, Usage, measure_command
+from benchmarks.trees import ENVIRONMENT_ID, LISTED_NODES_400_KB, write_environment
 
 
-def _runs(nodes: int) -> tuple[Cost, Cost]:
-    """Return what a first and a second sync of so many nodes cost."""
-    with tempfile.TemporaryDirectory() as name:
-        directory = Path(name)
-        write_environment(directory / "trees", nodes, ENV, listed=LISTED)
-        arguments = ("sync", "--env", str(ENV), "--from", str(directory / "trees"), "--state", str(directory / "state"))
-        return cost(*COMMAND, *arguments), cost(*COMMAND, *arguments)
+def measure(full: bool) -> Iterator[Measurement]:
+    """Compare 1000 nodes with 100, or in a quick run 20 with 5."""
+    small_count, large_count = (100, 1000) if full else (5, 20)
+    small_syncs, large_syncs = _measure_syncs(small_count), _measure_syncs(large_count)
+    for name, small, large in zip(("first sync", "idle sync"), small_syncs, large_syncs, strict=True):
+        growth = (large.cpu_seconds / large_count) / (small.cpu_seconds / small_count)
+        yield Measurement(
+            f"{name}: CPU per node, {large_count} / {small_count}", growth, maximum=1.3, detail=str(large)
+        )
+        kb_per_node = 1000 * (large.peak_mb - small.peak_mb) / (large_count - small_count)
+        yield Measurement(f"{name}: memory per additional node", kb_per_node, "KB", maximum=120)
+    name = f"first sync: peak memory, {large_count} nodes"
+    yield Measurement(name, large_syncs[0].peak_mb, "MB", maximum=200, summary=Summary.FIRST_SYNC_MEMORY)
 
 
-def measure(full: bool) -> Iterator[Measure]:
-    """Yield the measures; ``full``: from 100 to 1000 nodes, for which the limits are meant. Else from 5 to 20."""
-    for found in _measures(*((100, 1000) if full else (5, 20))):
-        yield found if full else replace(found, limit=None)
-
-
-def _measures(few: int, many: int) -> Iterator[Measure]:
-    for name, small, large in zip(("first", "second"), _runs(few), _runs(many), strict=True):
-        title = f"{name} sync of 400 KB a node"
-        growth = large.cpu / many / (small.cpu / few)
-        yield Measure(f"{title}: CPU of one of {many} nodes / of {few}", growth, "times", 1.3, str(large))
-        more = 1000 * (large.peak - small.peak) / (many - few)
-        yield Measure(f"{title}: memory of one more node", more, "KB", 120, f"{small} for {few} nodes")
+def _measure_syncs(node_count: int) -> tuple[Usage, Usage]:
+    """Return the usage of a first sync and of an idle one."""
+    with tempfile.TemporaryDirectory() as directory:
+        trees, state = Path(directory, "trees"), Path(directory, "state")
+        write_environment(trees, node_count, ENVIRONMENT_ID, listed_nodes=LISTED_NODES_400_KB)
+        command = (*CLI, "sync", "--env", str(ENVIRONMENT_ID), "--from", str(trees), "--state", str(state))
+        return measure_command(*command), measure_command(*command)
 
 
 if __name__ == "__main__":
-    run(measure)
+    main(measure)

@@ -7,85 +7,83 @@ import statistics
 import sys
 import tempfile
 from collections.abc import Iterator
-from dataclasses import replace
 from pathlib import Path
 
 import yaml
 
-from benchmarks.bench_growth import ENV, LISTED
-from benchmarks.measure import Measure, run
-from benchmarks.processes import Cost, cost
-from benchmarks.serving import COMMAND, serving
-from benchmarks.trees import write_environment
+from benchmarks.measurement import Measurement, Summary, main
+from benchmarks.processes import CLI, Usage, measure_command
+from benchmarks.servers import run_configdb
+from benchmarks.trees import ENVIRONMENT_ID, LISTED_NODES_400_KB, write_environment
 from configdb_sync.common.masking import is_secret_path
 from configdb_sync.hiera.keys import format_key
 from configdb_sync.inventory.keys import iter_leaves
 
-RULES = 100
+RULE_COUNT = 100
 ROUNDS = 3
 
 
-def measure(full: bool) -> Iterator[Measure]:
-    """Yield the measures. The limits apply to the full size only."""
+def measure(full: bool) -> Iterator[Measurement]:
+    """Yield the times, request counts and peak memory, with 20 nodes in a quick run."""
     with tempfile.TemporaryDirectory() as directory:
-        for measurement in _measure(Path(directory), 1000 if full else 20):
-            yield measurement if full else replace(measurement, limit=None, goal=None)
+        yield from _measure(Path(directory), 1000 if full else 20)
 
 
-def _measure(directory: Path, node_count: int) -> Iterator[Measure]:
-    plain, ruled = directory / "plain", directory / "ruled"
-    for cloud in (plain, ruled):
-        write_environment(cloud / "trees", node_count, ENV, listed=LISTED)
-        _sync(cloud)
-    assignments = _choose_assignments(ruled / "trees/node-1/etc/hiera")
-    costs = {"setting 60 rules": _run(ruled, "override", "set", *assignments[:60], "--all")}
-    _run(ruled, "override", "set", *assignments[60:90], "--role", "compute")
-    _run(ruled, "override", "set", *assignments[90:], "--node", "1")
-    costs["the sync that writes them"] = _sync(ruled)
-    costs["the sync after that"] = _sync(ruled)
+def _measure(directory: Path, node_count: int) -> Iterator[Measurement]:
+    baseline_cloud, cloud = directory / "baseline", directory / "rules"
+    for path in (baseline_cloud, cloud):
+        write_environment(path / "trees", node_count, ENVIRONMENT_ID, listed_nodes=LISTED_NODES_400_KB)
+        _sync(path)
+    assignments = _choose_assignments(cloud / "trees/node-1/etc/hiera")
+    usages = {"setting 60 rules": _run(cloud, "override", "set", *assignments[:60], "--all")}
+    _run(cloud, "override", "set", *assignments[60:90], "--role", "compute")
+    _run(cloud, "override", "set", *assignments[90:], "--node", "1")
+    usages["the sync that writes them"] = _sync(cloud)
+    usages["the next sync"] = _sync(cloud)
 
-    pairs = [(_sync(ruled), _sync(plain)) for _ in range(ROUNDS)]
-    idle, baseline = (statistics.median(sync.seconds for sync in side) for side in zip(*pairs, strict=True))
-    title = f"idle sync of {node_count} nodes"
-    yield Measure(f"{title}, {RULES} rules / none", idle / baseline, "times", 1.3, f"{idle:.1f} s and {baseline:.1f} s")
-    yield Measure(f"{title}: extra requests", _count_requests(ruled) - _count_requests(plain), "", 5)
+    pairs = [(_sync(cloud), _sync(baseline_cloud)) for _ in range(ROUNDS)]
+    idle, baseline = (statistics.median(usage.seconds for usage in side) for side in zip(*pairs, strict=True))
+    name = f"idle sync of {node_count} nodes, {RULE_COUNT} rules / none"
+    yield Measurement(
+        name, idle / baseline, maximum=1.3, detail=f"{idle:.1f} s and {baseline:.1f} s", summary=Summary.RULES
+    )
+    yield Measurement("additional requests", _count_requests(cloud) - _count_requests(baseline_cloud), "", maximum=5)
 
-    shutil.copytree(ruled / "state", directory / "floor")
-    floor = cost(sys.executable, "-m", "benchmarks.bare_override", str(directory / "floor"), str(ENV))
-    costs["override set --all"] = change = _run(ruled, "override", "set", "debug=true", "--all")
-    note = f"the floor is {floor.seconds / idle:.2f}"
-    yield Measure("override set --all / idle sync", change.seconds / idle, "times", None, note, goal=2)
-    yield Measure("override set --all / the floor", change.seconds / floor.seconds, "times", 4, f"floor: {floor}")
-    costs |= {"override list": _run(ruled, "override", "list"), "an idle sync": pairs[0][0]}
-    for name, command_cost in costs.items():
-        yield Measure(f"peak memory of {name}", command_cost.peak, "MB", 200, str(command_cost))
+    shutil.copytree(cloud / "state", directory / "floor")
+    floor = measure_command(sys.executable, "-m", "benchmarks.bare_override", directory / "floor", str(ENVIRONMENT_ID))
+    usages["override set --all"] = change = _run(cloud, "override", "set", "debug=true", "--all")
+    detail = f"{change.seconds:.1f} s and {floor.seconds:.1f} s"
+    yield Measurement("override set --all / bare client", change.seconds / floor.seconds, maximum=4, detail=detail)
+    usages |= {"override list": _run(cloud, "override", "list"), "an idle sync": pairs[0][0]}
+    for name, usage in usages.items():
+        yield Measurement(f"peak memory of {name}", usage.peak_mb, "MB", maximum=200, detail=str(usage))
 
 
 def _choose_assignments(hiera: Path) -> list[str]:
     """Return ``KEY=VALUE`` for nested keys, taking them from as many different blocks as possible."""
-    ranked: dict[tuple[str, ...], int] = {}
+    ranks: dict[tuple[str, ...], int] = {}
     for name in ("astute", "globals"):
         for top_key, block in yaml.load((hiera / f"{name}.yaml").read_bytes(), yaml.CSafeLoader).items():
             leaves = iter_leaves(block, (top_key,))
             keys = [key for key, leaf in leaves if len(key) > 1 and isinstance(leaf, str) and not is_secret_path(key)]
-            ranked |= {key: rank for rank, key in enumerate(keys)}
-    return [f"{format_key(key)}=overridden" for key in sorted(ranked, key=ranked.__getitem__)[:RULES]]
+            ranks |= {key: rank for rank, key in enumerate(keys)}
+    return [f"{format_key(key)}=overridden" for key in sorted(ranks, key=ranks.__getitem__)[:RULE_COUNT]]
 
 
-def _run(cloud: Path, *arguments: str) -> Cost:
-    return cost(*COMMAND, *arguments, "--env", str(ENV), "--state", str(cloud / "state"))
+def _run(cloud: Path, *arguments: str) -> Usage:
+    return measure_command(*CLI, *arguments, "--env", str(ENVIRONMENT_ID), "--state", cloud / "state")
 
 
-def _sync(cloud: Path) -> Cost:
+def _sync(cloud: Path) -> Usage:
     return _run(cloud, "sync", "--from", str(cloud / "trees"))
 
 
 def _count_requests(cloud: Path) -> int:
     log, state = cloud / "requests", cloud / "state"
-    with serving(state) as connection:
-        cost(sys.executable, "-m", "benchmarks.recording", str(log), "sync", "--state", str(state), *connection)
+    with run_configdb(state) as server:
+        measure_command(sys.executable, "-m", "benchmarks.recording", log, "sync", "--state", state, *server.options)
     return len(log.read_text().splitlines())
 
 
 if __name__ == "__main__":
-    run(measure)
+    main(measure)

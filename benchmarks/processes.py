@@ -1,31 +1,47 @@
-"""What a command costs as a process of its own: time, CPU and memory."""
+"""Measure the time, CPU and memory of a subprocess or a function call."""
 
 from __future__ import annotations
 
 import os
 import subprocess
+import sys
+import tempfile
 import time
+from collections.abc import Callable
 from dataclasses import dataclass
+from pathlib import Path
+
+CLI = (sys.executable, "-m", "configdb_sync")
 
 
 @dataclass(frozen=True)
-class Cost:
-    """Seconds from start to end, seconds of CPU, and the peak of resident memory in MB."""
+class Usage:
+    """The resources that a process used."""
 
     seconds: float
-    cpu: float
-    peak: float
+    cpu_seconds: float
+    peak_mb: float
 
     def __str__(self) -> str:
-        return f"{self.seconds:.1f} s, {self.cpu:.1f} s of CPU, {self.peak:.0f} MB"
+        return f"{self.seconds:.1f} s, {self.cpu_seconds:.1f} s of CPU, {self.peak_mb:.0f} MB"
 
 
-def cost(*command: str) -> Cost:
-    """Run a command and return what it cost. Raises ``CalledProcessError`` if it fails."""
-    begin = time.perf_counter()
-    child = subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-    _, status, used = os.wait4(child.pid, 0)
-    child.returncode = os.waitstatus_to_exitcode(status)
-    if child.returncode:
-        raise subprocess.CalledProcessError(child.returncode, child.args)
-    return Cost(time.perf_counter() - begin, used.ru_utime + used.ru_stime, used.ru_maxrss / 1024)
+def measure_command(*command: str | Path) -> Usage:
+    """Run a command and return its usage. Raises ``RuntimeError`` with its error output if it fails."""
+    with tempfile.TemporaryFile("w+") as errors:
+        start = time.perf_counter()
+        process = subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=errors)
+        _, status, usage = os.wait4(process.pid, 0)
+        seconds = time.perf_counter() - start
+        process.returncode = os.waitstatus_to_exitcode(status)
+        if process.returncode:
+            errors.seek(0)
+            raise RuntimeError(f"{command} exited with {process.returncode}:\n{errors.read()}")
+    return Usage(seconds, usage.ru_utime + usage.ru_stime, usage.ru_maxrss / 1024)
+
+
+def time_call(function: Callable[[], object], clock: Callable[[], float] = time.perf_counter) -> float:
+    """Call a function and return the elapsed seconds."""
+    start = clock()
+    function()
+    return clock() - start

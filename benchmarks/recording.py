@@ -1,4 +1,7 @@
-"""``configdb-sync`` as ever, but each request is written to the file named first: method, path, body as a JSON list."""
+"""Run a command and log each of its HTTP requests as a JSON list of method, path and body.
+
+Usage: ``python -m benchmarks.recording REQUEST_LOG ARGUMENT...``.
+"""
 
 from __future__ import annotations
 
@@ -6,23 +9,27 @@ import json
 import sys
 import threading
 from pathlib import Path
+from unittest import mock
 
-from configdb_sync.cli.main import main
+from configdb_sync.cli import main as cli
 from configdb_sync.http.connections import HttpTransport
 from configdb_sync.http.transport import HttpRequest, HttpResponse
 
-_send = HttpTransport.send
-_lock = threading.Lock()
-_file = Path(sys.argv[1]).open("w", encoding="utf-8")  # noqa: SIM115 open until the process ends
+
+def main(request_log: str, *arguments: str) -> None:
+    """Run the command line with a transport that logs its requests."""
+    send = HttpTransport.send
+    lock = threading.Lock()
+
+    def log_and_send(transport: HttpTransport, request: HttpRequest) -> HttpResponse:
+        body = None if request.body is None else request.body.decode()
+        with lock:
+            print(json.dumps([request.method, request.path, body]), file=log)
+        return send(transport, request)
+
+    with Path(request_log).open("w", encoding="utf-8") as log, mock.patch.object(HttpTransport, "send", log_and_send):
+        cli.main(list(arguments))
 
 
-def _recorded(self: HttpTransport, request: HttpRequest) -> HttpResponse:
-    body = None if request.body is None else request.body.decode("utf-8")
-    with _lock:
-        _file.write(json.dumps([request.method, request.path, body]) + "\n")
-        _file.flush()
-    return _send(self, request)
-
-
-HttpTransport.send = _recorded  # type: ignore[method-assign]
-main(sys.argv[2:])
+if __name__ == "__main__":
+    main(*sys.argv[1:])

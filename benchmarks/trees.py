@@ -1,7 +1,7 @@
-"""Settings trees of environments of any size, as Fuel lays them on its nodes: the same for the same arguments.
+"""Generate the node directories of an environment of any size, deterministically.
 
-Sizes and shape follow real environments: ``astute.yaml`` holds every node (about 2.25 KB for each, 28 KB for 3 nodes,
-468 KB for 200); what differs from node to node is its network scheme, its volumes, its identity and a few scalars.
+Sizes and structure follow real environments. ``astute.yaml`` lists every node, at about 2.25 KB each: 28 KB for 3 nodes
+and 468 KB for 200. Nodes differ in their network scheme, volumes, ID and a few scalars.
 """
 
 from __future__ import annotations
@@ -14,6 +14,10 @@ from typing import Any, Literal
 import yaml
 
 Layout = Literal["fuel9", "fuel10"]
+
+ENVIRONMENT_ID = 5
+LISTED_NODES_400_KB = 75
+"""Listing this many nodes in ``astute.yaml`` gives each node 400 KB of files."""
 
 SERVICES = (
     "aodh",
@@ -40,149 +44,153 @@ ROLES_ON_STORAGE = ("ceph/replication", "cinder/iscsi", "storage", "swift/replic
 ROLES_ON_PUBLIC = ("ceph/radosgw", "ex", "neutron/floating", "public/vip")
 
 
-def write_environment(root: Path, nodes: int, env: int, *, layout: Layout = "fuel9", listed: int | None = None) -> None:
-    """Write the trees of an environment of ``nodes`` nodes to ``root/node-<id>``, with ids from 1 on.
+def write_environment(
+    root: Path, node_count: int, environment_id: int, *, layout: Layout = "fuel9", listed_nodes: int | None = None
+) -> None:
+    """Write ``root/node-<id>`` for the IDs 1 to ``node_count``.
 
-    ``listed``: how many nodes the files name, and so their size; all of them unless it is given.
+    ``listed_nodes`` is the number of nodes that the files mention, which determines their size. The default is all.
     """
-    named = nodes if listed is None else listed
-    shared = _Texts(_cluster(named, env))
-    list_text = _dumped({"nodes": _node_list(named)})
-    for number in range(1, nodes + 1):
-        _write_node(root / f"node-{number}", env, shared, list_text, layout)
+    listed_nodes = listed_nodes or node_count
+    cluster_blocks = _YamlBlocks(_build_cluster(listed_nodes, environment_id))
+    nodes_yaml = _dump({"nodes": _build_node_list(listed_nodes)})
+    for node_id in range(1, node_count + 1):
+        _write_node(root / f"node-{node_id}", environment_id, cluster_blocks, nodes_yaml, layout)
 
 
-def astute_text(nodes: int, number: int, env: int) -> str:
+def build_astute_yaml(node_count: int, node_id: int, environment_id: int) -> str:
     """Return the content of ``astute.yaml`` of one node of an environment."""
-    return _Texts(_cluster(nodes, env)).with_keys(_node(number))
+    return _YamlBlocks(_build_cluster(node_count, environment_id)).render(_build_node(node_id))
 
 
-class _Texts:
-    """Top-level keys as text, each dumped once."""
+class _YamlBlocks:
+    """The YAML text of each top-level key, so that keys shared by all nodes are dumped only once."""
 
     def __init__(self, values: Mapping[str, Any]) -> None:
-        self._blocks = {key: _dumped({key: value}) for key, value in values.items()}
+        self._blocks = {key: _dump({key: value}) for key, value in values.items()}
 
-    def with_keys(self, values: Mapping[str, Any]) -> str:
-        blocks = self._blocks | {key: _dumped({key: value}) for key, value in values.items()}
+    def render(self, values: Mapping[str, Any]) -> str:
+        blocks = self._blocks | {key: _dump({key: value}) for key, value in values.items()}
         return "---\n" + "".join(blocks[key] for key in sorted(blocks))
 
 
-def _write_node(node: Path, env: int, shared: _Texts, listed: str, layout: Layout) -> None:
-    number = int(node.name.removeprefix("node-"))
+def _write_node(node: Path, environment_id: int, cluster_blocks: _YamlBlocks, nodes_yaml: str, layout: Layout) -> None:
+    node_id = int(node.name.removeprefix("node-"))
     hiera = node / "etc/hiera"
     hiera.mkdir(parents=True)
     if layout == "fuel9":
-        (node / "etc/astute.yaml").write_text(shared.with_keys(_node(number)), encoding="utf-8")
+        (node / "etc/astute.yaml").write_text(cluster_blocks.render(_build_node(node_id)), encoding="utf-8")
         (hiera / "astute.yaml").symlink_to("../astute.yaml")
     else:
-        (hiera / "cluster.yaml").write_text(shared.with_keys({}), encoding="utf-8")
-        (hiera / "node.yaml").write_text(_Texts(_node(number)).with_keys({}), encoding="utf-8")
-    (hiera / "nodes.yaml").write_text(listed, encoding="utf-8")
-    for path, values in _small_files(number, env):
+        (hiera / "cluster.yaml").write_text(cluster_blocks.render({}), encoding="utf-8")
+        (hiera / "node.yaml").write_text(_YamlBlocks(_build_node(node_id)).render({}), encoding="utf-8")
+    (hiera / "nodes.yaml").write_text(nodes_yaml, encoding="utf-8")
+    for path, values in _generate_small_files(node_id, environment_id):
         (hiera / path).parent.mkdir(parents=True, exist_ok=True)
-        (hiera / path).write_text(_dumped(values), encoding="utf-8")
+        (hiera / path).write_text(_dump(values), encoding="utf-8")
 
 
-def _small_files(number: int, env: int) -> Iterator[tuple[str, dict[str, Any]]]:
-    yield "globals.yaml", _globals(number)
+def _generate_small_files(node_id: int, environment_id: int) -> Iterator[tuple[str, dict[str, Any]]]:
+    yield "globals.yaml", _build_globals(node_id)
     yield "deleted_nodes.yaml", {"deleted_nodes": []}
-    yield "plugins/configdb-sync.yaml", {"configdb-sync": {"metadata": {"enabled": True}, "retries": 3, "env": env}}
-    yield "plugins/ldap.yaml", {"ldap": {"url": "ldap://10.30.0.9", "metadata": {"enabled": number % 2 == 0}}}
-    yield "override/common.yaml", {"debug": number % 5 == 0, "puppet": {"pool": f"pool-{number % 3}"}}
+    yield (
+        "plugins/configdb-sync.yaml",
+        {"configdb-sync": {"metadata": {"enabled": True}, "retries": 3, "env": environment_id}},
+    )
+    yield "plugins/ldap.yaml", {"ldap": {"url": "ldap://10.30.0.9", "metadata": {"enabled": node_id % 2 == 0}}}
+    yield "override/common.yaml", {"debug": node_id % 5 == 0, "puppet": {"pool": f"pool-{node_id % 3}"}}
     yield (
         "override/plugins.yaml",
-        {"tuning": {_digest("key", index)[:6]: _digest("value", index) for index in range(12)}},
+        {"tuning": {_hash("key", index)[:6]: _hash("value", index) for index in range(12)}},
     )
-    yield f"override/node/{_fqdn(number)}.yaml", {"rack": f"r{number % 6}", "place": f"стойка {number}"}
-    ratio = {"value": f"{4 + number % 4}.0"}
+    yield f"override/node/{_format_fqdn(node_id)}.yaml", {"rack": f"r{node_id % 6}", "location": f"стойка {node_id}"}
+    ratio = {"value": f"{4 + node_id % 4}.0"}
     yield "override/configuration.yaml", {"configuration": {"nova_config": {"DEFAULT/cpu_allocation_ratio": ratio}}}
     yield "override/configuration/cluster.yaml", {"configuration": {"keystone_config": {"token/expiration": 3600}}}
-    yield "override/configuration/role.yaml", {"configuration": {"nova_config": {"DEFAULT/debug": number % 3 == 0}}}
+    yield "override/configuration/role.yaml", {"configuration": {"nova_config": {"DEFAULT/debug": node_id % 3 == 0}}}
 
 
-def _dumped(values: Mapping[str, Any]) -> str:
-    dumper = getattr(yaml, "CSafeDumper", yaml.SafeDumper)
-    # A fresh copy by way of text holds no value twice, so no anchors come out.
-    return str(yaml.dump(dict(values), Dumper=_without_aliases(dumper), default_flow_style=False, allow_unicode=True))
+class _Dumper(yaml.CSafeDumper):
+    def ignore_aliases(self, _data: object) -> bool:
+        return True
 
 
-def _without_aliases(dumper: Any) -> Any:
-    return type("Plain", (dumper,), {"ignore_aliases": lambda _self, _value: True})
+def _dump(values: Mapping[str, Any]) -> str:
+    return yaml.dump(dict(values), Dumper=_Dumper, default_flow_style=False, allow_unicode=True)
 
 
-def _digest(*parts: object) -> str:
+def _hash(*parts: object) -> str:
     return hashlib.sha256(repr(parts).encode()).hexdigest()
 
 
-def _password(*parts: object) -> str:
-    return _digest("password", *parts)[:24]
+def _derive_password(*parts: object) -> str:
+    return _hash("password", *parts)[:24]
 
 
-def _fqdn(number: int) -> str:
-    return f"node-{number}.domain.tld"
+def _format_fqdn(node_id: int) -> str:
+    return f"node-{node_id}.domain.tld"
 
 
-def _address(network: str, number: int) -> str:
-    return f"10.{NETWORKS[network]}.{(number + 9) // 250}.{(number + 9) % 250 + 1}"
+def _format_address(network: str, node_id: int) -> str:
+    return f"10.{NETWORKS[network]}.{(node_id + 9) // 250}.{(node_id + 9) % 250 + 1}"
 
 
-def _roles(number: int) -> list[str]:
-    if number == 1:
+def _choose_roles(node_id: int) -> list[str]:
+    if node_id == 1:
         return ["primary-controller"]
-    return ["controller"] if number <= 3 else [("compute", "ceph-osd", "cinder", "compute", "mongo")[number % 5]]
+    return ["controller"] if node_id <= 3 else [("compute", "ceph-osd", "cinder", "compute", "mongo")[node_id % 5]]
 
 
-def _node_in_metadata(number: int) -> dict[str, Any]:
-    roles = dict.fromkeys(ROLES_ON_MANAGEMENT, _address("management", number))
-    roles |= dict.fromkeys(ROLES_ON_STORAGE, _address("storage", number))
-    roles |= dict.fromkeys(ROLES_ON_PUBLIC, _address("public", number))
-    roles |= dict.fromkeys(("admin/pxe", "fw-admin"), _address("fuelweb_admin", number))
-    pages = {"2048": (number % 3) * 512, "1048576": 0, "DEFAULT": "2048"}
+def _build_node_metadata(node_id: int) -> dict[str, Any]:
+    roles = dict.fromkeys(ROLES_ON_MANAGEMENT, _format_address("management", node_id))
+    roles |= dict.fromkeys(ROLES_ON_STORAGE, _format_address("storage", node_id))
+    roles |= dict.fromkeys(ROLES_ON_PUBLIC, _format_address("public", node_id))
+    roles |= dict.fromkeys(("admin/pxe", "fw-admin"), _format_address("fuelweb_admin", node_id))
+    pages = {"2048": (node_id % 3) * 512, "1048576": 0, "DEFAULT": "2048"}
     return {
         "attributes": {
-            "cpu_pinning": {"dpdk": {"value": 0}, "nova": {"value": number % 4}},
+            "cpu_pinning": {"dpdk": {"value": 0}, "nova": {"value": node_id % 4}},
             "hugepages": {"dpdk": {"value": 0}, "nova": {"value": pages}},
-            "hypervisor": {"hypervisor_id": _digest("hypervisor", number)[:8]},
+            "hypervisor": {"hypervisor_id": _hash("hypervisor", node_id)[:8]},
         },
-        "fqdn": _fqdn(number),
-        "mac": ":".join(_digest("mac", number)[place : place + 2] for place in range(0, 12, 2)),
-        "name": f"node-{number}",
+        "fqdn": _format_fqdn(node_id),
+        "mac": ":".join(_hash("mac", node_id)[offset : offset + 2] for offset in range(0, 12, 2)),
+        "name": f"node-{node_id}",
         "network_roles": {**roles, "neutron/private": None},
-        "node_roles": _roles(number),
-        "nova_cpu_pinning_enabled": number % 7 == 0,
-        "nova_hugepages_enabled": number % 11 == 0,
-        "swift_zone": str(number),
-        "uid": str(number),
-        "user_node_name": f"Untitled ({_digest(number)[:2]}:{_digest(number)[2:4]})",
+        "node_roles": _choose_roles(node_id),
+        "nova_cpu_pinning_enabled": node_id % 7 == 0,
+        "nova_hugepages_enabled": node_id % 11 == 0,
+        "swift_zone": str(node_id),
+        "uid": str(node_id),
+        "user_node_name": f"Untitled ({_hash(node_id)[:2]}:{_hash(node_id)[2:4]})",
     }
 
 
-def _node_list(nodes: int) -> list[dict[str, Any]]:
+def _build_node_list(node_count: int) -> list[dict[str, Any]]:
     return [
         {
-            "fqdn": _fqdn(number),
-            "internal_address": _address("management", number),
+            "fqdn": _format_fqdn(node_id),
+            "internal_address": _format_address("management", node_id),
             "internal_netmask": "255.255.0.0",
-            "name": f"node-{number}",
-            "public_address": _address("public", number),
+            "name": f"node-{node_id}",
+            "public_address": _format_address("public", node_id),
             "public_netmask": "255.255.0.0",
             "role": role,
-            "storage_address": _address("storage", number),
+            "storage_address": _format_address("storage", node_id),
             "storage_netmask": "255.255.0.0",
-            "swift_zone": str(number),
-            "uid": str(number),
-            "user_node_name": f"Untitled ({_digest(number)[:2]}:{_digest(number)[2:4]})",
+            "swift_zone": str(node_id),
+            "uid": str(node_id),
+            "user_node_name": f"Untitled ({_hash(node_id)[:2]}:{_hash(node_id)[2:4]})",
         }
-        for number in range(1, nodes + 1)
-        for role in (*_roles(number), *(("cinder",) if number % 5 < 2 else ()))
+        for node_id in range(1, node_count + 1)
+        for role in (*_choose_roles(node_id), *(("cinder",) if node_id % 5 < 2 else ()))
     ]
 
 
-def _service(name: str) -> dict[str, Any]:
+def _build_service(name: str) -> dict[str, Any]:
     restriction = {"condition": f"settings:additional_components.{name}.value == false", "action": "hide"}
     return {
-        "db_password": _password(name, "db"),
+        "db_password": _derive_password(name, "db"),
         "enabled": True,
         "metadata": {
             "group": "openstack",
@@ -191,12 +199,12 @@ def _service(name: str) -> dict[str, Any]:
             "toggleable": False,
             "weight": 20,
         },
-        "user_password": _password(name, "user"),
+        "user_password": _derive_password(name, "user"),
         "workers": {"api": 4, "engine": 2},
     }
 
 
-def _repositories() -> list[dict[str, Any]]:
+def _build_repositories() -> list[dict[str, Any]]:
     base = "http://10.20.0.2:8080"
     ubuntu = [
         (f"ubuntu{part}", None, "main universe multiverse", f"trusty{part}") for part in ("", "-updates", "-security")
@@ -210,38 +218,43 @@ def _repositories() -> list[dict[str, Any]]:
     ]
 
 
-def _certificate() -> str:
-    lines = [_digest("certificate", line) for line in range(40)]
+def _build_certificate() -> str:
+    lines = [_hash("certificate", line) for line in range(40)]
     return "\n".join(["-----BEGIN CERTIFICATE-----", *lines, "-----END CERTIFICATE-----", ""])
 
 
-def _vip(number: int) -> dict[str, Any]:
-    address = _address("management", 40_000 + number)
+def _build_vip(node_id: int) -> dict[str, Any]:
+    address = _format_address("management", 40_000 + node_id)
     return {"ipaddr": address, "is_user_defined": False, "namespace": "haproxy", "network_role": "mgmt/vip"}
 
 
-def _cluster(nodes: int, env: int) -> dict[str, Any]:
+def _build_cluster(node_count: int, environment_id: int) -> dict[str, Any]:
     vips = ("management", "public", "vrouter", "vrouter_pub", "murano", "baremetal")
-    values: dict[str, Any] = {name: _service(name) for name in (*SERVICES, *MORE_SERVICES)}
+    values: dict[str, Any] = {name: _build_service(name) for name in (*SERVICES, *MORE_SERVICES)}
     values |= {
-        "access": {"email": "admin@localhost", "password": _password("admin"), "tenant": "admin", "user": "admin"},
+        "access": {
+            "email": "admin@localhost",
+            "password": _derive_password("admin"),
+            "tenant": "admin",
+            "user": "admin",
+        },
         "auto_assign_floating_ip": False,
         "cluster": {
-            "id": env,
+            "id": environment_id,
             "mode": "ha_compact",
-            "name": f"env-{env}",
+            "name": f"env-{environment_id}",
             "net_provider": "neutron",
             "status": "deployment",
         },
         "corosync": {"group": "226.94.1.1", "port": "12000", "verified": False},
         "debug": False,
-        "deployment_id": env,
+        "deployment_id": environment_id,
         "deployment_mode": "ha_compact",
         "external_dns": {
             "dns_list": ["8.8.8.8", "8.8.4.4"],
             "metadata": {"label": "Host OS DNS Servers", "weight": 20},
         },
-        "external_ntp": {"ntp_list": [f"{number}.fuel.pool.ntp.org" for number in range(3)]},
+        "external_ntp": {"ntp_list": [f"{node_id}.fuel.pool.ntp.org" for node_id in range(3)]},
         "fail_if_error": False,
         "fuel_version": "9.0",
         "kernel_params": {"kernel": "console=tty0 net.ifnames=1 biosdevname=0 rootdelay=90 nomodeset"},
@@ -249,19 +262,19 @@ def _cluster(nodes: int, env: int) -> dict[str, Any]:
         "management_vip": "10.30.0.3",
         "master_ip": "10.20.0.2",
         "network_metadata": {
-            "nodes": {f"node-{number}": _node_in_metadata(number) for number in range(1, nodes + 1)},
-            "vips": {name: _vip(number) for number, name in enumerate(vips)},
+            "nodes": {f"node-{node_id}": _build_node_metadata(node_id) for node_id in range(1, node_count + 1)},
+            "vips": {name: _build_vip(node_id) for node_id, name in enumerate(vips)},
         },
-        "nodes": _node_list(nodes),
+        "nodes": _build_node_list(node_count),
         "openstack_version": "mitaka-9.0",
         "operator_user": {
-            "authkeys": f"ssh-rsa {_digest('key') * 6} root@fuel",
+            "authkeys": f"ssh-rsa {_hash('key') * 6} root@fuel",
             "name": "fueladmin",
-            "password": _password("o"),
+            "password": _derive_password("o"),
         },
-        "provision": {"codename": "trusty", "method": "image", "packages": _packages()},
+        "provision": {"codename": "trusty", "method": "image", "packages": _build_package_list()},
         "public_ssl": {
-            "cert_data": {"content": _certificate(), "name": "haproxy.pem"},
+            "cert_data": {"content": _build_certificate(), "name": "haproxy.pem"},
             "hostname": "public.fuel.local",
         },
         "public_vip": "10.50.0.3",
@@ -270,30 +283,40 @@ def _cluster(nodes: int, env: int) -> dict[str, Any]:
             "modules": "rsync://10.20.0.2:/modules/",
         },
         "quantum": True,
-        "quantum_settings": _neutron(),
+        "quantum_settings": _build_neutron_settings(),
         "release": {"attributes_metadata": {}, "name": "Mitaka on Ubuntu 14.04", "version": "mitaka-9.0"},
-        "repo_setup": {"metadata": {"label": "Repositories", "weight": 50}, "repos": _repositories()},
+        "repo_setup": {"metadata": {"label": "Repositories", "weight": 50}, "repos": _build_repositories()},
         "service_user": {
             "homedir": "/var/lib/fuel",
             "name": "fuel",
-            "password": _password("s"),
+            "password": _derive_password("s"),
             "sudo": "ALL=(ALL) ALL",
         },
-        "storage": {"fsid": _digest("fsid")[:32], "mon_key": _password("mon"), "osd_pool_size": "3", "pg_num": 128},
+        "storage": {
+            "fsid": _hash("fsid")[:32],
+            "mon_key": _derive_password("mon"),
+            "osd_pool_size": "3",
+            "pg_num": 128,
+        },
         "storage_network_range": "10.40.0.0/16",
         "syslog": {"syslog_port": "514", "syslog_server": "", "syslog_transport": "tcp"},
         "test_vm_image": {"container_format": "bare", "disk_format": "qcow2", "img_name": "TestVM", "min_ram": 64},
         "use_cow_images": True,
-        "workloads_collector": {"enabled": True, "password": _password("w"), "tenant": "services", "username": "stats"},
+        "workloads_collector": {
+            "enabled": True,
+            "password": _derive_password("w"),
+            "tenant": "services",
+            "username": "stats",
+        },
     }
     return values
 
 
-def _packages() -> str:
-    return "".join(f"package-{_digest('package', number)[:8]}\n" for number in range(60))
+def _build_package_list() -> str:
+    return "".join(f"package-{_hash('package', node_id)[:8]}\n" for node_id in range(60))
 
 
-def _neutron() -> dict[str, Any]:
+def _build_neutron_settings() -> dict[str, Any]:
     network = {
         "L2": {"network_type": "vlan", "segment_id": None},
         "L3": {"enable_dhcp": True, "subnet": "192.168.111.0/24"},
@@ -304,12 +327,12 @@ def _neutron() -> dict[str, Any]:
             "phys_nets": {"physnet1": {"bridge": "br-prv", "vlan_range": "1000:1030"}},
         },
         "L3": {"use_namespaces": True},
-        "database": {"passwd": _password("neutron", "db")},
+        "database": {"passwd": _derive_password("neutron", "db")},
         "predefined_networks": {"admin_floating_net": network, "admin_internal_net": network},
     }
 
 
-def _scheme(number: int) -> dict[str, Any]:
+def _build_network_scheme(node_id: int) -> dict[str, Any]:
     bridges = [{"action": "add-br", "name": name} for name in (*BRIDGES.values(), "br-prv", "br-aux", "br-floating")]
     ports = [
         {"action": "add-port", "bridge": name, "name": f"enp0s{3 + index % 3}.{100 + index}"}
@@ -325,7 +348,7 @@ def _scheme(number: int) -> dict[str, Any]:
     patch = {"action": "add-patch", "bridges": ["br-prv", "br-aux"], "mtu": 65000, "provider": "ovs"}
     roles = dict.fromkeys(ROLES_ON_MANAGEMENT[:12], "br-mgmt") | dict.fromkeys(ROLES_ON_STORAGE, "br-storage")
     return {
-        "endpoints": {bridge: {"IP": [f"{_address(name, number)}/16"]} for name, bridge in BRIDGES.items()},
+        "endpoints": {bridge: {"IP": [f"{_format_address(name, node_id)}/16"]} for name, bridge in BRIDGES.items()},
         "interfaces": {
             f"enp0s{port}": {"vendor_specific": {"bus_info": f"0000:00:{port:02x}.0"}} for port in range(3, 8)
         },
@@ -336,7 +359,7 @@ def _scheme(number: int) -> dict[str, Any]:
     }
 
 
-def _volumes(number: int) -> list[dict[str, Any]]:
+def _build_volumes(node_id: int) -> list[dict[str, Any]]:
     parts = [
         {"size": 300, "type": "boot"},
         {"file_system": "ext2", "mount": "/boot", "name": "Boot", "size": 200, "type": "raid"},
@@ -347,8 +370,8 @@ def _volumes(number: int) -> list[dict[str, Any]]:
         {
             "bootable": disk == "a",
             "extra": [
-                f"disk/by-id/wwn-0x{_digest(number, disk)[:16]}",
-                f"disk/by-id/scsi-{_digest(number, disk)[16:40]}",
+                f"disk/by-id/wwn-0x{_hash(node_id, disk)[:16]}",
+                f"disk/by-id/scsi-{_hash(node_id, disk)[16:40]}",
             ],
             "free_space": 101836,
             "id": f"vd{disk}",
@@ -363,36 +386,36 @@ def _volumes(number: int) -> list[dict[str, Any]]:
     return [*disks, {"id": "os", "label": "Base System", "min_size": 52000, "type": "vg", "volumes": [root]}]
 
 
-def _node(number: int) -> dict[str, Any]:
+def _build_node(node_id: int) -> dict[str, Any]:
     return {
-        "fqdn": _fqdn(number),
+        "fqdn": _format_fqdn(node_id),
         "last_controller": "node-3",
-        "network_scheme": _scheme(number),
-        "node_volumes": _volumes(number),
+        "network_scheme": _build_network_scheme(node_id),
+        "node_volumes": _build_volumes(node_id),
         "online": True,
-        "priority": 100 * (number % 9),
-        "role": _roles(number)[0],
-        "roles": _roles(number),
+        "priority": 100 * (node_id % 9),
+        "role": _choose_roles(node_id)[0],
+        "roles": _choose_roles(node_id),
         "status": "ready",
-        "swift_zone": str(number),
-        "uid": str(number),
-        "user_node_name": f"Untitled ({_digest(number)[:2]}:{_digest(number)[2:4]})",
+        "swift_zone": str(node_id),
+        "uid": str(node_id),
+        "user_node_name": f"Untitled ({_hash(node_id)[:2]}:{_hash(node_id)[2:4]})",
         "vms_conf": [],
     }
 
 
-def _globals(number: int) -> dict[str, Any]:
-    values: dict[str, Any] = {f"{name}_hash": _service(name) for name in SERVICES}
+def _build_globals(node_id: int) -> dict[str, Any]:
+    values: dict[str, Any] = {f"{name}_hash": _build_service(name) for name in SERVICES}
     return values | {
-        "amqp_hosts": ",".join(f"{_address('management', controller)}:5673" for controller in (1, 2, 3)),
-        "controller_nodes": [node for node in _node_list(3) if "controller" in node["role"]],
+        "amqp_hosts": ",".join(f"{_format_address('management', controller)}:5673" for controller in (1, 2, 3)),
+        "controller_nodes": [node for node in _build_node_list(3) if "controller" in node["role"]],
         "database_vip": "10.30.0.3",
         "deploy_vrouter": True,
         "haproxy_stats_bind": {"ip": "10.30.0.3", "port": 10000},
         "max_retries": -1,
-        "network_scheme": _scheme(number),
-        "node": _node_in_metadata(number),
-        "node_role": _roles(number)[0],
+        "network_scheme": _build_network_scheme(node_id),
+        "node": _build_node_metadata(node_id),
+        "node_role": _choose_roles(node_id)[0],
         "ratio": 1.5,
         "region": "RegionOne",
         "use_syslog": True,

@@ -1,4 +1,4 @@
-"""The benchmarks' environments have the size and the facts of real ones."""
+"""The generated environments resemble real ones in size and content."""
 
 from __future__ import annotations
 
@@ -6,18 +6,18 @@ from pathlib import Path
 
 import pytest
 
-from benchmarks.trees import Layout, astute_text, write_environment
+from benchmarks.trees import Layout, build_astute_yaml, write_environment
 from configdb_sync.hiera.documents import HieraReader
 
 
-def test_astute_yaml_grows_by_the_node() -> None:
-    three, forty = (len(astute_text(nodes, 2, 5).encode()) for nodes in (3, 40))
-    assert 22_000 < three < 30_000
-    assert 2_000 < (forty - three) / 37 < 2_500
+def test_astute_yaml_grows_with_the_node_count() -> None:
+    small_size, large_size = (len(build_astute_yaml(nodes, 2, 5).encode()) for nodes in (3, 40))
+    assert 22_000 < small_size < 30_000
+    assert 2_000 < (large_size - small_size) / 37 < 2_500
 
 
-def test_the_same_arguments_give_the_same_text() -> None:
-    assert astute_text(3, 2, 5) == astute_text(3, 2, 5) != astute_text(3, 1, 5)
+def test_generation_is_deterministic() -> None:
+    assert build_astute_yaml(3, 2, 5) == build_astute_yaml(3, 2, 5) != build_astute_yaml(3, 1, 5)
 
 
 @pytest.mark.parametrize("layout", ["fuel9", "fuel10"])
@@ -36,10 +36,10 @@ def test_every_file_is_readable_and_names_its_node(tmp_path: Path, layout: Layou
     assert (tmp_path / "node-2/etc/hiera/astute.yaml").is_symlink() == (layout == "fuel9")
 
 
-def test_nodes_differ_in_what_is_theirs_alone(tmp_path: Path) -> None:
+def test_nodes_differ_only_in_node_specific_keys(tmp_path: Path) -> None:
     reader = HieraReader()
-    one, two = (reader.read(astute_text(3, number, 5).encode()) for number in (1, 2))
-    differing = {key for key, digest in one.key_digests.items() if two.key_digests[key] != digest}
-    assert {"network_scheme", "node_volumes", "uid", "fqdn", "role"} <= differing
-    assert "network_metadata" not in differing
-    assert len(differing) < 15
+    first, second = (reader.read(build_astute_yaml(3, number, 5).encode()) for number in (1, 2))
+    differing_keys = {key for key, digest in first.key_digests.items() if second.key_digests[key] != digest}
+    assert {"network_scheme", "node_volumes", "uid", "fqdn", "role"} <= differing_keys
+    assert "network_metadata" not in differing_keys
+    assert len(differing_keys) < 15

@@ -1,0 +1,50 @@
+"""The CPU time of short commands, relative to importing the libraries that they need."""
+
+from __future__ import annotations
+
+import sys
+import tempfile
+from collections import defaultdict
+from collections.abc import Iterator
+from pathlib import Path
+
+from benchmarks.measurement import Measurement, main
+from benchmarks.processes import CLI, measure_command
+from benchmarks.trees import ENVIRONMENT_ID, write_environment
+
+IMPORT_LIBRARIES = "import click, os, sqlalchemy.dialects.sqlite, werkzeug, yaml; os._exit(0)"
+LIMITS = {"--help": 0.6, "config get": 3.5, "config override": 3.5, "lookup": 3.5, "idle sync of 20 nodes": 5}
+
+
+def measure(full: bool) -> Iterator[Measurement]:
+    """Yield the lowest CPU time of each command over several rounds."""
+    cpu_times: dict[str, list[float]] = defaultdict(list)
+    with tempfile.TemporaryDirectory() as directory:
+        trees = Path(directory, "trees")
+        write_environment(trees, 20, ENVIRONMENT_ID)
+        # The idle sync has its own state, in which no override ever changes.
+        state, idle_state = (("--state", f"{directory}/{name}") for name in ("state", "idle"))
+        for options in (state, idle_state):
+            measure_command(*CLI, "sync", "--env", str(ENVIRONMENT_ID), "--from", trees, *options)
+        key = ("--level", "nodes=1", "--resource", "globals", "--key", "use_syslog")
+        for round_number in range(11 if full else 3):
+            value = ("--type", "bool", "--value", "true" if round_number % 2 else "false")
+            commands = {
+                "libraries": (sys.executable, "-c", IMPORT_LIBRARIES),
+                "--help": (*CLI, "--help"),
+                "config get": (*CLI, "config", "get", *key, *state),
+                "config override": (*CLI, "config", "override", *key, *value, *state),
+                "lookup": (*CLI, "lookup", "use_syslog", "--node", "1", *state),
+                "idle sync of 20 nodes": (*CLI, "sync", *idle_state),
+            }
+            for name, command in commands.items():
+                cpu_times[name].append(measure_command(*command).cpu_seconds)
+    floor = min(cpu_times["libraries"])
+    for name, maximum in LIMITS.items():
+        seconds = min(cpu_times[name])
+        detail = f"{seconds:.2f} s and {floor:.2f} s"
+        yield Measurement(f"{name} / importing the libraries", seconds / floor, maximum=maximum, detail=detail)
+
+
+if __name__ == "__main__":
+    main(measure)

@@ -1,0 +1,65 @@
+"""The status page of an environment with 1000 nodes, relative to one with 10."""
+
+from __future__ import annotations
+
+import statistics
+import tempfile
+from collections.abc import Callable, Iterator
+from functools import partial
+from pathlib import Path
+
+from benchmarks.measurement import Measurement, main, require
+from benchmarks.processes import time_call
+from benchmarks.servers import run_tenant_service
+from tests.peers import browser
+from tests.status_page.filled_environment import fill
+
+SMALL, LARGE = 10, 1000
+"""Node counts, which are also the IDs of the two environments."""
+
+WARMUP_ROUNDS = 2
+FIRST_PAINT_SCRIPT = """
+const done = arguments[0];
+new PerformanceObserver((list) => done(list.getEntries()[0].startTime)).observe({type: "paint", buffered: true});
+"""
+
+
+def measure(full: bool) -> Iterator[Measurement]:
+    """Yield the response time of the service, and the time to the first paint in Chromium."""
+    require(browser.get_skip_reason())
+    with tempfile.TemporaryDirectory() as directory:
+        state = Path(directory, "state")
+        for node_count in (SMALL, LARGE):
+            fill(state, node_count, node_count)
+        with run_tenant_service(state, "--admin-rate", "0") as server:
+
+            def time_response(path: str) -> float:
+                return time_call(partial(server.request, "GET", path))
+
+            yield _compare("response time", time_response, rounds=60 if full else 15, maximum=10)
+
+            with browser.run_browser(Path(directory, "profile")) as driver:
+                driver.get(f"{server.url}/status")
+                token_field = driver.find_element("name", "token")
+                token_field.send_keys(server.headers["X-Auth-Token"])
+                token_field.submit()
+
+                def time_first_paint(path: str) -> float:
+                    driver.get(server.url + path)
+                    return float(driver.execute_async_script(FIRST_PAINT_SCRIPT)) / 1000
+
+                yield _compare("first paint", time_first_paint, rounds=5, maximum=None)
+
+
+def _compare(name: str, time_page: Callable[[str], float], rounds: int, maximum: float | None) -> Measurement:
+    pairs = [
+        [time_page(f"/status/environments/{node_count}") for node_count in (SMALL, LARGE)]
+        for _ in range(WARMUP_ROUNDS + rounds)
+    ]
+    small, large = (statistics.median(times) for times in zip(*pairs[WARMUP_ROUNDS:], strict=True))
+    detail = f"{large * 1000:.1f} ms and {small * 1000:.1f} ms"
+    return Measurement(f"{name}, {LARGE} nodes / {SMALL}", large / small, maximum=maximum, detail=detail)
+
+
+if __name__ == "__main__":
+    main(measure)
