@@ -23,18 +23,18 @@ def load_dump(
     Raises the errors of ``dump.read`` and ``EnvironmentImport.load``.
     """
     documents: Iterable[DumpEntry]
-    outline, documents = dump.read(directory, session.keyring)
+    manifest, documents = dump.read(directory, session.keyring)
     if environment_id is not None:
-        outline = dump.renumber(outline, environment_id)
+        manifest = dump.renumber(manifest, environment_id)
     with session.open_client(comment=comment) as client:
-        if overwrite and client.get_environment(outline.env) is not None:
+        if overwrite and client.get_environment(manifest.env) is not None:
             documents = chain(
                 _strip_rendered_blocks(
-                    OverrideStorage.open(client, outline.env), session.load_inventory(client, outline.env), documents
+                    OverrideStorage.open(client, manifest.env), session.load_inventory(client, manifest.env), documents
                 ),
                 documents,
             )
-        return outline.env, dump.EnvironmentImport(client, outline).load(documents, replace=overwrite)
+        return manifest.env, dump.EnvironmentImport(client, manifest).load(documents, replace=overwrite)
 
 
 def _strip_rendered_blocks(

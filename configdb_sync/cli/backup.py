@@ -109,7 +109,7 @@ def dump(session: Session, *, environment: int, levels: tuple[str, ...], encrypt
         for stored in source.iter_documents():
             writer.write_entry(stored)
             count += 1
-        writer.write_outline(source.outline)
+        writer.write_manifest(source.manifest)
     click.echo(f"environment {environment}: {count} documents are in {directory}.")
 
 

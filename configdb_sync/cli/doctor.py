@@ -177,14 +177,14 @@ def _keystone(session: Session) -> str | None:
     if settings.nailgun is not None:
         trust = get_keystone_trust(get_nailgun_trust(settings.nailgun_ca), environ, settings.nailgun)
     limits = TransferLimits(connect=5.0, read=20.0, total=30.0)
-    login = read_login(environ, default_ca=trust.file, any_name=trust.any_name, limits=limits)
+    login = read_login(environ, default_ca=trust.file, ignore_hostname=trust.ignore_hostname, limits=limits)
     login.get_token()
     return f"{login.display_url} gives a token{' (certificate not verified)' if login.cloud.insecure else ''}"
 
 
 def _configdb(session: Session, environment: int | None) -> str:
     with session.open_client() as client:
-        found = f"{client.get_capabilities().value} at {client.base_url.removesuffix(':')}"
+        found = f"{client.get_capabilities().server_name} at {client.base_url.removesuffix(':')}"
         if session.settings.configdb_insecure:
             found += " (certificate not verified)"
         if environment is None:

@@ -31,7 +31,7 @@ if TYPE_CHECKING:
 
 _ENTRY_COLUMNS = (
     *("id", "type", "time", "environment", "kind", "author", "reason", "summary", "run", "stage", "started"),
-    *("finished", "outcome", "exit", "nodes", "uploads", "writes", "problems", "bytes", "host", "place", "digest"),
+    *("finished", "outcome", "exit", "nodes", "uploads", "writes", "problems", "bytes", "host", "source", "digest"),
 )
 _VERSION_COLUMNS = ("number", "time", "author", "run", "comment", "digest")
 _DIFF_COLUMNS = ("key", "before", "after")

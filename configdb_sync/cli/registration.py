@@ -76,7 +76,7 @@ def register(
         raise SettingsError("a password is given without a user", hint="give --user NAME")
     trust = session.get_default_trust(session.environ.get("OS_AUTH_URL", ""))
     limits = TransferLimits(connect=5.0, read=30.0, total=60.0)
-    login = read_login(session.environ, default_ca=trust.file, any_name=trust.any_name, limits=limits)
+    login = read_login(session.environ, default_ca=trust.file, ignore_hostname=trust.ignore_hostname, limits=limits)
     wanted = registration.Registration(
         CONFIGDB.parse_base_url(url),
         interfaces=tuple(dict.fromkeys(interfaces)) or registration.INTERFACES,

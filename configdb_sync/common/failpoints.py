@@ -14,8 +14,8 @@ VARIABLE = "CONFIGDB_SYNC_FAILPOINT"
 
 RUN_NAMES = frozenset(
     {
-        "run-begun",
-        "environment-made",
+        "run-started",
+        "environment-created",
         "before-upload",
         "after-upload",
         "before-record",
@@ -34,7 +34,7 @@ TENANT_NAMES = frozenset(
         "tenant-marked",
         "tenant-purged",
         "tenant-moved",
-        "component-made",
+        "component-created",
         "component-attached",
         "definition-moved",
         "definition-deleted",

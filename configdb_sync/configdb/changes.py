@@ -13,7 +13,6 @@ from configdb_sync.configdb.model import (
     Definition,
     DocumentAddress,
     DocumentEdit,
-    ServerKind,
     StoredEnvironment,
 )
 from configdb_sync.errors import ConfigDBSyncError, ConflictError, PreconditionError, SettingsError, UnknownNameError
@@ -71,7 +70,7 @@ def order_levels(client: ConfigDBClient, environment: StoredEnvironment, levels:
     values = dict(levels)
     names = environment.levels[: len(values)]
     # tuning-box 0.1.0 lists its levels in any order, so the given order has to be trusted.
-    if client.get_capabilities() is ServerKind.LEGACY and values.keys() <= set(environment.levels):
+    if not client.get_capabilities().preserves_level_order and values.keys() <= set(environment.levels):
         return levels
     if values.keys() != set(names):
         raise SettingsError(

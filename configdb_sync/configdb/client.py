@@ -1,28 +1,34 @@
-"""The ConfigDB client: the calls that the product makes, the same against all three servers (U6, U9, U13, U16, U17).
+"""The ConfigDB client, which works with the embedded server and both tuning-box versions (U6, U9, U13, U16, U17).
 
-All methods raise the errors of ``ApiSession.call`` beside those that they name.
+Every method can raise the errors of ``ApiSession.call``, in addition to those that it documents.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from typing import Self, TypeVar
+from typing import Self
 
 from configdb_sync.common import jsonvalues
 from configdb_sync.common.jsonvalues import Json, Loads
 from configdb_sync.common.names import MAX_NAME_LENGTH, LevelPath, format_level_path
-from configdb_sync.configdb import api_paths, level_merge, model
+from configdb_sync.configdb import api_paths, level_merge
+from configdb_sync.configdb.capabilities import Capabilities
 from configdb_sync.configdb.connection import ServerConnection
 from configdb_sync.configdb.model import (
+    OVERRIDES,
+    VALUES,
     ChangeAuthor,
     ChangeObserver,
     Component,
     Definition,
     DocumentEdit,
     DocumentVersion,
+    EnvironmentBody,
     Etags,
+    EtagsByDefinition,
+    HierarchyLevel,
+    LookupResult,
     OverrideSummary,
-    ServerKind,
     StoredEnvironment,
 )
 from configdb_sync.errors import (
@@ -39,14 +45,11 @@ from configdb_sync.errors import (
 from configdb_sync.http import json_bodies
 from configdb_sync.http.session import ApiCall, ApiSession
 
-T = TypeVar("T")
-
 _MAX_PATCH_ATTEMPTS = 5
-"""How often an environment is changed again that others change at the same time."""
 
 
 class ConfigDBClient:
-    """One server, one pool of connections; safe for several threads."""
+    """A client for one ConfigDB server. Thread-safe."""
 
     def __init__(self, session: ApiSession) -> None:
         self._connection = ServerConnection(session)
@@ -59,56 +62,59 @@ class ConfigDBClient:
         self.close()
 
     def close(self) -> None:
-        """Close the kept connections."""
+        """Close the pooled connections."""
         self._connection.close()
 
     @property
     def base_url(self) -> str:
-        """The server's address, fit to be shown."""
+        """The server's URL, without credentials."""
         return self._connection.base_url
 
-    def get_capabilities(self) -> ServerKind:
-        """Return which server this is; found out once. Raises ``UnexpectedAnswerError`` if it is no ConfigDB."""
+    def get_capabilities(self) -> Capabilities:
+        """Return the server's capabilities, which are detected once.
+
+        Raises ``UnexpectedResponseError`` if the server is not a ConfigDB.
+        """
         return self._connection.get_capabilities()
 
-    def probe_capabilities(self) -> ServerKind:
-        """Return which server this is; asked again, whatever it was before. Raises as ``server``, and if it is away."""
+    def probe_capabilities(self) -> Capabilities:
+        """Like ``get_capabilities``, but always ask the server, so that an outage raises an error."""
         return self._connection.probe_capabilities()
 
     # Components, definitions and environments
 
     def list_components(self) -> list[Component]:
         """Return all components with their definitions."""
-        return self._connection.get("/components", model.components)
+        return self._connection.get("/components", list[Component])
 
     def create_component(self, name: str, data_sources: Sequence[str]) -> Component:
-        """Create a component with definitions of these names and return it.
+        """Create a component with one definition for each data source, and return it.
 
-        If one of this name is there already (409, or the connection broke after it was made) that one is returned,
-        whatever it holds. Raises ``SettingsError`` for names that the server can't keep, or that are named twice.
+        If a component with this name already exists, it is returned whatever its definitions are. Raises
+        ``SettingsError`` for invalid or duplicate names.
         """
-        for text in (name, *data_sources):
-            _check_name(text)
+        for new_name in (name, *data_sources):
+            _check_name(new_name)
         if len(set(data_sources)) != len(data_sources):
-            raise SettingsError(f"a data source of component {name} is named twice", hint="name it once")
-        definitions: Json = [{"name": text, "content": None} for text in data_sources]
+            raise SettingsError(f"component {name} lists a data source twice", hint="remove the duplicate")
+        definitions = [{"name": data_source, "content": None} for data_source in data_sources]
         return self._connection.create(
             "/components",
             {"name": name, "resource_definitions": definitions},
-            model.component,
-            lambda: next((one for one in self.list_components() if one.name == name), None),
+            lambda body: json_bodies.convert(body, Component),
+            lambda: next((component for component in self.list_components() if component.name == name), None),
         )
 
     def delete_empty_component(self, component: int) -> bool:
-        """Delete a component that has no definitions and return True; also if it doesn't exist (any more).
+        """Delete a component unless it has definitions. Return whether it no longer exists.
 
-        Returns False if it has definitions. Raises ``UnsupportedError`` on servers other than the embedded one: these
-        would delete it with whatever was put into it meanwhile.
+        Raises ``UnsupportedError`` if the server cannot check this atomically, because it could then delete
+        definitions that were added in the meantime.
         """
-        if self.get_capabilities() is not ServerKind.EMBEDDED:
+        if not self.get_capabilities().supports_empty_component_deletion:
             raise UnsupportedError(
-                f"component {component} can't be deleted: {self.base_url} has no way to do so only if it is empty",
-                hint="it does no harm",
+                f"cannot delete component {component}: {self.base_url} cannot guarantee that it is still empty",
+                hint="an empty component is harmless",
             )
         try:
             self._delete(f"/components/{component}/empty")
@@ -119,169 +125,180 @@ class ConfigDBClient:
     def get_definitions(
         self, environment: StoredEnvironment, components: Sequence[Component] | None = None
     ) -> dict[str, Definition]:
-        """Return the environment's definitions by name; ``components``: those of the server, if known, else asked.
+        """Return an environment's definitions by name. Pass the server's ``components`` to save a request.
 
-        Raises ``ConfigDBError`` if it has a name twice: the server then fails every access by name.
+        Raises ``ConfigDBError`` if two definitions share a name, because the server then fails every access by name.
         """
-        listed = {one.id: one for one in (self.list_components() if components is None else components)}
-        found: dict[str, Definition] = {}
-        for number in environment.components:
-            if number not in listed:
+        if components is None:
+            components = self.list_components()
+        components_by_id = {component.id: component for component in components}
+        definitions: dict[str, Definition] = {}
+        for component_id in environment.components:
+            if component_id not in components_by_id:
                 raise UnexpectedResponseError(
-                    f"environment {environment.id} has component {number}, which {self.base_url} doesn't list"
+                    f"environment {environment.id} has component {component_id}, which {self.base_url} does not list"
                 )
-            for definition in listed[number].definitions:
-                other = found.setdefault(definition.name, definition)
-                if other.id != definition.id:
+            for definition in components_by_id[component_id].definitions:
+                first = definitions.setdefault(definition.name, definition)
+                if first.id != definition.id:
                     raise ConfigDBError(
-                        f"data source {definition.name} stands twice in environment {environment.id}: "
-                        f"definitions {other.id} (component {other.component_id}) and "
+                        f"data source {definition.name} is defined twice in environment {environment.id}: "
+                        f"definitions {first.id} (component {first.component_id}) and "
                         f"{definition.id} (component {definition.component_id})",
-                        hint="take one of the two out of the environment",
+                        hint="remove one of them from the environment",
                         data_source=definition.name,
                     )
-        return found
+        return definitions
 
     def add_definition(self, component: int, name: str) -> Definition:
-        """Add a definition to a component and return it, or the one of this name that is there already.
+        """Add a definition to a component unless one with this name exists, and return it.
 
-        Raises ``UnsupportedError`` on 0.1.0.
+        Requires ``supports_updates``.
         """
         _check_name(name)
-        self._connection.refuse_legacy(f"data source {name} can't be added to component {component}")
+        self._connection.require_updates(f"add data source {name} to component {component}")
 
-        def look() -> Definition | None:
-            found = next((one for one in self.list_components() if one.id == component), None)
-            if found is None:
-                raise NotFoundError(f"component {component} isn't there at {self.base_url}")
-            return next((definition for definition in found.definitions if definition.name == name), None)
+        def find_oldest() -> Definition | None:
+            owner = next((candidate for candidate in self.list_components() if candidate.id == component), None)
+            if owner is None:
+                raise NotFoundError(f"component {component} does not exist at {self.base_url}")
+            return next((definition for definition in owner.definitions if definition.name == name), None)
 
-        there = look()
-        if there is not None:
-            return there
-        body: dict[str, Json] = {"name": name, "component_id": component, "content": None}
-        made = self._connection.create("/resource_definitions", body, model.definition, look)
-        # Names aren't unique on the server: of two that were added at once the older one stays.
-        first = look()
-        if first is None or first.id == made.id:
-            return made
-        self._delete(f"/resource_definitions/{made.id}", repeatable=False)
-        return first
+        if existing := find_oldest():
+            return existing
+        new_definition = self._connection.create(
+            "/resource_definitions",
+            {"name": name, "component_id": component, "content": None},
+            lambda body: json_bodies.convert(body, Definition),
+            find_oldest,
+        )
+        # The server allows duplicate names. If another client added the same name at the same time, the older one wins.
+        oldest = find_oldest()
+        if oldest is None or oldest.id == new_definition.id:
+            return new_definition
+        self._delete(f"/resource_definitions/{new_definition.id}", idempotent=False)
+        return oldest
 
     def move_definition(self, definition: int, component: int) -> None:
-        """Put a definition into another component; its values belong to its id and stay. May be repeated.
+        """Move a definition, with its values, to another component. Idempotent; requires ``supports_updates``.
 
-        Raises ``UnsupportedError`` on 0.1.0, ``MissingError`` if it isn't there, ``ConflictError`` if the component has
-        one of that name.
+        Raises ``NotFoundError`` if the definition does not exist, and ``ConflictError`` if the component already has
+        one with the same name.
         """
-        self._connection.refuse_legacy(f"definition {definition} can't be moved to component {component}")
+        self._connection.require_updates(f"move definition {definition} to component {component}")
         body = json_bodies.encode({"component_id": component})
         self._connection.call(ApiCall("PATCH", f"/resource_definitions/{definition}", body, idempotent=True))
 
     def delete_definition(self, definition: int) -> None:
-        """Delete a definition with its values in all environments; no error if it doesn't exist.
-
-        Raises ``UnsupportedError`` on 0.1.0.
-        """
-        self._connection.refuse_legacy(f"definition {definition} can't be deleted")
+        """Delete a definition, if it exists, and its values in all environments. Requires ``supports_updates``."""
+        self._connection.require_updates(f"delete definition {definition}")
         self._delete(f"/resource_definitions/{definition}")
 
     def list_environments(self) -> list[StoredEnvironment]:
         """Return all environments."""
-        return self._connection.get("/environments", model.environments)
+        return [body.to_environment() for body in self._connection.get("/environments", list[EnvironmentBody])]
 
     def get_environment(self, env: int) -> StoredEnvironment | None:
-        """Return an environment, or None if the server says that there is none."""
+        """Return an environment, or None if it does not exist."""
         return self._connection.get_environment(env)
 
     def create_environment(self, env: int, components: Sequence[int], levels: Sequence[str]) -> StoredEnvironment:
-        """Create an environment and return it; one that is there already must be equal, else ``ConflictError``
-        (S04)."""
+        """Create an environment and return it.
+
+        Raises ``ConflictError`` if it already exists with different components or levels (S04).
+        """
         for level in levels:
             api_paths.quote_segment(level, "the level")
-        body: dict[str, Json] = {"id": env, "components": list(components), "hierarchy_levels": list(levels)}
-        made = self._connection.create("/environments", body, model.made_environment, lambda: self.get_environment(env))
-        there, wanted = list(made.levels), list(levels)
-        if self.get_capabilities() is ServerKind.LEGACY:
-            # 0.1.0 names the levels in any order; its merge keeps the right one.
-            there, wanted = sorted(there), sorted(wanted)
-        if made.id != env or set(made.components) != set(components) or there != wanted:
+        environment = self._connection.create(
+            "/environments",
+            {"id": env, "components": list(components), "hierarchy_levels": list(levels)},
+            lambda body: json_bodies.convert(body, EnvironmentBody).to_environment(is_new=True),
+            lambda: self.get_environment(env),
+        )
+        has_same_components = set(environment.components) == set(components)
+        if environment.id != env or not has_same_components or not self.has_levels(environment, levels):
             raise ConflictError(
-                f"environment {env} is there with components {list(made.components)} and levels "
-                f"{list(made.levels)}, not {list(components)} and {list(levels)}",
-                hint="another run made it meanwhile: run again",
+                f"environment {env} already exists with components {list(environment.components)} and levels "
+                f"{list(environment.levels)}, not {list(components)} and {list(levels)}",
+                hint="another run created it at the same time; try again",
             )
-        return made
+        return environment
+
+    def has_levels(self, environment: StoredEnvironment, levels: Sequence[str]) -> bool:
+        """Return whether an environment has exactly these levels. The order counts only if the server preserves it."""
+        if self.get_capabilities().preserves_level_order:
+            return environment.levels == tuple(levels)
+        return sorted(environment.levels) == sorted(levels)
 
     def attach_component(self, environment: StoredEnvironment, component: int) -> StoredEnvironment:
-        """Add a component to an environment and return the environment as it then is.
+        """Add a component to an environment and return the updated environment. Requires ``supports_updates``.
 
-        Others may do the same at once: what they attached stays. Raises ``UnsupportedError`` on 0.1.0.
+        Components that other clients add at the same time are preserved.
         """
-        self._connection.refuse_legacy(f"component {component} can't be added to environment {environment.id}")
+        action = f"add component {component} to environment {environment.id}"
+        self._connection.require_updates(action)
 
-        def attached(current: StoredEnvironment) -> dict[str, Json] | None:
+        def build_patch(current: StoredEnvironment) -> dict[str, Json] | None:
             return None if component in current.components else {"components": [*current.components, component]}
 
-        return self._patch_environment(
-            environment.id,
-            attached,
-            f"component {component} doesn't stay in environment {environment.id}: others change it",
-        )
+        return self._patch_environment(environment.id, build_patch, action)
 
     def extend_levels(self, environment: StoredEnvironment, levels: Sequence[str]) -> StoredEnvironment:
-        """Append hierarchy levels to an environment, so that they are ``levels``, and return it as it then is.
+        """Extend an environment's hierarchy to ``levels`` and return it. Requires ``supports_updates``.
 
-        Only appending is done: taking a level out would take its documents away. Raises
-        ``ConflictError`` if ``levels`` doesn't begin with those that are there, ``UnsupportedError`` on 0.1.0.
+        Raises ``ConflictError`` unless ``levels`` starts with the existing levels, because removing a level would
+        delete its documents.
         """
-        self._connection.refuse_legacy(f"environment {environment.id} can't get the levels {list(levels)}")
+        action = f"change the levels of environment {environment.id} to {list(levels)}"
+        self._connection.require_updates(action)
         for level in levels:
             api_paths.quote_segment(level, "the level")
-        refusal = f"environment {environment.id} can't get the levels {list(levels)} by appending"
 
-        def extended(current: StoredEnvironment) -> dict[str, Json] | None:
+        def build_patch(current: StoredEnvironment) -> dict[str, Json] | None:
             if current.levels != tuple(levels[: len(current.levels)]):
-                raise ConflictError(refusal)
+                raise ConflictError(f"cannot {action}: levels can only be appended to {list(current.levels)}")
             return None if len(current.levels) == len(levels) else {"hierarchy_levels": list(levels)}
 
-        return self._patch_environment(environment.id, extended, refusal)
+        return self._patch_environment(environment.id, build_patch, action)
 
     def list_level_values(self, environment: int, level: str) -> tuple[str, ...]:
-        """Return the values that a hierarchy level has in an environment: the nodes that ConfigDB knows, for ``nodes``.
+        """Return the values of a hierarchy level, such as the node IDs for ``nodes``.
 
-        Raises ``UnsupportedError`` on 0.1.0.
+        Raises ``UnsupportedError`` without ``supports_level_listing``.
         """
-        self._connection.refuse_legacy(f"the nodes of environment {environment} can't be listed")
-        path = f"{api_paths.build_environment_path(environment)}/hierarchy_levels/{api_paths.quote_segment(level, 'the level')}"
-        return self._connection.get(path, model.level_values)
+        capabilities = self.get_capabilities()
+        if not capabilities.supports_level_listing:
+            raise UnsupportedError(
+                f"cannot list the nodes of environment {environment}: {self.base_url} is {capabilities.server_name}",
+                hint="use the embedded server or a newer tuning-box",
+            )
+        segment = api_paths.quote_segment(level, "the level")
+        path = f"{api_paths.build_environment_path(environment)}/hierarchy_levels/{segment}"
+        return self._connection.get(path, HierarchyLevel).values
 
     # Documents: values and overrides
 
     def get_values(self, env: int, levels: LevelPath, definition: int) -> dict[str, Json]:
-        """Return the values document at these levels, ``{}`` when nothing was written there."""
-        return self.get_with_etag(env, levels, definition, "values")[0]
+        """Return the values document at a level, or ``{}`` if none was written."""
+        return self.get_with_etag(env, levels, definition, VALUES)[0]
 
     def get_overrides(self, env: int, levels: LevelPath, definition: int) -> dict[str, Json]:
-        """Return the overrides document at these levels, ``{}`` when nothing was written there."""
-        return self.get_with_etag(env, levels, definition, "overrides")[0]
+        """Return the overrides document at a level, or ``{}`` if none was written."""
+        return self.get_with_etag(env, levels, definition, OVERRIDES)[0]
 
     def get_effective(
         self, env: int, levels: LevelPath, definition: int, loads: Loads = jsonvalues.loads
     ) -> dict[str, Json]:
-        """Return values and overrides merged from the root down to these levels, by the server; ``loads`` reads it."""
+        """Return the server's merge of all values and overrides from the root down to a level."""
         return self.get_with_etag(env, levels, definition, "values?effective", loads)[0]
 
     def get_with_etag(
         self, env: int, levels: LevelPath, definition: int, kind: str, loads: Loads = jsonvalues.loads
     ) -> tuple[dict[str, Json], str | None]:
-        """Return a document (``kind``: ``values`` or ``overrides``) and its ETag, None where the server gives none."""
+        """Return a document and its ETag, if the server sends one. ``kind`` is ``VALUES`` or ``OVERRIDES``."""
         path = api_paths.build_document_path(env, levels, definition, kind)
-        call = ApiCall("GET", path, idempotent=True, retry_on_conflict=True)
-        document, answer = self._connection.documented(
-            env, levels, definition, lambda: self._connection.read(call, model.parse_document, loads)
-        )
-        return document, answer.headers.get("etag")
+        with self._connection.access_level(env, levels, definition):
+            return self._connection.get_document(path, loads)
 
     def put_values(
         self,
@@ -293,13 +310,14 @@ class ConfigDBClient:
         if_match: str | None = None,
         comment: str | None = None,
     ) -> None:
-        """Replace the values document whole. Bytes must be the JSON text of an object.
+        """Replace the values document at a level.
 
-        ``if_match`` is an ETag: the write happens only if the document is still that one, else ``PreconditionError``.
-        ``comment`` is for the server's history, where the client's author has none.
-        Raises ``DocumentError`` for what isn't a JSON object.
+        Args:
+            document: A JSON object, or its encoded text. Anything else raises ``DocumentError``.
+            if_match: An ETag. If the stored document has another one, ``PreconditionError`` is raised.
+            comment: Recorded in the server's history, unless the client's ``ChangeAuthor`` has a comment.
         """
-        self._put(env, levels, definition, "values", document, if_match=if_match, comment=comment)
+        self._put(env, levels, definition, VALUES, document, if_match=if_match, comment=comment)
 
     def put_overrides(
         self,
@@ -311,96 +329,100 @@ class ConfigDBClient:
         if_match: str | None = None,
         comment: str | None = None,
     ) -> None:
-        """Replace the overrides document whole; as ``put_values``."""
-        self._put(env, levels, definition, "overrides", document, if_match=if_match, comment=comment)
+        """Replace the overrides document at a level. See ``put_values``."""
+        self._put(env, levels, definition, OVERRIDES, document, if_match=if_match, comment=comment)
 
-    def lookup(self, env: int, levels: LevelPath, definition: int) -> dict[str, tuple[Json, str]]:
-        """Return the effective value of each top-level key and the level that gave it (``/`` or ``/nodes/46/``)."""
-        if self.get_capabilities() is not ServerKind.LEGACY:
+    def lookup(self, env: int, levels: LevelPath, definition: int) -> LookupResult:
+        """Return each top-level key's effective value and the level that supplies it (``/`` or ``/nodes/46/``)."""
+        if self.get_capabilities().supports_lookup:
             path = api_paths.build_document_path(env, levels, definition, "values?effective&show_lookup")
-            return self._connection.documented(
-                env, levels, definition, lambda: self._connection.get(path, model.lookup, conflict=True)
-            )
-        chain = [levels[:depth] for depth in range(len(levels) + 1)]
+            with self._connection.access_level(env, levels, definition):
+                return self._connection.get(path, LookupResult, retry_on_conflict=True)
         return level_merge.merge_with_origins(
-            (format_level_path(here), self.get_values(env, here, definition), self.get_overrides(env, here, definition))
-            for here in chain
+            (
+                format_level_path(level_path),
+                self.get_values(env, level_path, definition),
+                self.get_overrides(env, level_path, definition),
+            )
+            for level_path in level_merge.list_merged_levels(levels)
         )
 
     def get_etags(self, env: int, levels: LevelPath) -> dict[int, Etags] | None:
-        """Return the digests of all documents at these levels by definition id; None if the server has none."""
-        if self.get_capabilities() is not ServerKind.EMBEDDED:
+        """Return the digests of all documents at a level by definition ID, or None without ``supports_etags``."""
+        if not self.get_capabilities().supports_etags:
             return None
         path = f"{api_paths.build_environment_path(env)}/{api_paths.build_level_path(levels)}etags"
-        return self._connection.documented(env, levels, None, lambda: self._connection.get(path, model.etags))
+        with self._connection.access_level(env, levels, None):
+            return self._connection.get(path, EtagsByDefinition)
 
-    # Versions and overrides of a whole environment: on a server without them ``UnsupportedError``
+    # History. These methods raise UnsupportedError unless the server keeps versions.
 
     @property
     def keeps_versions(self) -> bool:
-        """Whether the server keeps versions."""
-        return self.get_capabilities() is ServerKind.EMBEDDED
+        """Shorthand for the ``supports_history`` capability."""
+        return self.get_capabilities().supports_history
 
     def list_versions(self, env: int, levels: LevelPath, definition: int, kind: str) -> list[DocumentVersion]:
-        """Return the versions that are kept of a document (``kind``: ``values`` or ``overrides``), newest first."""
-        self._connection.require_versions()
+        """Return the stored versions of a document, newest first. ``kind`` is ``VALUES`` or ``OVERRIDES``."""
+        self._connection.require_history()
         path = f"{api_paths.build_document_path(env, levels, definition, kind)}/history"
-        return self._connection.documented(env, levels, definition, lambda: self._connection.get(path, model.versions))
+        with self._connection.access_level(env, levels, definition):
+            return self._connection.get(path, list[DocumentVersion])
 
     def get_version(self, env: int, levels: LevelPath, definition: int, kind: str, number: int) -> dict[str, Json]:
-        """Return a document as it was in one version; ``MissingError`` if that isn't kept."""
-        self._connection.require_versions()
+        """Return one version of a document. Raises ``NotFoundError`` if the server does not have it."""
+        self._connection.require_history()
         path = f"{api_paths.build_document_path(env, levels, definition, kind)}?version={number}"
-        return self._connection.get(path, model.parse_document)
+        return self._connection.get_document(path, jsonvalues.loads)[0]
 
     def list_overrides(self, env: int) -> list[OverrideSummary]:
-        """Return the level, author and time of every non-empty override document of an environment."""
-        self._connection.require_versions()
+        """Return the level, author and time of every non-empty overrides document of an environment."""
+        self._connection.require_history()
         try:
-            return self._connection.get(f"{api_paths.build_environment_path(env)}/overrides", model.override_notes)
+            return self._connection.get(f"{api_paths.build_environment_path(env)}/overrides", list[OverrideSummary])
         except NotFoundError as error:
             raise UnknownNameError(
-                f"environment {env} isn't there", hint="see --env and --configdb", request_id=error.request_id
+                f"environment {env} does not exist", hint="check --env and --configdb", request_id=error.request_id
             ) from None
 
-    # Changes, for those who keep versions where the server doesn't
+    # Change notifications, for keeping a local history when the server has none
 
     def observe(self, observer: ChangeObserver) -> None:
-        """Call ``observer`` with every change from now on, if the server keeps no versions itself."""
+        """Pass every later change to ``observer``, unless the server keeps versions itself."""
         self._observer = observer
 
     @property
     def has_observer(self) -> bool:
-        """Whether ``changed`` calls an observer."""
+        """Whether ``notify_observer`` has any effect."""
         return self._observer is not None and not self.keeps_versions
 
     def notify_observer(self, change: DocumentEdit) -> None:
-        """Pass a change that was made to the observer. Raises what the observer raises."""
+        """Pass a written change to the observer, whose exceptions propagate."""
         if self._observer is not None and not self.keeps_versions:
             self._observer(change)
 
-    def _delete(self, path: str, *, repeatable: bool = True) -> None:
-        self._connection.call(ApiCall("DELETE", path, idempotent=repeatable, accept=frozenset({404})))
+    def _delete(self, path: str, *, idempotent: bool = True) -> None:
+        self._connection.call(ApiCall("DELETE", path, idempotent=idempotent, accept=frozenset({404})))
 
     def _patch_environment(
-        self, env: int, patch: Callable[[StoredEnvironment], dict[str, Json] | None], conflict_message: str
+        self, env: int, build_patch: Callable[[StoredEnvironment], dict[str, Json] | None], action: str
     ) -> StoredEnvironment:
-        """PATCH an environment with what ``patch`` makes of it, until that is None; ``ConflictError`` if it never is.
+        """Send the patch that ``build_patch`` returns for the current environment, until it returns None.
 
-        PATCH replaces whole lists: only a second look shows whether another writer's came after ours.
+        PATCH replaces whole lists, so only another read shows whether a concurrent writer has undone our change.
         """
         for _ in range(_MAX_PATCH_ATTEMPTS):
             current = self.get_environment(env)
             if current is None:
-                raise NotFoundError(f"environment {env} isn't there any more at {self.base_url}")
-            body = patch(current)
+                raise NotFoundError(f"environment {env} no longer exists at {self.base_url}")
+            body = build_patch(current)
             if body is None:
                 return current
             try:
                 self._connection.call(ApiCall("PATCH", api_paths.build_environment_path(env), json_bodies.encode(body)))
             except (ConnectionLostError, ConflictError):
                 continue
-        raise ConflictError(conflict_message)
+        raise ConflictError(f"cannot {action}: other clients keep changing the environment")
 
     def _put(
         self,
@@ -415,14 +437,13 @@ class ConfigDBClient:
     ) -> None:
         body = document if isinstance(document, bytes) else json_bodies.encode(document)
         if not body.startswith(b"{") or not body.endswith(b"}"):
-            raise DocumentError("a document for ConfigDB must be the JSON text of an object")
+            raise DocumentError("a ConfigDB document must be a JSON object")
 
-        def is_there() -> bool:
-            # The answer was lost, not surely the write: what stands there now decides (S07).
+        def is_stored() -> bool:
+            # The write may have succeeded even though its response was lost (S07).
             try:
-                return jsonvalues.is_json_equal(
-                    self.get_with_etag(env, levels, definition, kind)[0], jsonvalues.loads(body)
-                )
+                stored_document, _ = self.get_with_etag(env, levels, definition, kind)
+                return jsonvalues.is_json_equal(stored_document, jsonvalues.loads(body))
             except (ConfigDBError, ValueError):
                 return False
 
@@ -434,12 +455,15 @@ class ConfigDBClient:
             headers={**headers, **api_paths.build_author_headers(ChangeAuthor(comment=comment))},
             idempotent=True,
             retry_on_conflict=True,
-            is_applied=is_there,
+            is_applied=is_stored,
             confidential=True,
         )
-        self._connection.documented(env, levels, definition, lambda: self._connection.call(call))
+        with self._connection.access_level(env, levels, definition):
+            self._connection.call(call)
 
 
 def _check_name(name: str) -> None:
     if not name or len(name) > MAX_NAME_LENGTH or "\0" in name:
-        raise SettingsError(f"{name[:60]!r} is no name", hint=f"give 1 to {MAX_NAME_LENGTH} characters without NUL")
+        raise SettingsError(
+            f"{name[:60]!r} is not a valid name", hint=f"use 1 to {MAX_NAME_LENGTH} characters, excluding NUL"
+        )

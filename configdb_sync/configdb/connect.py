@@ -76,7 +76,7 @@ def connect(
             variables,
             ca_file=ca_file,
             default_ca=keystone_trust.file,
-            any_name=keystone_trust.any_name,
+            ignore_hostname=keystone_trust.ignore_hostname,
             insecure=insecure,
             limits=limits or TransferLimits(),
         )
@@ -103,7 +103,7 @@ def connect(
         limits=limits,
         workers=workers,
         ca_file=trust.file,
-        any_name=trust.any_name,
+        ignore_hostname=trust.ignore_hostname,
         insecure=insecure,
         ca_option=CONFIGDB.ca_option,
         upgrade_to_tls=True,

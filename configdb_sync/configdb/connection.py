@@ -1,18 +1,18 @@
-"""One connection to one ConfigDB server: calls, JSON answers, and which of the three servers it is."""
+"""A connection to one ConfigDB server: typed requests, and detection of the server's capabilities."""
 
 from __future__ import annotations
 
 import re
 import threading
 from collections.abc import Callable, Hashable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 from typing import TypeVar
 
-from configdb_sync.common import jsonvalues
 from configdb_sync.common.jsonvalues import Json, Loads
 from configdb_sync.common.names import LevelPath
-from configdb_sync.configdb import api_paths, model
-from configdb_sync.configdb.model import ServerKind, StoredEnvironment
+from configdb_sync.configdb import api_paths
+from configdb_sync.configdb.capabilities import EMBEDDED, TUNING_BOX_0_1, TUNING_BOX_MASTER, Capabilities
+from configdb_sync.configdb.model import Component, Definition, EnvironmentBody, StoredEnvironment, parse_document
 from configdb_sync.errors import (
     ConfigDBError,
     NotFoundError,
@@ -26,161 +26,189 @@ from configdb_sync.http.transport import HttpResponse
 
 T = TypeVar("T")
 
-_PRODUCT = re.compile(r"configdb-sync/\S")
+_EMBEDDED_SERVER_HEADER = re.compile(r"configdb-sync/\S")
 
 
 class ServerConnection:
-    """One server and what it can do. Safe for several threads."""
+    """Sends requests to one server and knows its capabilities. Thread-safe."""
 
     def __init__(self, session: ApiSession) -> None:
         self._session = session
-        self._kind: ServerKind | None = None
-        self._finding = threading.Lock()
-        self._first = FirstRequestLock()
+        self._capabilities: Capabilities | None = None
+        self._detection_lock = threading.Lock()
+        self._first_request_lock = FirstRequestLock()
 
     @property
     def base_url(self) -> str:
-        """The server's address, fit to be shown."""
+        """The server's URL, without credentials."""
         return self._session.base_url
 
     def close(self) -> None:
-        """Close the kept connections."""
+        """Close the pooled connections."""
         self._session.close()
 
-    def get_capabilities(self) -> ServerKind:
-        """Return which server this is; found out once. Raises ``UnexpectedAnswerError`` if it is no ConfigDB."""
-        with self._finding:
-            if self._kind is None:
-                self.get("/components", model.components)
-            if self._kind is None:
-                self._kind = self._asked_kind()
-            return self._kind
+    def get_capabilities(self) -> Capabilities:
+        """Return the server's capabilities, which are detected once.
 
-    def probe_capabilities(self) -> ServerKind:
-        """Return which server this is; asked again, whatever it was before. Raises as ``kind``, and if it is away."""
-        kind = self._asked_kind()
-        if kind is ServerKind.LEGACY:
-            # 0.1.0 has no such list, and neither has what is no ConfigDB.
-            self.get("/components", model.components)
-        return kind
+        Raises ``UnexpectedResponseError`` if the server is not a ConfigDB.
+        """
+        with self._detection_lock:
+            if self._capabilities is None:
+                # Every ConfigDB serves this list, and the embedded server identifies itself in the response.
+                self.get("/components", list[Component])
+            if self._capabilities is None:
+                self._capabilities = self._detect_capabilities()
+            return self._capabilities
+
+    def probe_capabilities(self) -> Capabilities:
+        """Like ``get_capabilities``, but always ask the server, so that an outage raises an error."""
+        capabilities = self._detect_capabilities()
+        if capabilities is TUNING_BOX_0_1:
+            # This version is recognized by a missing route, which any other web server also lacks.
+            self.get("/components", list[Component])
+        return capabilities
+
+    def require_updates(self, action: str) -> None:
+        """Raise ``UnsupportedError`` if the server cannot change existing objects. ``action`` follows "cannot"."""
+        capabilities = self.get_capabilities()
+        if not capabilities.supports_updates:
+            raise UnsupportedError(
+                f"cannot {action}: {self.base_url} is {capabilities.server_name}, which cannot change existing"
+                " components or environments",
+                hint="create everything before the first run, or use the embedded server",
+            )
+
+    def require_history(self) -> None:
+        """Raise ``UnsupportedError`` if the server does not keep versions."""
+        capabilities = self.get_capabilities()
+        if not capabilities.supports_history:
+            raise UnsupportedError(
+                f"{self.base_url} is {capabilities.server_name}, which keeps no versions and cannot list overrides",
+                hint="use the embedded server, or read the overrides of one level at a time",
+            )
 
     def call(self, call: ApiCall) -> HttpResponse:
-        """Carry out a call; see ``ApiSession.call``."""
-        answer = self._session.call(call)
-        if _PRODUCT.match(answer.headers.get("server-product", "")):
-            self._kind = ServerKind.EMBEDDED
-        return answer
+        """Send a request. See ``ApiSession.call``."""
+        response = self._session.call(call)
+        if _is_embedded_server(response):
+            self._capabilities = EMBEDDED
+        return response
 
-    def read(
-        self, call: ApiCall, parse: Callable[[Json], T], loads: Loads = jsonvalues.loads
-    ) -> tuple[T, HttpResponse]:
-        """Carry out a call; return what ``parse`` makes of the answer's JSON, which ``loads`` reads, and the answer."""
-        answer = self.call(call)
-        return self._session.parse_response(call, answer, parse, loads), answer
+    def get(self, path: str, response_type: type[T], *, retry_on_conflict: bool = False) -> T:
+        """GET a path and convert the response to ``response_type``."""
+        call = ApiCall("GET", path, idempotent=True, retry_on_conflict=retry_on_conflict)
+        return self._convert_response(call, self.call(call), response_type)
 
-    def get(self, path: str, parse: Callable[[Json], T], *, conflict: bool = False) -> T:
-        """GET a path and return what ``parse`` makes of the JSON; ``conflict`` as in ``ApiCall``."""
-        return self.read(ApiCall("GET", path, idempotent=True, retry_on_conflict=conflict), parse)[0]
+    def get_document(self, path: str, loads: Loads) -> tuple[dict[str, Json], str | None]:
+        """GET a document, parse it with ``loads`` and return it with its ETag, if it has one."""
+        call = ApiCall("GET", path, idempotent=True, retry_on_conflict=True)
+        response = self.call(call)
+        return self._session.parse_response(call, response, parse_document, loads), response.headers.get("etag")
 
-    def create(self, path: str, body: dict[str, Json], parse: Callable[[Json], T], look: Callable[[], T | None]) -> T:
-        """POST and return what was made; if that failed, or its outcome isn't known, what ``look`` finds (S04)."""
-        found: list[T] = []
+    def create(
+        self, path: str, body: dict[str, Json], parse: Callable[[Json], T], find_existing: Callable[[], T | None]
+    ) -> T:
+        """POST ``body`` and return the new object.
 
-        def is_there() -> bool:
-            one = look()
-            found.extend([] if one is None else [one])
-            return one is not None
+        If the request fails or its outcome is unknown, the result of ``find_existing`` is returned instead, unless
+        that is None (S04).
+        """
+        existing: T | None = None
 
-        call = ApiCall("POST", path, json_bodies.encode(body), creates=True, is_applied=is_there)
-        answer = self.call(call)
-        return found[-1] if found else self._session.parse_response(call, answer, parse)
+        def exists() -> bool:
+            nonlocal existing
+            existing = find_existing()
+            return existing is not None
+
+        call = ApiCall("POST", path, json_bodies.encode(body), creates=True, is_applied=exists)
+        response = self.call(call)
+        return self._session.parse_response(call, response, parse) if existing is None else existing
 
     def get_environment(self, env: int) -> StoredEnvironment | None:
-        """Return an environment, or None if the server says that there is none."""
+        """Return an environment, or None if it does not exist."""
         path = api_paths.build_environment_path(env)
         try:
-            found = self.get(path, model.environment)
+            body = self.get(path, EnvironmentBody)
         except NotFoundError:
             return None
-        if found.id != env:
+        if body.id != env:
             raise UnexpectedResponseError(
-                f"GET {self.base_url}{path} answered with environment {found.id}",
-                hint=f"is {self.base_url} a ConfigDB?",
+                f"GET {self.base_url}{path} returned environment {body.id}",
+                hint=f"check that {self.base_url} is a ConfigDB",
             )
-        return found
+        return body.to_environment()
 
-    def documented(self, env: int, levels: LevelPath, definition: int | None, fetch: Callable[[], T]) -> T:
-        """Call ``fetch``, alone where the server can't take two first requests at once; explain its 404."""
+    @contextmanager
+    def access_level(self, env: int, levels: LevelPath, definition: int | None) -> Iterator[None]:
+        """Wrap a request for the documents at a level.
+
+        Serializes first requests if the server may need that, and turns a 404 into an ``UnknownNameError`` that names
+        the missing object.
+        """
+        is_safe = self._capabilities is not None and self._capabilities.supports_concurrent_first_requests
+        lock_key = (env, levels) if levels else (env, levels, definition)
         try:
-            if self._kind is ServerKind.EMBEDDED:
-                return fetch()
-            with self._first.hold((env, levels) if levels else (env, levels, definition)):
-                return fetch()
+            with nullcontext() if is_safe else self._first_request_lock.hold(lock_key):
+                yield
         except NotFoundError as error:
-            raise self._explained(error, env, levels, definition) from None
+            raise self._explain_not_found(error, env, levels, definition) from None
 
-    def refuse_legacy(self, what: str) -> None:
-        """Raise ``UnsupportedError`` on 0.1.0: ``what`` can't be done there."""
-        if self.get_capabilities() is ServerKind.LEGACY:
-            raise UnsupportedError(
-                f"{what}: {self.base_url} is tuning-box 0.1.0, which can't change what was once made",
-                hint="make it whole before the first run, or use the embedded server",
-            )
+    def _convert_response(self, call: ApiCall, response: HttpResponse, response_type: type[T]) -> T:
+        return self._session.parse_response(call, response, lambda body: json_bodies.convert(body, response_type))
 
-    def require_versions(self) -> None:
-        """Raise ``UnsupportedError`` on a server that keeps no versions."""
-        if self.get_capabilities() is not ServerKind.EMBEDDED:
-            raise UnsupportedError(
-                f"{self.base_url} is {self.get_capabilities().value}, which keeps no versions and lists no overrides",
-                hint="use the embedded server; get --overrides --level ... shows those of one place",
-            )
-
-    def _explained(self, error: NotFoundError, env: int, levels: LevelPath, definition: int | None) -> ConfigDBError:
+    def _explain_not_found(
+        self, error: NotFoundError, env: int, levels: LevelPath, definition: int | None
+    ) -> ConfigDBError:
         try:
             environment = self.get_environment(env)
         except ConfigDBError:
             return error
         if environment is None:
-            reason = f"environment {env} isn't there"
+            reason = f"environment {env} does not exist"
         elif [name for name, _ in levels] != list(environment.levels)[: len(levels)]:
             reason = f"environment {env} has the levels {list(environment.levels)}"
         else:
-            reason = f"environment {env} has no data source with the id {definition}"
-        return UnknownNameError(f"{error.message.partition(' answered ')[0]}: {reason}", request_id=error.request_id)
+            reason = f"environment {env} has no data source with ID {definition}"
+        request_line = error.message.partition(" returned ")[0]
+        return UnknownNameError(f"{request_line}: {reason}", request_id=error.request_id)
 
-    def _asked_kind(self) -> ServerKind:
-        # Only definitions without a component, which nobody makes: the whole list may be large.
+    def _detect_capabilities(self) -> Capabilities:
+        # Ask only for definitions without a component. There normally are none, whereas the full list may be large.
         call = ApiCall("GET", "/resource_definitions?component_id=", idempotent=True, accept=frozenset({404, 405}))
-        answer = self._session.call(call)
-        if _PRODUCT.match(answer.headers.get("server-product", "")):
-            return ServerKind.EMBEDDED
-        if answer.status != 200:
-            return ServerKind.LEGACY
-        self._session.parse_response(call, answer, model.definitions)
-        return ServerKind.MASTER
+        response = self._session.call(call)
+        if _is_embedded_server(response):
+            return EMBEDDED
+        if response.status != 200:
+            return TUNING_BOX_0_1
+        self._convert_response(call, response, list[Definition])
+        return TUNING_BOX_MASTER
+
+
+def _is_embedded_server(response: HttpResponse) -> bool:
+    return _EMBEDDED_SERVER_HEADER.match(response.headers.get("server-product", "")) is not None
 
 
 class FirstRequestLock:
-    """One first request at a time for what tuning-box breaks when two come at once (U6, R1).
+    """Serializes requests with the same key until one of them succeeds.
 
-    For each key one thread goes first, until it came back without an exception; from then on nobody waits.
+    tuning-box corrupts its data if the first two requests for a level arrive at the same time (U6, R1).
     """
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
-        self._done: set[Hashable] = set()
+        self._completed_keys: set[Hashable] = set()
         self._locks: dict[Hashable, threading.RLock] = {}
 
     @contextmanager
     def hold(self, key: Hashable) -> Iterator[None]:
-        """Hold the lock of ``key`` unless its first request is done. The thread that holds it may enter again."""
+        """Hold the reentrant lock for ``key``, unless a request with this key has already succeeded."""
         with self._lock:
-            lock = None if key in self._done else self._locks.setdefault(key, threading.RLock())
+            lock = None if key in self._completed_keys else self._locks.setdefault(key, threading.RLock())
         if lock is None:
             yield
             return
         with lock:
             yield
             with self._lock:
-                self._done.add(key)
+                self._completed_keys.add(key)
                 self._locks.pop(key, None)

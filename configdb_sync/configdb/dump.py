@@ -25,7 +25,6 @@ from configdb_sync.configdb.model import (
     Component,
     DocumentAddress,
     DocumentEdit,
-    ServerKind,
     StoredEnvironment,
 )
 from configdb_sync.errors import ConfigDBError, ConflictError, DocumentError, EnvironmentMismatchError, SettingsError
@@ -34,11 +33,11 @@ from configdb_sync.store.keyring import Keyring
 
 FORMAT_VERSION = 1
 _DUMP_HINT = "name a directory that `configdb-sync admin dump` wrote"
-OUTLINE_FILE = "environment.json"
+MANIFEST_FILE = "environment.json"
 
 
 @dataclass(frozen=True)
-class Outline:
+class Manifest:
     """What an environment is made of: number, levels, and each component's data sources by the component's name."""
 
     env: int
@@ -90,7 +89,7 @@ class EnvironmentExport:
         self._level_paths = [(), *(level_paths if listed is None else _iter_level_paths(self._environment, listed))]
 
     @property
-    def outline(self) -> Outline:
+    def manifest(self) -> Manifest:
         """What the environment is made of."""
         own = set(self._environment.components)
         components = {
@@ -98,7 +97,7 @@ class EnvironmentExport:
             for component in self._client.list_components()
             if component.id in own
         }
-        return Outline(self._environment.id, self._environment.levels, components)
+        return Manifest(self._environment.id, self._environment.levels, components)
 
     def iter_documents(self) -> Iterator[DumpEntry]:
         """Yield the documents that aren't empty, place by place."""
@@ -118,18 +117,18 @@ class EnvironmentExport:
 class EnvironmentImport:
     """One environment of one server, to be written."""
 
-    def __init__(self, client: ConfigDBClient, outline: Outline) -> None:
+    def __init__(self, client: ConfigDBClient, manifest: Manifest) -> None:
         self._client = client
-        self._outline = outline
+        self._manifest = manifest
 
     def load(self, documents: Iterable[DumpEntry], *, replace: bool) -> LoadResult:
-        """Make the environment what the outline says and write the documents; what it has beside them stays.
+        """Make the environment what the manifest says and write the documents; what it has beside them stays.
 
         Without ``replace`` nothing is written if a document is there already that isn't empty and differs.
         That check iterates ``documents`` a second time and raises ``ConflictError``. Raises
         ``EnvironmentMismatchError`` if the environment has other levels.
         """
-        environment = self._client.get_environment(self._outline.env)
+        environment = self._client.get_environment(self._manifest.env)
         if environment is not None:
             self._check_levels(environment)
             if not replace:
@@ -143,7 +142,7 @@ class EnvironmentImport:
         return LoadResult(written, equal)
 
     def _write(self, stored: DumpEntry, definition: int) -> Iterator[bool]:
-        env, client = self._outline.env, self._client
+        env, client = self._manifest.env, self._client
         place = DocumentAddress(env, stored.levels, stored.data_source, definition, innermost=bool(stored.levels))
         for kind, wanted, there, put in (
             (VALUES, stored.values, client.get_values, client.put_values),
@@ -158,13 +157,10 @@ class EnvironmentImport:
                 yield changed
 
     def _check_levels(self, environment: StoredEnvironment) -> None:
-        there, wanted = environment.levels, self._outline.levels
-        if self._client.get_capabilities() is ServerKind.LEGACY:
-            there, wanted = tuple(sorted(there)), tuple(sorted(wanted))
-        if there != wanted:
+        if not self._client.has_levels(environment, self._manifest.levels):
             raise EnvironmentMismatchError(
                 f"environment {environment.id} at {self._client.base_url} has the levels {list(environment.levels)},"
-                f" the dump {list(self._outline.levels)}",
+                f" the dump {list(self._manifest.levels)}",
                 hint="load it under another number with --env",
             )
 
@@ -185,10 +181,10 @@ class EnvironmentImport:
 
     def _ensure_environment(self, environment: StoredEnvironment | None) -> StoredEnvironment:
         existing = {component.name: component for component in self._client.list_components()}
-        components = [self._ensure_component(name, names, existing) for name, names in self._outline.components.items()]
+        components = [self._ensure_component(name, names, existing) for name, names in self._manifest.components.items()]
         if environment is None:
             return self._client.create_environment(
-                self._outline.env, [component.id for component in components], self._outline.levels
+                self._manifest.env, [component.id for component in components], self._manifest.levels
             )
         for component in components:
             if component.id not in environment.components:
@@ -204,19 +200,19 @@ class EnvironmentImport:
         return component
 
 
-def renumber(outline: Outline, env: int) -> Outline:
-    """Return the outline for another number; components named after the environment are named after the new one."""
-    end = f"/{outline.env}"
+def renumber(manifest: Manifest, env: int) -> Manifest:
+    """Return the manifest for another number; components named after the environment are named after the new one."""
+    end = f"/{manifest.env}"
     components = {
         f"{name.removesuffix(end)}/{env}" if name.endswith(end) else name: data_sources
-        for name, data_sources in outline.components.items()
+        for name, data_sources in manifest.components.items()
     }
-    return Outline(env, outline.levels, components)
+    return Manifest(env, manifest.levels, components)
 
 
 def _list_level_values(client: ConfigDBClient, environment: StoredEnvironment) -> dict[str, tuple[str, ...]] | None:
     """Return the values of each level, None where the server doesn't tell."""
-    if client.get_capabilities() is ServerKind.LEGACY:
+    if not client.get_capabilities().supports_level_listing:
         return None
     return {level: client.list_level_values(environment.id, level) for level in environment.levels}
 
@@ -263,16 +259,16 @@ class DumpWriter:
         }
         self._write(_build_file_name(stored.levels, stored.data_source), content)
 
-    def write_outline(self, outline: Outline) -> None:
+    def write_manifest(self, manifest: Manifest) -> None:
         """Write what the environment consists of. This comes last, so an interrupted dump is not taken for one."""
-        components = [{"name": name, "data_sources": list(names)} for name, names in outline.components.items()]
+        components = [{"name": name, "data_sources": list(names)} for name, names in manifest.components.items()]
         content = {
             "format": FORMAT_VERSION,
-            "environment": outline.env,
-            "levels": list(outline.levels),
+            "environment": manifest.env,
+            "levels": list(manifest.levels),
             "components": components,
         }
-        self._write(OUTLINE_FILE, content)
+        self._write(MANIFEST_FILE, content)
 
     def _write(self, name: str, content: Json) -> None:
         path = self._directory / name
@@ -299,25 +295,25 @@ class DumpFiles:
         return (_stored(path, self._sealing) for path in self._paths)
 
 
-def read(directory: Path, keyring: Keyring | None = None) -> tuple[Outline, DumpFiles]:
+def read(directory: Path, keyring: Keyring | None = None) -> tuple[Manifest, DumpFiles]:
     """Return a dump of a directory; all its files are read once, so that a broken one is found before anything is sent.
 
     Raises ``SettingsError`` if there is no dump, ``DocumentError`` for a file that isn't of one, ``StateError`` for one
     that is encrypted with a key that isn't in ``keyring``.
     """
     sealing = ColumnCipher(f"the dump {directory}", keyring)
-    if not (directory / OUTLINE_FILE).is_file():
-        raise SettingsError(f"{directory} holds no dump: there is no {OUTLINE_FILE}", hint=_DUMP_HINT)
-    outline = _outline(directory / OUTLINE_FILE, sealing)
-    documents = DumpFiles(sorted(path for path in directory.glob("*.json") if path.name != OUTLINE_FILE), sealing)
-    known = {name for names in outline.components.values() for name in names}
+    if not (directory / MANIFEST_FILE).is_file():
+        raise SettingsError(f"{directory} holds no dump: there is no {MANIFEST_FILE}", hint=_DUMP_HINT)
+    manifest = _manifest(directory / MANIFEST_FILE, sealing)
+    documents = DumpFiles(sorted(path for path in directory.glob("*.json") if path.name != MANIFEST_FILE), sealing)
+    known = {name for names in manifest.components.values() for name in names}
     for stored in documents:
         if stored.data_source not in known:
             raise DocumentError(
-                f"{directory} has a document of {stored.data_source!r}, which {OUTLINE_FILE} doesn't name",
+                f"{directory} has a document of {stored.data_source!r}, which {MANIFEST_FILE} doesn't name",
                 hint=_DUMP_HINT,
             )
-    return outline, documents
+    return manifest, documents
 
 
 def _build_file_name(levels: LevelPath, data_source: str) -> str:
@@ -339,7 +335,7 @@ def _content(path: Path, sealing: ColumnCipher) -> dict[str, Json]:
     return content
 
 
-def _outline(path: Path, sealing: ColumnCipher) -> Outline:
+def _manifest(path: Path, sealing: ColumnCipher) -> Manifest:
     content = _content(path, sealing)
     env, levels, components = (content.get(name) for name in ("environment", "levels", "components"))
     if content.get("format") != FORMAT_VERSION:
@@ -355,7 +351,7 @@ def _outline(path: Path, sealing: ColumnCipher) -> Outline:
         if not _texts(component.get("data_sources")):
             raise DocumentError(f"{path} has a component without data sources: {component['name']!r}", hint=_DUMP_HINT)
         named[component["name"]] = tuple(component["data_sources"])
-    return Outline(env, tuple(levels), named)
+    return Manifest(env, tuple(levels), named)
 
 
 def _stored(path: Path, sealing: ColumnCipher) -> DumpEntry:

@@ -1,9 +1,8 @@
-"""ConfigDB's merge rule, in one place: the embedded server answers by it and ``plan`` computes by it (U20).
+"""ConfigDB's merge rule, shared by the embedded server and ``plan`` (U20).
 
-From the root to the deepest level asked for, each level's values and then its overrides replace whole
-top-level keys (``docs/configdb-api.md``, Effective data). Nothing is merged below the top,
-nothing takes a key away, and a plain value at a deeper level beats an override above it. A key stands where it
-first appeared.
+From the root down to the requested level, each level's values and then its overrides replace whole top-level keys
+(``docs/configdb-api.md``, Effective data). Nested mappings are not merged, keys are never removed, and a value at a
+deeper level wins over an override above it. Each key keeps the position at which it first appeared.
 """
 
 from __future__ import annotations
@@ -11,13 +10,20 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import TypeVar
 
+from configdb_sync.common.names import LevelPath
+
 Value = TypeVar("Value")
 
 
-def merge_levels(levels: Iterable[tuple[Mapping[str, Value], Mapping[str, Value]]]) -> dict[str, Value]:
-    """Return the merged document of (values, overrides) pairs, root first.
+def list_merged_levels(levels: LevelPath) -> list[LevelPath]:
+    """Return the level paths that contribute to the effective data at ``levels``, root first."""
+    return [levels[:depth] for depth in range(len(levels) + 1)]
 
-    The values may be anything: documents' JSON, or digests of it where only equality is asked for.
+
+def merge_levels(levels: Iterable[tuple[Mapping[str, Value], Mapping[str, Value]]]) -> dict[str, Value]:
+    """Merge ``(values, overrides)`` pairs, root first, into one document.
+
+    The mappings may hold JSON values, or their digests if only equality matters.
     """
     merged: dict[str, Value] = {}
     for values, overrides in levels:
@@ -29,13 +35,13 @@ def merge_levels(levels: Iterable[tuple[Mapping[str, Value], Mapping[str, Value]
 def merge_with_origins(
     levels: Iterable[tuple[str, Mapping[str, Value], Mapping[str, Value]]],
 ) -> dict[str, tuple[Value, str]]:
-    """Return key -> (value, place) of (place, values, overrides) triples, root first.
+    """Merge ``(level path, values, overrides)`` triples, root first, into ``{key: (value, level path)}``.
 
-    A place is the level's path as ``show_lookup`` gives it: ``/`` for the root, ``/nodes/1/``. It doesn't tell
-    values from overrides, as tuning-box's does not.
+    Level paths are formatted as in ``show_lookup``: ``/`` or ``/nodes/1/``. As in tuning-box, the result does not
+    distinguish values from overrides.
     """
     merged: dict[str, tuple[Value, str]] = {}
-    for place, values, overrides in levels:
+    for level_path, values, overrides in levels:
         for document in (values, overrides):
-            merged.update((key, (value, place)) for key, value in document.items())
+            merged.update((key, (value, level_path)) for key, value in document.items())
     return merged

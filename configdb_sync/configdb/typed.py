@@ -92,7 +92,7 @@ class _SpellingLoader(yaml.CSafeLoader):
         return node.value if isinstance(node, yaml.ScalarNode) else super().construct_object(node, deep=deep)
 
 
-def load_spelling(text: str) -> Json:
+def load_yaml_as_strings(text: str) -> Json:
     """Parse a text that ``load_yaml`` accepts, but keep each scalar as written: ``1.10`` and ``no`` stay strings."""
     return yaml.load(text, Loader=_SpellingLoader)  # noqa: S506 - a safe one
 

@@ -83,7 +83,7 @@ class _DeadlineConnection:
 class DeadlineAdapter(HTTPAdapter):
     """A requests adapter whose calls end ``total`` seconds after they were sent, whatever the peer does.
 
-    ``any_name``: a certificate that is trusted may name another host.
+    ``ignore_hostname``: a certificate that is trusted may name another host.
     """
 
     def __init__(
@@ -92,11 +92,11 @@ class DeadlineAdapter(HTTPAdapter):
         connections: int,
         clock: Callable[[], float] = time.monotonic,
         *,
-        any_name: bool = False,
+        ignore_hostname: bool = False,
     ) -> None:
         self._total = total
         self._clock = clock
-        self._tls: dict[str, Any] = {"assert_hostname": False} if any_name else {}
+        self._tls: dict[str, Any] = {"assert_hostname": False} if ignore_hostname else {}
         super().__init__(pool_connections=1, pool_maxsize=connections, pool_block=False, max_retries=0)
 
     def init_poolmanager(self, *args: Any, **options: Any) -> None:

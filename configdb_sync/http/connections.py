@@ -22,7 +22,7 @@ class HttpTransport:
     """One server at ``base``; each of at most ``workers`` threads keeps a connection to it.
 
     ``ca_file`` replaces the system's authorities; ``insecure`` turns verification off (U12: only by an explicit
-    setting). ``any_name``: the certificate that ``ca_file`` verifies may have any name, since that file is the peer's
+    setting). ``ignore_hostname``: the certificate that ``ca_file`` verifies may have any name, since that file is the peer's
     own certificate. ``authority``: the option that names an authority, for errors. ``to_tls``: if an http address off
     loopback leads to https, requests go over https, and no token goes in clear (U12). Proxies are those of the
     environment (``https_proxy``, ``no_proxy``), never for loopback.
@@ -36,7 +36,7 @@ class HttpTransport:
         workers: int = 4,
         ca_file: Path | None = None,
         insecure: bool = False,
-        any_name: bool = False,
+        ignore_hostname: bool = False,
         ca_option: str,
         upgrade_to_tls: bool = False,
     ) -> None:
@@ -46,7 +46,7 @@ class HttpTransport:
         self._session = requests.Session()
         self._session.cookies.set_policy(http.cookiejar.DefaultCookiePolicy(allowed_domains=[]))
         kind = TlsRedirectAdapter if upgrade_to_tls and not urls.is_loopback(self._base_url) else DeadlineAdapter
-        adapter = kind(self._limits.total, workers, any_name=any_name and ca_file is not None)
+        adapter = kind(self._limits.total, workers, ignore_hostname=ignore_hostname and ca_file is not None)
         self._session.mount("http://", adapter)
         self._session.mount("https://", adapter)
         verify: bool | str = str(ca_file) if ca_file is not None else not insecure

@@ -1,7 +1,6 @@
-"""JSON bodies: objects as the bytes of a request, and the value and the error message that an answer holds.
+"""Encoding of JSON request bodies, and decoding of responses and their error messages.
 
-Everything here is pure and takes hostile input; what isn't as it must be is a ``ValueError`` with a text that shows no
-content.
+Responses are untrusted. Invalid content raises a ``ValueError`` whose message never includes the content.
 """
 
 from __future__ import annotations
@@ -9,55 +8,77 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Iterator
-from typing import Any
+from typing import Any, TypeVar
+
+import msgspec
 
 from configdb_sync.common import jsonvalues
 from configdb_sync.common.jsonvalues import Json, Loads
 from configdb_sync.errors import DocumentError
 from configdb_sync.http.transport import HttpResponse
 
+T = TypeVar("T")
+
 MAX_MESSAGE_LENGTH = 200
 _WORD = re.compile(r"""[^\s'"\\(),:=\[\]{}<>]{3,}""")
-_KINDS = {dict: "an object", list: "a list", str: "a text", bool: "a truth value", type(None): "missing or null"}
+_TYPE_NAMES = {dict: "an object", list: "a list", str: "a string", bool: "a boolean", type(None): "missing or null"}
 
 
 def encode(document: dict[str, Json]) -> bytes:
-    """Return the JSON text of an object; ``DocumentError`` for anything else, and for what JSON can't carry."""
+    """Return an object as JSON text. Raises ``DocumentError`` if it is not a mapping or cannot be serialized."""
     if not isinstance(document, dict):
-        raise DocumentError("a document for ConfigDB must be a mapping")
+        raise DocumentError("a ConfigDB document must be a mapping")
     try:
         return jsonvalues.dumps(document).encode("ascii")
     except (ValueError, TypeError, RecursionError) as error:
         raise DocumentError(
-            f"a document can't be carried as JSON: {type(error).__name__}",
-            hint="NaN, infinities and dates aren't JSON",
+            f"the document cannot be serialized as JSON: {type(error).__name__}",
+            hint="JSON does not support NaN, infinity or dates",
         ) from None
 
 
-def is_json(answer: HttpResponse) -> bool:
-    """Return whether the answer calls its body JSON."""
-    kind = answer.headers.get("content-type", "").partition(";")[0].strip().lower()
-    return kind == "application/json" or (kind.startswith("application/") and kind.endswith("+json"))
+def is_json(response: HttpResponse) -> bool:
+    """Return whether a response has a JSON content type."""
+    media_type = response.headers.get("content-type", "").partition(";")[0].strip().lower()
+    return media_type == "application/json" or (media_type.startswith("application/") and media_type.endswith("+json"))
 
 
-def decode(answer: HttpResponse, loads: Loads = jsonvalues.loads) -> Json:
-    """Return the JSON value of an answer's body, as ``loads`` reads it."""
-    if not is_json(answer):
-        kind = re.sub(r"[^\w/+.; =-]", "?", answer.headers.get("content-type", "") or "no type")[:60]
-        raise ValueError(f"the body is {kind}, not JSON")
+def decode(response: HttpResponse, loads: Loads = jsonvalues.loads) -> Json:
+    """Parse a response's body with ``loads``. Raises ``ValueError`` if it is not JSON."""
+    if not is_json(response):
+        content_type = re.sub(r"[^\w/+.; =-]", "?", response.headers.get("content-type", "") or "no type")[:60]
+        raise ValueError(f"the body is {content_type}, not JSON")
     try:
-        return loads(answer.body)
+        return loads(response.body)
     except UnicodeDecodeError:
-        raise ValueError("the body isn't UTF-8") from None
+        raise ValueError("the body is not valid UTF-8") from None
     except json.JSONDecodeError as error:
         raise ValueError(
-            f"the body isn't whole JSON: {error.msg} at character {error.pos} of {len(error.doc)}"
+            f"the body is not valid JSON: {error.msg} at character {error.pos} of {len(error.doc)}"
         ) from None
+
+
+def convert(body: Json, target_type: type[T]) -> T:
+    """Convert parsed JSON to a msgspec type. Raises a ``ValueError`` that names the expected type and the field.
+
+    Avoid enums, literals and ``forbid_unknown_fields`` in ``target_type``: msgspec's messages for them quote the input.
+    """
+    try:
+        return msgspec.convert(body, target_type, str_keys=True)
+    except msgspec.ValidationError as error:
+        raise ValueError(f"the body has the wrong structure: {error}") from None
+    except UnicodeError:
+        raise ValueError("the body contains invalid Unicode") from None
+
+
+def describe_type(value: Json) -> str:
+    """Return the JSON type of a value for use in a message, such as ``a list``."""
+    return _TYPE_NAMES.get(type(value), "a number")
 
 
 def kind_of(value: Json) -> str:
     """Return the kind of a value in words."""
-    return _KINDS.get(type(value), "a number")
+    return describe_type(value)
 
 
 def an_object(value: Any, what: str) -> dict[str, Json]:
@@ -82,13 +103,13 @@ def texts(value: Any, what: str) -> tuple[str, ...]:
     return tuple(found)
 
 
-def extract_error_message(answer: HttpResponse, *, secrets: bytes | None = None, token: str | None = None) -> str:
-    """Return a short text of the server's own message, or an empty one where it says nothing of use.
+def extract_error_message(response: HttpResponse, *, secrets: bytes | None = None, token: str | None = None) -> str:
+    """Return the server's error message in shortened form, or an empty string if it has no useful one.
 
-    The server may echo what was sent: words that stand in ``secrets`` (the request's body) or the token are masked.
+    The server may echo the request, so words that occur in ``secrets`` (the request body) or in ``token`` are masked.
     """
     try:
-        text = _find_message(decode(answer))
+        text = _find_message(decode(response))
     except ValueError:
         return ""
     text = " ".join(re.split(r"\[(?:SQL|parameters)\b", text)[0].split())
@@ -96,24 +117,24 @@ def extract_error_message(answer: HttpResponse, *, secrets: bytes | None = None,
     if text.rstrip(".").lower() == "internal server error":
         return ""
     if secrets or token:
-        sent = _join_leaves(secrets or b"") + (token or "")
-        text = _WORD.sub(lambda word: "***" if word.group() in sent else word.group(), text)
+        secret_text = _join_leaves(secrets or b"") + (token or "")
+        text = _WORD.sub(lambda word: "***" if word.group() in secret_text else word.group(), text)
     return text if len(text) <= MAX_MESSAGE_LENGTH else f"{text[: MAX_MESSAGE_LENGTH - 3]}..."
 
 
-def _find_message(value: Json) -> str:
-    if not isinstance(value, dict):
+def _find_message(body: Json) -> str:
+    if not isinstance(body, dict):
         return ""
-    inner = value.get("error")
-    for place in (value, inner if isinstance(inner, dict) else {}):
+    error = body.get("error")
+    for container in (body, error if isinstance(error, dict) else {}):
         for name in ("msg", "message"):
-            if isinstance(place.get(name), str):
-                return str(place[name])
+            if isinstance(container.get(name), str):
+                return str(container[name])
     return ""
 
 
 def _join_leaves(body: bytes) -> str:
-    """Return the leaves of a document's text, one a line; keys aren't secret, and messages name them."""
+    """Return the leaves of a JSON body, one per line. Keys are left out, because they are not secret."""
     text = body.decode("utf-8", "replace")
     try:
         return "\n".join(str(leaf) for leaf in _iter_leaves(json.loads(text)))

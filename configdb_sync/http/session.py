@@ -266,7 +266,7 @@ class ApiSession:
         self, call: ApiCall, answer: HttpResponse, reason: object
     ) -> errors.UnexpectedResponseError:
         return errors.UnexpectedResponseError(
-            f"{self.describe_call(call)} answered {answer.status}, but {reason}",
+            f"{self.describe_call(call)} returned {answer.status}, but {reason}",
             hint=f"is {self.base_url} a {self._peer.name}?",
             request_id=_get_request_id(answer),
         )
@@ -280,7 +280,7 @@ class ApiSession:
                 call, answer, f"not as {self._peer.name} says that something is missing"
             )
         said = json_bodies.extract_error_message(answer, secrets=call.body if call.confidential else None, token=token)
-        what = f"{self.describe_call(call)} answered {status}{f': {said}' if said else ''}"
+        what = f"{self.describe_call(call)} returned {status}{f': {said}' if said else ''}"
         kind: type[errors.ConfigDBError] = errors.UnexpectedResponseError
         hint: str | None = "redirects aren't followed: is the address right?"
         if status == 401:

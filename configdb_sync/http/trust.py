@@ -11,12 +11,12 @@ from pathlib import Path
 class Trust:
     """The certificates that verify a server.
 
-    ``file`` is a PEM file, or None for the system's CA store. If ``any_name`` is true, the file is the server's own
+    ``file`` is a PEM file, or None for the system's CA store. If ``ignore_hostname`` is true, the file is the server's own
     certificate, so the host name is not checked.
     """
 
     file: Path | None = None
-    any_name: bool = False
+    ignore_hostname: bool = False
 
 
 def is_server_certificate(path: Path) -> bool:

@@ -173,18 +173,18 @@ def read_login(
     limits: TransferLimits,
     ca_file: Path | None = None,
     default_ca: Path | None = None,
-    any_name: bool = False,
+    ignore_hostname: bool = False,
     insecure: bool = False,
 ) -> Login:
     """Return the login described by ``OS_*`` variables or ``clouds.yaml``, without contacting Keystone.
 
-    ``ca_file`` overrides their CA file, and ``default_ca`` applies if they have none. ``any_name`` means that
+    ``ca_file`` overrides their CA file, and ``default_ca`` applies if they have none. ``ignore_hostname`` means that
     ``default_ca`` is the server's own certificate, so the host name is not checked. Raises ``SettingsError``.
     """
     cloud = clouds.read(environ)
     ca_path = ca_file or cloud.ca_file
     insecure = ca_path is None and (insecure or cloud.insecure)
-    any_name = any_name and ca_path is None and default_ca is not None
+    ignore_hostname = ignore_hostname and ca_path is None and default_ca is not None
     ca_path = ca_path or (None if insecure else default_ca)
     if ca_path is not None and not ca_path.is_file():
         raise SettingsError(f"the CA file {ca_path} does not exist", hint="check OS_CACERT and --configdb-ca")
@@ -194,7 +194,7 @@ def read_login(
     logging.getLogger("keystoneauth").setLevel(logging.ERROR)
     http_session = requests.Session()
     for scheme in ("http://", "https://"):
-        http_session.mount(scheme, TlsRedirectAdapter(limits.total, 2, any_name=any_name and not insecure))
+        http_session.mount(scheme, TlsRedirectAdapter(limits.total, 2, ignore_hostname=ignore_hostname and not insecure))
     http_session.hooks["response"].append(_log_response)
     connection = session.Session(
         session=http_session,

@@ -42,8 +42,8 @@ def get_nailgun_trust(ca_file: Path | None, master_certificate: Path = MASTER_CE
     """Return what verifies Nailgun: the file that was named, else the master's own certificate if it is there."""
     if ca_file is not None:
         # Fuel writes the master's IP addresses into its certificate as DNS names, which no name check accepts.
-        return Trust(ca_file, any_name=is_server_certificate(ca_file))
-    return Trust(master_certificate, any_name=True) if master_certificate.is_file() else Trust()
+        return Trust(ca_file, ignore_hostname=is_server_certificate(ca_file))
+    return Trust(master_certificate, ignore_hostname=True) if master_certificate.is_file() else Trust()
 
 
 def connect(
@@ -69,7 +69,7 @@ def connect(
 
     def way(base: str) -> Transport:
         secure = trust.file if base.startswith("https:") else None
-        return HttpTransport(base, limits=limits, ca_file=secure, any_name=trust.any_name, ca_option=NAILGUN.ca_option)
+        return HttpTransport(base, limits=limits, ca_file=secure, ignore_hostname=trust.ignore_hostname, ca_option=NAILGUN.ca_option)
 
     def login(base: str) -> TokenSource | None:
         given = environ
@@ -82,6 +82,6 @@ def connect(
         from configdb_sync.keystone.login import read_login
 
         own = get_keystone_trust(trust, given, base)
-        return read_login(given, default_ca=own.file, any_name=own.any_name, limits=limits)
+        return read_login(given, default_ca=own.file, ignore_hostname=own.ignore_hostname, limits=limits)
 
     return NailgunClient(url, way, login, policy, timing)

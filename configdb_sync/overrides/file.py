@@ -205,6 +205,6 @@ def _convert_dates(entries: Json) -> None:
 
 
 def _iter_spellings(text: str) -> Iterator[tuple[int, Json]]:
-    for index, entry in enumerate(typed.load_spelling(text)["overrides"]):
+    for index, entry in enumerate(typed.load_yaml_as_strings(text)["overrides"]):
         if not _is_reference(value := entry.get("value")):
             yield index, decode_value(value)

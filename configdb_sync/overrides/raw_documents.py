@@ -15,7 +15,6 @@ from configdb_sync.configdb.model import (
     Definition,
     DocumentAddress,
     DocumentEdit,
-    ServerKind,
     StoredEnvironment,
 )
 from configdb_sync.configdb.preview import PreviewClient
@@ -77,7 +76,7 @@ class RawDocuments:
     @property
     def can_list_levels(self) -> bool:
         """Whether the inventory has the levels that no sync wrote to. tuning-box 0.1.0 cannot list them."""
-        return self.manager.storage.client.get_capabilities() is not ServerKind.LEGACY
+        return self.manager.storage.client.get_capabilities().supports_level_listing
 
     def resolve_levels(self, levels: LevelPath, *, allow_new: bool = False) -> LevelPath:
         """Like ``Inventory.resolve_levels``, but also accept the levels that other tools have created."""

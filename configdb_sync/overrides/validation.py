@@ -66,7 +66,7 @@ class Untyped:
     @property
     def spelling(self) -> Json:
         """The result of ``parse``, with each scalar as it was typed."""
-        return typed.load_spelling(self.text) if self.text.startswith(_YAML_STARTS) else self.text
+        return typed.load_yaml_as_strings(self.text) if self.text.startswith(_YAML_STARTS) else self.text
 
 
 @dataclass(frozen=True)

@@ -89,11 +89,11 @@ class Approvals:
             connection.execute(sa.delete(WITHHELD).where(here, WITHHELD.c.runs >= APPROVAL_LIFETIME_RUNS))
             if digest is not None:
                 again = sa.and_(
-                    WITHHELD.c.digest == digest, sa.or_(WITHHELD.c.approved.is_(None), WITHHELD.c.spent.is_not(None))
+                    WITHHELD.c.digest == digest, sa.or_(WITHHELD.c.approved_at.is_(None), WITHHELD.c.consumed_by.is_not(None))
                 )
                 connection.execute(sa.delete(WITHHELD).where(again))
                 if not connection.execute(sa.select(WITHHELD.c.digest).where(WITHHELD.c.digest == digest)).first():
-                    row = {"digest": digest, "environment": environment, "run": run, "noted": now, "runs": 0}
+                    row = {"digest": digest, "environment": environment, "run": run, "recorded_at": now, "runs": 0}
                     connection.execute(sa.insert(WITHHELD).values(**row, changes=encode_changes(changes)))
 
         self._database.write(work)
@@ -113,11 +113,11 @@ class Approvals:
                 f"{digest[:40]!r} is no digest of unsafe changes", hint="give the 12 digits that the run printed"
             )
         now = self._clock.now().timestamp()
-        approved = {"author": author, "approved": now, "noted": now, "spent": None, "runs": 0}
+        approved = {"author": author, "approved_at": now, "recorded_at": now, "consumed_by": None, "runs": 0}
         here = WITHHELD.c.digest == digest
 
         def work(connection: Connection) -> bytes | None:
-            connection.execute(sa.delete(WITHHELD).where(here, WITHHELD.c.spent.is_not(None)))
+            connection.execute(sa.delete(WITHHELD).where(here, WITHHELD.c.consumed_by.is_not(None)))
             if not connection.execute(sa.update(WITHHELD).where(here).values(approved)).rowcount:
                 connection.execute(sa.insert(WITHHELD).values(digest=digest, **approved))
             return connection.execute(sa.select(WITHHELD.c.changes).where(here)).scalar()
@@ -127,9 +127,9 @@ class Approvals:
 
     def list_approved(self, environment: int) -> tuple[frozenset[UnsafeChange], frozenset[str]]:
         """Return the changes that are approved now, and the approved digests whose changes aren't known yet."""
-        approved = WITHHELD.c.approved.is_not(None)
+        approved = WITHHELD.c.approved_at.is_not(None)
         here = sa.or_(WITHHELD.c.environment == environment, WITHHELD.c.environment.is_(None))
-        query = sa.select(WITHHELD.c.digest, WITHHELD.c.changes).where(approved, here, WITHHELD.c.spent.is_(None))
+        query = sa.select(WITHHELD.c.digest, WITHHELD.c.changes).where(approved, here, WITHHELD.c.consumed_by.is_(None))
         rows = self._database.read(lambda connection: connection.execute(query).all())
         known = frozenset(change for row in rows if row.changes is not None for change in decode_changes(row.changes))
         return known, frozenset(row.digest for row in rows if row.changes is None)
@@ -143,7 +143,7 @@ class Approvals:
     def consume(self, environment: int, run: str, applied: frozenset[tuple[str, str]]) -> None:
         """Take back what let changes of these (node, data source) through; an approval with none left is spent."""
         here = sa.and_(
-            WITHHELD.c.environment == environment, WITHHELD.c.approved.is_not(None), WITHHELD.c.spent.is_(None)
+            WITHHELD.c.environment == environment, WITHHELD.c.approved_at.is_not(None), WITHHELD.c.consumed_by.is_(None)
         )
         query = sa.select(WITHHELD.c.digest, WITHHELD.c.changes).where(here)
 
@@ -155,7 +155,7 @@ class Approvals:
                 before = decode_changes(row.changes)
                 left = [change for change in before if (change.node, change.data_source) not in applied]
                 if len(left) < len(before):
-                    values = {"changes": encode_changes(left), "spent": None if left else run}
+                    values = {"changes": encode_changes(left), "consumed_by": None if left else run}
                     connection.execute(sa.update(WITHHELD).where(WITHHELD.c.digest == row.digest).values(values))
 
         self._database.write(work)

@@ -36,7 +36,7 @@ class TableSet:
     encrypted_tables: tuple[EncryptedTable, ...] = ()
 
 
-STORE_TABLES = TableSet(_MIGRATIONS, "v0003", "configdb_sync_schema", schema.ENCRYPTED_TABLES)
+STORE_TABLES = TableSet(_MIGRATIONS, "v0004", "configdb_sync_schema", schema.ENCRYPTED_TABLES)
 """The product's own database."""
 
 

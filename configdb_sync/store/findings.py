@@ -34,14 +34,14 @@ class FindingKind(StrEnum):
     WITHHELD = "withheld"
     NODE_FAILED = "node-failed"
     NODE_WITHOUT_RUN = "node-without-run"
-    OVERRIDE_EXPIRED = "override-ended"
+    OVERRIDE_EXPIRED = "override-expired"
     OVERRIDE_WITHOUT_EFFECT = "override-without-effect"
     VALUE_HELD_BACK = "value-held-back"
     GLOBALS_STALE = "globals-stale"
     RUN_FAILED = "run-failed"
     RUN_MISSING = "run-missing"
-    CONFIGDB_UNAVAILABLE = "configdb-away"
-    NODES_UNAVAILABLE = "nodes-away"
+    CONFIGDB_UNAVAILABLE = "configdb-unavailable"
+    NODES_UNAVAILABLE = "nodes-unavailable"
     NOT_WATCHED = "not-watched"
 
 
@@ -104,7 +104,7 @@ class WatchRound:
     finished: datetime
     outcome: str
     text: str = ""
-    complete: datetime | None = None
+    last_completed: datetime | None = None
     nodes: int | None = None
     overrides: int | None = None
     expiring: int | None = None
@@ -124,24 +124,24 @@ class FindingStore:
 
         def work(connection: Connection) -> None:
             here = FINDINGS.c.environment == environment
-            rows = {row.identity: row for row in connection.execute(sa.select(FINDINGS).where(here))}
+            rows = {row.id: row for row in connection.execute(sa.select(FINDINGS).where(here))}
             for identity, one in wanted.items():
                 told = {"text": one.text, "count": one.count, "last_seen": now}
                 if identity not in rows:
-                    row = asdict(replace(one, changes=())) | told | {"identity": identity, "first_seen": now}
+                    row = asdict(replace(one, changes=())) | told | {"id": identity, "first_seen": now}
                     del row["changes"]
                     connection.execute(sa.insert(FINDINGS).values(**row))
                     continue
-                if rows[identity].settled is not None:
-                    told |= {"first_seen": now, "settled": None}
-                connection.execute(sa.update(FINDINGS).where(FINDINGS.c.identity == identity).values(**told))
+                if rows[identity].resolved_at is not None:
+                    told |= {"first_seen": now, "resolved_at": None}
+                connection.execute(sa.update(FINDINGS).where(FINDINGS.c.id == identity).values(**told))
             gone = [
                 identity
                 for identity, row in rows.items()
-                if identity not in wanted and row.settled is None and should_resolve(_row_to_finding(row))
+                if identity not in wanted and row.resolved_at is None and should_resolve(_row_to_finding(row))
             ]
             _mark_resolved(connection, gone, now)
-            old = sa.and_(FINDINGS.c.settled < now - _RETENTION.total_seconds(), FINDINGS.c.notification.is_(None))
+            old = sa.and_(FINDINGS.c.resolved_at < now - _RETENTION.total_seconds(), FINDINGS.c.notification.is_(None))
             connection.execute(sa.delete(FINDINGS).where(here, old))
             _save_changes(connection, wanted)
 
@@ -160,21 +160,21 @@ class FindingStore:
 
     def list_open(self, environment: int | None = None) -> list[StoredFinding]:
         """Return what is so now, of one environment or all, by environment, node and kind."""
-        query = sa.select(FINDINGS).where(FINDINGS.c.settled.is_(None))
+        query = sa.select(FINDINGS).where(FINDINGS.c.resolved_at.is_(None))
         return self._fetch_findings(
             query if environment is None else query.where(FINDINGS.c.environment == environment)
         )
 
     def read_changes(self, environment: int) -> dict[str, tuple[str, ...]]:
         """Return how files differ, by the identity of the finding about it."""
-        joined = FINDING_CHANGES.join(FINDINGS, FINDINGS.c.identity == FINDING_CHANGES.c.finding)
+        joined = FINDING_CHANGES.join(FINDINGS, FINDINGS.c.id == FINDING_CHANGES.c.finding)
         query = sa.select(FINDING_CHANGES).select_from(joined).where(FINDINGS.c.environment == environment)
         rows = self.database.read(lambda connection: connection.execute(query).all())
         return {row.finding: tuple(map(str, decompress_json(row.body)["changes"])) for row in rows}
 
     def list_resolved_since(self, moment: datetime, environment: int | None = None) -> list[StoredFinding]:
         """Return what was settled since then; it is kept for 30 days."""
-        query = sa.select(FINDINGS).where(FINDINGS.c.settled >= moment.timestamp())
+        query = sa.select(FINDINGS).where(FINDINGS.c.resolved_at >= moment.timestamp())
         return self._fetch_findings(
             query if environment is None else query.where(FINDINGS.c.environment == environment)
         )
@@ -183,7 +183,7 @@ class FindingStore:
         """Return by environment and kind how many findings are open, and the sum of what they count."""
         query = (
             sa.select(FINDINGS.c.environment, FINDINGS.c.kind, sa.func.count(), sa.func.sum(FINDINGS.c.count))
-            .where(FINDINGS.c.settled.is_(None))
+            .where(FINDINGS.c.resolved_at.is_(None))
             .group_by(FINDINGS.c.environment, FINDINGS.c.kind)
         )
         found: dict[int, dict[FindingKind, tuple[int, int]]] = {}
@@ -199,7 +199,7 @@ class FindingStore:
     def list_resolved_notifications(self, environment: int) -> list[int]:
         """Return the notifications of which nothing is open any more."""
         still = FINDINGS.alias("still")
-        open_too = sa.exists().where(still.c.notification == FINDINGS.c.notification, still.c.settled.is_(None))
+        open_too = sa.exists().where(still.c.notification == FINDINGS.c.notification, still.c.resolved_at.is_(None))
         query = (
             sa.select(FINDINGS.c.notification)
             .where(FINDINGS.c.environment == environment, FINDINGS.c.notification.is_not(None), ~open_too)
@@ -219,7 +219,7 @@ class FindingStore:
             for name, value in vars(watch_round).items()
         }
         here = WATCH_ROUNDS.c.environment == watch_round.environment
-        told = row if watch_round.complete is not None else {name: row[name] for name in _ROUND_STATUS_COLUMNS}
+        told = row if watch_round.last_completed is not None else {name: row[name] for name in _ROUND_STATUS_COLUMNS}
 
         def work(connection: Connection) -> None:
             if not connection.execute(sa.update(WATCH_ROUNDS).where(here).values(**told)).rowcount:
@@ -248,7 +248,7 @@ class FindingStore:
                 _row_to_finding(row),
                 datetime.fromtimestamp(row.first_seen, UTC),
                 datetime.fromtimestamp(row.last_seen, UTC),
-                None if row.settled is None else datetime.fromtimestamp(row.settled, UTC),
+                None if row.resolved_at is None else datetime.fromtimestamp(row.resolved_at, UTC),
                 row.notification,
             )
             for row in rows
@@ -257,7 +257,7 @@ class FindingStore:
 
 
 _ROUND_STATUS_COLUMNS = ("started", "finished", "outcome", "text")
-_ROUND_TIME_COLUMNS = frozenset({"started", "finished", "complete"})
+_ROUND_TIME_COLUMNS = frozenset({"started", "finished", "last_completed"})
 
 
 def _sort_key(one: StoredFinding) -> tuple[Any, ...]:
@@ -287,15 +287,15 @@ def _save_changes(connection: Connection, wanted: Mapping[str, Finding]) -> None
     ]
     if rows:
         connection.execute(sa.insert(FINDING_CHANGES), rows)
-    there = sa.select(FINDINGS.c.identity)
+    there = sa.select(FINDINGS.c.id)
     connection.execute(sa.delete(FINDING_CHANGES).where(FINDING_CHANGES.c.finding.not_in(there)))
 
 
 def _mark_resolved(connection: Connection, identities: list[str], now: float) -> None:
-    _update_findings(connection, identities, settled=now)
+    _update_findings(connection, identities, resolved_at=now)
 
 
 def _update_findings(connection: Connection, identities: list[str], **values: Any) -> None:
     for start in range(0, len(identities), _BATCH_SIZE):
-        some = FINDINGS.c.identity.in_(identities[start : start + _BATCH_SIZE])
+        some = FINDINGS.c.id.in_(identities[start : start + _BATCH_SIZE])
         connection.execute(sa.update(FINDINGS).where(some).values(**values))

@@ -34,7 +34,7 @@ GAUGES = {
     "keys_drifted": "Keys that differ between nodes and ConfigDB",
     "overrides": "Rules in force and raw overrides",
     "overrides_without_effect": "Rules that fail to reach a node in their scope, and raw overrides that reach none",
-    "overrides_ended": "Expired rules whose value is still on a node",
+    "overrides_expired": "Expired rules whose value is still on a node",
     "overrides_expiring": "Rules that expire soon",
 }
 """Every gauge, without the prefix ``configdb_sync_``, and what it says. ``findings`` has the label ``kind`` too."""
@@ -71,7 +71,7 @@ def _iter_samples(database: Database, clock: Clock) -> Iterator[tuple[str, list[
         if last is not None:
             yield "last_run_timestamp_seconds", labels, last.started.timestamp()
             yield "last_run_success", labels, float(last.outcome == ExitCode.OK.name)
-            yield "last_run_nodes_failed", labels, runs.count_failed_nodes([last.identity]).get(last.identity, 0)
+            yield "last_run_nodes_failed", labels, runs.count_failed_nodes([last.id]).get(last.id, 0)
         if environment in rounds:
             found = counts.get(environment, {})
             for name, value in _iter_round_samples(rounds[environment], found):
@@ -82,17 +82,17 @@ def _iter_samples(database: Database, clock: Clock) -> Iterator[tuple[str, list[
 
 def _iter_round_samples(done: WatchRound, found: dict[FindingKind, tuple[int, int]]) -> Iterator[tuple[str, float]]:
     yield "watch_timestamp_seconds", done.finished.timestamp()
-    yield "watch_success", float(done.outcome == SKIPPED or done.complete == done.finished)
-    if done.complete is None:
+    yield "watch_success", float(done.outcome == SKIPPED or done.last_completed == done.finished)
+    if done.last_completed is None:
         return
-    yield "watch_complete_timestamp_seconds", done.complete.timestamp()
+    yield "watch_complete_timestamp_seconds", done.last_completed.timestamp()
     for name in ("nodes", "overrides"):
         yield name, getattr(done, name) or 0
     yield "overrides_expiring", done.expiring or 0
     yield "keys_drifted", found.get(FindingKind.DRIFT, (0, 0))[1]
     yield "nodes_failed", found.get(FindingKind.NODE_FAILED, (0, 0))[0]
     yield "overrides_without_effect", found.get(FindingKind.OVERRIDE_WITHOUT_EFFECT, (0, 0))[0]
-    yield "overrides_ended", found.get(FindingKind.OVERRIDE_EXPIRED, (0, 0))[0]
+    yield "overrides_expired", found.get(FindingKind.OVERRIDE_EXPIRED, (0, 0))[0]
 
 
 def _read_home_tenants(database: Database) -> dict[int, str]:

@@ -105,7 +105,7 @@ class RecordStore:
 
     def __init__(self, database: Database, source: str, environment: int, run: str) -> None:
         self._database = database
-        self._scope = {"place": source, "environment": environment}
+        self._scope = {"source": source, "environment": environment}
         self._run_id = run
 
     def load(self, node: str) -> dict[str, Record]:
@@ -212,8 +212,8 @@ def load_environment_records(database: Database, environment: int) -> dict[str, 
 
     A node that was only seen has a place without records.
     """
-    seen = sa.select(NODES.c.node, NODES.c.place).where(NODES.c.environment == environment)
-    kept = sa.select(RECORDS.c.node, RECORDS.c.place, RECORDS.c.data_source, RECORDS.c.body)
+    seen = sa.select(NODES.c.node, NODES.c.source).where(NODES.c.environment == environment)
+    kept = sa.select(RECORDS.c.node, RECORDS.c.source, RECORDS.c.data_source, RECORDS.c.body)
 
     def work(connection: Connection) -> dict[str, dict[str, dict[str, Record]]]:
         found: dict[str, dict[str, dict[str, Record]]] = {}
@@ -229,7 +229,7 @@ def load_environment_records(database: Database, environment: int) -> dict[str, 
 def load_fqdns(database: Database, environment: int) -> dict[str, tuple[str, ...]]:
     """Return the FQDNs under which nodes of an environment were seen, wherever they were read, by identity."""
     query = sa.select(NODES.c.node, NODES.c.fqdn).where(NODES.c.environment == environment)
-    rows = database.read(lambda connection: connection.execute(query.order_by(NODES.c.place)).all())
+    rows = database.read(lambda connection: connection.execute(query.order_by(NODES.c.source)).all())
     found: dict[str, tuple[str, ...]] = {}
     for row in rows:
         found[row.node] = (*found.get(row.node, ()), row.fqdn)
@@ -243,11 +243,11 @@ def delete_node_records(
     where, names = list(sources), list(data_sources)
 
     def work(connection: Connection) -> None:
-        here = sa.and_(RECORDS.c.environment == environment, RECORDS.c.node == node, RECORDS.c.place.in_(where))
+        here = sa.and_(RECORDS.c.environment == environment, RECORDS.c.node == node, RECORDS.c.source.in_(where))
         connection.execute(sa.delete(RECORDS).where(here, RECORDS.c.data_source.in_(names)))
-        left = connection.execute(sa.select(RECORDS.c.place).where(here)).scalars()
+        left = connection.execute(sa.select(RECORDS.c.source).where(here)).scalars()
         gone = set(where) - set(left)
-        seen = NODES.c.environment == environment, NODES.c.node == node, NODES.c.place.in_(sorted(gone))
+        seen = NODES.c.environment == environment, NODES.c.node == node, NODES.c.source.in_(sorted(gone))
         connection.execute(sa.delete(NODES).where(*seen))
 
     database.write(work)

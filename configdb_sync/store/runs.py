@@ -36,7 +36,7 @@ DONE = "done"
 FAILED = "failed"
 DIED = "DIED"
 INTERRUPTED = "INTERRUPTED"
-RUNNING = "AT WORK"
+RUNNING = "RUNNING"
 _FLUSH_INTERVAL_SECONDS = 1.0
 _MAX_MESSAGE_LENGTH = 1000
 
@@ -45,9 +45,9 @@ _MAX_MESSAGE_LENGTH = 1000
 class RunInfo:
     """Who runs what, where: what is known when a run begins. ``stage`` is Fuel's, None without it."""
 
-    identity: str
+    id: str
     environment: int
-    place: str
+    source: str
     author: str
     host: str
     pid: int
@@ -104,8 +104,8 @@ class RunJournal:
         about = self._run_info
         query = (
             sa.select(RUN_NODES.c.node, sa.func.max(RUNS.c.number))
-            .join_from(RUN_NODES, RUNS, RUN_NODES.c.run == RUNS.c.identity)
-            .where(RUNS.c.environment == about.environment, RUNS.c.place == about.place, RUN_NODES.c.outcome == DONE)
+            .join_from(RUN_NODES, RUNS, RUN_NODES.c.run == RUNS.c.id)
+            .where(RUNS.c.environment == about.environment, RUNS.c.source == about.source, RUN_NODES.c.outcome == DONE)
             .group_by(RUN_NODES.c.node)
         )
         rows = self._database.read(lambda connection: connection.execute(query).all())
@@ -155,8 +155,8 @@ class RunJournal:
             self._pending = []
 
     def _write_result(self, connection: Connection, values: Mapping[str, Any], shown: Mapping[str, Any]) -> None:
-        run, finished = self._run_info.identity, self._clock.now().timestamp()
-        connection.execute(sa.update(RUNS).where(RUNS.c.identity == run).values(finished=finished, **values))
+        run, finished = self._run_info.id, self._clock.now().timestamp()
+        connection.execute(sa.update(RUNS).where(RUNS.c.id == run).values(finished=finished, **values))
         connection.execute(sa.delete(RUN_REPORTS).where(RUN_REPORTS.c.run == run))
         connection.execute(sa.insert(RUN_REPORTS).values(run=run, body=compress_json(shown)))
 
@@ -164,18 +164,18 @@ class RunJournal:
         if not done:
             return
         about, names = self._run_info, [one.node for one, _ in done]
-        connection.execute(sa.delete(RUN_NODES).where(RUN_NODES.c.run == about.identity, RUN_NODES.c.node.in_(names)))
-        connection.execute(sa.insert(RUN_NODES), [{"run": about.identity, **asdict(one)} for one, _ in done])
+        connection.execute(sa.delete(RUN_NODES).where(RUN_NODES.c.run == about.id, RUN_NODES.c.node.in_(names)))
+        connection.execute(sa.insert(RUN_NODES), [{"run": about.id, **asdict(one)} for one, _ in done])
         connection.execute(sa.delete(OPEN_PROBLEMS).where(self._match_problems(), OPEN_PROBLEMS.c.node.in_(names)))
         rows = [
             {
                 "environment": about.environment,
-                "place": about.place,
+                "source": about.source,
                 "node": one.node,
                 "number": number,
                 "data_source": problem.data_source,
-                "what": problem.message[:_MAX_MESSAGE_LENGTH],
-                "run": about.identity,
+                "message": problem.message[:_MAX_MESSAGE_LENGTH],
+                "run": about.id,
             }
             for one, problems in done
             for number, problem in enumerate(problems)
@@ -191,20 +191,20 @@ class RunJournal:
 
     def _prune(self, connection: Connection, keep: int) -> None:
         here = RUNS.c.environment == self._run_info.environment
-        old = sa.select(RUNS.c.identity).where(here).order_by(RUNS.c.number.desc()).offset(max(keep, 1))
-        for table, run in ((RUN_NODES, RUN_NODES.c.run), (RUN_REPORTS, RUN_REPORTS.c.run), (RUNS, RUNS.c.identity)):
+        old = sa.select(RUNS.c.id).where(here).order_by(RUNS.c.number.desc()).offset(max(keep, 1))
+        for table, run in ((RUN_NODES, RUN_NODES.c.run), (RUN_REPORTS, RUN_REPORTS.c.run), (RUNS, RUNS.c.id)):
             connection.execute(sa.delete(table).where(run.in_(old)))
 
     def _match_problems(self) -> sa.ColumnElement[bool]:
         about = self._run_info
-        return sa.and_(OPEN_PROBLEMS.c.environment == about.environment, OPEN_PROBLEMS.c.place == about.place)
+        return sa.and_(OPEN_PROBLEMS.c.environment == about.environment, OPEN_PROBLEMS.c.source == about.source)
 
 
 @dataclass(frozen=True, kw_only=True)
 class StoredRun(RunInfo):
     """One run; a later one has a higher ``number``, whatever the clocks say.
 
-    ``outcome`` is an exit code's name, ``AT WORK``, ``DIED`` or ``INTERRUPTED``; counts are None without a report.
+    ``outcome`` is an exit code's name, ``RUNNING``, ``DIED`` or ``INTERRUPTED``; counts are None without a report.
     """
 
     number: int
@@ -259,11 +259,11 @@ class RunStore:
         ``before``: only those before the run of that number. ``nodes``: only those that were done with any of these
         nodes. ``since``: only those that began then or later.
         """
-        query = sa.select(RUNS).order_by(RUNS.c.number.desc(), RUNS.c.identity).limit(limit)
+        query = sa.select(RUNS).order_by(RUNS.c.number.desc(), RUNS.c.id).limit(limit)
         if environment is not None:
             query = query.where(RUNS.c.environment == environment)
         if nodes is not None:
-            done = sa.exists().where(RUN_NODES.c.run == RUNS.c.identity, RUN_NODES.c.node.in_(nodes))
+            done = sa.exists().where(RUN_NODES.c.run == RUNS.c.id, RUN_NODES.c.node.in_(nodes))
             query = query.where(done)
         if before is not None:
             query = query.where(RUNS.c.number < before)
@@ -297,18 +297,18 @@ class RunStore:
     def list_sources(self, environment: int) -> list[str]:
         """Return the sources (``Nodes.place``) of an environment's syncs, most recently used first."""
         query = (
-            sa.select(RUNS.c.place)
+            sa.select(RUNS.c.source)
             .where(RUNS.c.environment == environment, RUNS.c.kind == "sync")
-            .group_by(RUNS.c.place)
+            .group_by(RUNS.c.source)
             .order_by(sa.func.max(RUNS.c.number).desc())
         )
-        return [row.place for row in self._fetch_rows(query)]
+        return [row.source for row in self._fetch_rows(query)]
 
     def get_last_sync_times(self, environment: int) -> dict[str, datetime]:
         """Return when the last run began that was done with a node, by identity."""
         query = (
             sa.select(RUN_NODES.c.node, sa.func.max(RUNS.c.started))
-            .join(RUNS, RUNS.c.identity == RUN_NODES.c.run)
+            .join(RUNS, RUNS.c.id == RUN_NODES.c.run)
             .where(RUNS.c.environment == environment, RUN_NODES.c.outcome == DONE)
             .group_by(RUN_NODES.c.node)
         )
@@ -333,7 +333,7 @@ class RunStore:
             found = self.list_recent(environment, 1)
         else:
             start = name if name.startswith("req-") else f"req-{name}"
-            query = sa.select(RUNS).where(RUNS.c.identity.startswith(start, autoescape=True)).limit(2)
+            query = sa.select(RUNS).where(RUNS.c.id.startswith(start, autoescape=True)).limit(2)
             found = self._fetch_runs(query)
         if len(found) != 1:
             where = "" if environment is None else f" of environment {environment}"
@@ -372,7 +372,7 @@ class RunStore:
     def _row_to_run(self, row: Row[Any], working: frozenset[str]) -> StoredRun:
         facts = dict(row._mapping)  # noqa: SLF001 SQLAlchemy's own name for it
         if facts["outcome"] is None:
-            lives = row.identity in working and self._processes.may_be_running(row.host, row.pid)
+            lives = row.id in working and self._processes.may_be_running(row.host, row.pid)
             facts["outcome"] = RUNNING if lives else DIED
         for name in ("started", "finished"):
             facts[name] = None if facts[name] is None else datetime.fromtimestamp(facts[name], UTC)

@@ -27,9 +27,9 @@ metadata = sa.MetaData(naming_convention=NAMING_CONVENTION)
 RUNS = sa.Table(
     "runs",
     metadata,
-    sa.Column("identity", sa.Text, primary_key=True),
+    sa.Column("id", sa.Text, primary_key=True),
     sa.Column("environment", sa.Integer, nullable=False),
-    sa.Column("place", sa.Text, nullable=False),
+    sa.Column("source", sa.Text, nullable=False),
     sa.Column("author", sa.Text, nullable=False),
     sa.Column("host", sa.Text, nullable=False),
     sa.Column("pid", sa.Integer, nullable=False),
@@ -72,11 +72,11 @@ OPEN_PROBLEMS = sa.Table(
     "open_problems",
     metadata,
     sa.Column("environment", sa.Integer, primary_key=True),
-    sa.Column("place", sa.Text, primary_key=True),
+    sa.Column("source", sa.Text, primary_key=True),
     sa.Column("node", sa.Text, primary_key=True),
     sa.Column("number", sa.Integer, primary_key=True),
     sa.Column("data_source", sa.Text),
-    sa.Column("what", sa.Text, nullable=False),
+    sa.Column("message", sa.Text, nullable=False),
     sa.Column("run", sa.Text, nullable=False),
 )
 
@@ -95,11 +95,11 @@ WITHHELD = sa.Table(
     sa.Column("digest", sa.Text, primary_key=True),
     sa.Column("environment", sa.Integer),
     sa.Column("run", sa.Text),
-    sa.Column("noted", sa.Double, nullable=False),
+    sa.Column("recorded_at", sa.Double, nullable=False),
     sa.Column("changes", EncryptedBytes),
     sa.Column("author", sa.Text),
-    sa.Column("approved", sa.Double),
-    sa.Column("spent", sa.Text),
+    sa.Column("approved_at", sa.Double),
+    sa.Column("consumed_by", sa.Text),
     sa.Column("runs", sa.Integer, nullable=False, server_default="0"),
 )
 
@@ -131,7 +131,7 @@ VERSIONS = sa.Table(
 RECORDS = sa.Table(
     "records",
     metadata,
-    sa.Column("place", sa.Text, primary_key=True),
+    sa.Column("source", sa.Text, primary_key=True),
     sa.Column("environment", sa.Integer, primary_key=True),
     sa.Column("node", sa.Text, primary_key=True),
     sa.Column("data_source", sa.Text, primary_key=True),
@@ -154,7 +154,7 @@ OVERRIDE_NOTES = sa.Table(
 NODES = sa.Table(
     "nodes",
     metadata,
-    sa.Column("place", sa.Text, primary_key=True),
+    sa.Column("source", sa.Text, primary_key=True),
     sa.Column("environment", sa.Integer, primary_key=True),
     sa.Column("node", sa.Text, primary_key=True),
     sa.Column("fqdn", sa.Text, nullable=False),
@@ -164,7 +164,7 @@ NODES = sa.Table(
 FINDINGS = sa.Table(
     "findings",
     metadata,
-    sa.Column("identity", sa.String(32), primary_key=True),
+    sa.Column("id", sa.String(32), primary_key=True),
     sa.Column("environment", sa.Integer, nullable=False),
     sa.Column("kind", sa.Text, nullable=False),
     sa.Column("node", sa.Text, nullable=False),
@@ -175,9 +175,9 @@ FINDINGS = sa.Table(
     sa.Column("count", sa.Integer, nullable=False),
     sa.Column("first_seen", sa.Double, nullable=False),
     sa.Column("last_seen", sa.Double, nullable=False),
-    sa.Column("settled", sa.Double),
+    sa.Column("resolved_at", sa.Double),
     sa.Column("notification", sa.Integer),
-    sa.Index("findings_by_environment", "environment", "settled"),
+    sa.Index("findings_by_environment", "environment", "resolved_at"),
 )
 """What the watch found (U29). ``settled``: when it no longer was so, None while it is. ``notification``: the number of
 the notification in the Fuel UI that tells of it and has not been marked as read."""
@@ -198,7 +198,7 @@ WATCH_ROUNDS = sa.Table(
     sa.Column("finished", sa.Double, nullable=False),
     sa.Column("outcome", sa.Text, nullable=False),
     sa.Column("text", sa.Text, nullable=False),
-    sa.Column("complete", sa.Double),
+    sa.Column("last_completed", sa.Double),
     sa.Column("nodes", sa.Integer),
     sa.Column("overrides", sa.Integer),
     sa.Column("expiring", sa.Integer),
@@ -206,9 +206,9 @@ WATCH_ROUNDS = sa.Table(
 """Each environment's last round of the watch; ``complete`` and the counts are those of the last one with a plan."""
 
 FINGERPRINTS = sa.Table(
-    "quiet",
+    "fingerprints",
     metadata,
-    sa.Column("place", sa.Text, primary_key=True),
+    sa.Column("source", sa.Text, primary_key=True),
     sa.Column("environment", sa.Integer, primary_key=True),
     sa.Column("node", sa.Text, primary_key=True),
     sa.Column("body", EncryptedBytes, nullable=False),

@@ -54,9 +54,9 @@ def read_source_states(database: Database, run_store: RunStore, environment: int
             if name is not None:
                 nodes[name].add(node)
     if working is not None:
-        return dict.fromkeys(sorted(nodes), SourceState(SyncState.BUILD, f"run {working.identity} is at work"))
+        return dict.fromkeys(sorted(nodes), SourceState(SyncState.BUILD, f"run {working.id} is at work"))
     newest = run_store.list_recent(environment, 1)
-    died = f"run {newest[0].identity} died" if newest and newest[0].outcome == DIED else ""
+    died = f"run {newest[0].id} died" if newest and newest[0].outcome == DIED else ""
     found = {}
     for name in sorted(nodes):
         lines = [died] if died else []
@@ -118,7 +118,7 @@ def read_matrix_version(database: Database, run_store: RunStore, environment: in
         for table in (RECORDS, NODES, OPEN_PROBLEMS)
     ]
     done = sa.select(sa.func.count()).select_from(RUN_NODES)
-    counted.append(done.where(RUN_NODES.c.run == (newest[0].identity if newest else "")))
+    counted.append(done.where(RUN_NODES.c.run == (newest[0].id if newest else "")))
     whole = sa.select(*(query.scalar_subquery() for query in counted))
     return (*newest, *database.read(lambda connection: tuple(connection.execute(whole).one())))
 
@@ -176,7 +176,7 @@ def _build_row(
             whole = SyncState.BUILD
         elif newest[0].outcome == DIED:
             whole = SyncState.ERROR
-            problems += (Problem(None, f"run {newest[0].identity} died before it was done with this node"),)
+            problems += (Problem(None, f"run {newest[0].id} died before it was done with this node"),)
     broken = frozenset(one.data_source for one in problems) if problems else _NO_FAILURES
     if whole is None and None in broken:
         whole = SyncState.ERROR
@@ -184,7 +184,7 @@ def _build_row(
     for run, outcomes in known.runs:
         if node in outcomes:
             failed = outcomes[node] == FAILED
-            return NodeRow(node, known.fqdns[node], states, run.identity, run.started, failed, problems)
+            return NodeRow(node, known.fqdns[node], states, run.id, run.started, failed, problems)
     return NodeRow(node, known.fqdns[node], states, problems=problems)
 
 
@@ -193,7 +193,7 @@ def _read_node_data(
 ) -> tuple[dict[str, str | None], dict[str, tuple[str, ...]], dict[str, list[Problem]]]:
     documents: dict[str, list[str]] = defaultdict(list)
     problems: dict[str, list[Problem]] = defaultdict(list)
-    seen = sa.select(NODES.c.node, NODES.c.fqdn).where(NODES.c.environment == environment).order_by(NODES.c.place)
+    seen = sa.select(NODES.c.node, NODES.c.fqdn).where(NODES.c.environment == environment).order_by(NODES.c.source)
     names: dict[str, str | None] = {row.node: row.fqdn for row in connection.execute(seen).all()}
     # These columns are in the key: no record's body is read.
     records = sa.select(RECORDS.c.node, RECORDS.c.data_source).where(RECORDS.c.environment == environment)
@@ -201,7 +201,7 @@ def _read_node_data(
         documents[node].append(name)
     wrong = sa.select(OPEN_PROBLEMS).where(OPEN_PROBLEMS.c.environment == environment).order_by(OPEN_PROBLEMS.c.number)
     for row in connection.execute(wrong).all():
-        problems[row.node].append(Problem(row.data_source, row.what))
+        problems[row.node].append(Problem(row.data_source, row.message))
     for node in (*documents, *problems):
         names.setdefault(node, None)
     return names, {node: tuple(found) for node, found in documents.items()}, problems
@@ -214,7 +214,7 @@ def _list_relevant_runs(past: RunStore, environment: int, nodes: set[str]) -> li
     for run in past.list_recent(environment, _MAX_RUNS_SEARCHED):
         if found and not left:
             break
-        outcomes = past.get_node_outcomes(run.identity)
+        outcomes = past.get_node_outcomes(run.id)
         if not found or not left.isdisjoint(outcomes):
             found.append((run, outcomes))
             left -= outcomes.keys()

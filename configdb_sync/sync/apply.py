@@ -90,7 +90,7 @@ class _NodeApplier:
         if moves or any(document.change for document in self.active) or not self.context.remote.exists:
             try:
                 self.context.remote.create_missing(self.work.data_sources)
-                failpoints.hit("environment-made")
+                failpoints.hit("environment-created")
             except ConfigDBSyncError as error:
                 self._fail_documents(error)
                 return

@@ -22,7 +22,7 @@ from configdb_sync.common.names import (
 )
 from configdb_sync.configdb import changes
 from configdb_sync.configdb.document_cache import DocumentCache
-from configdb_sync.configdb.model import OVERRIDES, VALUES, DocumentAddress, OverrideSummary, ServerKind
+from configdb_sync.configdb.model import OVERRIDES, VALUES, DocumentAddress, OverrideSummary
 from configdb_sync.errors import ConfigDBSyncError, ConflictError, SettingsError
 from configdb_sync.inventory.nodes import Node
 from configdb_sync.inventory.storage import remove_from_index
@@ -144,7 +144,7 @@ class NodeCollector:
                 f"there is nothing to forget about node {format_names(sorted(unknown_ids))}",
                 hint="see `configdb-sync node list`",
             )
-        if self._client.get_capabilities() is ServerKind.LEGACY:
+        if not self._client.get_capabilities().supports_level_listing:
             notes.append("this server can't list nodes: only nodes in this product's own records are checked")
         return ForgetResult(tuple(nodes), self._census.is_environment_gone, tuple(notes))
 
@@ -221,7 +221,7 @@ class NodeCollector:
 
     @cached_property
     def _last_changes(self) -> dict[tuple[str, str], OverrideSummary]:
-        if self._client.get_capabilities() is not ServerKind.EMBEDDED:
+        if not self._client.get_capabilities().supports_history:
             return {}
         return {(note.data_source, note.level_path): note for note in self._client.list_overrides(self._environment_id)}
 

@@ -16,7 +16,7 @@ from configdb_sync.common.jsonvalues import ABSENT, EMPTY_DIGEST, Document, Json
 from configdb_sync.common.names import RECORDS_DATA_SOURCE, LevelPath, format_records_component_name
 from configdb_sync.configdb.addresses import Addresses, read_recorded_levels
 from configdb_sync.configdb.client import ConfigDBClient
-from configdb_sync.configdb.model import Definition, ServerKind, StoredEnvironment
+from configdb_sync.configdb.model import Definition, StoredEnvironment
 from configdb_sync.errors import NodeError
 from configdb_sync.store.records import OverriddenKey, Record
 from configdb_sync.sync.digest_records import (
@@ -270,11 +270,11 @@ class _OtherEnvironment:
             if value is None:
                 return None
             place.append((outer, value))
-        there = self._client.get_capabilities() is ServerKind.LEGACY or node in self._values_of(name)
+        there = not self._client.get_capabilities().supports_level_listing or node in self._values_of(name)
         return (*place, (name, node)) if there else None
 
     def _values_of(self, level: str) -> tuple[str, ...]:
-        if self._client.get_capabilities() is ServerKind.LEGACY:
+        if not self._client.get_capabilities().supports_level_listing:
             return ()
         if level not in self._level_values:
             self._level_values[level] = self._client.list_level_values(self._environment.id, level)

@@ -15,7 +15,7 @@ from configdb_sync.common.names import (
 )
 from configdb_sync.configdb import addresses, changes
 from configdb_sync.configdb.client import ConfigDBClient
-from configdb_sync.configdb.model import Component, Definition, DocumentAddress, Etags, ServerKind, StoredEnvironment
+from configdb_sync.configdb.model import Component, Definition, DocumentAddress, Etags, StoredEnvironment
 from configdb_sync.errors import ConfigDBError, ConfigDBSyncError, EnvironmentMismatchError, NodeError, UnsupportedError
 from configdb_sync.inventory.nodes import Node
 from configdb_sync.inventory.storage import add_to_index
@@ -67,9 +67,7 @@ class RemoteEnvironment:
             self._tenant = self._owners.get_home_tenant(self._environment_id, None, self._default_tenant)
             return
         found = self._environment.levels
-        # 0.1.0 names the levels in any order; its merge keeps the right one.
-        any_order = self._client.get_capabilities() is ServerKind.LEGACY and sorted(found) == sorted(self._level_names)
-        if found != self._level_names[: len(found)] and not any_order:
+        if found != self._level_names[: len(found)] and not self._client.has_levels(self._environment, self._level_names):
             raise EnvironmentMismatchError(
                 f"environment {self._environment_id} in ConfigDB has the hierarchy levels {_format_level_names(found)},"
                 f" the settings say {_format_level_names(self._level_names)}; nothing was changed",

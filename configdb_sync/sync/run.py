@@ -113,7 +113,7 @@ class Run:
         progress.warnings = self._check_legacy(run)
         run.remote.register()
         self.owners.mark_run_started(self.options.environment, self.run_id)
-        failpoints.hit("run-begun")
+        failpoints.hit("run-started")
 
         def synced(read: NodeSnapshot | NodeError) -> NodeReport:
             work = examiner.plan_node(read)

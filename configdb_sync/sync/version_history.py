@@ -76,7 +76,7 @@ class LocalHistory:
             )
         present = changes.read(self.client, place, kind)
         kept = [
-            DocumentVersion(*one)
+            DocumentVersion(**one._asdict())
             for one in self.store.list_versions(build_document_key(self.client.base_url, place, kind))
         ]
         return include_current_version(kept, hash_document(present), self.store.now()), present
@@ -101,7 +101,7 @@ def include_current_version(versions: Sequence[DocumentVersion], found: str, now
     if not is_external_change(None if newest is None else newest.digest, found):
         return list(versions)
     number = 1 if newest is None else newest.number + 1
-    return [DocumentVersion(number, format_epoch_time(now), None, None, EXTERNAL_CHANGE_COMMENT, found), *versions]
+    return [DocumentVersion(number, format_epoch_time(now), found, comment=EXTERNAL_CHANGE_COMMENT), *versions]
 
 
 def build_document_key(server: str, place: DocumentAddress, kind: str) -> DocumentKey:

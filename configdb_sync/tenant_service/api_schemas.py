@@ -107,7 +107,7 @@ _OPERATORS_RUN: Schema = {
     **_RUN,
     "author": _TEXT,
     "host": _TEXT,
-    "place": _TEXT,
+    "source": _TEXT,
     "exit": {"type": ["integer", "null"]},
     **dict.fromkeys(("uploads", "writes", "problems", "bytes"), _MAYBE_COUNT),
     "digest": _MAYBE_TEXT,

@@ -20,7 +20,6 @@ import sqlalchemy as sa
 from configdb_sync.common import failpoints
 from configdb_sync.common.clock import Clock, generate_message_id
 from configdb_sync.configdb.client import ConfigDBClient
-from configdb_sync.configdb.model import ServerKind
 from configdb_sync.errors import BusyError, ConfigDBSyncError, UnsupportedError
 from configdb_sync.store import tenant_schema
 from configdb_sync.store.lease import Lease, process_exists
@@ -251,10 +250,10 @@ def check_movable(client: Callable[[], ConfigDBClient]) -> None:
     """Raise ``RefusalError`` 501, 503 unless ConfigDB says now that it can move definitions."""
     try:
         # Asked each time: an earlier answer may be outdated.
-        kind = client().probe_capabilities()
+        capabilities = client().probe_capabilities()
     except ConfigDBSyncError as error:
         raise http_error(503, "ConfigDB can't be asked now whether it can move", ("Retry-After", "5")) from error
-    if kind is ServerKind.LEGACY:
+    if not capabilities.supports_updates:
         raise http_error(
             501,
             "this ConfigDB (tuning-box 0.1.0) can't move resource definitions; nothing was moved:"

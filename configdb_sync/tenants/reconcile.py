@@ -75,7 +75,7 @@ def reconcile_owners(client: ConfigDBClient, desired: DesiredOwners) -> list[str
         if component is None:
             component = client.create_component(name, [])
             done.append(f"made component {name!r}")
-        failpoints.hit("component-made")
+        failpoints.hit("component-created")
         if component.id not in environment.components:
             environment = client.attach_component(environment, component.id)
             done.append(f"attached component {name!r} to environment {desired.environment}")

@@ -60,7 +60,7 @@ groups:
           summary: No run has been made on environment {{ $labels.environment }}, or on nodes of it, for a long time
           description: "`configdb-sync watch --last` says since when."
       - alert: ConfigDBSyncOverridesEnded
-        expr: max by (environment, tenant) (configdb_sync_overrides_ended) > 0
+        expr: max by (environment, tenant) (configdb_sync_overrides_expired) > 0
         for: 1h
         labels: {severity: warning}
         annotations:

@@ -24,7 +24,7 @@ CANARY = "canary-Passw0rd-in-no-file"
 STORED: dict[str, dict[str, tuple[str, ...]]] = {
     "configdb-sync.sqlite": {
         "records": ("body",),
-        "quiet": ("body",),
+        "fingerprints": ("body",),
         "run_reports": ("body",),
         "withheld": ("changes",),
         "finding_changes": ("body",),

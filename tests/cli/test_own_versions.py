@@ -246,7 +246,7 @@ def test_the_removal_of_a_node_is_kept(product: Product, past: Callable[..., Any
 
 
 def test_a_load_is_in_the_history(elsewhere: Elsewhere, product: Product, tmp_path: Path) -> None:
-    nodes = ("--level", "nodes=46") if "0.1.0" in elsewhere.other.get_capabilities().value else ()
+    nodes = ("--level", "nodes=46") if "0.1.0" in elsewhere.other.get_capabilities().server_name else ()
     dump = product("admin", "dump", *elsewhere.where, "--env", ENV, *nodes, tmp_path / "dump")
     assert dump.code == ExitCode.OK, dump.err
     elsewhere.good("config set", "-k", "debug", "-t", "int", "-v", "5")

@@ -50,7 +50,7 @@ def lying(*scripts: Script, limits: TransferLimits = LIMITS) -> Iterator[tuple[S
 @pytest.mark.parametrize("status", [200, 404, 500])
 def test_html_for_json_is_never_data_nor_missing(status: int) -> None:
     with lying(build_response(status, "<html>login</html>", "text/html")) as (_, client):
-        with pytest.raises(UnavailableError if status == 500 else UnexpectedResponseError, match=f"answered {status}"):
+        with pytest.raises(UnavailableError if status == 500 else UnexpectedResponseError, match=f"returned {status}"):
             client.get_environment(5)
         with pytest.raises(ConfigDBError):
             client.get_values(5, NODE, 1)
@@ -76,7 +76,7 @@ def test_a_success_that_is_none(body: str | bytes) -> None:
     """200 with an error body, with something else than a document, or with what isn't JSON."""
     with (
         lying(build_response(200, body)) as (_, client),
-        pytest.raises(UnexpectedResponseError, match="answered 200, but"),
+        pytest.raises(UnexpectedResponseError, match="returned 200, but"),
     ):
         client.get_values(5, NODE, 1)
 
@@ -268,7 +268,7 @@ def test_what_the_server_failed_to_make_is_asked_for_and_made_again() -> None:
         assert client.create_component("c", []).id == 3
         assert server.request_lines == ["POST /components", "GET /components"]
     with lying(build_response(500, "{}"), build_response(403, "{}")) as (server, client):
-        with pytest.raises(UnavailableError, match=r"POST .*/components answered 500"):
+        with pytest.raises(UnavailableError, match=r"POST .*/components returned 500"):
             client.create_component("c", [])
         assert server.request_lines == ["POST /components", "GET /components"]
 
@@ -303,9 +303,9 @@ def test_redirects_to_elsewhere_are_not_followed() -> None:
         for status in (301, 302, 303, 307, 308):
             location = f"{other.url}/configdb{PATH}X"
             with lying(build_response(status, "", Location=location)) as (server, client):
-                with pytest.raises(UnexpectedResponseError, match=f"answered {status}"):
+                with pytest.raises(UnexpectedResponseError, match=f"returned {status}"):
                     client.get_values(5, NODE, 1)
-                with pytest.raises(UnexpectedResponseError, match=f"answered {status}"):
+                with pytest.raises(UnexpectedResponseError, match=f"returned {status}"):
                     client.put_values(5, NODE, 1, {"a": 1})
                 assert len(server.requests) == 2
         assert other.requests == []
@@ -373,6 +373,6 @@ def test_headers_without_end_and_other_noise() -> None:
 def test_a_404_within_json_of_a_document_asks_what_is_missing() -> None:
     with (
         lying(build_response(404, '{"message": "no"}'), build_response(503)) as (_, client),
-        pytest.raises(NotFoundError, match="answered 404"),
+        pytest.raises(NotFoundError, match="returned 404"),
     ):
         client.get_values(5, NODE, 1)

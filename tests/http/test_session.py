@@ -49,7 +49,7 @@ def test_a_get_is_tried_again_with_growing_waits() -> None:
 def test_it_gives_up_with_the_last_fault() -> None:
     exchange, made = caller(json_response(500, '{"message": "broken"}', x_openstack_request_id="req-9"))
     with pytest.raises(
-        UnavailableError, match=r"GET http://configdb\.example/components answered 500: broken"
+        UnavailableError, match=r"GET http://configdb\.example/components returned 500: broken"
     ) as caught:
         made.call(GET)
     assert len(exchange.requests) == 4

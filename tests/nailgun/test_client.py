@@ -129,7 +129,7 @@ def test_without_a_login_it_says_what_to_set(nailgun: Nailgun, client: Clients) 
 
 
 def test_a_token_that_nailgun_refuses_is_another_keystones(nailgun: Nailgun, client: Clients) -> None:
-    with pytest.raises(AccessError, match=r"Nailgun refused: .* answered 401.*this master's Keystone") as caught:
+    with pytest.raises(AccessError, match=r"Nailgun refused: .* returned 401.*this master's Keystone") as caught:
         client(nailgun.url, FixedToken("CANARY-token")).list_nodes(nailgun.env)
     assert get_exit_code(caught.value) is ExitCode.ACCESS
     assert "CANARY" not in str(caught.value)
@@ -145,7 +145,7 @@ def test_who_wants_another_login_than_keystones_gets_no_token(small: Nailgun, cl
 
 def test_a_forbidden_call_is_the_access_class_too(small: Nailgun, client: Clients) -> None:
     small.handlers["/nodes"] = lambda _: Response('{"message": "no"}', 403, content_type="application/json")
-    with pytest.raises(AccessError, match=r"answered 403: no .*role admin"):
+    with pytest.raises(AccessError, match=r"returned 403: no .*role admin"):
         client(small.url).list_nodes(5)
 
 
@@ -161,9 +161,9 @@ def test_who_is_no_administrator_may_read_alone_from_newton_on(nailgun: Nailgun,
         asked.delete_link(nailgun.env, link.id)
         assert nailgun.links == []
         return
-    with pytest.raises(AccessError, match=r"answered 403.*give the user the role admin"):
+    with pytest.raises(AccessError, match=r"returned 403.*give the user the role admin"):
         asked.delete_link(nailgun.env, link.id)
-    with pytest.raises(AccessError, match=r"answered 403.*give the user the role admin"):
+    with pytest.raises(AccessError, match=r"returned 403.*give the user the role admin"):
         asked.put_link(nailgun.env, replace(link, url="http://y"))
     assert [one["url"] for one in nailgun.links] == ["http://x"]
 

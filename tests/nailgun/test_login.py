@@ -82,8 +82,8 @@ def test_keystone_behind_the_masters_web_server_has_its_certificate(
     authority.touch()
     used: list[tuple[Path | None, bool]] = []
 
-    def read_login(environ: object, *, default_ca: Path | None, any_name: bool, limits: object) -> FixedToken:
-        used.append((default_ca, any_name))
+    def read_login(environ: object, *, default_ca: Path | None, ignore_hostname: bool, limits: object) -> FixedToken:
+        used.append((default_ca, ignore_hostname))
         return FixedToken("CANARY")
 
     monkeypatch.setattr(login, "read_login", read_login)

@@ -40,7 +40,7 @@ def test_expired_rule_stays_open_until_every_node_is_synced(cloud: Cloud) -> Non
     cloud.env.overrides.set("workers", 4, all_nodes=True, duration="1h")
     cloud.sync()
     cloud.clock.sleep(3600)
-    expected = [("override-ended", "all nodes", "workers")]
+    expected = [("override-expired", "all nodes", "workers")]
     assert find(cloud) == expected
     cloud.sync(node="1")
     assert find(cloud, "--last") == expected

@@ -64,7 +64,7 @@ def trees() -> dict[str, Tree]:
 def test_what_was_uploaded_is_not_uploaded_again(master: Jail, bus: Bus, trees: dict[str, Tree]) -> None:
     enable(master, FILE, ENVIRONMENT, serialize_environment(ENVIRONMENT, trees), configdb="embedded", parallel="4")
     with bus(trees):
-        for point in ("run-begun:1", "environment-made:1"):
+        for point in ("run-started:1", "environment-created:1"):
             killed(master, point)
         killed(master, "after-upload:15")
         # 40 documents in all; beside the 15th upload, up to three other threads may have ended theirs.

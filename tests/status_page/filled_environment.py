@@ -37,7 +37,7 @@ def fill_database(url: str, environment: int, count: int, runs: int = 10) -> Non
         registry.set_status(change, environment, dict.fromkeys(SOURCES, (Status.ACTIVE, None)))
         registry.set_status(change, environment, {"globals": (Status.ERROR, "node 3: the file changed")})
     nodes = [str(number) for number in range(1, count + 1)]
-    here = {"place": "made", "environment": environment}
+    here = {"source": "made", "environment": environment}
 
     def work(connection: sa.Connection) -> None:
         names = [{**here, "node": node, "fqdn": f"node-{node}.cloud.example.com", "run": "r"} for node in nodes]
@@ -63,7 +63,7 @@ def _insert_run(connection: sa.Connection, environment: int, number: int, nodes:
     about = {
         "environment": environment,
         "number": number,
-        "place": "made",
+        "source": "made",
         "author": "root",
         "host": "fuel",
         "pid": 1,

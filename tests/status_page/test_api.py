@@ -271,7 +271,7 @@ def test_a_tenant_is_told_of_its_own_alone(shown: StatusSite) -> None:
     assert [source["name"] for source in found["data_sources"]] == [SOURCE]
     assert [(node["node"], node["statuses"]) for node in found["nodes"]] == [("1", ["ACTIVE"])]
     runs = user.get(f"{base}/runs").json["runs"]
-    assert not {"author", "host", "place", "uploads", "bytes", "digest"} & runs[0].keys()
+    assert not {"author", "host", "source", "uploads", "bytes", "digest"} & runs[0].keys()
     run = user.get(runs[0]["links"]["self"]).json
     assert run["done"][0] == {"node": "1", "fqdn": "node-1.cloud.example.com", "outcome": "done"}
     assert "trouble" not in run

@@ -35,9 +35,9 @@ def user(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Api]:
         registry.register(change, "b", 1, {"theirs": None})
 
     def work(connection: sa.Connection) -> None:
-        here = {"place": "made", "environment": 1, "data_source": "theirs", "run": "r", "body": b"x"}
+        here = {"source": "made", "environment": 1, "data_source": "theirs", "run": "r", "body": b"x"}
         connection.execute(sa.insert(RECORDS), [{**here, "node": node} for node in ("1", "2")])
-        about = {"environment": 1, "place": "made", "author": "root", "host": "fuel", "pid": 1, "kind": "sync"}
+        about = {"environment": 1, "source": "made", "author": "root", "host": "fuel", "pid": 1, "kind": "sync"}
         ended = {"started": 1.8e9, "finished": 1.8e9 + 5, "outcome": "PARTIAL", "exit": 3, "nodes": 1}
         connection.execute(sa.insert(RUNS).values(identity=OTHERS, **about, **ended))
         done = {"run": OTHERS, "node": "3", "outcome": "failed", "uploads": 0, "writes": 0, "problems": 1}

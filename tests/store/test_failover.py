@@ -169,7 +169,7 @@ def test_nothing_is_lost_or_done_twice_and_all_go_on(pair: standby.ReplicatedPai
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("point", ["run-begun", "before-upload", "after-upload", "after-record", "after-write"])
+@pytest.mark.parametrize("point", ["run-started", "before-upload", "after-upload", "after-record", "after-write"])
 def test_nor_at_other_steps_of_a_run(pair: standby.ReplicatedPair, tmp_path: Path, point: str) -> None:
     fail_over(pair, tmp_path, point)
 

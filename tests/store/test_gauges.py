@@ -76,11 +76,11 @@ def test_counts_of_the_round_and_of_what_is_so(
         "5 keys_drifted": 5,
         "5 overrides": 8,
         "5 overrides_expiring": 2,
-        "5 overrides_ended": 1,
+        "5 overrides_expired": 1,
         "5 overrides_without_effect": 1,
         "5 findings drift": 2,
         "5 findings override-without-effect": 1,
-        "5 findings override-ended": 1,
+        "5 findings override-expired": 1,
         "5 findings node-failed": 1,
     }
     assert values(own_database, clock) == expected

@@ -58,7 +58,7 @@ def test_a_document_that_failed_and_a_node_that_failed() -> None:
 
 
 def test_a_run_at_work_builds_what_it_isnt_done_with() -> None:
-    known = MatrixRecords(NAMES, DOCUMENTS, {}, [(run("r2", "AT WORK"), {"10": "done"}), (run("r1"), {"2": "done"})])
+    known = MatrixRecords(NAMES, DOCUMENTS, {}, [(run("r2", "RUNNING"), {"10": "done"}), (run("r1"), {"2": "done"})])
     found = build_matrix(5, known)
     assert states(found) == {"2": (B, B), "10": (A, None)}
     assert [row.run for row in found.rows] == ["r1", "r2"]

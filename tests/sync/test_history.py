@@ -17,7 +17,7 @@ from configdb_sync.sync.version_history import include_current_version
 leaf = st.one_of(st.none(), st.booleans(), st.integers(), st.floats(allow_nan=False, allow_infinity=False), st.text())
 values = st.recursive(leaf, lambda inner: st.lists(inner, max_size=3) | st.dictionaries(st.text(), inner, max_size=3))
 documents = st.dictionaries(st.text(), values, max_size=4)
-OURS = DocumentVersion(3, "2026-01-02T03:04:05.000000+00:00", "ann", "req-1", "why", "d3")
+OURS = DocumentVersion(3, "2026-01-02T03:04:05.000000+00:00", "d3", "ann", "req-1", "why")
 
 
 @given(documents)
@@ -48,7 +48,7 @@ def test_the_document_that_is_there_is_the_newest_version() -> None:
     assert include_current_version([], EMPTY_DIGEST, 0.0) == []
     first, *rest = include_current_version([OURS], "other", 1.5)
     assert rest == [OURS]
-    assert first == DocumentVersion(4, "1970-01-01T00:00:01.500000+00:00", None, None, EXTERNAL_CHANGE_COMMENT, "other")
+    assert first == DocumentVersion(4, "1970-01-01T00:00:01.500000+00:00", "other", comment=EXTERNAL_CHANGE_COMMENT)
     assert [version.number for version in include_current_version([], "other", 0.0)] == [1]
 
 

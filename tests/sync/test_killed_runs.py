@@ -69,7 +69,7 @@ def test_a_killed_first_sync_is_gone_on_with(product: Product, tmp_path: Path) -
     assert outcomes == ["OK", "OK", "DIED"]
 
 
-@pytest.mark.parametrize("point", ["environment-made", "before-upload", "after-upload"])
+@pytest.mark.parametrize("point", ["environment-created", "before-upload", "after-upload"])
 def test_killed_while_it_uploads_the_next_run_brings_all_into_step(
     product: Product, tmp_path: Path, point: str
 ) -> None:
@@ -81,7 +81,7 @@ def test_killed_while_it_uploads_the_next_run_brings_all_into_step(
     assert product("config", "get", *OVERRIDE, "--values").out == "false\n"
 
 
-@pytest.mark.parametrize("point", sorted(RUN_NAMES - {"environment-made", "before-upload", "after-upload"}))
+@pytest.mark.parametrize("point", sorted(RUN_NAMES - {"environment-created", "before-upload", "after-upload"}))
 def test_killed_while_it_writes_no_override_is_frozen_and_every_file_is_whole(
     product: Product, tmp_path: Path, point: str
 ) -> None:
@@ -118,7 +118,7 @@ def test_a_run_at_work_is_waited_for_and_shown(product: Product, tmp_path: Path)
         assert (busy.code, time.monotonic() - began > 0.9) == (ExitCode.BUSY, True)
         assert "--wait" in busy.err
         assert product(*arguments, "--wait", 600, "--time-limit", 1).code == ExitCode.BUSY
-        assert product("history", "list", "--format", "json").json["entries"][0]["outcome"] == "AT WORK"
+        assert product("history", "list", "--format", "json").json["entries"][0]["outcome"] == "RUNNING"
         assert product("plan", "--env", 5, "--from", trees).code == ExitCode.OK
         process.send_signal(signal.SIGCONT)
         assert product(*arguments, "--wait", 100).code == ExitCode.OK

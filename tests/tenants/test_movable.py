@@ -7,30 +7,30 @@ from typing import Any
 
 import pytest
 
-from configdb_sync.configdb.model import ServerKind
+from configdb_sync.configdb.capabilities import EMBEDDED, TUNING_BOX_0_1, TUNING_BOX_MASTER, Capabilities
 from configdb_sync.errors import UnavailableError
 from configdb_sync.tenants.outbox_worker import check_movable
 from configdb_sync.web.errors import HTTPError
 
 
 class Kind:
-    def __init__(self, answer: Callable[[], ServerKind]) -> None:
+    def __init__(self, answer: Callable[[], Capabilities]) -> None:
         self.server_now = answer
 
 
-def away() -> ServerKind:
+def away() -> Capabilities:
     raise UnavailableError("nobody answers")
 
 
-@pytest.mark.parametrize(("answer", "status"), [(lambda: ServerKind.LEGACY, 501), (away, 503)])
-def test_refused(answer: Callable[[], ServerKind], status: int) -> None:
+@pytest.mark.parametrize(("answer", "status"), [(lambda: TUNING_BOX_0_1, 501), (away, 503)])
+def test_refused(answer: Callable[[], Capabilities], status: int) -> None:
     client: Any = Kind(answer)
     with pytest.raises(HTTPError) as refusal:
         check_movable(lambda: client)
     assert refusal.value.status == status
 
 
-@pytest.mark.parametrize("kind", [ServerKind.EMBEDDED, ServerKind.MASTER])
-def test_let_through(kind: ServerKind) -> None:
+@pytest.mark.parametrize("kind", [EMBEDDED, TUNING_BOX_MASTER])
+def test_let_through(kind: Capabilities) -> None:
     client: Any = Kind(lambda: kind)
     check_movable(lambda: client)

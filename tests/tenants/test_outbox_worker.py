@@ -17,8 +17,9 @@ import sqlalchemy as sa
 from configdb_sync.api.embedded import connect_embedded
 from configdb_sync.common.clock import SystemClock
 from configdb_sync.common.names import RECORDS_DATA_SOURCE, format_component_name, format_records_component_name
+from configdb_sync.configdb.capabilities import TUNING_BOX_MASTER
 from configdb_sync.configdb.client import ConfigDBClient
-from configdb_sync.configdb.model import Definition, ServerKind
+from configdb_sync.configdb.model import Definition
 from configdb_sync.store import tenant_schema
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.queries import ResourceLocation
@@ -38,7 +39,7 @@ MOVE_STEPS = [
     "tenant-moved",
     "component-attached",
     "definition-moved:2",
-    *(pytest.param(step, marks=LONG) for step in ("component-made", "definition-moved", "outbox-done")),
+    *(pytest.param(step, marks=LONG) for step in ("component-created", "definition-moved", "outbox-done")),
 ]
 PURGE_STEPS = [
     "tenant-purged",
@@ -186,7 +187,7 @@ def test_what_was_put_into_the_emptied_component_stays_with_it(world: World, mon
 def test_a_server_that_cannot_delete_just_an_empty_component_keeps_it(
     world: World, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(ConfigDBClient, "get_capabilities", lambda _client: ServerKind.MASTER)
+    monkeypatch.setattr(ConfigDBClient, "get_capabilities", lambda _client: TUNING_BOX_MASTER)
     assert cli(world, "delete", "a", "--retention", 0)[0] == 0
     code, text = cli(world, "purge")
     assert code == 0, text

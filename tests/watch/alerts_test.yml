@@ -9,7 +9,7 @@ tests:
       - {series: 'configdb_sync_last_run_success{environment="1"}', values: "1x100"}
       - {series: 'configdb_sync_keys_drifted{environment="1"}', values: "0x100"}
       - {series: 'configdb_sync_nodes_failed{environment="1"}', values: "0x100"}
-      - {series: 'configdb_sync_overrides_ended{environment="1"}', values: "0x100"}
+      - {series: 'configdb_sync_overrides_expired{environment="1"}', values: "0x100"}
       - {series: 'configdb_sync_findings{environment="1",kind="withheld"}', values: "0x100"}
     alert_rule_test:
       - {eval_time: 8h, alertname: ConfigDBSyncWatchStopped}

@@ -110,7 +110,7 @@ def test_configdb_away_is_a_finding_and_settles_nothing_else(synced: Product, tr
 
     synced.interceptor = away
     (found,) = look(synced, trees, code=ExitCode.CONFIGDB)
-    assert (kinds(found), found["outcome"], found["nodes"]) == (["configdb-away", "drift 1"], "CONFIGDB", 2)
+    assert (kinds(found), found["outcome"], found["nodes"]) == (["configdb-unavailable", "drift 1"], "CONFIGDB", 2)
     synced.interceptor = None
     (found,) = look(synced, trees, code=ExitCode.DRIFT)
     assert kinds(found) == ["drift 1"]
@@ -125,7 +125,7 @@ def test_a_bus_that_is_away_is_a_finding(synced: Product, tmp_path: Path) -> Non
     )
     done = synced("watch", "--mco-config", config, "--mco-attempts", 1)
     assert done.code == ExitCode.NODES, done.out + done.err
-    assert "nodes-away: " in done.out
+    assert "nodes-unavailable: " in done.out
     assert "CANARY" not in done.out
 
 

@@ -127,7 +127,7 @@ def get_status_class(outcome: str | None) -> str:
     """Return which of the four colours a status or the outcome of a run has."""
     if outcome in {"ACTIVE", "OK", "done"}:
         return "ok"
-    if outcome in {"BUILD", "AT WORK"}:
+    if outcome in {"BUILD", "RUNNING"}:
         return "busy"
     return "none" if outcome in {None, "", "null"} else "bad"
 

@@ -85,7 +85,7 @@ def _run_item(run: StoredRun, failed: Mapping[str, int], scope: str | None) -> d
         "links": {"self": f"{_base(scope, run.environment)}/runs/{run.identity}"},
     }
     if scope is None:
-        names = ("author", "host", "place", "exit", "uploads", "writes", "problems", "bytes", "digest")
+        names = ("author", "host", "source", "exit", "uploads", "writes", "problems", "bytes", "digest")
         found |= {name: getattr(run, name) for name in names}
     return found
 
