@@ -99,7 +99,7 @@ class History:
         entry = log.entries[0]
         if isinstance(entry, ChangeEntry):
             return self._show_change(entry.environment_id, entry.change.revision)
-        return replace(self._show_run(entry.identity), errors=log.errors)
+        return replace(self._show_run(entry.id), errors=log.errors)
 
     def undo(self, entry_id: str | int = LAST, *, reason: str | None = None, dry_run: bool = False) -> RawResult:
         """Reverse a change, as a new entry. ``"last"`` skips runs. Rules get their reason, author and expiry back.
@@ -146,10 +146,10 @@ class History:
             run = past_runs.find(run_id)
             if self.environment_id not in {None, run.environment}:
                 raise NoSuchEntryError(
-                    f"run {run.identity} is of environment {run.environment}, not {self.environment_id}",
+                    f"run {run.id} is of environment {run.environment}, not {self.environment_id}",
                     hint="omit --env",
                 )
-            return RunDetails(run, past_runs.list_nodes(run.identity), past_runs.get_report(run.identity))
+            return RunDetails(run, past_runs.list_nodes(run.id), past_runs.get_report(run.id))
 
     def _show_change(self, environment_id: int, revision: int) -> ChangeDetails:
         session = self.session.for_environment(environment_id)

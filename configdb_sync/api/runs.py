@@ -141,9 +141,9 @@ class SyncJob:
         session, settings = self._session, self._session.settings
         self.statuses = run.statuses
         about = RunInfo(
-            identity=session.run_id,
+            id=session.run_id,
             environment=self._options.environment,
-            place=run.nodes.location,
+            source=run.nodes.location,
             author=session.author,
             host=socket.gethostname(),
             pid=os.getpid(),

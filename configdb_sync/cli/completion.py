@@ -248,7 +248,7 @@ def complete_runs(line: _Line) -> Iterator[str]:
     with line.own() as database:
         environment = line.params.get("environment")
         for run in RunStore(database, SystemClock()).list_recent(environment, _MAX_RUNS):
-            yield run.identity
+            yield run.id
 
 
 @_completer

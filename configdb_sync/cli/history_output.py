@@ -95,7 +95,7 @@ def _show_run(details: RunDetails, output: ListOutput) -> None:
     elif output.form != "markdown":
         show_lines(render_run(run, details.nodes, report))
     elif report is None:
-        raise SettingsError(f"run {run.identity} left no report", hint="show it with --format text")
+        raise SettingsError(f"run {run.id} left no report", hint="show it with --format text")
     else:
         click.echo("\n".join(report["markdown"]))
 
@@ -141,7 +141,7 @@ def _format_leaf(leaf: LeafChange) -> str:
 def _serialise_entry(entry: Entry) -> dict[str, Json]:
     time = get_time(entry).isoformat(timespec="seconds")
     if isinstance(entry, StoredRun):
-        return {"id": entry.identity, "type": "run", "time": time, **run_json(entry)}
+        return {"id": entry.id, "type": "run", "time": time, **run_json(entry)}
     change = entry.change
     return {
         "id": str(change.revision),

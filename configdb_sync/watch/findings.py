@@ -49,7 +49,7 @@ def collect_run_findings(
         return [Finding(environment, FindingKind.RUN_MISSING, "no run was made yet")]
     found = []
     if newest.outcome not in {ExitCode.OK.name, RUNNING}:
-        text = f"the last run {newest.identity} of {_format_time(newest.started)} ended with {newest.outcome}"
+        text = f"the last run {newest.id} of {_format_time(newest.started)} ended with {newest.outcome}"
         found.append(Finding(environment, FindingKind.RUN_FAILED, text))
     if newest.started < now - max_run_age:
         text = f"the last run was on {_format_time(newest.started)}"

@@ -110,7 +110,7 @@ class Watch:
         code = get_findings_exit_code(found, seen.failure)
         done = WatchRound(environment, started, now, code.name, "" if seen.failure is None else found[0].text)
         if seen.plan is not None:
-            done = replace(done, complete=now, **seen.counts)
+            done = replace(done, last_completed=now, **seen.counts)
         return self._save_round(findings, done, code)
 
     def _inspect(self, environment: int) -> _Inspection:
@@ -131,14 +131,14 @@ class Watch:
         return _Inspection([build_error_finding(environment, failure)], failure=failure)
 
     def _skip(self, findings: FindingStore, environment: int, started: datetime, run: StoredRun) -> WatchResult:
-        text = f"run {run.identity} is at work" if run.outcome == RUNNING else f"run {run.identity} came in between"
+        text = f"run {run.id} is at work" if run.outcome == RUNNING else f"run {run.id} came in between"
         done = WatchRound(environment, started, self.clock.now(), SKIPPED, text)
         return self._save_round(findings, done, ExitCode.OK)
 
     def _save_round(self, findings: FindingStore, done: WatchRound, code: ExitCode) -> WatchResult:
         findings.save_round(done)
         kept = findings.read_rounds()[done.environment]
-        return WatchResult(kept, tuple(findings.list_open(done.environment)), code, done.complete is not None)
+        return WatchResult(kept, tuple(findings.list_open(done.environment)), code, done.last_completed is not None)
 
     def _count(self, overrides: OverrideFindings) -> dict[str, int]:
         now = self.clock.now()

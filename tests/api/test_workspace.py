@@ -47,7 +47,7 @@ def test_each_sync_is_a_new_silent_run(workspace: Workspace, tmp_path: Path, cap
     assert [env.sync().exit_code, env.sync(node=[12]).exit_code] == [ExitCode.OK, ExitCode.OK]
     with closing(env.session.open_database()) as database:
         runs = RunStore(database, FixedClock()).list_recent()
-    assert len({run.identity for run in runs}) == 2
+    assert len({run.id for run in runs}) == 2
     assert {(run.author, run.started) for run in runs} == {("alice", FixedClock().now())}
     assert capfd.readouterr() == ("", "")
 

@@ -1,26 +1,24 @@
-"""The same calls against every server: the embedded one and PyPI's 0.1.0, on SQLite and PostgreSQL (U6, U9, U16).
+"""Run the same calls against the embedded server and tuning-box 0.1.0, on SQLite and PostgreSQL (U6, U9, U16).
 
-``CONFIGDB_SYNC_CONTRACT_URL`` adds one at an address, such as a tuning-box master of one's own. The differences:
+Set ``CONFIGDB_SYNC_CONTRACT_URL`` to test another server as well, such as tuning-box master. The servers differ in
+their ``Capabilities``, and in two more ways:
 
-- 0.1.0 can't add: no definition to a component, no component or level to an environment. The client says so.
-- 0.1.0 doesn't tell which level gave a key. The client merges for it.
-- A wrong level name is 404, on 0.1.0 400 with the reason.
-- 0.1.0 names the levels of an environment in any order on PostgreSQL; its merge has the right one.
-- ETags, and the digests of a node, are the embedded server's alone; so are versions.
-- The embedded server refuses the character NUL in a document.
+- A wrong level name returns 404, but 400 with a reason on tuning-box 0.1.0.
+- The embedded server rejects the character NUL in a document.
 """
 
 from __future__ import annotations
 
 import itertools
-import threading
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 import pytest
 
 from configdb_sync.common.jsonvalues import hash_document
+from configdb_sync.configdb.capabilities import EMBEDDED, TUNING_BOX_0_1
 from configdb_sync.configdb.client import ConfigDBClient
-from configdb_sync.configdb.model import Component, ServerKind, StoredEnvironment
+from configdb_sync.configdb.model import Component, StoredEnvironment
 from configdb_sync.errors import (
     ConflictError,
     DocumentError,
@@ -32,13 +30,12 @@ from configdb_sync.errors import (
 )
 from tests.configdb.support import NODE
 
-LEGACY = ServerKind.LEGACY
 _NUMBERS = itertools.count(100)
 
 
 @pytest.fixture
-def made(client: ConfigDBClient) -> tuple[int, dict[str, int]]:
-    """An environment with the levels cluster and nodes, and its data sources by name."""
+def sample(client: ConfigDBClient) -> tuple[int, dict[str, int]]:
+    """The ID of a new environment with the level ``nodes``, and its definition IDs by data source."""
     env = next(_NUMBERS)
     component = client.create_component(f"component-{env}", [f"globals-{env}", f"override/plugins-{env}"])
     environment = client.create_environment(env, [component.id], ["nodes"])
@@ -46,13 +43,14 @@ def made(client: ConfigDBClient) -> tuple[int, dict[str, int]]:
     return env, {name.rpartition("-")[0]: definition.id for name, definition in definitions.items()}
 
 
-def test_it_is_found_out_which_server_answers(client: ConfigDBClient, request: pytest.FixtureRequest) -> None:
-    kinds = {"legacy": LEGACY, "embedded": ServerKind.EMBEDDED, "given": client.get_capabilities()}
-    assert client.get_capabilities() is kinds[request.node.callspec.id.partition("-")[0]]
+def test_capabilities_are_detected(client: ConfigDBClient, request: pytest.FixtureRequest) -> None:
+    server = request.node.callspec.id.partition("-")[0]
+    expected = {"legacy": TUNING_BOX_0_1, "embedded": EMBEDDED, "given": client.get_capabilities()}[server]
+    assert client.get_capabilities() == client.probe_capabilities() == expected
 
 
-def test_a_component_is_made_once(client: ConfigDBClient) -> None:
-    """S04: the second creation finds the first one's."""
+def test_creating_a_component_is_idempotent(client: ConfigDBClient) -> None:
+    """The second call returns the existing component (S04)."""
     env = next(_NUMBERS)
     first = client.create_component(f"c-{env}", ["a", "b/c"])
     assert [definition.name for definition in first.definitions] == ["a", "b/c"]
@@ -61,29 +59,16 @@ def test_a_component_is_made_once(client: ConfigDBClient) -> None:
     assert first in client.list_components()
 
 
-def test_of_many_that_make_an_environment_at_once_all_get_the_one(client: ConfigDBClient) -> None:
-    """S04: losers of the race read again and go on."""
+def test_concurrent_clients_create_the_same_environment(client: ConfigDBClient) -> None:
+    """Clients that lose the race read the winner's environment (S04)."""
     env = next(_NUMBERS)
     component = client.create_component(f"c-{env}", ["a"])
-    made: list[StoredEnvironment] = []
-    faults: list[Exception] = []
-
-    def make() -> None:
-        try:
-            made.append(client.create_environment(env, [component.id], ["nodes"]))
-        except Exception as error:
-            faults.append(error)
-
-    threads = [threading.Thread(target=make) for _ in range(6)]
-    for thread in threads:
-        thread.start()
-    for thread in threads:
-        thread.join()
-    assert faults == []
-    assert set(made) == {StoredEnvironment(env, (component.id,), ("nodes",))}
+    with ThreadPoolExecutor(6) as pool:
+        environments = set(pool.map(lambda _: client.create_environment(env, [component.id], ["nodes"]), range(6)))
+    assert environments == {StoredEnvironment(env, (component.id,), ("nodes",))}
 
 
-def test_an_environment_that_is_other_than_wanted_is_no_success(client: ConfigDBClient) -> None:
+def test_existing_environment_with_other_levels_is_a_conflict(client: ConfigDBClient) -> None:
     """S04."""
     env = next(_NUMBERS)
     component = client.create_component(f"c-{env}", ["a"])
@@ -92,25 +77,25 @@ def test_an_environment_that_is_other_than_wanted_is_no_success(client: ConfigDB
         client.create_environment(env, [component.id], ["role"])
 
 
-def test_levels_and_their_merge(client: ConfigDBClient) -> None:
-    """Root first, each level's values, then its overrides; a value further in beats an override above it."""
+def test_levels_are_merged_from_the_root_down(client: ConfigDBClient) -> None:
+    """Each level's values apply before its overrides, and a deeper value wins over an outer override."""
     env = next(_NUMBERS)
     component = client.create_component(f"c-{env}", [f"globals-{env}"])
-    number = component.definitions[0].id
+    definition_id = component.definitions[0].id
     levels = ["zone", "cluster", "nodes"]
-    made = client.create_environment(env, [component.id], levels)
-    assert sorted(made.levels) == sorted(levels)
-    if client.get_capabilities() is not LEGACY:
-        assert made.levels == tuple(levels)
+    environment = client.create_environment(env, [component.id], levels)
+    assert sorted(environment.levels) == sorted(levels)
+    if client.get_capabilities().preserves_level_order:
+        assert environment.levels == tuple(levels)
     path = (("zone", "z"), ("cluster", "c"), ("nodes", "n"))
     for depth in range(4):
-        client.put_values(env, path[:depth], number, {f"v{depth}": depth, "value": depth, "mixed": depth})
-        client.put_overrides(env, path[:depth], number, {f"o{depth}": depth, "override": depth})
-    client.put_overrides(env, path[:1], number, {"mixed": "hidden"})
+        client.put_values(env, path[:depth], definition_id, {f"v{depth}": depth, "value": depth, "mixed": depth})
+        client.put_overrides(env, path[:depth], definition_id, {f"o{depth}": depth, "override": depth})
+    client.put_overrides(env, path[:1], definition_id, {"mixed": "hidden"})
     expected = {"value": 3, "override": 3, "mixed": 3} | {f"v{n}": n for n in range(4)}
     expected |= {f"o{n}": n for n in (0, 2, 3)}
-    assert client.get_effective(env, path, number) == expected
-    assert {key: level for key, (_, level) in client.lookup(env, path, number).items()} == {
+    assert client.get_effective(env, path, definition_id) == expected
+    assert {key: level for key, (_, level) in client.lookup(env, path, definition_id).items()} == {
         "value": "/zone/z/cluster/c/nodes/n/",
         "override": "/zone/z/cluster/c/nodes/n/",
         "mixed": "/zone/z/cluster/c/nodes/n/",
@@ -128,9 +113,9 @@ def test_a_missing_environment_is_none(client: ConfigDBClient) -> None:
     assert client.get_environment(99_999_999) is None
 
 
-def test_documents_are_read_as_they_were_written(client: ConfigDBClient, made: tuple[int, dict[str, int]]) -> None:
-    """U9, U10: values and overrides of a node and of the root, merged shallowly."""
-    env, sources = made
+def test_documents_round_trip(client: ConfigDBClient, sample: tuple[int, dict[str, int]]) -> None:
+    """Values and overrides of a node and of the root are merged shallowly (U9, U10)."""
+    env, sources = sample
     document = {
         "text": "é\u2028\U0001f600",
         "big": 123456789012345678901234567890,
@@ -146,15 +131,15 @@ def test_documents_are_read_as_they_were_written(client: ConfigDBClient, made: t
         client.put_values(env, NODE, sources[name], document)
         client.put_values(env, (), sources[name], b'{"root": 1, "a.b/c": 0}')
         client.put_overrides(env, NODE, sources[name], {"a.b/c": {"x": 9}, "new": []})
-        found = client.get_values(env, NODE, sources[name])
-        assert hash_document(found) == hash_document(document)
+        stored_document = client.get_values(env, NODE, sources[name])
+        assert hash_document(stored_document) == hash_document(document)
         assert client.get_effective(env, NODE, sources[name]) == {"root": 1, **document, "a.b/c": {"x": 9}, "new": []}
         assert client.get_effective(env, (), sources[name]) == {"root": 1, "a.b/c": 0}
 
 
-def test_the_level_of_each_key_is_told(client: ConfigDBClient, made: tuple[int, dict[str, int]]) -> None:
-    """U16 (``--show-lookup``): 0.1.0 doesn't know it, the client merges for it."""
-    env, sources = made
+def test_lookup_reports_the_level_of_each_key(client: ConfigDBClient, sample: tuple[int, dict[str, int]]) -> None:
+    """tuning-box 0.1.0 has no ``show_lookup``, so the client computes the result (U16)."""
+    env, sources = sample
     client.put_values(env, (), sources["globals"], {"a": 0, "b": 0})
     client.put_overrides(env, NODE, sources["globals"], {"a": 1, "c": {"x": None}})
     assert client.lookup(env, NODE, sources["globals"]) == {
@@ -164,138 +149,121 @@ def test_the_level_of_each_key_is_told(client: ConfigDBClient, made: tuple[int, 
     }
 
 
-def test_level_values_of_any_text_are_kept_apart(client: ConfigDBClient, made: tuple[int, dict[str, int]]) -> None:
-    env, sources = made
-    texts = ["46", "node-1.domain.tld", "a b", "é☃", "a%2Fb", "?x#y;z", "\\", "+", "~", "x" * 128, "é" * 128]
-    for value in texts:
-        client.put_values(env, (("nodes", value),), sources["globals"], {"mine": value})
-    for value in texts:
-        assert client.get_values(env, (("nodes", value),), sources["globals"]) == {"mine": value}
-
-
-def test_level_values_that_no_server_keeps_are_refused(
-    client: ConfigDBClient, made: tuple[int, dict[str, int]]
+def test_level_values_with_special_characters_are_distinct(
+    client: ConfigDBClient, sample: tuple[int, dict[str, int]]
 ) -> None:
-    env, sources = made
+    env, sources = sample
+    level_values = ["46", "node-1.domain.tld", "a b", "é☃", "a%2Fb", "?x#y;z", "\\", "+", "~", "x" * 128, "é" * 128]
+    for value in level_values:
+        client.put_values(env, (("nodes", value),), sources["globals"], {"level": value})
+    for value in level_values:
+        assert client.get_values(env, (("nodes", value),), sources["globals"]) == {"level": value}
+
+
+def test_invalid_level_values_are_rejected(client: ConfigDBClient, sample: tuple[int, dict[str, int]]) -> None:
+    env, sources = sample
     for value in ["", ".", "..", "a/b", "x" * 129, "\0", "\ud800"]:
         with pytest.raises(SettingsError, match="level nodes"):
             client.get_values(env, (("nodes", value),), sources["globals"])
 
 
-def test_what_is_missing_is_named(client: ConfigDBClient, made: tuple[int, dict[str, int]]) -> None:
-    env, sources = made
-    with pytest.raises(NotFoundError, match="environment 99999999 isn't there"):
+def test_not_found_error_names_the_missing_object(client: ConfigDBClient, sample: tuple[int, dict[str, int]]) -> None:
+    env, sources = sample
+    with pytest.raises(NotFoundError, match="environment 99999999 does not exist"):
         client.get_values(99_999_999, NODE, sources["globals"])
-    with pytest.raises(NotFoundError, match=f"environment {env} has no data source with the id 999999"):
+    with pytest.raises(NotFoundError, match=f"environment {env} has no data source with ID 999999"):
         client.get_effective(env, NODE, 999_999)
-    # 0.1.0 says 400 with the reason where the others say 404.
+    # tuning-box 0.1.0 returns 400 where the other servers return 404.
     with pytest.raises((NotFoundError, RequestRejectedError), match="nodes"):
         client.get_values(env, (("role", "x"),), sources["globals"])
 
 
-def test_only_json_objects_are_sent(client: ConfigDBClient, made: tuple[int, dict[str, int]]) -> None:
-    env, sources = made
+def test_only_json_objects_are_sent(client: ConfigDBClient, sample: tuple[int, dict[str, int]]) -> None:
+    env, sources = sample
     client.put_values(env, NODE, sources["globals"], {"a": 1})
-    wrong: list[Any] = [float("nan"), [], "x", None, {"a": float("inf")}, {"a": {1, 2}}, b"[]", b""]
-    for document in wrong:
+    invalid_documents: list[Any] = [float("nan"), [], "x", None, {"a": float("inf")}, {"a": {1, 2}}, b"[]", b""]
+    for document in invalid_documents:
         with pytest.raises(DocumentError):
             client.put_values(env, NODE, sources["globals"], document)
     assert client.get_values(env, NODE, sources["globals"]) == {"a": 1}
 
 
-def test_many_first_writes_of_one_new_node(client: ConfigDBClient, made: tuple[int, dict[str, int]]) -> None:
-    """Two first requests at once break a node on 0.1.0; the client lets one go before."""
-    env, sources = made
-    faults: list[Exception] = []
+def test_concurrent_first_writes_to_a_new_node(client: ConfigDBClient, sample: tuple[int, dict[str, int]]) -> None:
+    """Two concurrent first requests corrupt a node on tuning-box 0.1.0, so the client serializes them."""
+    env, sources = sample
 
-    def write(number: int) -> None:
-        try:
-            name = "globals" if number % 2 else "override/plugins"
-            client.put_values(env, (("nodes", "77"),), sources[name], {"a": name})
-            client.get_effective(env, (("nodes", "77"),), sources[name])
-        except Exception as error:
-            faults.append(error)
+    def write(name: str) -> None:
+        client.put_values(env, (("nodes", "77"),), sources[name], {"a": name})
+        client.get_effective(env, (("nodes", "77"),), sources[name])
 
-    threads = [threading.Thread(target=write, args=(number,)) for number in range(8)]
-    for thread in threads:
-        thread.start()
-    for thread in threads:
-        thread.join()
-    assert faults == []
-    for name, number in sources.items():
-        assert client.get_effective(env, (("nodes", "77"),), number) == {"a": name}
+    with ThreadPoolExecutor(8) as pool:
+        list(pool.map(write, [*sources] * 4))
+    for name, definition_id in sources.items():
+        assert client.get_effective(env, (("nodes", "77"),), definition_id) == {"a": name}
 
 
 def test_definitions_are_added_and_components_attached(
-    client: ConfigDBClient, made: tuple[int, dict[str, int]]
+    client: ConfigDBClient, sample: tuple[int, dict[str, int]]
 ) -> None:
-    """U6; 0.1.0 can do neither and is told apart before anything is sent."""
-    env, _ = made
+    """The client raises an error for tuning-box 0.1.0, which supports neither (U6)."""
+    env, _ = sample
     environment = client.get_environment(env)
     assert environment is not None
-    other = client.create_component(f"other-{env}", [f"x-{env}"])
-    if client.get_capabilities() is LEGACY:
+    other_component = client.create_component(f"other-{env}", [f"x-{env}"])
+    if not client.get_capabilities().supports_updates:
         with pytest.raises(UnsupportedError, match=r"tuning-box 0\.1\.0"):
-            client.attach_component(environment, other.id)
+            client.attach_component(environment, other_component.id)
         with pytest.raises(UnsupportedError, match=r"0\.1\.0"):
-            client.add_definition(other.id, f"y-{env}")
+            client.add_definition(other_component.id, f"y-{env}")
         with pytest.raises(UnsupportedError, match=r"0\.1\.0"):
             client.extend_levels(environment, ["nodes", "role"])
         return
-    attached = client.attach_component(environment, other.id)
-    assert attached.components == (*environment.components, other.id)
-    assert client.attach_component(environment, other.id) == attached
-    added = client.add_definition(other.id, f"y-{env}")
-    assert client.add_definition(other.id, f"y-{env}") == added
-    assert set(client.get_definitions(attached)) >= {f"x-{env}", f"y-{env}"}
-    extended = client.extend_levels(attached, ["nodes", "role"])
-    assert extended.levels == ("nodes", "role")
-    with pytest.raises(ConflictError, match="by appending"):
-        client.extend_levels(extended, ["role", "nodes"])
+    updated_environment = client.attach_component(environment, other_component.id)
+    assert updated_environment.components == (*environment.components, other_component.id)
+    assert client.attach_component(environment, other_component.id) == updated_environment
+    definition = client.add_definition(other_component.id, f"y-{env}")
+    assert client.add_definition(other_component.id, f"y-{env}") == definition
+    assert set(client.get_definitions(updated_environment)) >= {f"x-{env}", f"y-{env}"}
+    extended_environment = client.extend_levels(updated_environment, ["nodes", "role"])
+    assert extended_environment.levels == ("nodes", "role")
+    with pytest.raises(ConflictError, match="appended"):
+        client.extend_levels(extended_environment, ["role", "nodes"])
 
 
-def test_of_many_that_add_one_name_all_get_the_same(client: ConfigDBClient) -> None:
-    if client.get_capabilities() is LEGACY:
-        return  # it can't add any
+def test_concurrent_clients_add_the_same_definition(client: ConfigDBClient) -> None:
+    if not client.get_capabilities().supports_updates:
+        return
     component = client.create_component(f"c-{next(_NUMBERS)}", [])
-    added: list[int] = []
-    threads = [
-        threading.Thread(target=lambda: added.append(client.add_definition(component.id, "same").id)) for _ in range(6)
-    ]
-    for thread in threads:
-        thread.start()
-    for thread in threads:
-        thread.join()
-    assert len(added) == 6
-    assert len(set(added)) == 1
-    found: Component = next(one for one in client.list_components() if one.id == component.id)
-    assert [definition.id for definition in found.definitions] == [added[0]]
+    with ThreadPoolExecutor(6) as pool:
+        definitions = set(pool.map(lambda _: client.add_definition(component.id, "same"), range(6)))
+    assert len(definitions) == 1
+    assert Component(component.id, component.name, tuple(definitions)) in client.list_components()
 
 
-def test_digests_of_a_node(client: ConfigDBClient, made: tuple[int, dict[str, int]]) -> None:
-    """Only the embedded server has them."""
-    env, sources = made
-    number = sources["globals"]
-    client.put_values(env, NODE, number, {"a": 1, "b": {}})
-    client.put_overrides(env, NODE, number, {"a": 2})
+def test_etags_are_document_digests(client: ConfigDBClient, sample: tuple[int, dict[str, int]]) -> None:
+    env, sources = sample
+    definition_id = sources["globals"]
+    client.put_values(env, NODE, definition_id, {"a": 1, "b": {}})
+    client.put_overrides(env, NODE, definition_id, {"a": 2})
     etags = client.get_etags(env, NODE)
-    if client.get_capabilities() is not ServerKind.EMBEDDED:
+    if not client.get_capabilities().supports_etags:
         assert etags is None
         return
     assert etags is not None
     assert etags.keys() == set(sources.values())
-    assert etags[number].values == hash_document({"b": {}, "a": 1})
-    assert etags[number].overrides == hash_document({"a": 2})
-    assert etags[number].effective == hash_document({"a": 2, "b": {}})
+    assert etags[definition_id].values == hash_document({"b": {}, "a": 1})
+    assert etags[definition_id].overrides == hash_document({"a": 2})
+    assert etags[definition_id].effective == hash_document({"a": 2, "b": {}})
 
 
-def test_a_write_against_an_etag(client: ConfigDBClient, made: tuple[int, dict[str, int]]) -> None:
-    """Read, change, write: another's write in between isn't lost. 0.1.0 has no ETags."""
-    env, sources = made
+def test_conditional_write_detects_a_concurrent_change(
+    client: ConfigDBClient, sample: tuple[int, dict[str, int]]
+) -> None:
+    env, sources = sample
     client.put_overrides(env, NODE, sources["globals"], {"a": 1})
     document, etag = client.get_with_etag(env, NODE, sources["globals"], "overrides")
     assert document == {"a": 1}
-    if client.get_capabilities() is not ServerKind.EMBEDDED:
+    if not client.get_capabilities().supports_etags:
         assert etag is None
         return
     assert etag is not None
@@ -305,29 +273,30 @@ def test_a_write_against_an_etag(client: ConfigDBClient, made: tuple[int, dict[s
     assert client.get_overrides(env, NODE, sources["globals"]) == {"a": 2}
 
 
-def test_a_definition_is_moved_and_its_values_stay(client: ConfigDBClient, made: tuple[int, dict[str, int]]) -> None:
-    """T7: values hang on the id; 0.1.0 refuses clearly, and nothing is changed."""
-    env, ids = made
-    number = ids["globals"]
-    other = client.create_component(f"other-{env}", [])
-    client.put_values(env, NODE, number, {"a": 1})
-    if client.get_capabilities() is LEGACY:
+def test_moved_definition_keeps_its_values(client: ConfigDBClient, sample: tuple[int, dict[str, int]]) -> None:
+    """Values belong to the definition's ID. With tuning-box 0.1.0 the client raises an error instead (T7)."""
+    env, sources = sample
+    definition_id = sources["globals"]
+    target = client.create_component(f"other-{env}", [])
+    client.put_values(env, NODE, definition_id, {"a": 1})
+    if not client.get_capabilities().supports_updates:
         with pytest.raises(UnsupportedError, match=r"tuning-box 0\.1\.0"):
-            client.move_definition(number, other.id)
+            client.move_definition(definition_id, target.id)
         with pytest.raises(UnsupportedError, match=r"tuning-box 0\.1\.0"):
-            client.delete_definition(number)
+            client.delete_definition(definition_id)
         return
     environment = client.get_environment(env)
     assert environment is not None
-    client.attach_component(environment, other.id)
+    client.attach_component(environment, target.id)
     for _ in range(2):
-        client.move_definition(number, other.id)
-    placed = {one.id: [each.id for each in one.definitions] for one in client.list_components()}
-    assert placed[other.id] == [number]
-    assert client.get_values(env, NODE, number) == {"a": 1}
-    assert {one.id for one in client.list_environments()} >= {env}
+        client.move_definition(definition_id, target.id)
+    components = {component.id: component for component in client.list_components()}
+    assert [definition.id for definition in components[target.id].definitions] == [definition_id]
+    assert client.get_values(env, NODE, definition_id) == {"a": 1}
+    assert env in {environment.id for environment in client.list_environments()}
     with pytest.raises(NotFoundError):
-        client.move_definition(10**9, other.id)
+        client.move_definition(10**9, target.id)
     for _ in range(2):
-        client.delete_definition(number)
-    assert all(number not in listed for listed in ([d.id for d in one.definitions] for one in client.list_components()))
+        client.delete_definition(definition_id)
+    definitions = [definition for component in client.list_components() for definition in component.definitions]
+    assert definition_id not in {definition.id for definition in definitions}

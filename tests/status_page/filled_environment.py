@@ -78,7 +78,7 @@ def _insert_run(connection: sa.Connection, environment: int, number: int, nodes:
     }
     outcome = {"outcome": "PARTIAL", "exit": 3} if failed else {"outcome": "OK", "exit": 0}
     ended = {"started": began, "finished": began + 10 + number}
-    connection.execute(sa.insert(RUNS).values(identity=identity, **about, **counts, **outcome, **ended))
+    connection.execute(sa.insert(RUNS).values(id=identity, **about, **counts, **outcome, **ended))
     rows = [
         {"run": identity, "node": node, "outcome": "failed" if node in failed else "done", "uploads": 0, "writes": 0}
         | {"problems": int(node in failed)}
@@ -86,5 +86,5 @@ def _insert_run(connection: sa.Connection, environment: int, number: int, nodes:
     ]
     connection.execute(sa.insert(RUN_NODES), rows)
     for node in failed:
-        told = {"node": node, "number": 0, "data_source": "globals", "what": "the file changed", "run": identity}
+        told = {"node": node, "number": 0, "data_source": "globals", "message": "the file changed", "run": identity}
         connection.execute(sa.insert(OPEN_PROBLEMS).values(environment=environment, place="made", **told))

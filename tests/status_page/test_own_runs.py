@@ -39,7 +39,7 @@ def user(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Api]:
         connection.execute(sa.insert(RECORDS), [{**here, "node": node} for node in ("1", "2")])
         about = {"environment": 1, "source": "made", "author": "root", "host": "fuel", "pid": 1, "kind": "sync"}
         ended = {"started": 1.8e9, "finished": 1.8e9 + 5, "outcome": "PARTIAL", "exit": 3, "nodes": 1}
-        connection.execute(sa.insert(RUNS).values(identity=OTHERS, **about, **ended))
+        connection.execute(sa.insert(RUNS).values(id=OTHERS, **about, **ended))
         done = {"run": OTHERS, "node": "3", "outcome": "failed", "uploads": 0, "writes": 0, "problems": 1}
         connection.execute(sa.insert(RUN_NODES).values(**done))
 

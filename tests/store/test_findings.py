@@ -82,11 +82,11 @@ def test_what_is_settled_is_forgotten_after_a_month(findings: FindingStore, cloc
 
 def test_the_counts_of_the_last_complete_round_stay(findings: FindingStore, clock: ManualClock) -> None:
     now = clock.now()
-    whole = WatchRound(5, now, now, "OK", complete=now, nodes=3, overrides=2, expiring=1)
+    whole = WatchRound(5, now, now, "OK", last_completed=now, nodes=3, overrides=2, expiring=1)
     findings.save_round(WatchRound(6, now, now, "CONFIGDB", "away"))
     findings.save_round(whole)
     assert findings.read_rounds() == {5: whole, 6: WatchRound(6, now, now, "CONFIGDB", "away")}
     clock.sleep(60)
     later = WatchRound(5, clock.now(), clock.now(), SKIPPED, "a run is at work")
     findings.save_round(later)
-    assert findings.read_rounds()[5] == replace(later, complete=now, nodes=3, overrides=2, expiring=1)
+    assert findings.read_rounds()[5] == replace(later, last_completed=now, nodes=3, overrides=2, expiring=1)

@@ -66,7 +66,7 @@ def test_counts_of_the_round_and_of_what_is_so(
         Finding(5, FindingKind.NODE_FAILED, "x", node="9", count=7),
     ]
     findings.save(5, found, lambda _: True)
-    findings.save_round(WatchRound(5, now, now, "DRIFT", complete=now, nodes=12, overrides=8, expiring=2))
+    findings.save_round(WatchRound(5, now, now, "DRIFT", last_completed=now, nodes=12, overrides=8, expiring=2))
     expected = {
         "5 watch_timestamp_seconds": now.timestamp(),
         "5 watch_complete_timestamp_seconds": now.timestamp(),

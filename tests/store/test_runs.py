@@ -43,7 +43,7 @@ def begin(own_database: Database, clock: ManualClock) -> Begin:
     def new(run: str, **more: Any) -> RunJournal:
         clock.sleep(10)
         whole = more.pop("whole", True)
-        journal = RunJournal(own_database, replace(ABOUT, identity=run, **more), clock, all_nodes=whole)
+        journal = RunJournal(own_database, replace(ABOUT, id=run, **more), clock, all_nodes=whole)
         journal.begin()
         return journal
 
@@ -102,12 +102,12 @@ def test_the_next_run_writes_down_that_an_open_one_died(begin: Begin, past: RunS
     begin("req-1", pid=8)
     begin("req-other", environment=6)
     finish(begin("req-2"), "req-2")
-    assert {run.identity: run.outcome for run in past.list_recent()} == {
+    assert {run.id: run.outcome for run in past.list_recent()} == {
         "req-1": DIED,
         "req-other": DIED,
         "req-2": "OK",
     }
-    assert [run.identity for run in past.list_recent(5)] == ["req-2", "req-1"]
+    assert [run.id for run in past.list_recent(5)] == ["req-2", "req-1"]
 
 
 def test_nodes_longest_not_done_come_first(begin: Begin) -> None:
@@ -132,7 +132,7 @@ def test_older_runs_are_dropped_with_all_that_hangs_on_them(
     begin("req-other", environment=6)
     for number in range(6):
         finish(begin(f"req-{number}"), f"req-{number}", node("1"), keep=3)
-    assert [run.identity for run in past.list_recent(5)] == ["req-5", "req-4", "req-3"]
+    assert [run.id for run in past.list_recent(5)] == ["req-5", "req-4", "req-3"]
     assert past.find("req-other").environment == 6
 
     def rows(table: str) -> int:
@@ -150,21 +150,21 @@ def test_a_clock_that_was_put_back_drops_no_run_that_has_just_ended(
         finish(begin(f"req-{number}"), f"req-{number}", keep=3)
     clock.sleep(-86400)
     finish(begin("req-back"), "req-back", node("1"), keep=3)
-    assert [run.identity for run in past.list_recent(5)] == ["req-back", "req-2", "req-1"]
-    assert past.find("last").identity == past.get_latest_by_environment([5])[5].identity == "req-back"
-    assert [run.identity for run in past.list_recent(5, before=past.find("req-2").number)] == ["req-1"]
+    assert [run.id for run in past.list_recent(5)] == ["req-back", "req-2", "req-1"]
+    assert past.find("last").id == past.get_latest_by_environment([5])[5].id == "req-back"
+    assert [run.id for run in past.list_recent(5, before=past.find("req-2").number)] == ["req-1"]
     assert begin("req-next").order_nodes(THERE) == ["2", "3", "1"]
-    assert past.find("last").identity == "req-next"
+    assert past.find("last").id == "req-next"
     finish(begin("req-one"), "req-one", keep=1)
-    assert [run.identity for run in past.list_recent(5)] == ["req-one"]
+    assert [run.id for run in past.list_recent(5)] == ["req-one"]
 
 
 def test_a_run_is_found_by_the_beginning_of_its_identity(begin: Begin, past: RunStore) -> None:
     for run in ("req-aab", "req-aac", "req-b_"):
         finish(begin(run), run)
-    assert past.find("aab").identity == "req-aab"
-    assert past.find("req-b").identity == "req-b_"
-    assert past.find("last").identity == "req-b_"
+    assert past.find("aab").id == "req-aab"
+    assert past.find("req-b").id == "req-b_"
+    assert past.find("last").id == "req-b_"
     for name, reason in (("aa", "several"), ("%", "no run"), ("req-x", "no run")):
         with pytest.raises(SettingsError, match=reason):
             past.find(name)
@@ -176,7 +176,7 @@ def test_data_sources_stand_as_runs_found_them(
     """S8: BUILD while a run is at work, ERROR with what went wrong, ACTIVE when all agrees; no BUILD for ever."""
     for name in THERE:
         record = Record("v", ("f",))
-        RecordStore(own_database, ABOUT.place, 5, "req-1").save(name, {"astute": record, "globals": record})
+        RecordStore(own_database, ABOUT.source, 5, "req-1").save(name, {"astute": record, "globals": record})
 
     def states() -> dict[str, tuple[SyncState, str]]:
         return {name: (one.state, one.details) for name, one in read_source_states(own_database, past, 5).items()}

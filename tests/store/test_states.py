@@ -12,9 +12,9 @@ A, B, E = SyncState.ACTIVE, SyncState.BUILD, SyncState.ERROR
 
 def run(identity: str, outcome: str = "OK") -> StoredRun:
     return StoredRun(
-        identity=identity,
+        id=identity,
         environment=5,
-        place="p",
+        source="p",
         author="me",
         host="h",
         pid=1,

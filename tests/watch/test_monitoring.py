@@ -56,7 +56,7 @@ def test_prometheus_finds_no_fault_in_our_metrics(tmp_path: Path) -> None:
     clock = ManualClock()
     with closing(open_store(f"sqlite:///{tmp_path}/own.sqlite")) as database:
         now = clock.now()
-        FindingStore(database, clock).save_round(WatchRound(5, now, now, "OK", complete=now))
+        FindingStore(database, clock).save_round(WatchRound(5, now, now, "OK", last_completed=now))
         assert promtool("check", "metrics", given=render_gauges(database, clock)) == ""
 
 

@@ -141,7 +141,7 @@ def _unsafe(change: UnsafeChange) -> dict[str, Any]:
 
 def run_json(run: StoredRun) -> dict[str, Any]:
     """Return a run as JSON values."""
-    facts = {"run": run.identity, **asdict(run)}
+    facts = {"run": run.id, **asdict(run)}
     del facts["id"]
     for name in ("started", "finished"):
         facts[name] = None if facts[name] is None else facts[name].isoformat(timespec="seconds")

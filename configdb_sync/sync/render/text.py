@@ -191,16 +191,16 @@ def _render_section(title: str, lines: Sequence[str]) -> Iterator[str]:
 def format_run(run: StoredRun) -> str:
     """Return a run's line in the history."""
     return (
-        f"{run.identity[:12]}  {format_log_time(run.started)}  env {run.environment}  {_format_kind(run):<9}"
+        f"{run.id[:12]}  {format_log_time(run.started)}  env {run.environment}  {_format_kind(run):<9}"
         f"  {run.outcome:<11}  {_format_totals(run)}  {sanitize_line(run.author, 40)}"
     )
 
 
 def render_run(run: StoredRun, nodes: Sequence[RunNode], report: Mapping[str, Any] | None) -> Iterator[str]:
     """Yield the lines about one run: who and where, then its report, else the nodes that it was done with."""
-    yield f"Run {run.identity}: {run.outcome}"
+    yield f"Run {run.id}: {run.outcome}"
     yield (
-        f"  {_format_kind(run)} of environment {run.environment}, {sanitize_line(run.place)},"
+        f"  {_format_kind(run)} of environment {run.environment}, {sanitize_line(run.source)},"
         f" begun {format_log_time(run.started)} by {sanitize_line(run.author)} on {sanitize_line(run.host)} (process {run.pid})"
     )
     if run.digest:

@@ -121,7 +121,7 @@ class StatusApi:
         failed: dict[str, int] = {}
         if scope is None:
             newest = self.history.runs.get_latest_by_environment([one.environment for one in page.items])
-            failed = self.history.runs.count_failed_nodes([run.identity for run in newest.values()])
+            failed = self.history.runs.count_failed_nodes([run.id for run in newest.values()])
         else:
             newest = {}
             for one in page.items:
@@ -163,7 +163,7 @@ class StatusApi:
         nodes, marker = history.cache(("nodes", environment, scope, asked), stamp, page)
         if scope is None:
             newest = found.matrix.latest_run
-            failed = history.runs.count_failed_nodes([] if newest is None else [newest.identity])
+            failed = history.runs.count_failed_nodes([] if newest is None else [newest.id])
         else:
             newest, failed = self._newest(EnvironmentRuns(history.runs, history.database, environment, owned))
         counts = history.cache(

@@ -274,7 +274,7 @@ class EnvironmentRuns:
 
     def find(self, run: StoredRun) -> tuple[StoredRun, list[RunNode]] | None:
         """Return a run and what it did with nodes; None if it processed none of an owner's."""
-        nodes = self.runs.list_nodes(run.identity)
+        nodes = self.runs.list_nodes(run.id)
         if self.data_sources is None:
             return run, nodes
         own = set(self.database.read(lambda connection: list(connection.scalars(self._visible_nodes))))
@@ -284,7 +284,7 @@ class EnvironmentRuns:
     def count_failed_nodes(self, runs: Sequence[StoredRun]) -> dict[str, int]:
         """Return how many nodes failed in each of these runs."""
         if self.data_sources is None:
-            return self.runs.count_failed_nodes([run.identity for run in runs])
+            return self.runs.count_failed_nodes([run.id for run in runs])
         found: dict[str, int] = Counter()
         for run, outcome, count in self._count_outcomes(runs):
             if outcome == FAILED:
@@ -310,15 +310,15 @@ class EnvironmentRuns:
             return (
                 run.outcome
                 if run.outcome in _UNFINISHED_OUTCOMES
-                else (ExitCode.PARTIAL if failed[run.identity] else ExitCode.OK).name
+                else (ExitCode.PARTIAL if failed[run.id] else ExitCode.OK).name
             )
 
-        return [replace(run, nodes=done[run.identity], outcome=outcome(run)) for run in runs]
+        return [replace(run, nodes=done[run.id], outcome=outcome(run)) for run in runs]
 
     def _count_outcomes(self, runs: Sequence[StoredRun]) -> list[tuple[str, str, int]]:
         query = (
             sa.select(RUN_NODES.c.run, RUN_NODES.c.outcome, sa.func.count())
-            .where(RUN_NODES.c.run.in_([run.identity for run in runs]), RUN_NODES.c.node.in_(self._visible_nodes))
+            .where(RUN_NODES.c.run.in_([run.id for run in runs]), RUN_NODES.c.node.in_(self._visible_nodes))
             .group_by(RUN_NODES.c.run, RUN_NODES.c.outcome)
         )
         rows = self.database.read(lambda connection: connection.execute(query).all())

@@ -72,7 +72,7 @@ def _environment_item(one: EnvironmentSummary, failed: Mapping[str, int], scope:
 
 def _run_item(run: StoredRun, failed: Mapping[str, int], scope: str | None) -> dict[str, Any]:
     found: dict[str, Any] = {
-        "run": run.identity,
+        "run": run.id,
         "environment": run.environment,
         "kind": run.kind,
         "stage": run.stage,
@@ -81,8 +81,8 @@ def _run_item(run: StoredRun, failed: Mapping[str, int], scope: str | None) -> d
         "seconds": run.seconds,
         "outcome": run.outcome,
         "nodes": run.nodes,
-        "nodes_failed": failed.get(run.identity, 0),
-        "links": {"self": f"{_base(scope, run.environment)}/runs/{run.identity}"},
+        "nodes_failed": failed.get(run.id, 0),
+        "links": {"self": f"{_base(scope, run.environment)}/runs/{run.id}"},
     }
     if scope is None:
         names = ("author", "host", "source", "exit", "uploads", "writes", "problems", "bytes", "digest")
