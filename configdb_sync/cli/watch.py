@@ -291,7 +291,9 @@ def _place(finding: Finding) -> str:
 
 def _round_json(done: WatchRound) -> dict[str, Any]:
     return {
-        name: value.isoformat(timespec="seconds") if name in {"started", "finished", "complete"} and value else value
+        name: value.isoformat(timespec="seconds")
+        if name in {"started", "finished", "last_completed"} and value
+        else value
         for name, value in vars(done).items()
     }
 

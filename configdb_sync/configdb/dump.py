@@ -181,7 +181,9 @@ class EnvironmentImport:
 
     def _ensure_environment(self, environment: StoredEnvironment | None) -> StoredEnvironment:
         existing = {component.name: component for component in self._client.list_components()}
-        components = [self._ensure_component(name, names, existing) for name, names in self._manifest.components.items()]
+        components = [
+            self._ensure_component(name, names, existing) for name, names in self._manifest.components.items()
+        ]
         if environment is None:
             return self._client.create_environment(
                 self._manifest.env, [component.id for component in components], self._manifest.levels

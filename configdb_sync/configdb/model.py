@@ -182,6 +182,11 @@ def parse_document(body: Json) -> dict[str, Json]:
     if body.keys() <= {"message", "status", "msg"} and isinstance(status, int) and status >= 400:
         raise ValueError(f"the body is an error with status {status}")
     error = body.get("error")
-    if body.keys() == {"error"} and isinstance(error, dict) and isinstance(error.get("code"), int) and "message" in error:
+    if (
+        body.keys() == {"error"}
+        and isinstance(error, dict)
+        and isinstance(error.get("code"), int)
+        and "message" in error
+    ):
         raise ValueError(f"the body is an error with code {error['code']}")
     return body

@@ -194,7 +194,9 @@ def read_login(
     logging.getLogger("keystoneauth").setLevel(logging.ERROR)
     http_session = requests.Session()
     for scheme in ("http://", "https://"):
-        http_session.mount(scheme, TlsRedirectAdapter(limits.total, 2, ignore_hostname=ignore_hostname and not insecure))
+        http_session.mount(
+            scheme, TlsRedirectAdapter(limits.total, 2, ignore_hostname=ignore_hostname and not insecure)
+        )
     http_session.hooks["response"].append(_log_response)
     connection = session.Session(
         session=http_session,

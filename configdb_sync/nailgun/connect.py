@@ -69,7 +69,9 @@ def connect(
 
     def way(base: str) -> Transport:
         secure = trust.file if base.startswith("https:") else None
-        return HttpTransport(base, limits=limits, ca_file=secure, ignore_hostname=trust.ignore_hostname, ca_option=NAILGUN.ca_option)
+        return HttpTransport(
+            base, limits=limits, ca_file=secure, ignore_hostname=trust.ignore_hostname, ca_option=NAILGUN.ca_option
+        )
 
     def login(base: str) -> TokenSource | None:
         given = environ

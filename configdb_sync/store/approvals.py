@@ -89,7 +89,8 @@ class Approvals:
             connection.execute(sa.delete(WITHHELD).where(here, WITHHELD.c.runs >= APPROVAL_LIFETIME_RUNS))
             if digest is not None:
                 again = sa.and_(
-                    WITHHELD.c.digest == digest, sa.or_(WITHHELD.c.approved_at.is_(None), WITHHELD.c.consumed_by.is_not(None))
+                    WITHHELD.c.digest == digest,
+                    sa.or_(WITHHELD.c.approved_at.is_(None), WITHHELD.c.consumed_by.is_not(None)),
                 )
                 connection.execute(sa.delete(WITHHELD).where(again))
                 if not connection.execute(sa.select(WITHHELD.c.digest).where(WITHHELD.c.digest == digest)).first():

@@ -67,7 +67,9 @@ class RemoteEnvironment:
             self._tenant = self._owners.get_home_tenant(self._environment_id, None, self._default_tenant)
             return
         found = self._environment.levels
-        if found != self._level_names[: len(found)] and not self._client.has_levels(self._environment, self._level_names):
+        if found != self._level_names[: len(found)] and not self._client.has_levels(
+            self._environment, self._level_names
+        ):
             raise EnvironmentMismatchError(
                 f"environment {self._environment_id} in ConfigDB has the hierarchy levels {_format_level_names(found)},"
                 f" the settings say {_format_level_names(self._level_names)}; nothing was changed",

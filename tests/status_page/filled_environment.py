@@ -87,4 +87,4 @@ def _insert_run(connection: sa.Connection, environment: int, number: int, nodes:
     connection.execute(sa.insert(RUN_NODES), rows)
     for node in failed:
         told = {"node": node, "number": 0, "data_source": "globals", "message": "the file changed", "run": identity}
-        connection.execute(sa.insert(OPEN_PROBLEMS).values(environment=environment, place="made", **told))
+        connection.execute(sa.insert(OPEN_PROBLEMS).values(environment=environment, source="made", **told))

@@ -115,7 +115,7 @@ def test_nodes_longest_not_done_come_first(begin: Begin) -> None:
     assert begin("req-2").order_nodes(THERE) == ["1", "2", "3"]
     finish(begin("req-3"), "req-3", node("1"), node("2", errors.NodeError("silent")))
     assert begin("req-4").order_nodes([*THERE, "4"]) == ["4", "2", "3", "1"]
-    assert begin("req-5", place="directory:/y").order_nodes(THERE) == ["1", "2", "3"]
+    assert begin("req-5", source="directory:/y").order_nodes(THERE) == ["1", "2", "3"]
 
 
 def test_nodes_done_are_known_though_the_run_is_killed(begin: Begin, clock: ManualClock) -> None:
