@@ -1,1 +1,1 @@
-"""MCollective over a message broker: the protocol alone; it knows neither Fuel nor Hiera (U8, U10)."""
+"""An MCollective client. This package implements only the protocol and knows nothing of Fuel or Hiera (U8, U10)."""

@@ -1,4 +1,4 @@
-"""Connections to the brokers of the pool: login, messages, fail-over, and the check of a broker without any node."""
+"""Broker connections: login, sending and receiving, failover within the pool, and a broker health check."""
 
 from __future__ import annotations
 
@@ -21,10 +21,10 @@ from configdb_sync.mcollective.transport import BrokerLostError, Inbox, Message,
 _log = logging.getLogger(__name__)
 
 _UNREACHABLE_HINT = (
-    "check that the broker runs; --mco-connect-limit and --mco-attempts set how long and how often it is tried"
+    "check that the broker is running; --mco-connect-limit and --mco-attempts set the timeout and number of attempts"
 )
 _STOMP_VERSION = "1.1"
-"""The version that we request; without a request the broker speaks 1.0 (STOMP 1.2, Protocol Negotiation)."""
+"""The version we request. Without a request, the broker falls back to 1.0 (STOMP 1.2, Protocol Negotiation)."""
 _INITIAL_BACKOFF_SECONDS = 0.1
 _MAX_BACKOFF_SECONDS = 2.0
 _MAX_MISSED_HEARTBEATS = 2.5
@@ -33,24 +33,24 @@ _PERMANENT_ERROR_PATTERN = re.compile(r"not_found|access_refused|precondition_fa
 
 
 class BrokerUnreachableError(BusError):
-    """No broker of the pool could be connected to within the limits."""
+    """No broker in the pool accepted a connection within the configured timeout and number of attempts."""
 
 
 class IncompatibleBrokerError(BrokerUnreachableError):
-    """The broker and we don't agree on TLS or on the version of STOMP; trying again would not help."""
+    """The broker's TLS setup or STOMP version is incompatible with ours, so retrying would not help."""
 
 
 class LoginRefusedError(BusError):
-    """The broker refused the login or the virtual host; trying again would not help."""
+    """The broker rejected the credentials or the virtual host, so retrying would not help."""
 
 
 class BrokerConnection:
-    """A connection that is logged in."""
+    """An authenticated STOMP connection to one broker."""
 
     def __init__(self, host: BrokerHost, settings: BusSettings, clock: transport.MonotonicClock, name: str) -> None:
-        """Connect and log in within the limit. ``name``: of the queue for replies.
+        """Connect and log in within the connect timeout. ``name`` becomes part of the reply queue's name.
 
-        Raises ``UnreachableError`` and ``LoginRefusedError``, which name the host and the phase.
+        Raises ``BrokerUnreachableError`` or ``LoginRefusedError``.
         """
         self.host = host
         self.reply_queue: ReplyQueue = settings.connector.build_reply_queue(name)
@@ -74,37 +74,37 @@ class BrokerConnection:
             self._connection.send(target.destination, body, headers=dict(target.headers))
 
     def subscribe(self, destination: str, name: str) -> None:
-        """Subscribe to a destination; what comes is received like replies. Raises ``BrokerLostError``."""
+        """Subscribe to a destination, whose messages ``receive`` then returns. Raises ``BrokerLostError``."""
         with self._annotate_errors("subscribe"):
             self._connection.subscribe(destination, name)
 
-    def receive(self, seconds: float) -> Message | None:
-        """Return the next message, None if none comes within ``seconds``. Raises ``BrokerLostError``."""
-        deadline = self._clock() + seconds
-        # Nothing was read until now, so the time before doesn't count as the broker's silence.
-        listening = self._clock()
+    def receive(self, timeout: float) -> Message | None:
+        """Return the next message, or None if none arrives within ``timeout`` seconds. Raises ``BrokerLostError``."""
+        deadline = self._clock() + timeout
+        # The socket was not being read before this call, so earlier time does not count against the heartbeat.
+        started_at = self._clock()
         while True:
             message = self._inbox.pop()
             if message is not None:
                 return message
-            left = deadline - self._clock()
+            remaining = deadline - self._clock()
             try:
                 with self._annotate_errors("call"):
-                    self._transport.poll(min(max(left, 0.0), _POLL_SECONDS))
+                    self._transport.poll(min(max(remaining, 0.0), _POLL_SECONDS))
             except BrokerLostError:
                 if self._inbox.size:
                     continue
                 raise
-            silent = self._clock() - max(self._transport.last_received_at, listening)
-            if self._heartbeat_timeout and silent > self._heartbeat_timeout:
+            idle_seconds = self._clock() - max(self._transport.last_received_at, started_at)
+            if self._heartbeat_timeout and idle_seconds > self._heartbeat_timeout:
                 self._transport.close()
-                raise self._build_lost_error(f"nothing came from the broker for {silent:.0f} s, no heartbeat either")
-            if left <= 0:
+                raise self._build_lost_error(f"no data or heartbeat received for {idle_seconds:.0f} s")
+            if remaining <= 0:
                 return self._inbox.pop()
 
     @property
     def is_usable(self) -> bool:
-        """Whether the connection is still up, as far as can be told without waiting."""
+        """Whether the connection still appears to be up. Does not block."""
         try:
             self._transport.poll(0)
         except BrokerLostError:
@@ -112,7 +112,7 @@ class BrokerConnection:
         return self._transport.is_connected() and self._inbox.error is None
 
     def close(self) -> None:
-        """Send DISCONNECT if that needs no waiting, and close. May be called again."""
+        """Send DISCONNECT if that does not block, then close the socket. Safe to call more than once."""
         if self._transport.is_connected():
             self._connection.disconnect()
         self._transport.close()
@@ -126,12 +126,12 @@ class BrokerConnection:
                 phase = "handshake"
                 sock = transport.start_tls(sock, self.host, self._deadline, self._clock)
         except ssl.SSLError as error:
-            what, hint = tls_errors.explain(error, "plugin.rabbitmq.pool.N.ssl.ca in MCollective's client.cfg")
-            kind = IncompatibleBrokerError if tls_errors.is_permanent(error) else BrokerUnreachableError
-            raise kind(f"the broker {self.host} can't be used: {what}", hint=hint, phase=phase) from error
+            reason, hint = tls_errors.explain(error, "plugin.rabbitmq.pool.N.ssl.ca in MCollective's client.cfg")
+            error_type = IncompatibleBrokerError if tls_errors.is_permanent(error) else BrokerUnreachableError
+            raise error_type(f"cannot connect to broker {self.host}: {reason}", hint=hint, phase=phase) from error
         except TimeoutError as error:
             raise self._build_unreachable_error(
-                phase, f"no answer within {self._settings.limits.connect_timeout:g} s"
+                phase, f"no response within {self._settings.limits.connect_timeout:g} s"
             ) from error
         except OSError as error:
             raise self._build_unreachable_error(phase, sanitize_line(str(error.strerror or error))) from error
@@ -142,67 +142,68 @@ class BrokerConnection:
         return PollingTransport(sock, self._settings.vhost, self._inbox, limits, self._clock)
 
     def _log_in(self) -> float:
-        """Log in; return how many seconds of silence mean that the broker is gone, 0 for any."""
-        beat = self._settings.heartbeat
-        # We promise no heartbeats: nothing would send them while the caller works on an outcome.
-        headers = {"heart-beat": f"0,{beat * 1000 - 500}"} if beat else {}
+        """Log in and return the heartbeat timeout in seconds, or 0 if heartbeats are disabled."""
+        interval = self._settings.heartbeat
+        # Do not offer to send heartbeats: no thread would send them while the caller processes a reply.
+        headers = {"heart-beat": f"0,{interval * 1000 - 500}"} if interval else {}
         try:
             self._connection.connect(self.host.user, self.host.password, headers=headers, with_connect_command=True)
             while self._inbox.connected_headers is None and self._inbox.error is None:
-                left = self._deadline - self._clock()
-                if left <= 0:
-                    limit = self._settings.limits.connect_timeout
+                remaining = self._deadline - self._clock()
+                if remaining <= 0:
+                    timeout = self._settings.limits.connect_timeout
                     raise self._build_unreachable_error(
-                        "handshake", f"it accepted the connection and sent nothing for {limit:g} s"
+                        "handshake", f"it accepted the connection and sent nothing for {timeout:g} s"
                     )
-                self._transport.poll(min(left, _POLL_SECONDS))
+                self._transport.poll(min(remaining, _POLL_SECONDS))
         except BrokerLostError as error:
             if self._inbox.error is None and self._inbox.connected_headers is None:
                 raise self._build_unreachable_error("handshake", self._mask_secrets(error.message)) from error
         if self._inbox.connected_headers is None:
             assert self._inbox.error is not None
             user, vhost = self.host.user, self._settings.vhost
+            reason = self._format_broker_error(self._inbox.error)
             raise LoginRefusedError(
-                f"the broker {self.host} refused user {user!r} at vhost {vhost!r}: {self._format_broker_error(self._inbox.error)}",
-                hint="check user, password and vhost in MCollective's client.cfg",
+                f"broker {self.host} refused user {user!r} on vhost {vhost!r}: {reason}",
+                hint="check the user, password and vhost in MCollective's client.cfg",
                 phase="login",
             )
         version = str(self._inbox.connected_headers.get("version", "1.0"))
         if version != _STOMP_VERSION:
             raise IncompatibleBrokerError(
-                f"the broker {self.host} speaks STOMP {sanitize_line(version)[:20]}, not {_STOMP_VERSION} as requested",
-                hint="use a broker with STOMP 1.1, such as RabbitMQ with its plugin rabbitmq_stomp",
+                f"broker {self.host} speaks STOMP {sanitize_line(version)[:20]}, not {_STOMP_VERSION} as requested",
+                hint="use a broker with STOMP 1.1 support, such as RabbitMQ with the rabbitmq_stomp plugin",
                 phase="login",
             )
-        return _compute_heartbeat_timeout(self._inbox.connected_headers.get("heart-beat", "0,0"), beat)
+        return _compute_heartbeat_timeout(self._inbox.connected_headers.get("heart-beat", "0,0"), interval)
 
     @contextmanager
     def _annotate_errors(self, phase: str) -> Iterator[None]:
-        """Add host and phase to errors of the connection; raise one if the broker has sent an error."""
+        """Add the host and phase to connection errors, and raise one if the broker sent an ERROR frame."""
         try:
             yield
             if self._inbox.error is not None:
                 self._transport.close()
-                raise BrokerLostError("the broker ended the connection")
+                raise BrokerLostError("the broker closed the connection")
         except BrokerLostError as error:
             raise self._build_lost_error(error.message, phase) from error
 
-    def _build_lost_error(self, what: str, phase: str = "call") -> BrokerLostError:
-        text = None
+    def _build_lost_error(self, reason: str, phase: str = "call") -> BrokerLostError:
+        broker_message = None
         if self._inbox.error is not None:
-            # The broker gave its reason just before it hung up.
-            text = self._format_broker_error(self._inbox.error)
-            what = f"the broker ended the connection: {text}"
+            # The broker sent its reason just before it closed the connection.
+            broker_message = self._format_broker_error(self._inbox.error)
+            reason = f"the broker closed the connection: {broker_message}"
         return BrokerLostError(
-            f"the broker {self.host} was lost: {self._mask_secrets(what)}",
+            f"lost the connection to broker {self.host}: {self._mask_secrets(reason)}",
             hint="see the broker's log",
             phase=phase,
-            broker_message=text,
-            is_permanent=text is not None and _PERMANENT_ERROR_PATTERN.search(text) is not None,
+            broker_message=broker_message,
+            is_permanent=broker_message is not None and _PERMANENT_ERROR_PATTERN.search(broker_message) is not None,
         )
 
     def _format_broker_error(self, error: str) -> str:
-        # Hidden before it is cut, or part of a secret could be left.
+        # Mask before truncating, or part of a secret could survive.
         return self._mask_secrets(sanitize_line(self._mask_secrets(error))) or "no reason given"
 
     def _mask_secrets(self, text: str) -> str:
@@ -210,21 +211,21 @@ class BrokerConnection:
             text = text.replace(secret, "***")
         return text
 
-    def _build_unreachable_error(self, phase: str, why: str) -> BrokerUnreachableError:
+    def _build_unreachable_error(self, phase: str, reason: str) -> BrokerUnreachableError:
         return BrokerUnreachableError(
-            f"the broker {self.host} can't be used: {why}", hint=_UNREACHABLE_HINT, phase=phase
+            f"cannot connect to broker {self.host}: {reason}", hint=_UNREACHABLE_HINT, phase=phase
         )
 
 
-def _compute_heartbeat_timeout(heart_beat: str, asked: int) -> float:
-    promised = re.fullmatch(r"\s*([0-9]{1,9})\s*,.*", heart_beat)
-    if not asked or promised is None or int(promised[1]) == 0:
+def _compute_heartbeat_timeout(header: str, requested_seconds: int) -> float:
+    match = re.fullmatch(r"\s*([0-9]{1,9})\s*,.*", header)
+    if not requested_seconds or match is None or int(match[1]) == 0:
         return 0.0
-    return _MAX_MISSED_HEARTBEATS * max(asked, int(promised[1]) / 1000)
+    return _MAX_MISSED_HEARTBEATS * max(requested_seconds, int(match[1]) / 1000)
 
 
 class BrokerPool:
-    """Lends connections, each to one call at a time; may be used from several threads."""
+    """A thread-safe pool of connections. Each connection serves one call at a time."""
 
     def __init__(self, settings: BusSettings, clock: Clock) -> None:
         self._settings = settings
@@ -233,110 +234,115 @@ class BrokerPool:
         self._idle: list[BrokerConnection] = []
         self._preferred_index = 0
 
-    def acquire(self, patience: float = 0.0) -> BrokerConnection:
-        """Return a free connection, or a new one. Raises ``BusError``.
+    def acquire(self, retry_seconds: float = 0.0) -> BrokerConnection:
+        """Return an idle connection or open a new one. Raises ``BusError``.
 
-        ``patience``: seconds of trying beyond the number of attempts, for a broker that was there a moment ago.
+        Keeps retrying for at least ``retry_seconds``, even after the configured number of attempts, which gives a
+        broker time to restart.
         """
         while True:
             with self._lock:
-                link = self._idle.pop() if self._idle else None
-            if link is None:
-                return self._connect(patience)
-            if link.is_usable:
-                return link
-            link.close()
+                connection = self._idle.pop() if self._idle else None
+            if connection is None:
+                return self._connect(retry_seconds)
+            if connection.is_usable:
+                return connection
+            connection.close()
 
-    def release(self, link: BrokerConnection) -> None:
-        """Take a connection back for the next call."""
+    def release(self, connection: BrokerConnection) -> None:
+        """Return a connection to the pool."""
         with self._lock:
-            self._idle.append(link)
+            self._idle.append(connection)
 
     def close(self) -> None:
-        """Close the connections that are free."""
+        """Close all idle connections."""
         with self._lock:
-            links, self._idle = self._idle, []
-        for link in links:
-            link.close()
+            connections, self._idle = self._idle, []
+        for connection in connections:
+            connection.close()
 
-    def _connect(self, patience: float) -> BrokerConnection:
+    def _connect(self, retry_seconds: float) -> BrokerConnection:
         hosts = self._settings.hosts
         failures: dict[str, BusError] = {}
-        end = self._clock.monotonic() + patience
+        deadline = self._clock.monotonic() + retry_seconds
         attempts = 0
-        left = set(range(len(hosts)))
-        while left and (attempts < self._settings.limits.attempts or self._clock.monotonic() < end):
+        candidates = set(range(len(hosts)))
+        while candidates and (attempts < self._settings.limits.attempts or self._clock.monotonic() < deadline):
             if attempts:
                 self._clock.sleep(min(_INITIAL_BACKOFF_SECONDS * 2 ** min(attempts - 1, 10), _MAX_BACKOFF_SECONDS))
             attempts += 1
-            for step in range(len(hosts)):
-                place = (self._preferred_index + step) % len(hosts)
-                if place not in left:
+            for offset in range(len(hosts)):
+                index = (self._preferred_index + offset) % len(hosts)
+                if index not in candidates:
                     continue
                 try:
                     name = generate_message_id()[:12]
-                    link = BrokerConnection(hosts[place], self._settings, self._clock.monotonic, name)
+                    connection = BrokerConnection(hosts[index], self._settings, self._clock.monotonic, name)
                 except (BrokerUnreachableError, LoginRefusedError) as error:
-                    # A broker that accepted the login before may refuse it while it restarts.
-                    if isinstance(error, LoginRefusedError) and self._clock.monotonic() >= end:
+                    # A broker may reject valid credentials while it is restarting.
+                    if isinstance(error, LoginRefusedError) and self._clock.monotonic() >= deadline:
                         raise
-                    failures[str(hosts[place])] = error
+                    failures[str(hosts[index])] = error
                     if isinstance(error, IncompatibleBrokerError):
-                        left.remove(place)
+                        candidates.remove(index)
                     _log.debug("%s", error)
                 else:
-                    _log.debug("connected to broker %s", hosts[place])
-                    self._preferred_index = place
-                    return link
+                    _log.debug("connected to broker %s", hosts[index])
+                    self._preferred_index = index
+                    return connection
         if len(hosts) == 1:
-            only = failures[str(hosts[0])]
-            kind = IncompatibleBrokerError if isinstance(only, IncompatibleBrokerError) else BrokerUnreachableError
-            raise kind(_append_attempt_count(only.message, attempts), hint=only.hint, phase=only.phase)
+            failure = failures[str(hosts[0])]
+            error_type = (
+                IncompatibleBrokerError if isinstance(failure, IncompatibleBrokerError) else BrokerUnreachableError
+            )
+            raise error_type(_append_attempt_count(failure.message, attempts), hint=failure.hint, phase=failure.phase)
         raise BrokerUnreachableError(
-            _append_attempt_count("; ".join(f"{each.message} ({each.phase})" for each in failures.values()), attempts),
+            _append_attempt_count(
+                "; ".join(f"{failure.message} ({failure.phase})" for failure in failures.values()), attempts
+            ),
             hint=_UNREACHABLE_HINT,
             phase="connect",
         )
 
 
-def _append_attempt_count(what: str, attempts: int) -> str:
-    return f"{what} (tried {attempts} times)" if attempts > 1 else what
+def _append_attempt_count(message: str, attempts: int) -> str:
+    return f"{message} (tried {attempts} times)" if attempts > 1 else message
 
 
-def check_broker(host: BrokerHost, settings: BusSettings, clock: Clock, name: str) -> str:
-    """Check a broker without any node: log in, and get a message back over the directed and the broadcast exchange.
+def check_broker(host: BrokerHost, settings: BusSettings, clock: Clock, identity: str) -> str:
+    """Check a broker without involving any node, by sending a message to ourselves through both exchanges.
 
-    Returns the host and whether TLS is used. ``name``: an identity that nobody has. Each step has the time that a
-    connection has. Raises ``BusError``.
+    ``identity`` must not belong to a real node. Each step may take up to the connect timeout. Returns the host and its
+    TLS status for display. Raises ``BusError``.
     """
-    link = BrokerConnection(host, settings, clock.monotonic, name)
+    connection = BrokerConnection(host, settings, clock.monotonic, identity)
     try:
         connector = settings.connector
         for kind, target in (
-            ("directed", connector.route_to_node(name, link.reply_queue)),
-            ("broadcast", connector.route_to_all(name, link.reply_queue)),
+            ("directed", connector.route_to_node(identity, connection.reply_queue)),
+            ("broadcast", connector.route_to_all(identity, connection.reply_queue)),
         ):
-            link.subscribe(target.destination, f"{name}-{kind}")
-            # No node is asked, and none could read it.
-            body = f"{name} {kind}".encode("ascii")
-            link.send(target, body)
-            if not _wait_for_echo(link, body, settings.limits.connect_timeout, clock):
+            connection.subscribe(target.destination, f"{identity}-{kind}")
+            # Deliberately not a valid request, so that no node would act on it.
+            body = f"{identity} {kind}".encode("ascii")
+            connection.send(target, body)
+            if not _wait_for_echo(connection, body, settings.limits.connect_timeout, clock):
                 exchange = f"{settings.signer.collective}_{kind}"
                 raise BusError(
-                    f"the broker {host} took a message for {exchange} and did not deliver it in time",
-                    hint=f"see its exchange {exchange}, and the rights of user {host.user!r}",
+                    f"broker {host} accepted a message for {exchange} but did not deliver it in time",
+                    hint=f"check the exchange {exchange} and the permissions of user {host.user!r}",
                     phase="call",
                 )
     finally:
-        link.close()
-    tls = "without TLS" if host.tls is None else "TLS verified" if host.tls.verify else "TLS not verified"
-    return f"{host} ({tls})"
+        connection.close()
+    tls_status = "without TLS" if host.tls is None else "TLS verified" if host.tls.verify else "TLS not verified"
+    return f"{host} ({tls_status})"
 
 
-def _wait_for_echo(link: BrokerConnection, body: bytes, seconds: float, clock: Clock) -> bool:
-    end = clock.monotonic() + seconds
-    while (left := end - clock.monotonic()) > 0:
-        message = link.receive(left)
+def _wait_for_echo(connection: BrokerConnection, body: bytes, timeout: float, clock: Clock) -> bool:
+    deadline = clock.monotonic() + timeout
+    while (remaining := deadline - clock.monotonic()) > 0:
+        message = connection.receive(remaining)
         if message is not None and message.body == body:
             return True
     return False

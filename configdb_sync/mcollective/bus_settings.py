@@ -1,8 +1,8 @@
-"""The settings of the bus: hosts, login, key, limits, destinations; read from MCollective's own ``client.cfg``.
+"""Message bus settings, read from MCollective's ``client.cfg``.
 
-The file has ``key = value`` lines; ``plugin.d/NAME.cfg`` beside it holds options of plugin NAME. Environment variables
-override both: ``MCOLLECTIVE_PSK``, ``STOMP_USER``, ``STOMP_PASSWORD``, ``MCOLLECTIVE_RABBITMQ_POOL<N>_SSL_CERT`` and
-``_SSL_KEY``.
+The file consists of ``key = value`` lines. Options of the plugin NAME may also be in ``plugin.d/NAME.cfg`` next to it.
+These environment variables override both: ``MCOLLECTIVE_PSK``, ``STOMP_USER``, ``STOMP_PASSWORD``, and
+``MCOLLECTIVE_RABBITMQ_POOL<N>_SSL_CERT`` and ``_SSL_KEY``.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from configdb_sync.mcollective.envelope import CALLER_PATTERN, FUEL_TTL_SECONDS,
 
 @dataclass(frozen=True)
 class Destination:
-    """What a message is sent to, with the headers that belong to it."""
+    """A STOMP destination and the headers to send with a message to it."""
 
     destination: str
     headers: Mapping[str, str]
@@ -26,7 +26,7 @@ class Destination:
 
 @dataclass(frozen=True)
 class ReplyQueue:
-    """Where replies to a connection's requests go: the ``reply-to`` to send, and what to subscribe to, if anything."""
+    """A connection's reply queue: the ``reply-to`` header, and the destination to subscribe to, if any."""
 
     reply_to: str
     subscription: str | None = None
@@ -34,9 +34,9 @@ class ReplyQueue:
 
 @dataclass(frozen=True)
 class RabbitMQConnector:
-    """Where messages go: MCollective's connector ``rabbitmq``, two exchanges and temporary queues for replies.
+    """Routes messages like MCollective's ``rabbitmq`` connector, with two exchanges and temporary reply queues.
 
-    Another connector (ActiveMQ's topics and selectors) is a class with the same methods.
+    To support another broker, such as ActiveMQ, write a class with the same methods.
     """
 
     sender: str
@@ -45,31 +45,31 @@ class RabbitMQConnector:
     multiplex: bool = False
 
     def build_reply_queue(self, name: str) -> ReplyQueue:
-        """Return a temporary queue. The broker makes it from the header alone; subscribing to it is a fault."""
+        """Return a temporary queue. RabbitMQ creates it from the ``reply-to`` header and forbids subscribing to it."""
         return ReplyQueue(f"/temp-queue/mcollective_reply_{name}")
 
-    def route_to_node(self, identity: str, replies: ReplyQueue) -> Destination:
-        """Return the directed exchange with the node as the key. Raises ``BusError`` for what is no identity."""
+    def route_to_node(self, identity: str, reply_queue: ReplyQueue) -> Destination:
+        """Return the destination of one node. Raises ``BusError`` if ``identity`` is invalid."""
         if not IDENTITY_PATTERN.fullmatch(identity):
-            raise BusError(f"{identity[:80]!r} is no identity", hint="letters, digits, and . _ -")
-        return Destination(f"/exchange/{self.collective}_directed/{identity}", self._build_headers(replies))
+            raise BusError(f"{identity[:80]!r} is not a valid MCollective identity", hint=_IDENTITY_HINT)
+        return Destination(f"/exchange/{self.collective}_directed/{identity}", self._build_headers(reply_queue))
 
-    def route_to_all(self, agent: str, replies: ReplyQueue) -> Destination:
-        """Return the broadcast exchange with the agent as the key."""
-        place = f"/exchange/{self.collective}_broadcast"
-        return Destination(place if self.multiplex else f"{place}/{agent}", self._build_headers(replies))
+    def route_to_all(self, agent: str, reply_queue: ReplyQueue) -> Destination:
+        """Return the destination that broadcasts to ``agent`` on all nodes."""
+        exchange = f"/exchange/{self.collective}_broadcast"
+        return Destination(exchange if self.multiplex else f"{exchange}/{agent}", self._build_headers(reply_queue))
 
-    def _build_headers(self, replies: ReplyQueue) -> dict[str, str]:
+    def _build_headers(self, reply_queue: ReplyQueue) -> dict[str, str]:
         expiration = min((self.ttl + 10) * 1000, (1 << 32) - 1)
-        return {"reply-to": replies.reply_to, "expiration": str(expiration), "mc_sender": self.sender}
+        return {"reply-to": reply_queue.reply_to, "expiration": str(expiration), "mc_sender": self.sender}
 
 
 @dataclass(frozen=True)
 class BrokerTLS:
-    """TLS to a host.
+    """The TLS settings for one broker.
 
-    ``ca``: files of certificates to trust (none: the system's). ``cert`` and ``key``: files of our own. Without
-    ``verify`` any certificate is taken, and ``BusSettings.warnings`` says so.
+    ``ca`` lists the CA files to trust; if empty, the system's are used. ``cert`` and ``key`` are the client
+    certificate's files. If ``verify`` is false, any certificate is accepted and ``BusSettings.warnings`` has a warning.
     """
 
     ca: tuple[str, ...] = ()
@@ -81,7 +81,7 @@ class BrokerTLS:
 
 @dataclass(frozen=True)
 class BrokerHost:
-    """One broker of the pool."""
+    """One broker in the pool."""
 
     name: str
     port: int
@@ -95,26 +95,27 @@ class BrokerHost:
 
 @dataclass(frozen=True)
 class BusLimits:
-    """Limits of time and size.
-
-    ``connect``: seconds for one try at one host, login included. ``attempts``: tries at each host of the pool.
-    ``losses``: how often a call is resumed after a lost connection. ``stall``: seconds without progress of a
-    message that is being sent. ``window``: nodes asked at once that are still at work. ``request``, ``frame``: largest
-    message sent and received, in bytes (brokers from RabbitMQ 3.12.2 on cut the connection at 4 MiB).
-    """
+    """Timeouts, retry counts and size limits of the bus."""
 
     connect_timeout: float = 10.0
+    """Seconds for one attempt to connect and log in to one host."""
     attempts: int = 3
+    """Connection attempts per host."""
     reconnects: int = 3
+    """How many times a call resumes after losing its connection without having made progress."""
     send_timeout: float = 30.0
+    """Seconds that sending a message may go without progress."""
     window: int = 200
+    """Maximum number of nodes that process a request at the same time."""
     request_bytes: int = 4_000_000
+    """Maximum size of an outgoing message. RabbitMQ 3.12.2 and later close the connection at 4 MiB."""
     frame_bytes: int = 16 << 20
+    """Maximum size of an incoming message."""
 
 
 @dataclass(frozen=True)
 class BusSettings:
-    """The settings of a client of the bus. ``heartbeat``: seconds between the broker's heartbeats, 0 for none."""
+    """The settings of a bus client. ``heartbeat`` is the broker's heartbeat interval in seconds, or 0 for none."""
 
     hosts: tuple[BrokerHost, ...]
     signer: Signer
@@ -127,26 +128,27 @@ class BusSettings:
 
     @property
     def connector(self) -> RabbitMQConnector:
-        """Where messages go."""
+        """The connector that routes messages for these settings."""
         signer = self.signer
         return RabbitMQConnector(signer.identity, signer.ttl, signer.collective, self.multiplex)
 
     @property
     def secrets(self) -> tuple[str, ...]:
-        """Texts that no output may show."""
-        found = {self.signer.psk.decode("utf-8", "replace"), *(host.password for host in self.hosts)}
-        return tuple(sorted((one for one in found if one), key=len, reverse=True))
+        """The strings to mask in all output, longest first."""
+        secrets = {self.signer.psk.decode("utf-8", "replace"), *(host.password for host in self.hosts)}
+        return tuple(sorted((secret for secret in secrets if secret), key=len, reverse=True))
 
 
 DEFAULT_CONFIG_FILE = Path("/etc/mcollective/client.cfg")
 _OPTION_PATTERN = re.compile(r"(.+?)\s*=\s*(.+)")
 _TRUE_VALUES, _FALSE_VALUES = frozenset({"1", "y", "yes", "true", "t"}), frozenset({"0", "n", "no", "false", "f"})
 _MAX_POOL_SIZE = 64
+_IDENTITY_HINT = "use only letters, digits, dots, underscores and hyphens"
 
 
 @dataclass(frozen=True)
 class _ClientConfig:
-    """All options of the files by name (those of plugins without ``plugin.``), and the environment over them."""
+    """The options from all files, without their ``plugin.`` prefix, and the environment that overrides them."""
 
     file: Path
     values: Mapping[str, str] = field(repr=False)
@@ -155,15 +157,14 @@ class _ClientConfig:
     def get_string(self, name: str, default: str | None = None, variable: str | None = None) -> str:
         value = self.get(name, variable) or default
         if value is None:
-            named = f" and no variable {variable}" if variable else ""
-            raise SettingsError(
-                f"{self.file} has no {_format_option_name(name)}{named}", hint="name the file that has it"
-            )
+            option = _format_option_name(name)
+            alternative = f" or set {variable}" if variable else ""
+            raise SettingsError(f"{self.file} has no {option}", hint=f"add it to the file{alternative}")
         return value
 
     def get(self, name: str, variable: str | None = None) -> str | None:
-        found = self.environ.get(variable) if variable else None
-        return found or self.values.get(name)
+        override = self.environ.get(variable) if variable else None
+        return override or self.values.get(name)
 
     def get_int(self, name: str, default: int, low: int, high: int) -> int:
         value = self.values.get(name)
@@ -172,34 +173,36 @@ class _ClientConfig:
         if not (value.isascii() and value.isdigit() and len(value) < 12 and low <= int(value) <= high):
             raise SettingsError(
                 f"{self.file}: {_format_option_name(name)} is {value[:40]!r}",
-                hint=f"give a whole number from {low} to {high}",
+                hint=f"set it to an integer from {low} to {high}",
             )
         return int(value)
 
     def get_bool(self, name: str) -> bool:
         value = self.values.get(name, "0").lower()
         if value not in _TRUE_VALUES | _FALSE_VALUES:
-            raise SettingsError(f"{self.file}: {_format_option_name(name)} is {value[:40]!r}", hint="give 1 or 0")
+            raise SettingsError(f"{self.file}: {_format_option_name(name)} is {value[:40]!r}", hint="set it to 1 or 0")
         return value in _TRUE_VALUES
 
 
 def read_config(file: Path, environ: Mapping[str, str], *, identity: str, uid: int, limits: BusLimits) -> BusSettings:
-    """Return the settings that a ``client.cfg`` gives.
+    """Read the bus settings from a ``client.cfg``.
 
-    ``identity``: ours if the file names none; ``uid``: the caller's, shown to the nodes. Raises ``SettingsError`` that
-    names the file and the option, never a secret.
+    ``identity`` is the fallback if the file sets none. ``uid`` identifies the caller to the nodes. Raises
+    ``SettingsError``, which names the file and option but never a secret.
     """
     options = _ClientConfig(file, _read_all_options(file), environ)
-    for name, wanted in (("connector", "rabbitmq"), ("securityprovider", "psk")):
+    for name, required_value in (("connector", "rabbitmq"), ("securityprovider", "psk")):
         value = options.get_string(name, "activemq" if name == "connector" else "psk").lower()
-        if value != wanted:
-            raise SettingsError(f"{file}: {name} is {value[:40]!r}", hint=f"set it to {wanted}, as Fuel does")
+        if value != required_value:
+            raise SettingsError(f"{file}: {name} is {value[:40]!r}", hint=f"set it to {required_value}, as Fuel does")
     if options.get_bool("rabbitmq.use_reply_exchange"):
-        raise SettingsError(f"{file}: plugin.rabbitmq.use_reply_exchange is set", hint="Fuel has no such exchange")
+        raise SettingsError(
+            f"{file}: plugin.rabbitmq.use_reply_exchange is set", hint="remove it; Fuel has no reply exchange"
+        )
     options.get_string("rabbitmq.pool.size")
     hosts = tuple(
-        _parse_host(options, place)
-        for place in range(1, options.get_int("rabbitmq.pool.size", 1, 1, _MAX_POOL_SIZE) + 1)
+        _parse_host(options, index)
+        for index in range(1, options.get_int("rabbitmq.pool.size", 1, 1, _MAX_POOL_SIZE) + 1)
     )
     heartbeat = options.get_int("rabbitmq.heartbeat_interval", 0, 0, 86400)
     return BusSettings(
@@ -211,8 +214,8 @@ def read_config(file: Path, environ: Mapping[str, str], *, identity: str, uid: i
         multiplex=options.get_bool("rabbitmq.agents_multiplex"),
         limits=limits,
         warnings=tuple(
-            f"{host}: TLS without verification ({file}: plugin.rabbitmq.pool.{place}.ssl.fallback)"
-            for place, host in enumerate(hosts, 1)
+            f"{host}: TLS without verification ({file}: plugin.rabbitmq.pool.{index}.ssl.fallback)"
+            for index, host in enumerate(hosts, 1)
             if host.tls is not None and not host.tls.verify
         ),
     )
@@ -221,9 +224,9 @@ def read_config(file: Path, environ: Mapping[str, str], *, identity: str, uid: i
 def _parse_signer(options: _ClientConfig, identity: str, uid: int) -> Signer:
     identity = options.get_string("identity", identity)
     if not IDENTITY_PATTERN.fullmatch(identity):
-        raise SettingsError(f"{options.file}: identity is {identity[:40]!r}", hint="letters, digits, and . _ -")
-    kind = options.get_string("psk.callertype", "uid")
-    caller = f"identity={identity}" if kind == "identity" else f"uid={uid}"
+        raise SettingsError(f"{options.file}: identity is {identity[:40]!r}", hint=_IDENTITY_HINT)
+    caller_type = options.get_string("psk.callertype", "uid")
+    caller = f"identity={identity}" if caller_type == "identity" else f"uid={uid}"
     assert CALLER_PATTERN.fullmatch(caller)
     return Signer(
         identity=identity,
@@ -236,26 +239,26 @@ def _parse_signer(options: _ClientConfig, identity: str, uid: int) -> Signer:
     )
 
 
-def _parse_host(options: _ClientConfig, place: int) -> BrokerHost:
-    pool = f"rabbitmq.pool.{place}"
+def _parse_host(options: _ClientConfig, index: int) -> BrokerHost:
+    pool = f"rabbitmq.pool.{index}"
     return BrokerHost(
         name=options.get_string(f"{pool}.host"),
         port=options.get_int(f"{pool}.port", 61613, 1, 65535),
         user=options.get_string(f"{pool}.user", variable="STOMP_USER"),
         password=options.get_string(f"{pool}.password", variable="STOMP_PASSWORD"),
-        tls=_parse_tls(options, place) if options.get_bool(f"{pool}.ssl") else None,
+        tls=_parse_tls(options, index) if options.get_bool(f"{pool}.ssl") else None,
     )
 
 
-def _parse_tls(options: _ClientConfig, place: int) -> BrokerTLS:
-    pool, variable = f"rabbitmq.pool.{place}.ssl", f"MCOLLECTIVE_RABBITMQ_POOL{place}_SSL"
-    ca = tuple(one.strip() for one in options.get_string(f"{pool}.ca", "").split(",") if one.strip())
+def _parse_tls(options: _ClientConfig, index: int) -> BrokerTLS:
+    pool, variable = f"rabbitmq.pool.{index}.ssl", f"MCOLLECTIVE_RABBITMQ_POOL{index}_SSL"
+    ca = tuple(path.strip() for path in options.get_string(f"{pool}.ca", "").split(",") if path.strip())
     return BrokerTLS(
         ca=ca,
         cert=options.get(f"{pool}.cert", f"{variable}_CERT"),
         key=options.get(f"{pool}.key", f"{variable}_KEY"),
         ciphers=options.get(f"{pool}.ciphers"),
-        # Ruby's client falls back to no verification where it lacks a file; here only where there is nothing to trust.
+        # Ruby's client skips verification if any file is missing. We skip it only if no CA is configured.
         verify=bool(ca) or not options.get_bool(f"{pool}.fallback"),
     )
 
@@ -263,8 +266,8 @@ def _parse_tls(options: _ClientConfig, place: int) -> BrokerTLS:
 def _read_all_options(file: Path) -> dict[str, str]:
     values = {name.removeprefix("plugin."): value for name, value in _read_option_file(file)}
     directory = file.parent / "plugin.d"
-    for more in sorted(directory.glob("*.cfg")) if directory.is_dir() else ():
-        values |= {f"{more.stem}.{name}": value for name, value in _read_option_file(more)}
+    for plugin_file in sorted(directory.glob("*.cfg")) if directory.is_dir() else ():
+        values |= {f"{plugin_file.stem}.{name}": value for name, value in _read_option_file(plugin_file)}
     return values
 
 
@@ -273,12 +276,12 @@ def _read_option_file(file: Path) -> list[tuple[str, str]]:
         content = file.read_bytes()
     except OSError as error:
         raise SettingsError(
-            f"MCollective's settings {file} can't be read: {error.strerror}", hint="name them with --mco-config"
+            f"cannot read the MCollective configuration {file}: {error.strerror}", hint="set the path with --mco-config"
         ) from error
-    # A key may be any bytes: they must come out as they went in.
+    # The pre-shared key may contain arbitrary bytes, which must survive decoding.
     lines = content.decode("utf-8", "surrogateescape").split("\n")
-    found = (_OPTION_PATTERN.fullmatch(line.rstrip()) for line in lines if not line.lstrip().startswith("#"))
-    return [(match[1].strip(), match[2]) for match in found if match]
+    matches = (_OPTION_PATTERN.fullmatch(line.rstrip()) for line in lines if not line.lstrip().startswith("#"))
+    return [(match[1].strip(), match[2]) for match in matches if match]
 
 
 def _format_option_name(name: str) -> str:

@@ -1,4 +1,4 @@
-"""Calls to nodes' agents over the bus: ask, match replies to nodes, ask again after a lost connection (U8, U14)."""
+"""The RPC client: sends requests to agents, matches replies to nodes, and resends after a reconnect (U8, U14)."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ _MIN_SLOT_SECONDS = 1.0
 
 
 class BusRpc(Rpc):
-    """The real bus. Calls may run at the same time, nested or in threads: each has a connection of its own."""
+    """RPC over a real broker. Calls may be nested or run in several threads, because each gets its own connection."""
 
     def __init__(self, settings: BusSettings, clock: Clock | None = None) -> None:
         self._settings = settings
@@ -53,7 +53,7 @@ class BusRpc(Rpc):
 
     @property
     def counts(self) -> ReplyCounts:
-        """See ``outcomes.Rpc``."""
+        """Counters of discarded messages and lost connections."""
         return self._counts
 
     def __enter__(self) -> Self:
@@ -63,7 +63,7 @@ class BusRpc(Rpc):
         self.close()
 
     def close(self) -> None:
-        """Close the connections that no call uses."""
+        """Close the idle connections."""
         self._pool.close()
 
     def call_each(
@@ -75,49 +75,51 @@ class BusRpc(Rpc):
         timeout: float,
         repeatable: bool = True,
     ) -> Iterator[Outcome]:
-        """See ``outcomes.Rpc``."""
+        """Send each node its own request and yield the outcomes; see ``Rpc.call_each``."""
         caller = self._settings.signer.caller
-        # Most calls ask all nodes the same: one body for all of them.
-        made: dict[int, bytes] = {}
+        # Most calls send the same data to every node, so serialize each distinct object only once.
+        body_cache: dict[int, bytes] = {}
         for data in requests.values():
-            if id(data) not in made:
-                made[id(data)] = envelope.build_rpc_request(agent, action, caller, data)
-        bodies = {identity: made[id(data)] for identity, data in requests.items()}
+            if id(data) not in body_cache:
+                body_cache[id(data)] = envelope.build_rpc_request(agent, action, caller, data)
+        bodies = {identity: body_cache[id(data)] for identity, data in requests.items()}
         return self._start_call(agent, bodies, timeout, repeatable)
 
     def discover(self, *, timeout: float, expected: Collection[str] = ()) -> list[str]:
-        """See ``outcomes.Rpc``."""
-        replies = _ReplyFilter(self._settings, (), self._increment_counter)
+        """Return the identities of the nodes that reply to a ping; see ``Rpc.discover``."""
+        reply_filter = _ReplyFilter(self._settings, (), self._increment_counter)
         losses = 0
         while True:
-            link = self._pool.acquire()
+            connection = self._pool.acquire()
             try:
-                self._collect_pongs(link, replies, set(expected), timeout)
+                self._collect_pongs(connection, reply_filter, set(expected), timeout)
             except BrokerLostError as error:
-                link.close()
+                connection.close()
                 self._increment_counter("lost_connections")
                 if error.is_permanent or losses == self._settings.limits.reconnects:
                     raise
                 losses += 1
             except BaseException:
-                link.close()
+                connection.close()
                 raise
             else:
-                self._pool.release(link)
-                _log.debug("%d nodes answered a ping of all", len(replies.responders))
-                return sorted(replies.responders, key=natural_sort_key)
+                self._pool.release(connection)
+                _log.debug("%d nodes replied to the discovery ping", len(reply_filter.responders))
+                return sorted(reply_filter.responders, key=natural_sort_key)
 
-    def _collect_pongs(self, link: BrokerConnection, replies: _ReplyFilter, due: set[str], timeout: float) -> None:
-        replies.request_id = generate_message_id()
+    def _collect_pongs(
+        self, connection: BrokerConnection, reply_filter: _ReplyFilter, expected: set[str], timeout: float
+    ) -> None:
+        reply_filter.request_id = generate_message_id()
         deadline = self._clock.monotonic() + timeout
-        self._ping(link, replies.request_id)
-        while not due or not due <= replies.responders:
-            message = link.receive(max(0.0, deadline - self._clock.monotonic()))
+        self._ping(connection, reply_filter.request_id)
+        while not expected or not expected <= reply_filter.responders:
+            message = connection.receive(max(0.0, deadline - self._clock.monotonic()))
             if message is None or self._clock.monotonic() > deadline + _GRACE_SECONDS:
                 return
-            found = replies.accept(message)
-            if found is not None and not envelope.is_pong(found.body):
-                replies.responders.discard(found.sender)
+            reply = reply_filter.accept(message)
+            if reply is not None and not envelope.is_pong(reply.body):
+                reply_filter.responders.discard(reply.sender)
                 self._increment_counter("unreadable")
 
     def _start_call(
@@ -128,7 +130,7 @@ class BusRpc(Rpc):
             connector.route_to_node(identity, connector.build_reply_queue(""))
             size = len(body) * 4 // 3 if self._settings.base64 else len(body)
             if size > limit:
-                raise MarshalError(f"a request of {size} bytes, more than {limit}", node=identity)
+                raise MarshalError(f"the request is {size} bytes, which exceeds the limit of {limit}", node=identity)
         nodes = NodeQueue(bodies, self._settings.limits.window, timeout)
         return self._iter_outcomes(
             _Call(agent, bodies, timeout, nodes, _ReplyFilter(self._settings, bodies, self._increment_counter)),
@@ -137,114 +139,122 @@ class BusRpc(Rpc):
 
     def _iter_outcomes(self, call: _Call, repeatable: bool) -> Iterator[Outcome]:
         nodes = call.nodes
-        link: BrokerConnection | None = None
+        connection: BrokerConnection | None = None
         losses = 0
         try:
             while nodes.has_pending:
-                if link is None:
-                    link = self._pool.acquire(call.timeout if losses else 0.0)
+                if connection is None:
+                    connection = self._pool.acquire(call.timeout if losses else 0.0)
                     call.reply_filter.request_id, call.reply_filter.ping_id = (
                         generate_message_id(),
                         generate_message_id(),
                     )
                 try:
-                    outcomes = self._send_and_receive(link, call)
+                    outcomes = self._send_and_receive(connection, call)
                 except BrokerLostError as error:
                     _log.debug("%s", error)
-                    link.close()
-                    link = None
+                    connection.close()
+                    connection = None
                     losses += 1
                     if error.is_permanent:
                         raise _build_aborted_call_error(error, nodes.pending, losses) from error
                     self._increment_counter("lost_connections")
                     if not repeatable:
-                        hint = "the connection was lost after the node had been asked: it may have done it"
-                        yield from [NoReply(identity, hint) for identity in nodes.abandon_sent()]
+                        reason = "the connection was lost after the request was sent, so the node may have executed it"
+                        yield from [NoReply(identity, reason) for identity in nodes.abandon_sent()]
                     nodes.mark_all_absent(self._clock.monotonic())
                     call.next_ping_at = 0.0
                     if losses > self._settings.limits.reconnects and nodes.has_pending:
                         raise _build_aborted_call_error(error, nodes.pending, losses) from error
                     continue
                 if outcomes:
-                    # A broker also drops a client that fetches nothing for half a minute: a slow caller must get to
-                    # its end.
+                    # Brokers also drop a client that has not read for 30 seconds. Count only losses without progress,
+                    # so that a slow caller can still finish.
                     losses = 0
                 yield from outcomes
         except BaseException:
-            if link is not None:
-                link.close()
+            if connection is not None:
+                connection.close()
             raise
-        if link is not None:
-            self._pool.release(link)
+        if connection is not None:
+            self._pool.release(connection)
 
-    def _send_and_receive(self, link: BrokerConnection, call: _Call) -> list[Outcome]:
-        """Ask the nodes whose turn it is and wait for one message; return the outcomes that this brings."""
+    def _send_and_receive(self, connection: BrokerConnection, call: _Call) -> list[Outcome]:
+        """Send the requests that are due, wait for one message, and return the resulting outcomes."""
         now, nodes = self._clock.monotonic, call.nodes
         while (identity := nodes.pop_next(now())) is not None:
-            target = self._settings.connector.route_to_node(identity, link.reply_queue)
-            link.send(target, self._get_signed_request(call.bodies[identity], call))
-            _log.debug("asked agent %s of node %s", call.agent, identity)
-        absent = nodes.absent
-        if absent and now() >= call.next_ping_at:
-            self._ping(link, call.reply_filter.ping_id, absent if len(absent) <= _MAX_PING_FILTER_NODES else ())
+            target = self._settings.connector.route_to_node(identity, connection.reply_queue)
+            connection.send(target, self._get_signed_request(call.bodies[identity], call))
+            _log.debug("sent a request to agent %s on node %s", call.agent, identity)
+        absent_nodes = nodes.absent
+        if absent_nodes and now() >= call.next_ping_at:
+            self._ping(
+                connection,
+                call.reply_filter.ping_id,
+                absent_nodes if len(absent_nodes) <= _MAX_PING_FILTER_NODES else (),
+            )
             call.next_ping_at = now() + _PING_INTERVAL_SECONDS
-        wait = nodes.get_wait_seconds(now())
-        # What came while the caller was busy still counts, though its time is over.
-        message = link.receive(max(_GRACE_SECONDS, min(wait, _PING_INTERVAL_SECONDS) if absent else wait))
+        wait_seconds = nodes.get_wait_seconds(now())
+        # Accept replies that arrived while the caller was busy, even if their deadline has passed.
+        message = connection.receive(
+            max(_GRACE_SECONDS, min(wait_seconds, _PING_INTERVAL_SECONDS) if absent_nodes else wait_seconds)
+        )
         outcome = None if message is None else self._handle_message(message, call)
         if outcome is not None:
             call.overdue_polls = 0
             return [outcome]
-        call.overdue_polls += wait <= 0
+        call.overdue_polls += wait_seconds <= 0
         if message is None or call.overdue_polls > _MAX_OVERDUE_POLLS:
             return [self._build_timeout_outcome(identity, call) for identity in nodes.pop_expired(now())]
         return []
 
     def _handle_message(self, message: Message, call: _Call) -> Outcome | None:
-        found = call.reply_filter.accept(message)
-        if found is None:
+        reply = call.reply_filter.accept(message)
+        if reply is None:
             return None
-        if found.request_id == call.reply_filter.ping_id:
-            call.nodes.mark_present(found.sender)
+        if reply.request_id == call.reply_filter.ping_id:
+            call.nodes.mark_present(reply.sender)
             return None
-        if not call.nodes.mark_replied(found.sender):
+        if not call.nodes.mark_replied(reply.sender):
             self._increment_counter("late")
             return None
-        _log.debug("agent %s of node %s answered, %d bytes", call.agent, found.sender, len(found.body))
+        _log.debug("agent %s on node %s replied with %d bytes", call.agent, reply.sender, len(reply.body))
         try:
-            answer = envelope.parse_rpc_reply(found.body)
+            rpc_reply = envelope.parse_rpc_reply(reply.body)
         except UnreadableMessageError as error:
-            return ErrorReply(found.sender, UNREADABLE_REPLY_CODE, error.message)
-        if answer.code == 0:
-            return Reply(found.sender, answer.data, found.sent_at)
-        return ErrorReply(found.sender, answer.code, answer.text)
+            return ErrorReply(reply.sender, UNREADABLE_REPLY_CODE, error.message)
+        if rpc_reply.code == 0:
+            return Reply(reply.sender, rpc_reply.data, reply.sent_at)
+        return ErrorReply(reply.sender, rpc_reply.code, rpc_reply.text)
 
     def _build_timeout_outcome(self, identity: str, call: _Call) -> NoReply:
-        note = call.reply_filter.rejection_reasons.get(identity)
-        if note is not None:
-            return NoReply(identity, f"no valid reply within {call.timeout:g} s; in its name came {note}")
+        rejection = call.reply_filter.rejection_reasons.get(identity)
+        if rejection is not None:
+            return NoReply(identity, f"no valid reply within {call.timeout:g} s; discarded one reply: {rejection}")
         ttl = self._settings.signer.ttl
         return NoReply(
             identity,
-            f"no reply within {call.timeout:g} s: the node or its mcollective is down or slow, the psk differs, "
-            f"or it is about clock or ttl (a node says nothing if its clock is more than {ttl} s ahead)",
+            f"no reply within {call.timeout:g} s; the node or its mcollective daemon is down or slow, uses a different"
+            f" psk, or has a clock that is ahead by more than the ttl of {ttl} s",
         )
 
     def _get_signed_request(self, body: bytes, call: _Call) -> bytes:
-        """Return the request with a body; the last one is kept, as most nodes are asked the same."""
+        """Return the signed message for ``body``. The last one is cached, because most nodes get the same request."""
         request_id = call.reply_filter.request_id
         if call.last_request is None or call.last_request[0] is not body or call.last_request[1] != request_id:
             call.last_request = (body, request_id, self._build_message(body, call.agent, request_id))
         return call.last_request[2]
 
-    def _ping(self, link: BrokerConnection, request_id: str, only: Sequence[str] = ()) -> None:
-        target = self._settings.connector.route_to_all(_DISCOVERY_AGENT, link.reply_queue)
-        link.send(target, self._build_message(envelope.build_ping(), _DISCOVERY_AGENT, request_id, only))
+    def _ping(self, connection: BrokerConnection, request_id: str, identities: Sequence[str] = ()) -> None:
+        target = self._settings.connector.route_to_all(_DISCOVERY_AGENT, connection.reply_queue)
+        connection.send(target, self._build_message(envelope.build_ping(), _DISCOVERY_AGENT, request_id, identities))
 
-    def _build_message(self, body: bytes, agent: str, request_id: str, only: Sequence[str] = ()) -> bytes:
+    def _build_message(self, body: bytes, agent: str, request_id: str, identities: Sequence[str] = ()) -> bytes:
         now = int(self._clock.now().timestamp())
         signer = self._settings.signer
-        raw = envelope.build_request(signer, body=body, agent=agent, request_id=request_id, now=now, identities=only)
+        raw = envelope.build_request(
+            signer, body=body, agent=agent, request_id=request_id, now=now, identities=identities
+        )
         return envelope.encode(raw, use_base64=self._settings.base64)
 
     def _increment_counter(self, name: str) -> None:
@@ -265,16 +275,16 @@ class _Call:
 
 
 class NodeQueue:
-    """The nodes of a call: which are to be asked, which were asked, which are absent, and until when.
+    """Tracks which nodes of a call are waiting for their request, owe a reply, or are absent after a reconnect.
 
-    Times are monotonic seconds and never go back. At most ``window`` nodes are at work at once. A node that has been
-    silent for a twentieth of its time no longer counts as at work, so that silent nodes cost their own time alone.
+    Times are monotonic seconds. At most ``window`` requests are in flight. A node frees its slot after a twentieth of
+    the timeout even without replying, so that unresponsive nodes do not hold up the others.
     """
 
     def __init__(self, identities: Iterable[str], window: int, timeout: float) -> None:
         self._waiting = deque(identities)
         self._absent: dict[str, float] = {}
-        # All in the order of time, so that the oldest is the first.
+        # These dicts are ordered by time, oldest first.
         self._sent: dict[str, float] = {}
         self._in_window: dict[str, float] = {}
         self._window = window
@@ -283,21 +293,21 @@ class NodeQueue:
 
     @property
     def has_pending(self) -> bool:
-        """Whether any node is still due."""
+        """Whether any node has no outcome yet."""
         return bool(self._waiting or self._sent or self._absent)
 
     @property
     def pending(self) -> list[str]:
-        """The nodes that are still due."""
+        """The nodes that have no outcome yet."""
         return [*self._sent, *self._waiting, *self._absent]
 
     @property
     def absent(self) -> list[str]:
-        """The nodes that must be seen before they are asked."""
+        """The nodes that must reply to a ping before they get their request."""
         return list(self._absent)
 
     def pop_next(self, now: float) -> str | None:
-        """Return the node to ask now (it then counts as asked), None if there is none."""
+        """Return the next node to send to and mark it as sent. Return None if none is waiting or the window is full."""
         while self._in_window and now - _get_oldest_time(self._in_window) >= self._slot_seconds:
             del self._in_window[next(iter(self._in_window))]
         if not self._waiting or len(self._in_window) >= self._window:
@@ -307,14 +317,14 @@ class NodeQueue:
         return identity
 
     def mark_replied(self, identity: str) -> bool:
-        """Note an answer; tell whether it was due."""
+        """Record a node's reply, and return whether one was expected."""
         self._in_window.pop(identity, None)
         return self._sent.pop(identity, None) is not None
 
     def mark_all_absent(self, now: float) -> None:
-        """Make all nodes that are due absent: one that is seen is asked, again if need be, and has all its time.
+        """Mark all pending nodes as absent. Once present again, a node gets its request and a full timeout.
 
-        A message to a node that isn't there (yet) is dropped without a word.
+        The broker silently drops messages to a node that has not reconnected yet.
         """
         self._absent = dict.fromkeys(self.pending, now)
         self._waiting.clear()
@@ -322,34 +332,34 @@ class NodeQueue:
         self._in_window.clear()
 
     def mark_present(self, identity: str) -> None:
-        """Note that a node is there."""
+        """Queue an absent node's request, now that the node has replied to a ping."""
         if self._absent.pop(identity, None) is not None:
             self._waiting.append(identity)
 
     def abandon_sent(self) -> list[str]:
-        """Return the nodes that were asked and have not answered; they are due no more."""
-        found = list(self._sent)
+        """Remove and return the nodes that were sent a request and have not replied."""
+        identities = list(self._sent)
         self._sent.clear()
         self._in_window.clear()
-        return found
+        return identities
 
     def pop_expired(self, now: float) -> list[str]:
-        """Return the nodes whose time is over; they are due no more."""
-        found = []
+        """Remove and return the nodes that have timed out."""
+        identities = []
         for times in (self._sent, self._absent):
             while times and now - _get_oldest_time(times) >= self._timeout:
                 identity = next(iter(times))
                 del times[identity]
                 self._in_window.pop(identity, None)
-                found.append(identity)
-        return found
+                identities.append(identity)
+        return identities
 
     def get_wait_seconds(self, now: float) -> float:
-        """Return for how many seconds there is nothing to do but wait for replies."""
-        ends = [_get_oldest_time(times) + self._timeout for times in (self._sent, self._absent) if times]
+        """Return the seconds until the next node times out or frees its slot."""
+        deadlines = [_get_oldest_time(times) + self._timeout for times in (self._sent, self._absent) if times]
         if self._waiting and self._in_window:
-            ends.append(_get_oldest_time(self._in_window) + self._slot_seconds)
-        return max(0.0, min(ends) - now) if ends else 0.0
+            deadlines.append(_get_oldest_time(self._in_window) + self._slot_seconds)
+        return max(0.0, min(deadlines) - now) if deadlines else 0.0
 
 
 def _get_oldest_time(times: dict[str, float]) -> float:
@@ -358,10 +368,11 @@ def _get_oldest_time(times: dict[str, float]) -> float:
 
 @dataclass
 class _ReplyFilter:
-    """Sorts the messages of one call.
+    """Separates the valid replies to one call from all other messages.
 
-    ``count`` takes the name of a field of ``ReplyCounts``. ``ping_id``: of requests that only ask who is there; all
-    answers to them are returned. ``notes``: by identity, what came in its name and doesn't count.
+    ``increment_counter`` takes the name of a ``ReplyCounts`` field. ``ping_id`` is the request ID of the pings sent
+    after a reconnect; every reply to them is accepted. ``rejection_reasons`` maps an identity to the reason why a
+    message that claimed to come from it was discarded.
     """
 
     settings: BusSettings
@@ -373,38 +384,38 @@ class _ReplyFilter:
     rejection_reasons: dict[str, str] = field(default_factory=dict)
 
     def accept(self, message: Message) -> Envelope | None:
-        """Return the reply in a message if it is the first of a node that was asked; else count it, and return None."""
+        """Return the envelope if ``message`` is a recipient's first reply. Otherwise count it and return None."""
         try:
             if message.body is None:
-                raise UnreadableMessageError(f"a message of {message.size} bytes, which is beyond the limit")
+                raise UnreadableMessageError(f"the message exceeds the size limit ({message.size} bytes)")
             raw = envelope.decode(message.body, use_base64=self.settings.base64)
-            found = envelope.parse_reply(raw, self.settings.signer)
+            reply = envelope.parse_reply(raw, self.settings.signer)
         except UnreadableMessageError as error:
             self.increment_counter("forged" if isinstance(error, ForgedMessageError) else "unreadable")
-            # The sender is only a claim: it may explain why a node is missing, no more.
+            # The sender header is not authenticated, so it is used only to explain a missing reply.
             if message.sender in self.recipients:
                 self.rejection_reasons[message.sender] = error.message
             return None
-        if found.request_id == self.ping_id:
-            return found
-        if found.request_id != self.request_id:
+        if reply.request_id == self.ping_id:
+            return reply
+        if reply.request_id != self.request_id:
             self.increment_counter("late")
-        elif self.recipients and found.sender not in self.recipients:
+        elif self.recipients and reply.sender not in self.recipients:
             self.increment_counter("unsolicited")
-        elif found.sender in self.responders:
+        elif reply.sender in self.responders:
             self.increment_counter("duplicates")
         else:
-            self.responders.add(found.sender)
-            return found
+            self.responders.add(reply.sender)
+            return reply
         return None
 
 
-def _build_aborted_call_error(error: BrokerLostError, due: list[str], losses: int) -> BusError:
-    names = ", ".join(due[:_MAX_NODES_IN_ERROR]) + (
-        f" and {len(due) - _MAX_NODES_IN_ERROR} more" if len(due) > _MAX_NODES_IN_ERROR else ""
-    )
-    lost = f"{losses} connections" if losses > 1 else "the connection"
-    what = f"{error.message}; given up after losing {lost}, no answer from {len(due)} nodes: {names}"
+def _build_aborted_call_error(error: BrokerLostError, pending: list[str], losses: int) -> BusError:
+    names = ", ".join(pending[:_MAX_NODES_IN_ERROR])
+    if len(pending) > _MAX_NODES_IN_ERROR:
+        names += f" and {len(pending) - _MAX_NODES_IN_ERROR} more"
+    connections = f"{losses} connections" if losses > 1 else "the connection"
+    message = f"{error.message}; gave up after losing {connections}, with no reply from {len(pending)} nodes: {names}"
     return BrokerLostError(
-        what, hint=error.hint, phase="call", broker_message=error.broker_message, is_permanent=error.is_permanent
+        message, hint=error.hint, phase="call", broker_message=error.broker_message, is_permanent=error.is_permanent
     )

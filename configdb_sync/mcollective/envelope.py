@@ -1,7 +1,7 @@
-"""MCollective's messages, between bytes and values: the signed envelope, and the RPC bodies in it.
+"""Serializes and parses MCollective messages: the signed envelope and the RPC body inside it.
 
-An envelope is a Hash with a body in it, which is a dump of its own. Its hash is the MD5 of the body's bytes and the
-pre-shared key. It is compared in constant time before the body is read; whatever else the envelope holds isn't signed.
+An envelope is a marshaled Ruby Hash whose body is itself a Marshal dump. Its signature is the MD5 of the body followed
+by the pre-shared key, and is compared in constant time before the body is parsed. The other fields are not signed.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ from configdb_sync.mcollective.marshal import (
 IDENTITY_PATTERN = re.compile(r"[\w.-]{1,200}", flags=re.ASCII)
 CALLER_PATTERN = re.compile(r"\w+=[\w.-]+", flags=re.ASCII)
 FUEL_TTL_SECONDS = 4294957
-"""Seconds that a request may be old: Fuel's value, in effect unlimited (B11)."""
+"""The maximum age of a request. This is Fuel's value, which is effectively unlimited (B11)."""
 
 PING, PONG = String(b"ping", UTF_8), String(b"pong", UTF_8)
 
@@ -46,16 +46,16 @@ _BASE64_MARSHAL_PREFIX = b"BAh"
 
 
 class UnreadableMessageError(ConfigDBSyncError):
-    """A message that isn't what the protocol says: cut, too big, of other types."""
+    """A message is truncated, too large or otherwise malformed."""
 
 
 class ForgedMessageError(UnreadableMessageError):
-    """A message whose hash isn't made with our pre-shared key."""
+    """A message was not signed with our pre-shared key."""
 
 
 @dataclass(frozen=True)
 class Signer:
-    """The sender, and the key that signs its messages."""
+    """The sender's identity and the key that signs its messages."""
 
     identity: str
     psk: bytes = field(repr=False)
@@ -64,7 +64,7 @@ class Signer:
     ttl: int = FUEL_TTL_SECONDS
 
     def sign(self, body: bytes) -> bytes:
-        """Return the hash that belongs to a body."""
+        """Return the signature of ``body`` as ASCII hex digits."""
         digest = hashlib.md5(body, usedforsecurity=False)
         digest.update(self.psk)
         return digest.hexdigest().encode("ascii")
@@ -72,10 +72,10 @@ class Signer:
 
 @dataclass(frozen=True)
 class Envelope:
-    """A message that carries the right hash. All but ``body`` is a claim, checked for its form alone.
+    """A message with a valid signature. Only ``body`` is authenticated; the other fields are merely well-formed.
 
-    ``sender``: identity. ``agent``: of the request, or the one that replies. ``sent``: seconds since 1970, ``ttl``:
-    seconds (both 0 where the message has none). ``filters``: by kind (``agent``, ``identity``), for requests.
+    ``sent_at`` is a Unix timestamp and ``ttl`` is in seconds; each is 0 if the message lacks it. ``filters`` holds a
+    request's filters by type, such as ``agent`` and ``identity``.
     """
 
     sender: str
@@ -89,7 +89,7 @@ class Envelope:
 
 @dataclass(frozen=True)
 class RpcReply:
-    """What a node's agent answered: MCollective's status code, its text for people, the outputs."""
+    """An agent's reply: MCollective's status code, the status message and the action's outputs."""
 
     code: int
     text: str
@@ -99,7 +99,7 @@ class RpcReply:
 def build_request(
     signer: Signer, *, body: bytes, agent: str, request_id: str, now: int, identities: Sequence[str] = ()
 ) -> bytes:
-    """Return a request with ``body`` to an agent; ``only`` names the nodes that are to act on it (none: all)."""
+    """Return a signed request to ``agent``. If ``identities`` is not empty, only those nodes act on it."""
     filters = {"fact": [], "cf_class": [], "agent": [agent], "identity": list(identities), "compound": []}
     return build_envelope(
         signer,
@@ -118,7 +118,7 @@ def build_request(
 
 
 def parse_reply(raw: bytes, signer: Signer) -> Envelope:
-    """Return a reply. Raises ``ForgedError`` for a wrong hash, ``UnreadableMessageError`` for what isn't one."""
+    """Verify and parse a reply. Raises the same errors as ``parse_envelope``."""
     return parse_envelope(raw, signer, "senderagent")
 
 
@@ -130,18 +130,18 @@ def build_rpc_request(agent: str, action: str, caller: str, data: Mapping[str, R
 
 
 def parse_rpc_reply(body: bytes) -> RpcReply:
-    """Return the RPC reply in a body; its text is made fit for one line. Raises ``UnreadableMessageError``."""
+    """Parse the body of an RPC reply and sanitize its status message. Raises ``UnreadableMessageError``."""
     try:
         fields = to_dict(loads(body))
         code = fields.get("statuscode")
         if isinstance(code, bool) or not isinstance(code, int):
             raise MarshalError(f"the status code is {describe_type(code)}")
         message = fields.get("statusmsg")
-        shown = sanitize_line(message.content) if isinstance(message, String) else ""
+        text = sanitize_line(message.content) if isinstance(message, String) else ""
         data = {name: unwrap_strings(value) for name, value in to_dict(fields.get("data", {})).items()}
     except MarshalError as error:
         raise UnreadableMessageError(f"unreadable reply: body of {len(body)} bytes: {error.message}") from None
-    return RpcReply(code, shown, data)
+    return RpcReply(code, text, data)
 
 
 def build_ping() -> bytes:
@@ -150,7 +150,7 @@ def build_ping() -> bytes:
 
 
 def is_pong(body: bytes) -> bool:
-    """Return whether a body answers ``ping``."""
+    """Return whether ``body`` is the reply to a ping."""
     try:
         return bool(unwrap_strings(loads(body, _ENVELOPE_LIMITS)) == PONG.content)
     except MarshalError:
@@ -158,46 +158,47 @@ def is_pong(body: bytes) -> bool:
 
 
 def encode(raw: bytes, *, use_base64: bool) -> bytes:
-    """Return a message as it is sent: in base64 if ``wrapped`` (B13)."""
+    """Encode a message for sending, in base64 if the bus is configured for it (B13)."""
     return base64.b64encode(raw) if use_base64 else raw
 
 
 def decode(raw: bytes, *, use_base64: bool) -> bytes:
-    """Undo ``encode``. Raises ``UnreadableMessageError`` that names the setting."""
+    """Reverse ``encode``. Raises ``UnreadableMessageError`` if the sender's base64 setting differs from ours."""
     if not use_base64:
         if raw.startswith(_BASE64_MARSHAL_PREFIX):
-            raise UnreadableMessageError(
-                f"a message of {len(raw)} bytes in base64, and {_BASE64_OPTION} is not set here"
-            )
+            raise UnreadableMessageError(f"a message of {len(raw)} bytes is in base64, but {_BASE64_OPTION} is not set")
         return raw
     try:
-        # Ruby breaks the lines.
+        # Ruby wraps base64 into lines.
         return base64.b64decode(raw.translate(None, b"\r\n"), validate=True)
     except binascii.Error:
         raise UnreadableMessageError(
-            f"a message of {len(raw)} bytes that is not in base64, and {_BASE64_OPTION} is set here"
+            f"a message of {len(raw)} bytes is not in base64, but {_BASE64_OPTION} is set"
         ) from None
 
 
 def sanitize_line(content: bytes | str, max_length: int = 300) -> str:
-    """Return a peer's text fit for one line: control characters escaped, cut at ``longest`` characters."""
+    """Return untrusted text as one line, with control characters escaped, truncated to ``max_length``."""
     line = content.decode("utf-8", errors="backslashreplace") if isinstance(content, bytes) else content
     line = " ".join(line.split())
     line = "".join(
-        one if one.isprintable() else one.encode("unicode_escape").decode() for one in line[: max_length + 1]
+        char if char.isprintable() else char.encode("unicode_escape").decode() for char in line[: max_length + 1]
     )
     return line if len(line) <= max_length else f"{line[:max_length]}..."
 
 
 def build_envelope(signer: Signer, fields: Mapping[str, RubyValue]) -> bytes:
-    """Return a message of these fields with its hash."""
-    whole = {Symbol(name): value for name, value in fields.items()}
-    whole[Symbol("hash")] = String(signer.sign(fields["body"]), US_ASCII)
-    return dumps(whole)
+    """Return a marshaled message that consists of ``fields`` and the signature of their ``body``."""
+    message = {Symbol(name): value for name, value in fields.items()}
+    message[Symbol("hash")] = String(signer.sign(fields["body"]), US_ASCII)
+    return dumps(message)
 
 
-def parse_envelope(raw: bytes, signer: Signer, agent: str) -> Envelope:
-    """Return a message with the right hash; ``agent`` names the field with the agent. Raises as ``read_reply``."""
+def parse_envelope(raw: bytes, signer: Signer, agent_field: str) -> Envelope:
+    """Verify and parse a message. ``agent_field`` is the key that holds the agent's name.
+
+    Raises ``ForgedMessageError`` for a wrong signature and ``UnreadableMessageError`` for a malformed message.
+    """
     try:
         fields = to_dict(loads(raw, _ENVELOPE_LIMITS))
         body, digest = fields.get("body"), fields.get("hash")
@@ -206,12 +207,12 @@ def parse_envelope(raw: bytes, signer: Signer, agent: str) -> Envelope:
     except MarshalError as error:
         raise UnreadableMessageError(f"unreadable message of {len(raw)} bytes: {error.message}") from None
     if not hmac.compare_digest(signer.sign(body.content), digest.content):
-        raise ForgedMessageError(f"a message of {len(raw)} bytes whose hash isn't made with our pre-shared key")
+        raise ForgedMessageError(f"a message of {len(raw)} bytes was not signed with our pre-shared key")
     try:
         return Envelope(
             sender=_parse_identity(fields.get("senderid")),
             request_id=to_text(fields.get("requestid"), _MAX_NAME_BYTES),
-            agent=to_text(fields.get(agent), _MAX_NAME_BYTES),
+            agent=to_text(fields.get(agent_field), _MAX_NAME_BYTES),
             body=body.content,
             sent_at=_parse_seconds(fields.get("msgtime")),
             ttl=_parse_seconds(fields.get("ttl")),
@@ -224,7 +225,7 @@ def parse_envelope(raw: bytes, signer: Signer, agent: str) -> Envelope:
 def _parse_identity(value: RubyValue) -> str:
     name = to_text(value, _MAX_NAME_BYTES)
     if not IDENTITY_PATTERN.fullmatch(name):
-        raise MarshalError("the sender is no identity")
+        raise MarshalError("the sender is not a valid identity")
     return name
 
 
@@ -232,17 +233,17 @@ def _parse_seconds(value: RubyValue) -> int:
     if value is None:
         return 0
     if isinstance(value, bool) or not isinstance(value, int):
-        raise MarshalError(f"a time is {describe_type(value)}")
+        raise MarshalError(f"expected a time as an Integer, got {describe_type(value)}")
     return value
 
 
 def _parse_filters(value: RubyValue) -> dict[str, list[str]]:
     if value is None:
         return {}
-    found = {}
-    for name, items in to_dict(value).items():
-        if not isinstance(items, list):
-            raise MarshalError(f"a filter is {describe_type(items)}")
-        # Filters by fact are Hashes; nothing here makes or applies them.
-        found[name] = [to_text(item) for item in items if isinstance(item, String)]
-    return found
+    filters = {}
+    for name, entries in to_dict(value).items():
+        if not isinstance(entries, list):
+            raise MarshalError(f"expected a filter as an Array, got {describe_type(entries)}")
+        # Skip fact filters, which are Hashes. We neither create nor apply them.
+        filters[name] = [to_text(entry) for entry in entries if isinstance(entry, String)]
+    return filters

@@ -1,6 +1,6 @@
-"""Cuts the bytes of a STOMP connection into frames, without I/O: each byte is looked at once, memory is bounded.
+"""Splits a STOMP byte stream into frames, in linear time and bounded memory. Does no I/O.
 
-A frame whose body is beyond the limit is skipped; its head is kept, so that the caller knows who sent it.
+An oversized body is discarded, but its headers are kept so that the caller can see who sent it.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 from configdb_sync.errors import ConfigDBSyncError
 
 MAX_HEAD_BYTES = 64 << 10
-"""Longest command and headers, in bytes."""
+"""The maximum combined size of a frame's command and headers."""
 
 _HEAD_END_PATTERN = re.compile(rb"\r?\n\r?\n")
 _CONTENT_LENGTH_PATTERN = re.compile(rb"^content-length:[ \t]*([^\r\n]*)", flags=re.MULTILINE)
@@ -21,14 +21,14 @@ _MAX_LENGTH_DIGITS = 12
 
 
 class FrameError(ConfigDBSyncError):
-    """Bytes that can't be STOMP."""
+    """The data is not valid STOMP."""
 
 
 @dataclass(frozen=True)
 class RawFrame:
-    """A frame: its head (command and headers, without the empty line) and its body.
+    """An unparsed frame. ``head`` is the command and headers without the blank line after them.
 
-    ``size``: the body's length in bytes; ``body`` is None if that is beyond the limit.
+    ``size`` is the length of the body in bytes. ``body`` is None if it exceeded the limit.
     """
 
     head: bytes = field(repr=False)
@@ -37,85 +37,85 @@ class RawFrame:
 
 
 class FrameSplitter:
-    """Takes bytes as they come and yields frames as they end."""
+    """An incremental splitter that yields each frame as soon as it is complete."""
 
-    def __init__(self, limit: int) -> None:
-        self._max_body_bytes = limit
+    def __init__(self, max_body_bytes: int) -> None:
+        self._max_body_bytes = max_body_bytes
         self._buffer = bytearray()
         self._head: bytes | None = None
         self._size = 0
         self._remaining: int | None = None
 
     def feed(self, chunk: bytes) -> Iterator[RawFrame]:
-        """Yield the frames that end in ``chunk``. Raises ``FrameError`` for what can't be STOMP.
+        """Yield the frames that ``chunk`` completes. Exhaust the iterator before feeding the next chunk.
 
-        Take all of them before the next call. After an error the connection is of no more use.
+        Raises ``FrameError`` for invalid data, after which the connection must be closed.
         """
-        rest = memoryview(chunk)
-        while rest:
+        unread = memoryview(chunk)
+        while unread:
             if self._head is None:
-                rest = self._consume_head(rest)
+                unread = self._consume_head(unread)
             else:
-                frame, rest = self._consume_body(rest)
+                frame, unread = self._consume_body(unread)
                 if frame is not None:
                     yield frame
 
-    def _consume_head(self, rest: memoryview) -> memoryview:
-        taken = bytes(rest)
+    def _consume_head(self, unread: memoryview) -> memoryview:
+        chunk = bytes(unread)
         if not self._buffer:
-            taken = taken.lstrip(_LINE_ENDS)
-            if not taken:
-                return rest[:0]
-        # The empty line may have begun in what came before.
+            chunk = chunk.lstrip(_LINE_ENDS)
+            if not chunk:
+                return unread[:0]
+        # The blank line may have started in the previous chunk.
         start = max(0, len(self._buffer) - 3)
-        self._buffer += taken[: MAX_HEAD_BYTES + 4]
+        self._buffer += chunk[: MAX_HEAD_BYTES + 4]
         end = _HEAD_END_PATTERN.search(self._buffer, start)
-        nul = self._buffer.find(b"\0", start, end.start() if end else len(self._buffer))
-        if nul >= 0:
-            raise FrameError(f"a STOMP frame that ends within its headers, after {nul} bytes")
+        nul_offset = self._buffer.find(b"\0", start, end.start() if end else len(self._buffer))
+        if nul_offset >= 0:
+            raise FrameError(f"a STOMP frame that ends within its headers, after {nul_offset} bytes")
         if end is None:
             if len(self._buffer) > MAX_HEAD_BYTES:
                 raise FrameError(f"STOMP headers of more than {MAX_HEAD_BYTES} bytes")
-            return rest[:0]
-        # What of this chunk belongs to the body: all beyond the end of the empty line.
-        over = len(self._buffer) - end.end() + max(0, len(taken) - MAX_HEAD_BYTES - 4)
+            return unread[:0]
+        # Everything in this chunk after the blank line belongs to the body.
+        body_bytes = len(self._buffer) - end.end() + max(0, len(chunk) - MAX_HEAD_BYTES - 4)
         self._head = bytes(self._buffer[: end.start()])
         self._remaining = self._parse_content_length(self._head)
         self._buffer = bytearray()
         self._size = 0
-        return rest[len(rest) - over :]
+        return unread[len(unread) - body_bytes :]
 
     @staticmethod
     def _parse_content_length(head: bytes) -> int | None:
-        found = _CONTENT_LENGTH_PATTERN.search(head)
-        if found is None:
+        match = _CONTENT_LENGTH_PATTERN.search(head)
+        if match is None:
             return None
-        digits = found[1].strip()
+        digits = match[1].strip()
         if not digits.isdigit() or len(digits) > _MAX_LENGTH_DIGITS:
-            raise FrameError("a STOMP frame whose content-length is no number")
+            raise FrameError("a STOMP frame with an invalid content-length")
         return int(digits)
 
-    def _consume_body(self, rest: memoryview) -> tuple[RawFrame | None, memoryview]:
+    def _consume_body(self, unread: memoryview) -> tuple[RawFrame | None, memoryview]:
         if self._remaining is None:
-            return self._consume_until_nul(rest)
+            return self._consume_until_nul(unread)
         if self._remaining:
-            part = rest[: self._remaining]
+            part = unread[: self._remaining]
             self._append_body(part, self._size + self._remaining)
             self._remaining -= len(part)
-            return None, rest[len(part) :]
-        if rest[0]:
-            raise FrameError(f"a STOMP frame of {self._size} bytes that doesn't end where it should")
-        return self._finish_frame(), rest[1:]
+            return None, unread[len(part) :]
+        if unread[0]:
+            raise FrameError(f"a STOMP frame that does not end after its content-length of {self._size} bytes")
+        return self._finish_frame(), unread[1:]
 
-    def _consume_until_nul(self, rest: memoryview) -> tuple[RawFrame | None, memoryview]:
-        end = bytes(rest).find(b"\0")
-        part = rest if end < 0 else rest[:end]
+    def _consume_until_nul(self, unread: memoryview) -> tuple[RawFrame | None, memoryview]:
+        end = bytes(unread).find(b"\0")
+        part = unread if end < 0 else unread[:end]
         self._append_body(part, self._size + len(part))
-        return (None, rest[:0]) if end < 0 else (self._finish_frame(), rest[end + 1 :])
+        return (None, unread[:0]) if end < 0 else (self._finish_frame(), unread[end + 1 :])
 
-    def _append_body(self, part: memoryview, due: int) -> None:
+    def _append_body(self, part: memoryview, expected_size: int) -> None:
         self._size += len(part)
-        if due <= self._max_body_bytes:
+        if expected_size <= self._max_body_bytes:
             self._buffer += part
         else:
             self._buffer.clear()

@@ -1,11 +1,11 @@
-"""Ruby's Marshal format 4.8: the part of it that MCollective's messages use.
+"""The subset of Ruby's Marshal format 4.8 that MCollective messages use.
 
-``nil``, ``true``, ``false`` and Integer are None, bool and int; Array is list, Hash is dict. Text is never decoded:
-the reader of a String judges whether its bytes are what its encoding says.
+``nil``, booleans, Integer, Array and Hash map to None, bool, int, list and dict. A String keeps its raw bytes and the
+name of its encoding; decoding is left to the caller.
 
-Reading is strict: any other type is a ``MarshalError``, as are bytes missing, left over or not in their place. Input
-may be hostile: depth, number of values (links count for what they lead to) and lengths are checked before anything is
-made of them. Writing gives the bytes that Ruby itself writes, except that an object used twice is written twice.
+Parsing is strict and safe for untrusted input. Other types, missing bytes and trailing bytes raise ``MarshalError``.
+Depth, lengths and the number of values (with links expanded) are checked before anything is allocated. Serializing
+produces the same bytes as Ruby, except that an object used twice is written twice instead of being linked.
 """
 
 from __future__ import annotations
@@ -17,11 +17,13 @@ from typing import Any, TypeAlias
 from configdb_sync.errors import ConfigDBSyncError
 
 RubyValue: TypeAlias = Any
-"""None, bool, int, String, Symbol, list of Ruby, or dict with String, Symbol or int keys. The writer also takes str
-(a UTF-8 String), bytes (a binary String) and tuples."""
+"""None, bool, int, String, Symbol, a list of these, or a dict with String, Symbol or int keys.
+
+``dumps`` also accepts str (a UTF-8 String), bytes (a binary String) and tuples.
+"""
 
 RpcValue: TypeAlias = Any
-"""Inputs and outputs of actions: None, bool, int, bytes, Symbol, list and dict of these; str as an input only."""
+"""An action's input or output: None, bool, int, bytes, Symbol, or a list or dict of these. Inputs may also be str."""
 
 UTF_8 = "UTF-8"
 US_ASCII = "US-ASCII"
@@ -36,7 +38,7 @@ _TYPE_NAMES: Mapping[type, str] = {
 
 
 class MarshalError(ConfigDBSyncError):
-    """Bytes that aren't the subset of Ruby's Marshal format that is read here, or a value that it can't carry."""
+    """The data is outside the supported subset of Marshal, or a value cannot be serialized."""
 
 
 @dataclass(frozen=True)
@@ -55,7 +57,7 @@ class Symbol:
 
 
 def unwrap_strings(value: RubyValue) -> RpcValue:
-    """Return a value as actions give it: Strings become their bytes, at every depth."""
+    """Return ``value`` with every String replaced by its bytes, recursively."""
     if isinstance(value, String):
         return value.content
     if isinstance(value, list):
@@ -66,41 +68,41 @@ def unwrap_strings(value: RubyValue) -> RpcValue:
 
 
 def to_dict(value: RubyValue) -> dict[str, RubyValue]:
-    """Return a Hash whose keys are Symbols (or Strings in UTF-8) by their names. Raises ``MarshalError``."""
+    """Convert a Hash with Symbol or String keys to a dict with str keys. Raises ``MarshalError``."""
     if not isinstance(value, dict):
-        raise MarshalError(f"expected a Hash, found {describe_type(value)}")
-    found: dict[str, RubyValue] = {}
-    for key, item in value.items():
+        raise MarshalError(f"expected a Hash, got {describe_type(value)}")
+    fields: dict[str, RubyValue] = {}
+    for key, field_value in value.items():
         name = key.name if isinstance(key, Symbol) else to_text(key)
-        if name in found:
-            raise MarshalError("a Hash has a key twice")
-        found[name] = item
-    return found
+        if name in fields:
+            raise MarshalError("a Hash has a duplicate key")
+        fields[name] = field_value
+    return fields
 
 
 def to_text(value: RubyValue, max_bytes: int = 4096) -> str:
-    """Return a String's text, bytes that aren't UTF-8 escaped. Raises ``MarshalError`` for anything else."""
+    """Decode a String as UTF-8, escaping invalid bytes. Raises ``MarshalError`` for other types and long Strings."""
     if not isinstance(value, String):
-        raise MarshalError(f"expected a String, found {describe_type(value)}")
+        raise MarshalError(f"expected a String, got {describe_type(value)}")
     if len(value.content) > max_bytes:
-        raise MarshalError(f"a String of {len(value.content)} bytes, more than {max_bytes}")
+        raise MarshalError(f"a String of {len(value.content)} bytes exceeds the limit of {max_bytes}")
     return value.content.decode("utf-8", errors="backslashreplace")
 
 
 def describe_type(value: RubyValue) -> str:
-    """Return the Ruby name of a value's type, for errors."""
+    """Return the Ruby name of a value's type, for use in error messages."""
     return _TYPE_NAMES.get(type(value), f"a {type(value).__name__}")
 
 
 VERSION = b"\x04\x08"
-_IVARS = 2
+_MAX_INSTANCE_VARIABLES = 1
 _MAX_INTEGER_BYTES = 1024
 _SINGLETONS = {"0": None, "T": True, "F": False}
 
 
 @dataclass(frozen=True)
 class MarshalLimits:
-    """How much is read: levels of nesting, number of values, bytes."""
+    """The maximum nesting depth, number of values and size in bytes that ``loads`` accepts."""
 
     depth: int = 64
     values: int = 100_000
@@ -111,11 +113,11 @@ DEFAULT_LIMITS = MarshalLimits()
 
 
 def loads(raw: bytes, limits: MarshalLimits = DEFAULT_LIMITS) -> RubyValue:
-    """Return the value of a whole Marshal dump. Raises ``MarshalError`` for everything else, whatever it is."""
+    """Parse a complete Marshal dump. Raises ``MarshalError`` for any invalid input."""
     if len(raw) > limits.size:
-        raise MarshalError(f"{len(raw)} bytes of Marshal data, more than {limits.size}")
+        raise MarshalError(f"{len(raw)} bytes of Marshal data exceed the limit of {limits.size}")
     if raw[:2] != VERSION:
-        raise MarshalError(f"{len(raw)} bytes that don't begin as Marshal 4.8 does")
+        raise MarshalError(f"the data ({len(raw)} bytes) does not start with the Marshal 4.8 header")
     reader = _MarshalReader(raw, limits)
     value = reader.read_value(0)
     if reader.remaining:
@@ -125,7 +127,7 @@ def loads(raw: bytes, limits: MarshalLimits = DEFAULT_LIMITS) -> RubyValue:
 
 @dataclass
 class _LinkedObject:
-    """An object that links may lead to; ``weight`` is how many values it stands for, 0 while it is being read."""
+    """A possible link target. ``weight`` is the number of values it contains, or 0 while it is being parsed."""
 
     value: RubyValue = None
     weight: int = 0
@@ -149,9 +151,9 @@ class _MarshalReader:
         if depth > self._limits.depth:
             raise MarshalError(f"nested more than {self._limits.depth} levels deep")
         value: RubyValue
-        match mark := chr(self._read_byte()):
+        match type_code := chr(self._read_byte()):
             case "0" | "T" | "F":
-                value = _SINGLETONS[mark]
+                value = _SINGLETONS[type_code]
             case "i":
                 value = self._read_long()
             case ":":
@@ -164,43 +166,45 @@ class _MarshalReader:
                 value = self._read_object_link()
             case '"' | "l" | "[" | "{":
                 entry = self._register_object()
-                before = self._value_count
-                value = entry.value = self._read_object(mark, depth)
-                entry.weight = 1 + self._value_count - before
+                initial_count = self._value_count
+                value = entry.value = self._read_object(type_code, depth)
+                entry.weight = 1 + self._value_count - initial_count
             case _:
-                raise MarshalError(f"type 0x{ord(mark):02x} at byte {self._offset - 1} is not supported")
+                raise MarshalError(f"type 0x{ord(type_code):02x} at byte {self._offset - 1} is not supported")
         return value
 
-    def _read_object(self, mark: str, depth: int) -> RubyValue:
-        if mark == '"':
+    def _read_object(self, type_code: str, depth: int) -> RubyValue:
+        if type_code == '"':
             return String(self._read_byte_string())
-        if mark == "l":
+        if type_code == "l":
             return self._read_bignum()
-        if mark == "[":
+        if type_code == "[":
             return [self.read_value(depth + 1) for _ in range(self._read_entry_count(1))]
         return self._read_hash(depth)
 
     def _read_hash(self, depth: int) -> RubyValue:
-        found: dict[RubyValue, RubyValue] = {}
-        seen: set[object] = set()
+        mapping: dict[RubyValue, RubyValue] = {}
+        seen_keys: set[object] = set()
         for _ in range(self._read_entry_count(2)):
             key = self.read_value(depth + 1)
             if isinstance(key, bool) or not isinstance(key, (String, Symbol, int)):
-                raise MarshalError(f"{describe_type(key)} is the key of a Hash")
-            # To Ruby the same characters are the same key, whatever their encoding.
-            same = key.content if isinstance(key, String) else key
-            if same in seen:
-                raise MarshalError("a Hash has a key twice")
-            seen.add(same)
-            found[key] = self.read_value(depth + 1)
-        return found
+                raise MarshalError(f"{describe_type(key)} is not supported as a Hash key")
+            # Ruby treats Strings with the same characters as the same key, regardless of encoding.
+            normalized_key = key.content if isinstance(key, String) else key
+            if normalized_key in seen_keys:
+                raise MarshalError("a Hash has a duplicate key")
+            seen_keys.add(normalized_key)
+            mapping[key] = self.read_value(depth + 1)
+        return mapping
 
     def _read_encoded_value(self, depth: int) -> RubyValue:
-        mark = chr(self._read_byte())
-        if mark == ":":
+        type_code = chr(self._read_byte())
+        if type_code == ":":
             return self._read_symbol(encoded=True, depth=depth)
-        if mark != '"':
-            raise MarshalError(f"instance variables on type 0x{ord(mark):02x} at byte {self._offset - 1}")
+        if type_code != '"':
+            raise MarshalError(
+                f"instance variables are not supported on type 0x{ord(type_code):02x} at byte {self._offset - 1}"
+            )
         entry = self._register_object()
         content = self._read_byte_string()
         entry.value = String(content, self._read_encoding(depth))
@@ -209,50 +213,50 @@ class _MarshalReader:
 
     def _read_encoding(self, depth: int) -> str | None:
         count = self._read_long()
-        if count not in range(_IVARS):
-            raise MarshalError(f"{count} instance variables on a String")
+        if not 0 <= count <= _MAX_INSTANCE_VARIABLES:
+            raise MarshalError(f"a String has {count} instance variables; expected only its encoding")
         if not count:
             return None
         name = self.read_value(depth + 1)
         if not isinstance(name, Symbol):
-            raise MarshalError(f"{describe_type(name)} names an instance variable")
+            raise MarshalError(f"expected a Symbol as the name of an instance variable, got {describe_type(name)}")
         value = unwrap_strings(self.read_value(depth + 1))
         if name.name == "E" and isinstance(value, bool):
             return UTF_8 if value else US_ASCII
         if name.name == "encoding" and isinstance(value, bytes) and value.isascii() and 0 < len(value) <= 40:
             return value.decode("ascii")
-        raise MarshalError("an instance variable on a String that is not its encoding")
+        raise MarshalError("a String has an instance variable other than its encoding")
 
     def _read_symbol(self, *, encoded: bool = False, depth: int = 0) -> Symbol:
-        place = len(self._symbols)
+        index = len(self._symbols)
         self._symbols.append(None)
         content = self._read_byte_string()
         encoding = self._read_encoding(depth) if encoded else None
         if encoding not in {None, UTF_8, US_ASCII}:
-            raise MarshalError("a Symbol in an encoding other than UTF-8")
+            raise MarshalError("a Symbol has an encoding other than UTF-8")
         try:
             symbol = Symbol(content.decode("utf-8" if encoding == UTF_8 else "ascii"))
         except UnicodeDecodeError:
-            raise MarshalError(f"a Symbol of {len(content)} bytes that are not text") from None
-        self._symbols[place] = symbol
+            raise MarshalError(f"a Symbol of {len(content)} bytes is not valid text") from None
+        self._symbols[index] = symbol
         return symbol
 
     def _read_symbol_link(self) -> Symbol:
-        place = self._read_long()
-        if not 0 <= place < len(self._symbols):
-            raise MarshalError(f"a link to symbol {place} of {len(self._symbols)}")
-        symbol = self._symbols[place]
+        index = self._read_long()
+        if not 0 <= index < len(self._symbols):
+            raise MarshalError(f"a link refers to symbol {index}, but there are only {len(self._symbols)}")
+        symbol = self._symbols[index]
         if symbol is None:
-            raise MarshalError("a symbol that holds itself")
+            raise MarshalError("a Symbol refers to itself")
         return symbol
 
     def _read_object_link(self) -> RubyValue:
-        place = self._read_long()
-        if not 0 <= place < len(self._objects):
-            raise MarshalError(f"a link to object {place} of {len(self._objects)}")
-        entry = self._objects[place]
+        index = self._read_long()
+        if not 0 <= index < len(self._objects):
+            raise MarshalError(f"a link refers to object {index}, but there are only {len(self._objects)}")
+        entry = self._objects[index]
         if not entry.weight:
-            raise MarshalError("an object that holds itself")
+            raise MarshalError("an object contains itself")
         self._count_values(entry.weight)
         return entry.value
 
@@ -264,11 +268,11 @@ class _MarshalReader:
     def _count_values(self, count: int) -> None:
         self._value_count += count
         if self._value_count > self._limits.values:
-            raise MarshalError(f"more than {self._limits.values} values")
+            raise MarshalError(f"the data contains more than {self._limits.values} values")
 
     def _read_exactly(self, count: int) -> bytes:
         if not 0 <= count <= self.remaining:
-            raise MarshalError(f"{count} bytes expected at byte {self._offset}, {self.remaining} left")
+            raise MarshalError(f"expected {count} bytes at offset {self._offset}, but only {self.remaining} remain")
         self._offset += count
         return self._raw[self._offset - count : self._offset]
 
@@ -278,29 +282,29 @@ class _MarshalReader:
     def _read_byte_string(self) -> bytes:
         return self._read_exactly(self._read_long())
 
-    def _read_entry_count(self, least: int) -> int:
-        """Return the number of entries of a collection, each of which takes at least ``least`` bytes."""
+    def _read_entry_count(self, min_entry_bytes: int) -> int:
+        """Read a collection's length, and check that the remaining data can hold that many entries."""
         count = self._read_long()
-        if not 0 <= count * least <= self.remaining:
-            raise MarshalError(f"{count} entries in {self.remaining} bytes")
+        if not 0 <= count * min_entry_bytes <= self.remaining:
+            raise MarshalError(f"{count} entries do not fit in the remaining {self.remaining} bytes")
         return count
 
     def _read_long(self) -> int:
-        first = int.from_bytes(self._read_exactly(1), signed=True)
-        if first == 0:
+        first_byte = int.from_bytes(self._read_exactly(1), signed=True)
+        if first_byte == 0:
             return 0
-        if abs(first) > 4:
-            return first - 5 if first > 0 else first + 5
-        value = int.from_bytes(self._read_exactly(abs(first)), "little")
-        return value if first > 0 else value - (1 << 8 * -first)
+        if abs(first_byte) > 4:
+            return first_byte - 5 if first_byte > 0 else first_byte + 5
+        value = int.from_bytes(self._read_exactly(abs(first_byte)), "little")
+        return value if first_byte > 0 else value - (1 << 8 * -first_byte)
 
     def _read_bignum(self) -> int:
         sign = chr(self._read_byte())
         if sign not in "+-":
-            raise MarshalError("an Integer without a sign")
+            raise MarshalError("an Integer has no sign")
         words = self._read_long()
         if not 0 <= words * 2 <= _MAX_INTEGER_BYTES:
-            raise MarshalError(f"an Integer of {words * 2} bytes, more than {_MAX_INTEGER_BYTES}")
+            raise MarshalError(f"an Integer of {words * 2} bytes exceeds the limit of {_MAX_INTEGER_BYTES}")
         value = int.from_bytes(self._read_exactly(words * 2), "little")
         return -value if sign == "-" else value
 
@@ -310,9 +314,9 @@ _FIXNUM_LIMIT = 1 << 30
 
 
 def dumps(value: RubyValue) -> bytes:
-    """Return the dump of a value (see ``Ruby``; bool keys are refused).
+    """Serialize a ``RubyValue``.
 
-    Raises ``MarshalError`` for other types, for text that isn't Unicode and for nesting beyond ``MAX_DEPTH``.
+    Raises ``MarshalError`` for unsupported types, bool keys, invalid Unicode, and nesting deeper than ``MAX_DEPTH``.
     """
     writer = _MarshalWriter()
     writer.write_value(value, 0)
@@ -349,16 +353,16 @@ class _MarshalWriter:
             case Mapping():
                 self._write_hash(value, depth)
             case _:
-                raise MarshalError(f"a {type(value).__name__} can't be sent")
+                raise MarshalError(f"cannot serialize a value of type {type(value).__name__}")
 
-    def _write(self, piece: bytes) -> None:
-        self.chunks.append(piece)
+    def _write(self, chunk: bytes) -> None:
+        self.chunks.append(chunk)
 
     def _write_hash(self, value: Mapping[RubyValue, RubyValue], depth: int) -> None:
         self._write(b"{" + _encode_long(len(value)))
         for key, item in value.items():
             if isinstance(key, bool) or not isinstance(key, (str, bytes, String, Symbol, int)):
-                raise MarshalError(f"a {type(key).__name__} can't be the key of a Hash")
+                raise MarshalError(f"cannot serialize a Hash key of type {type(key).__name__}")
             self.write_value(key, depth + 1)
             self.write_value(item, depth + 1)
 
@@ -386,9 +390,9 @@ class _MarshalWriter:
             self._write(b'"' + _prefix_length(_encode_utf8(name)))
 
     def _write_symbol(self, symbol: Symbol) -> None:
-        known = self._symbols.get(symbol.name)
-        if known is not None:
-            self._write(b";" + _encode_long(known))
+        index = self._symbols.get(symbol.name)
+        if index is not None:
+            self._write(b";" + _encode_long(index))
             return
         self._symbols[symbol.name] = len(self._symbols)
         self._write((b":" if symbol.name.isascii() else b"I:") + _prefix_length(_encode_utf8(symbol.name)))
@@ -400,7 +404,7 @@ def _encode_utf8(text: str) -> bytes:
     try:
         return text.encode("utf-8")
     except UnicodeEncodeError:
-        raise MarshalError("text with a lone surrogate can't be sent; give bytes") from None
+        raise MarshalError("cannot serialize text with a lone surrogate; pass bytes instead") from None
 
 
 def _prefix_length(content: bytes) -> bytes:
@@ -408,7 +412,7 @@ def _prefix_length(content: bytes) -> bytes:
 
 
 def _encode_long(value: int) -> bytes:
-    """Return an integer of at most 31 bits in Marshal's own form."""
+    """Encode an integer of at most 31 bits in Marshal's variable-length format."""
     if value == 0:
         return b"\0"
     if 0 < value < 123:
@@ -420,4 +424,4 @@ def _encode_long(value: int) -> bytes:
             return (size if value > 0 else -size).to_bytes(1, signed=True) + (value & ((1 << 8 * size) - 1)).to_bytes(
                 size, "little"
             )
-    raise MarshalError(f"a length of {value}")
+    raise MarshalError(f"the length {value} is too large to serialize")

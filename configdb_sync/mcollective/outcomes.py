@@ -1,4 +1,4 @@
-"""The outcome of a call for each node, and the interface of whatever makes calls."""
+"""The RPC interface and the outcomes that a call can have for each node."""
 
 from __future__ import annotations
 
@@ -9,15 +9,15 @@ from typing import Protocol, TypeAlias
 from configdb_sync.mcollective.marshal import RpcValue
 
 UNREADABLE_REPLY_CODE = -1
-"""Code of a reply with the right hash that couldn't be read."""
+"""The code of an ``ErrorReply`` for a correctly signed reply whose body could not be parsed."""
 
 
 @dataclass(frozen=True)
 class Reply:
-    """The agent did what was asked (status code 0).
+    """A successful reply (status code 0).
 
-    ``data``: its outputs, texts as bytes. ``sent``: the node's own time when it replied, in seconds since 1970; 0 if
-    the reply doesn't hold it.
+    ``data`` holds the action's outputs, with strings as bytes. ``sent_at`` is the Unix time on the node's clock when it
+    replied, or 0 if the reply has none.
     """
 
     identity: str
@@ -27,7 +27,7 @@ class Reply:
 
 @dataclass(frozen=True)
 class ErrorReply:
-    """The agent reported an error (status codes 1 to 5, or ``UNREADABLE``). ``text``: the node's, fit for a line."""
+    """A reply with status code 1 to 5, or ``UNREADABLE_REPLY_CODE``. ``text`` is the sanitized status message."""
 
     identity: str
     code: int
@@ -36,7 +36,7 @@ class ErrorReply:
 
 @dataclass(frozen=True)
 class NoReply:
-    """No valid reply came in time. ``hint``: what is known, and what may be the cause."""
+    """No valid reply arrived in time. ``reason`` lists the known or likely causes."""
 
     identity: str
     reason: str
@@ -47,27 +47,25 @@ Outcome: TypeAlias = Reply | ErrorReply | NoReply
 
 @dataclass
 class ReplyCounts:
-    """Messages that were no outcomes, counted since the beginning.
-
-    ``duplicates``: further replies of a node that had answered; ``strangers``: of nodes that weren't asked; ``late``:
-    to an earlier request, or after the node was given up; ``unreadable``; ``forged``: with a wrong hash. ``lost``:
-    connections that broke.
-    """
+    """Counters of discarded messages and lost connections over a client's lifetime."""
 
     duplicates: int = 0
+    """Repeated replies from one node."""
     unsolicited: int = 0
+    """Replies from nodes that were not sent the request."""
     late: int = 0
+    """Replies to an earlier request, or after the node had timed out."""
     unreadable: int = 0
     forged: int = 0
     lost_connections: int = 0
 
 
 class Rpc(Protocol):
-    """Asks nodes' agents. Users of the bus depend on this alone, so that a test can put another in its place."""
+    """Calls agents on nodes. Callers depend only on this protocol, so that tests can substitute a fake bus."""
 
     @property
     def counts(self) -> ReplyCounts:
-        """Messages that were no outcomes."""
+        """Counters of discarded messages and lost connections."""
 
     def call_each(
         self,
@@ -78,12 +76,12 @@ class Rpc(Protocol):
         timeout: float,
         repeatable: bool = True,
     ) -> Iterator[Outcome]:
-        """Ask nodes at once and yield exactly one outcome for each identity, as they come.
+        """Call nodes concurrently and yield exactly one outcome per identity, in order of arrival.
 
-        ``requests``: by identity the action's inputs, all that aren't optional. ``timeout``: seconds that each node
-        has from when it is asked. ``repeatable``: whether a node may be asked again after a lost connection, though it
-        may have heard. Raises ``BusError`` when the bus itself can't be used, ``MarshalError`` for data that can't be
-        sent.
+        ``requests`` maps each identity to the action's inputs. ``timeout`` is in seconds and starts when a node's
+        request is sent. If ``repeatable`` is true, requests are resent after a lost connection even though a node may
+        have received them. Raises ``BusError`` if the bus is unusable and ``MarshalError`` if the inputs cannot be
+        serialized.
         """
 
     def call(
@@ -96,12 +94,12 @@ class Rpc(Protocol):
         timeout: float,
         repeatable: bool = True,
     ) -> Iterator[Outcome]:
-        """Ask nodes the same; else as ``call_each``. An identity that is given twice is asked once."""
+        """Like ``call_each``, but with the same inputs for every node. Duplicate identities are called once."""
         requests = dict.fromkeys(identities, data)
         return self.call_each(agent, action, requests, timeout=timeout, repeatable=repeatable)
 
     def discover(self, *, timeout: float, expected: Collection[str] = ()) -> list[str]:
-        """Return the identities of the nodes that answer, in order.
+        """Return the sorted identities of the nodes that reply to a ping.
 
-        Waits ``timeout`` seconds, or until all that are ``expected`` have answered. Raises ``BusError``.
+        Waits ``timeout`` seconds, or until all ``expected`` nodes have replied. Raises ``BusError``.
         """

@@ -1,8 +1,8 @@
-"""stomp.py's connection on a non-blocking socket of our own, plain or TLS; the caller that waits moves the bytes.
+"""A threadless stomp.py transport on a non-blocking plain or TLS socket.
 
-stomp.py makes and reads frames. Its own transport is replaced: its waits have no end, its heartbeat thread closes the
-socket under the reader, and it keeps any amount. Here there is no thread that could hang or be left over, one thread
-uses the socket at a time, and every wait is a poll with an end.
+stomp.py still builds and parses frames, but its transport is replaced because it waits without timeouts, buffers
+without limit, and closes the socket from its heartbeat thread while it is being read. Here, the calling thread does all
+I/O and every wait has a timeout. This builds on stomp.py's internals, so ``pyproject.toml`` caps its version.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from configdb_sync.errors import BusError
 from configdb_sync.mcollective.bus_settings import BrokerHost, BrokerTLS, BusLimits
 from configdb_sync.mcollective.frames import FrameError, FrameSplitter, RawFrame
 
-# At import stomp.py looks up host names, which can take minutes without a name server.
+# stomp.py resolves host names on import, which can take minutes without a name server.
 os.environ.setdefault("STOMP_SKIP_HOSTNAME_SCAN", "1")
 
 from stomp.connect import BaseConnection
@@ -31,93 +31,95 @@ from stomp.protocol import Protocol11
 from stomp.transport import BaseTransport
 from stomp.utils import Frame, parse_frame
 
-# Its debug log shows bodies whole, and hides a passcode only in one of the forms in which it prints it.
+# Its debug log includes entire message bodies and does not always mask the password.
 logging.getLogger("stomp.py").disabled = True
 
 CHUNK_BYTES = 256 << 10
-"""Bytes read at once; small reads make big messages slow."""
+"""The size of one socket read or write. Small reads make large messages slow."""
 
 MonotonicClock = Callable[[], float]
 
 
 def connect(host: BrokerHost, deadline: float, clock: MonotonicClock) -> socket.socket:
-    """Return a socket connected to ``host``, non-blocking. Raises ``OSError``; ``TimeoutError`` past ``deadline``.
+    """Return a non-blocking socket connected to ``host``. Raises ``OSError``, or ``TimeoutError`` at ``deadline``.
 
-    Looking the name up takes as long as the system's resolver is set to wait.
+    The deadline does not cover name resolution, which uses the system resolver's timeout.
     """
-    places = socket.getaddrinfo(host.name, host.port, type=socket.SOCK_STREAM)
-    for number, (family, kind, protocol, _, address) in enumerate(places):
-        left = deadline - clock()
-        if left <= 0:
+    addresses = socket.getaddrinfo(host.name, host.port, type=socket.SOCK_STREAM)
+    for index, (family, socket_type, protocol, _, address) in enumerate(addresses):
+        remaining = deadline - clock()
+        if remaining <= 0:
             raise TimeoutError("timed out")
-        sock = socket.socket(family, kind, protocol)
+        sock = socket.socket(family, socket_type, protocol)
         try:
-            sock.settimeout(left / (len(places) - number))
+            sock.settimeout(remaining / (len(addresses) - index))
             sock.connect(address)
             sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             sock.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
             sock.setblocking(False)
         except OSError:
             sock.close()
-            if number + 1 == len(places):
+            if index + 1 == len(addresses):
                 raise
         else:
             return sock
-    raise OSError("the name leads to no address")
+    raise OSError("the host name did not resolve to any address")
 
 
 def start_tls(sock: socket.socket, host: BrokerHost, deadline: float, clock: MonotonicClock) -> ssl.SSLSocket:
-    """Return the socket with TLS around it. Raises ``OSError`` (``ssl.SSLError`` among them)."""
+    """Perform the TLS handshake and return the wrapped socket. Raises ``OSError``, including ``ssl.SSLError``."""
     assert host.tls is not None
-    secured = create_tls_context(host.tls).wrap_socket(sock, server_hostname=host.name, do_handshake_on_connect=False)
+    tls_socket = create_tls_context(host.tls).wrap_socket(
+        sock, server_hostname=host.name, do_handshake_on_connect=False
+    )
     try:
         while True:
             try:
-                secured.do_handshake()
+                tls_socket.do_handshake()
             except (ssl.SSLWantReadError, ssl.SSLWantWriteError) as error:
                 event = select.POLLIN if isinstance(error, ssl.SSLWantReadError) else select.POLLOUT
-                if not _wait_until_ready(secured, event, deadline - clock()):
+                if not _wait_until_ready(tls_socket, event, deadline - clock()):
                     raise TimeoutError("timed out") from None
             else:
-                return secured
+                return tls_socket
     except BaseException:
-        secured.close()
+        tls_socket.close()
         raise
 
 
 def create_tls_context(tls: BrokerTLS) -> ssl.SSLContext:
-    """Return the TLS context for a host. Raises ``OSError`` that names the file which can't be used."""
-    found = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    found.minimum_version = ssl.TLSVersion.TLSv1_2
+    """Return the TLS context for a broker. Raises ``OSError`` if a certificate file cannot be loaded."""
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.minimum_version = ssl.TLSVersion.TLSv1_2
     for file in tls.ca:
         try:
-            found.load_verify_locations(file)
+            context.load_verify_locations(file)
         except OSError as error:
-            raise OSError(f"the CA file {file} can't be used: {error.strerror or error}") from error
+            raise OSError(f"cannot load the CA file {file}: {error.strerror or error}") from error
     if not tls.ca:
-        found.load_default_certs()
+        context.load_default_certs()
     if tls.cert:
         try:
-            found.load_cert_chain(tls.cert, tls.key, password=lambda: "")
+            context.load_cert_chain(tls.cert, tls.key, password=lambda: "")
         except OSError as error:
-            raise OSError(f"the certificate {tls.cert} can't be used: {error.strerror or error}") from error
+            raise OSError(f"cannot load the certificate {tls.cert}: {error.strerror or error}") from error
     if tls.ciphers:
-        found.set_ciphers(tls.ciphers)
+        context.set_ciphers(tls.ciphers)
     if not tls.verify:
-        found.check_hostname = False
-        found.verify_mode = ssl.CERT_NONE
-    return found
+        context.check_hostname = False
+        context.verify_mode = ssl.CERT_NONE
+    return context
 
 
-def _wait_until_ready(sock: socket.socket, event: int, seconds: float) -> bool:
-    """Return whether ``sock`` got ready for reading or writing within ``seconds``."""
+def _wait_until_ready(sock: socket.socket, event: int, timeout: float) -> bool:
+    """Return whether ``sock`` became ready for the poll ``event`` within ``timeout`` seconds."""
     poll = select.poll()
     poll.register(sock, event)
-    return bool(poll.poll(max(0.0, seconds) * 1000))
+    return bool(poll.poll(max(0.0, timeout) * 1000))
 
 
 def _receive(sock: socket.socket) -> bytes | None:
-    """Return what has come: some bytes, none at the end, None if there is nothing now. Raises ``OSError``."""
+    """Return the available bytes, ``b""`` at EOF, or None if the read would block. Raises ``OSError``."""
     try:
         return sock.recv(CHUNK_BYTES)
     except (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError):
@@ -125,7 +127,7 @@ def _receive(sock: socket.socket) -> bytes | None:
 
 
 def _send(sock: socket.socket, content: memoryview) -> int:
-    """Send what goes now; return how many bytes that were. Raises ``OSError``."""
+    """Send as much as possible without blocking and return the number of bytes sent. Raises ``OSError``."""
     try:
         return sock.send(content[:CHUNK_BYTES])
     except (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError):
@@ -138,9 +140,10 @@ _MAX_INBOX_BYTES = 32 << 20
 
 @dataclass(eq=False)
 class BrokerLostError(BusError):
-    """A connection that was up broke, or the broker ended it.
+    """An established connection failed or was closed by the broker.
 
-    ``text``: the broker's words, if it gave any; ``lasting``: by them it would do so again.
+    ``broker_message`` is the broker's error message, if it sent one. ``is_permanent`` means that retrying would cause
+    the same error.
     """
 
     broker_message: str | None = None
@@ -149,7 +152,7 @@ class BrokerLostError(BusError):
 
 @dataclass(frozen=True)
 class Message:
-    """A message that came. ``sender`` is who the header claims sent it; ``body`` None if it was beyond the limit."""
+    """A received message. ``sender`` comes from an unauthenticated header. ``body`` is None if it was too large."""
 
     sender: str
     body: bytes | None = field(repr=False)
@@ -159,7 +162,7 @@ class Message:
 
 
 class Inbox(ConnectionListener):  # type: ignore[misc]
-    """Keeps what came, in order. ``size``: bytes of the messages that are kept."""
+    """A queue of received messages. ``size`` is the total number of bytes in their bodies."""
 
     def __init__(self) -> None:
         self.size = 0
@@ -168,16 +171,16 @@ class Inbox(ConnectionListener):  # type: ignore[misc]
         self._messages: deque[Message] = deque()
 
     def on_connected(self, frame: Frame) -> None:
-        """Keep the headers of a successful login."""
+        """Store the headers of the CONNECTED frame."""
         self.connected_headers = frame.headers
 
     def on_error(self, frame: Frame) -> None:
-        """Keep the broker's error."""
+        """Store the text of an ERROR frame."""
         parts = (str(frame.headers.get("message", "")), (frame.body or b"").decode("utf-8", "backslashreplace"))
         self.error = ": ".join(part for part in parts if part.strip())
 
     def on_message(self, frame: Frame) -> None:
-        """Keep a message."""
+        """Append a MESSAGE frame to the queue."""
         headers = frame.headers
         message = Message(
             sender=str(headers.get("mc_sender", "")),
@@ -190,7 +193,7 @@ class Inbox(ConnectionListener):  # type: ignore[misc]
         self.size += len(message.body or b"")
 
     def pop(self) -> Message | None:
-        """Return the oldest message, None if there is none."""
+        """Remove and return the oldest message, or None if the queue is empty."""
         if not self._messages:
             return None
         message = self._messages.popleft()
@@ -199,10 +202,7 @@ class Inbox(ConnectionListener):  # type: ignore[misc]
 
 
 class PollingTransport(BaseTransport):  # type: ignore[misc]
-    """Moves frames between stomp.py and a connected, non-blocking socket.
-
-    ``inbox`` gets what comes. ``limits.send_timeout`` seconds without progress are the end of sending.
-    """
+    """Transfers frames between stomp.py and a connected, non-blocking socket. Received frames go to ``inbox``."""
 
     def __init__(
         self,
@@ -216,46 +216,47 @@ class PollingTransport(BaseTransport):  # type: ignore[misc]
         self.set_listener("inbox", inbox)
         self.vhost = vhost
         self.last_received_at = clock()
-        """When bytes came last."""
         self._socket: socket.socket | None = sock
         self._inbox = inbox
         self._splitter = FrameSplitter(limits.frame_bytes)
-        self._stall_seconds = limits.send_timeout
+        self._send_timeout = limits.send_timeout
         self._clock = clock
         self._has_unread_data = False
 
     def send(self, encoded_frame: bytes) -> None:
-        """Send a frame, and read what comes meanwhile. Raises ``BrokerLostError``."""
-        rest = memoryview(encoded_frame)
-        moved = self._clock()
-        while rest:
+        """Send a frame, reading incoming data whenever the socket is full. Raises ``BrokerLostError``."""
+        unsent = memoryview(encoded_frame)
+        last_progress_at = self._clock()
+        while unsent:
             sock = self._require_socket()
             try:
-                sent = _send(sock, rest)
+                sent_bytes = _send(sock, unsent)
             except OSError as error:
-                # The broker's last words give the reason.
+                # Read the broker's ERROR frame, if any, because it explains the failure.
                 with suppress(BrokerLostError):
                     self.poll(0)
                 raise self._close_with_error(_describe_socket_error(error)) from error
-            rest = rest[sent:]
+            unsent = unsent[sent_bytes:]
             now = self._clock()
-            if sent:
-                moved = now
-            elif now - moved > self._stall_seconds:
-                raise self._close_with_error(f"the broker accepted no data for {self._stall_seconds:g} s")
+            if sent_bytes:
+                last_progress_at = now
+            elif now - last_progress_at > self._send_timeout:
+                raise self._close_with_error(f"the broker accepted no data for {self._send_timeout:g} s")
             else:
-                # The broker may be unable to accept more before we have read something of it.
-                full = self._inbox.size > _MAX_INBOX_BYTES
+                # The broker may not accept more data until we read what it has sent.
+                is_inbox_full = self._inbox.size > _MAX_INBOX_BYTES
                 _wait_until_ready(
-                    sock, select.POLLOUT if full else select.POLLIN | select.POLLOUT, min(1.0, self._stall_seconds)
+                    sock,
+                    select.POLLOUT if is_inbox_full else select.POLLIN | select.POLLOUT,
+                    min(1.0, self._send_timeout),
                 )
-                if not full:
+                if not is_inbox_full:
                     self.poll(0)
 
-    def poll(self, seconds: float) -> None:
-        """Read what has come, or comes first within ``seconds``. Raises ``BrokerLostError``."""
+    def poll(self, timeout: float) -> None:
+        """Read the available data, waiting up to ``timeout`` seconds for some to arrive. Raises ``BrokerLostError``."""
         sock = self._require_socket()
-        if not self._has_unread_data and not _wait_until_ready(sock, select.POLLIN, seconds):
+        if not self._has_unread_data and not _wait_until_ready(sock, select.POLLIN, timeout):
             return
         self._has_unread_data = True
         for _ in range(_MAX_READS_PER_POLL):
@@ -272,7 +273,7 @@ class PollingTransport(BaseTransport):  # type: ignore[misc]
             self._process_chunk(chunk)
 
     def close(self) -> None:
-        """Close the socket at once. May be called again."""
+        """Close the socket immediately. Safe to call more than once."""
         self.running = False
         self.set_connected(False)
         if self._socket is not None:
@@ -280,7 +281,7 @@ class PollingTransport(BaseTransport):  # type: ignore[misc]
             self._socket = None
 
     def stop(self) -> None:
-        """Do nothing: there is no thread to wait for."""
+        """Do nothing, because this transport has no receiver thread to stop."""
 
     def disconnect_socket(self) -> None:
         """Close the socket."""
@@ -299,32 +300,30 @@ class PollingTransport(BaseTransport):  # type: ignore[misc]
             raise
         except FrameError as error:
             raise self._close_with_error(f"the broker sent {error.message}") from error
-        except Exception as error:  # stomp.py's own handling of a frame
-            raise self._close_with_error(
-                f"the broker sent a frame that can't be read ({type(error).__name__})"
-            ) from None
+        except Exception as error:  # raised by stomp.py while handling the frame
+            raise self._close_with_error(f"the broker sent an invalid frame ({type(error).__name__})") from None
 
     def _require_socket(self) -> socket.socket:
         if self._socket is None:
             raise BrokerLostError("the connection is closed")
         return self._socket
 
-    def _close_with_error(self, why: str) -> BrokerLostError:
+    def _close_with_error(self, reason: str) -> BrokerLostError:
         self.close()
-        return BrokerLostError(why)
+        return BrokerLostError(reason)
 
 
 class StompConnection(BaseConnection, Protocol11):  # type: ignore[misc]
-    """STOMP 1.1 over a pumped transport; heartbeats are the link's, not stomp.py's."""
+    """A STOMP 1.1 connection on a ``PollingTransport``. Heartbeats are handled by ``BrokerConnection``."""
 
     def __init__(self, transport: PollingTransport) -> None:
         BaseConnection.__init__(self, transport)
         Protocol11.__init__(self, transport, heartbeats=(0, 0))
 
-    def disconnect(self, receipt: str | None = None, headers: object = None, **more: object) -> None:
-        """Send DISCONNECT if that needs no waiting; wait for no answer."""
+    def disconnect(self, receipt: str | None = None, headers: object = None, **extra_headers: object) -> None:
+        """Send DISCONNECT without waiting for a receipt, ignoring errors."""
         with suppress(BusError, StompException):
-            Protocol11.disconnect(self, receipt, headers, **more)
+            Protocol11.disconnect(self, receipt, headers, **extra_headers)
 
 
 def _parse_raw_frame(raw: RawFrame) -> Frame:
@@ -337,4 +336,4 @@ def _parse_raw_frame(raw: RawFrame) -> Frame:
 
 
 def _describe_socket_error(error: OSError) -> str:
-    return f"the connection broke: {error.strerror or error}"
+    return f"the connection failed: {error.strerror or error}"

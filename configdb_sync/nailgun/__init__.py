@@ -1,1 +1,1 @@
-"""Nailgun's REST API, read only: which nodes an environment has, how far they are, and the data they will be given."""
+"""A client for Nailgun's REST API: an environment's nodes, their status and their deployment data."""

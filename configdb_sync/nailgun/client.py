@@ -1,7 +1,7 @@
-"""The client of Nailgun's API: reads, and changes links to plugins and notifications alone (U4, U12, U14, U21, U29).
+"""The Nailgun API client. It only reads, except for dashboard links and notifications (U4, U12, U14, U21, U29).
 
-All methods raise ``NailgunAwayError`` and ``NailgunAnswerError``, ``AccessError`` if Nailgun refuses the token, and
-what the token source raises.
+Any method may raise ``NailgunUnavailableError``, ``NailgunResponseError``, ``AccessError`` if Nailgun rejects the
+token, or an error from the token source.
 """
 
 from __future__ import annotations
@@ -36,51 +36,51 @@ T = TypeVar("T")
 NAILGUN = urls.Peer(
     "Nailgun",
     example_url="https://<master>:8443 or http://<master>:8000",
-    login_hint="give them as OS_* variables",
+    login_hint="set the credentials in the OS_* variables",
     ca_option="--nailgun-ca FILE",
 )
 
 _LOG = logging.getLogger(__name__)
 _VERSION_PATH = "/api/version"
 _LOGIN_HINT = (
-    "set a user of Fuel's Keystone: username and password in the plugin's settings, login in the settings file, or"
-    " OS_AUTH_URL, OS_USERNAME, OS_PASSWORD and OS_PROJECT_NAME"
+    "set the credentials of a Fuel Keystone user: username and password in the plugin's settings, login in the settings"
+    " file, or OS_AUTH_URL, OS_USERNAME, OS_PASSWORD and OS_PROJECT_NAME"
 )
-_ADDRESS_HINT = "is it running, and is --nailgun right?"
+_ADDRESS_HINT = "check that Nailgun is running and that --nailgun is correct"
 
 
-def normalize_url(text: str) -> str:
-    """Return Nailgun's address without ``/api`` or ``/api/v1`` at its end; ``SettingsError`` if it is no address."""
-    return NAILGUN.parse_base_url(text).removesuffix("/v1").removesuffix("/api").rstrip("/")
+def normalize_url(url: str) -> str:
+    """Return Nailgun's base URL without a trailing ``/api`` or ``/api/v1``. Raises ``SettingsError`` if invalid."""
+    return NAILGUN.parse_base_url(url).removesuffix("/v1").removesuffix("/api").rstrip("/")
 
 
-def resolve_redirect(base: str, path: str, location: str) -> str | None:
-    """Return the base that a redirect of ``base + path`` leads to, None if it isn't followed.
+def resolve_redirect(base_url: str, path: str, location: str) -> str | None:
+    """Return the new base URL after ``base_url + path`` redirects to ``location``, or None if it is not safe.
 
-    The master's web server answers on http 8000 itself, or leads from there to https 8443. Only that one step is
-    followed: to https, on the same host, with the same path. The next request carries a token.
+    A Fuel master may redirect from HTTP port 8000 to HTTPS port 8443. Because later requests carry a token, only a
+    redirect from HTTP to HTTPS with the same host and path is followed.
     """
-    server = urls.get_https_origin(base + path, location)
-    return None if server is None else server + urlsplit(base).path
+    origin = urls.get_https_origin(base_url + path, location)
+    return None if origin is None else origin + urlsplit(base_url).path
 
 
 class NailgunClient:
-    """One Nailgun. Safe for several threads.
+    """A thread-safe client for one Nailgun server.
 
-    ``connect`` makes the transport to an address, ``login`` the source of tokens for that address. ``login`` is called
-    only if Nailgun wants a token (it then answers 401 even to the question for its version); None means that no login
-    is set. Nothing secret is sent before it is known where the address leads (U12).
+    ``connect`` creates the transport for a base URL. ``login`` returns the token source for a base URL, or None if no
+    credentials are configured; it is called only if Nailgun requires authentication. Nothing secret is sent until any
+    redirect has been resolved (U12).
     """
 
     def __init__(
         self,
-        where: str,
+        url: str,
         connect: Callable[[str], Transport],
         login: Callable[[str], TokenSource | None],
         policy: RetryPolicy | None = None,
         timing: Timing | None = None,
     ) -> None:
-        self._url = normalize_url(where)
+        self._url = normalize_url(url)
         self._connect = connect
         self._login = login
         self._policy = policy
@@ -97,7 +97,7 @@ class NailgunClient:
         self.close()
 
     def close(self) -> None:
-        """Close the kept connections."""
+        """Close the pooled connections."""
         with self._lock:
             if self._session is not None:
                 self._session.close()
@@ -105,86 +105,87 @@ class NailgunClient:
 
     @property
     def url(self) -> str:
-        """Nailgun's address as it was given, fit to be shown."""
+        """Nailgun's base URL as configured. It contains no credentials."""
         return self._url
 
     @property
     def resolved_url(self) -> str:
-        """Where Nailgun really answers: ``base``, or the https address that it leads to."""
+        """The base URL that requests go to: ``url``, or the HTTPS URL it redirects to. Connects if necessary."""
         return self._get_session().base_url
 
     def get_version(self) -> NailgunVersion:
-        """Return which Nailgun this is."""
+        """Return Nailgun's version."""
         self._get_session()
         assert self._version is not None
         return self._version
 
     def get_cluster(self, env: int) -> Cluster:
-        """Return an environment. Raises ``EnvironmentMismatchError`` if Nailgun has none of this number."""
+        """Return an environment. Raises ``EnvironmentMismatchError`` if it does not exist."""
         path = f"/api/clusters/{env}"
-        found = self._get(path, model.parse_cluster)
-        if found is None:
+        cluster = self._get(path, model.parse_cluster)
+        if cluster is None:
             raise EnvironmentMismatchError(
-                f"Nailgun {self._url} has no environment {env}", hint="see --env, and `fuel env` on the master"
+                f"Nailgun {self._url} has no environment {env}",
+                hint="run `fuel env` on the master to list the environment IDs",
             )
-        if found.id != env:
+        if cluster.id != env:
             raise NailgunResponseError(
-                f"GET {self._url}{path} answered with environment {found.id}", hint=_ADDRESS_HINT
+                f"GET {self._url}{path} returned environment {cluster.id} instead", hint=_ADDRESS_HINT
             )
-        return found
+        return cluster
 
     def list_nodes(self, env: int) -> tuple[NailgunNode, ...]:
-        """Return an environment's nodes, by id. Raises ``EnvironmentMismatchError`` as ``cluster`` does."""
-        found = self._get(f"/api/nodes?cluster_id={env}", lambda value: model.parse_nodes(value, env))
-        if not found:
-            # An environment that isn't there has no nodes either.
+        """Return an environment's nodes, sorted by ID. Raises ``EnvironmentMismatchError`` if it does not exist."""
+        nodes = self._get(f"/api/nodes?cluster_id={env}", lambda body: model.parse_nodes(body, env))
+        if not nodes:
+            # Nailgun also returns an empty list for an unknown environment.
             self.get_cluster(env)
-        return found or ()
+        return nodes or ()
 
     def get_plugin_settings(self, env: int, plugin: str) -> PluginSettings | None:
-        """Return what the user set of a plugin in an environment, None if it isn't offered there (U3)."""
-        return self._get_cluster_resource(
-            env, "attributes", lambda value: (model.parse_plugin_settings(value, plugin),)
-        )[0]
+        """Return a plugin's settings in an environment, or None if the plugin is not available there (U3)."""
+        # The tuple distinguishes "no such plugin" from the None that stands for a 404.
+        return self._get_cluster_resource(env, "attributes", lambda body: (model.parse_plugin_settings(body, plugin),))[
+            0
+        ]
 
-    def get_deployment_data(self, env: int, nodes: Sequence[str]) -> dict[str, Mapping[str, Json]]:
-        """Return the deployment data of the given nodes (identities), as Nailgun would give it to them now (U21).
+    def get_deployment_data(self, env: int, node_ids: Sequence[str]) -> dict[str, Mapping[str, Json]]:
+        """Return the data that Nailgun would deploy to the given nodes now, by node ID (U21).
 
-        A node that Nailgun has no data for is not in it; the master never is.
+        The master and nodes without deployment data are omitted.
         """
-        # What is common to all nodes comes once, where Nailgun can tell it apart (from Fuel 9.2 on).
-        computed = f"orchestrator/deployment/defaults?split=1&nodes={','.join(nodes)}"
-        found = (
-            self._get_cluster_resource(env, computed, model.parse_deployment_data)
-            .apply_custom_data(self._get_custom_data(env))
-            .merge_per_node()
-        )
-        return {identity: data for identity, data in found.items() if identity in nodes}
+        # With split=1, Fuel 9.2 and later send the data shared by all nodes only once.
+        resource = f"orchestrator/deployment/defaults?split=1&nodes={','.join(node_ids)}"
+        defaults = self._get_cluster_resource(env, resource, model.parse_deployment_data)
+        data_by_node = defaults.apply_custom_data(self._get_custom_data(env)).merge_per_node()
+        return {node_id: data for node_id, data in data_by_node.items() if node_id in node_ids}
 
     def _get_custom_data(self, env: int) -> DeploymentData:
-        """Return what someone uploaded in place of the data that Nailgun computes; asked for once."""
+        """Return the deployment data that an operator uploaded to replace Nailgun's defaults. The result is cached."""
         if env not in self._custom_data:
-            customized = self.get_cluster(env).is_customized
+            is_customized = self.get_cluster(env).is_customized
             self._custom_data[env] = (
                 self._get_cluster_resource(env, "orchestrator/deployment?split=1", model.parse_deployment_data)
-                if customized
+                if is_customized
                 else DeploymentData()
             )
         return self._custom_data[env]
 
     def list_links(self, env: int) -> tuple[PluginLink, ...]:
-        """Return the links on an environment's dashboard, whoever made them; none if this Nailgun has no such links."""
+        """Return all links on an environment's dashboard. The result is empty if Nailgun responds with 404."""
         return self._get(f"/api/clusters/{env}/plugin_links", model.parse_links) or ()
 
     def put_link(self, env: int, link: PluginLink) -> None:
-        """Make a link on an environment's dashboard, or (with its number) change it; no error if one with this address
-        exists. Raises ``EnvironmentMismatchError`` if Nailgun has no such environment."""
+        """Create a dashboard link, or update it if it has an ID. An existing link with the same URL is not an error.
+
+        Raises ``EnvironmentMismatchError`` if the environment does not exist.
+        """
         path = f"/api/clusters/{env}/plugin_links"
-        # Nailgun takes these fields and no others.
+        # Nailgun rejects any other field.
         body = {"title": link.title, "url": link.url, "description": link.description, "hidden": False}
         content = json_bodies.encode(body)
         if link.id is None:
-            # Nailgun fails over a link to no environment, and a POST needs no login.
+            # Check first, because Nailgun responds with a server error if the environment does not exist.
             self.get_cluster(env)
             self._send(self._get_session(), ApiCall("POST", path, content, accept=frozenset({409})))
             return
@@ -193,53 +194,50 @@ class NailgunClient:
         if status == 404:
             self.get_cluster(env)
         elif status == 409:
-            # From Fuel 10 on an address stands once in an environment: another link has it.
+            # Since Fuel 10, URLs are unique per environment. Another link has this one, so ours is redundant.
             self.delete_link(env, link.id)
 
-    def delete_link(self, env: int, number: int) -> None:
-        """Take a link off an environment's dashboard; no error if it doesn't exist."""
-        path = f"/api/clusters/{env}/plugin_links/{number}"
+    def delete_link(self, env: int, link_id: int) -> None:
+        """Delete a dashboard link. Does nothing if it does not exist."""
+        path = f"/api/clusters/{env}/plugin_links/{link_id}"
         self._send(self._get_session(), ApiCall("DELETE", path, idempotent=True, accept=frozenset({404})))
 
     def notify(self, env: int, message: str) -> int:
-        """Make a notification about an environment in the Fuel UI; return its number.
-
-        Raises ``EnvironmentMismatchError`` if Nailgun has no such environment.
-        """
-        # Nailgun fails over a notification about no environment.
+        """Create a warning notification for an environment in the Fuel UI and return its ID."""
+        # Check first, because Nailgun responds with a server error if the environment does not exist.
         self.get_cluster(env)
         session, body = self._get_session(), {"topic": "warning", "message": message, "cluster_id": env}
         call = ApiCall("POST", "/api/notifications", json_bodies.encode(body))
         return self._parse_response(session, call, self._send(session, call), model.parse_notification_id)
 
-    def mark_as_read(self, number: int) -> None:
-        """Mark a notification as read; no error if it doesn't exist."""
+    def mark_as_read(self, notification_id: int) -> None:
+        """Mark a notification as read. Does nothing if it does not exist."""
         body = json_bodies.encode({"status": "read"})
-        path = f"/api/notifications/{number}"
+        path = f"/api/notifications/{notification_id}"
         self._send(self._get_session(), ApiCall("PUT", path, body, idempotent=True, accept=frozenset({404})))
 
-    def _get_cluster_resource(self, env: int, what: str, parse: Callable[[Json], T]) -> T:
-        path = f"/api/clusters/{env}/{what}"
-        found = self._get(path, parse)
-        if found is None:
+    def _get_cluster_resource(self, env: int, resource: str, parse: Callable[[Json], T]) -> T:
+        path = f"/api/clusters/{env}/{resource}"
+        parsed_body = self._get(path, parse)
+        if parsed_body is None:
             self.get_cluster(env)
             raise NailgunResponseError(
-                f"GET {self._url}{urls.redact_url(path)} answered 404", hint="is this Fuel 9.0 or later?"
+                f"GET {self._url}{urls.redact_url(path)} returned 404", hint="Fuel 9.0 or later is required"
             )
-        return found
+        return parsed_body
 
     def _get(self, path: str, parse: Callable[[Json], T]) -> T | None:
-        """Return what Nailgun says, None if it says 404, in whatever form."""
+        """GET ``path`` and return the parsed body, or None if the status is 404."""
         session = self._get_session()
         call = ApiCall("GET", path, idempotent=True, accept=frozenset({404}))
-        answer = self._send(session, call)
-        return None if answer.status == 404 else self._parse_response(session, call, answer, parse)
+        response = self._send(session, call)
+        return None if response.status == 404 else self._parse_response(session, call, response, parse)
 
     def _parse_response(
-        self, session: ApiSession, call: ApiCall, answer: HttpResponse, parse: Callable[[Json], T]
+        self, session: ApiSession, call: ApiCall, response: HttpResponse, parse: Callable[[Json], T]
     ) -> T:
         try:
-            return session.parse_response(call, answer, parse)
+            return session.parse_response(call, response, parse)
         except ConfigDBError as error:
             raise self._translate_error(error) from None
 
@@ -252,23 +250,23 @@ class NailgunClient:
     def _create_session(self, transport: Transport, token: TokenSource | None) -> ApiSession:
         return ApiSession(transport, NAILGUN, token, policy=self._policy, timing=self._timing)
 
-    def _open_session(self, base: str) -> ApiSession:
-        """Return a session with a token if Nailgun wants one. The first request, without a token, finds out where the
-        address leads and whether a token is needed."""
-        transport = self._connect(base)
+    def _open_session(self, base_url: str) -> ApiSession:
+        """Open a session. The first request has no token, and detects redirects and whether a login is required."""
+        transport = self._connect(base_url)
         try:
             call = ApiCall("GET", _VERSION_PATH, idempotent=True, accept=urls.REDIRECT_STATUSES | {401})
             session = self._create_session(transport, None)
-            answer = self._send(session, call)
-            if answer.status not in urls.REDIRECT_STATUSES:
-                return self._authenticate(base, transport, session, call, answer)
-            location = answer.headers.get("location", "")
-            target = resolve_redirect(base, _VERSION_PATH, location) if base == self._url else None
+            response = self._send(session, call)
+            if response.status not in urls.REDIRECT_STATUSES:
+                return self._authenticate(base_url, transport, session, call, response)
+            location = response.headers.get("location", "")
+            target = resolve_redirect(base_url, _VERSION_PATH, location) if base_url == self._url else None
             if target is None:
+                destination = urls.redact_url(location)[:120] or "an empty location"
                 raise NailgunResponseError(
-                    f"{session.describe_call(call)} leads to {urls.redact_url(location)[:120] or 'nowhere'}, which isn't followed:"
-                    " a token would go there",
-                    hint="give Nailgun's own address with --nailgun",
+                    f"{session.describe_call(call)} redirects to {destination}; the redirect was not followed, because"
+                    " that would send the token there",
+                    hint="set --nailgun to Nailgun's actual URL",
                 )
         except BaseException:
             transport.close()
@@ -277,83 +275,87 @@ class NailgunClient:
         return self._open_session(target)
 
     def _authenticate(
-        self, base: str, transport: Transport, session: ApiSession, call: ApiCall, answer: HttpResponse
+        self, base_url: str, transport: Transport, session: ApiSession, call: ApiCall, response: HttpResponse
     ) -> ApiSession:
-        """Return the session after the version was asked for, with a token if Nailgun wants one. A master with
-        authentication gives even the version only to users who are logged in: 401 means that it wants a token."""
-        wanted = answer.status == 401
-        if wanted and get_auth_scheme(answer) not in {"keystone", None}:
+        """Return the session to use after the unauthenticated version request, logging in if necessary.
+
+        A master that requires authentication responds with 401 even to the version request.
+        """
+        is_unauthorized = response.status == 401
+        if is_unauthorized and get_auth_scheme(response) not in {"keystone", None}:
             raise NailgunResponseError(
-                f"{session.describe_call(call)} answered 401, but wants no token of Keystone's",
-                hint=f"is {base} Nailgun?",
+                f"{session.describe_call(call)} returned 401, but does not accept Keystone tokens",
+                hint=f"check that {base_url} is Nailgun's URL",
             )
-        if not wanted:
-            self._version = self._parse_response(session, call, answer, model.parse_version)
+        if not is_unauthorized:
+            self._version = self._parse_response(session, call, response, model.parse_version)
             if not self._version.auth_required:
                 return session
-        tokens = self._login(base)
-        if tokens is None:
-            raise AccessError(f"Nailgun {base} wants a login, and none is set", hint=_LOGIN_HINT)
-        if base.startswith("http:") and not urls.is_loopback(base):
-            _LOG.warning("Nailgun %s has no TLS: the token can be read on its way; give https://<master>:8443", base)
-        inside = self._create_session(transport, _GuardedTokenSource(tokens))
-        if wanted:
+        token_source = self._login(base_url)
+        if token_source is None:
+            raise AccessError(f"Nailgun {base_url} requires a login, but no credentials are set", hint=_LOGIN_HINT)
+        if base_url.startswith("http:") and not urls.is_loopback(base_url):
+            _LOG.warning(
+                "Nailgun %s does not use TLS, so the token is sent in plain text; use https://<master>:8443", base_url
+            )
+        authenticated_session = self._create_session(transport, _GuardedTokenSource(token_source))
+        if is_unauthorized:
             call = dataclasses.replace(call, accept=frozenset())
-            answer = self._send(inside, call)
-            self._version = self._parse_response(inside, call, answer, model.parse_version)
-        return inside
+            response = self._send(authenticated_session, call)
+            self._version = self._parse_response(authenticated_session, call, response, model.parse_version)
+        return authenticated_session
 
     def _send(self, session: ApiSession, call: ApiCall) -> HttpResponse:
-        """Return the answer; errors of the session become Nailgun's."""
+        """Send a request and return the response, translating session errors into Nailgun errors."""
         try:
-            answer = session.call(dataclasses.replace(call, accept=call.accept | {403}))
+            response = session.call(dataclasses.replace(call, accept=call.accept | {403}))
         except _LoginError as error:
             raise error.cause from None
         except ConfigDBError as error:
             raise self._translate_error(error) from None
-        if answer.status != 403:
-            return answer
-        said = json_bodies.extract_error_message(answer)
+        if response.status != 403:
+            return response
+        detail = json_bodies.extract_error_message(response)
         raise AccessError(
-            f"Nailgun refused: {session.describe_call(call)} answered 403{f': {said}' if said else ''}",
-            hint="give the user the role admin in its project: with Fuel 10 and later others may only read",
+            f"Nailgun denied access: {session.describe_call(call)} returned 403" + (f": {detail}" if detail else ""),
+            hint="give the user the admin role in its project; since Fuel 10, other users have read-only access",
         )
 
     def _translate_error(self, error: ConfigDBError) -> ConfigDBSyncError:
         if isinstance(error, AccessError):
             return AccessError(
-                f"Nailgun refused: {error.message}",
-                hint="Keystone gave the token, and Nailgun doesn't take it: is OS_AUTH_URL this master's Keystone?",
+                f"Nailgun denied access: {error.message}",
+                hint="Nailgun rejected the token from Keystone; check that OS_AUTH_URL points to this master's Keystone",
                 request_id=error.request_id,
             )
         if isinstance(error, TLSError):
             return NailgunUnavailableError(error.message, hint=error.hint)
         if isinstance(error, UnavailableError):
             return NailgunUnavailableError(error.message, hint=_ADDRESS_HINT, request_id=error.request_id)
-        return NailgunResponseError(error.message, hint=f"is {self._url} Nailgun?")
+        return NailgunResponseError(error.message, hint=f"check that {self._url} is Nailgun's URL")
 
 
 class _LoginError(Exception):
-    """Carries an error of the login past the translation of Nailgun's own errors."""
+    """Wraps a Keystone error so that it is not translated into a Nailgun error."""
 
-    def __init__(self, meaning: ConfigDBError) -> None:
-        self.cause = meaning
+    def __init__(self, cause: ConfigDBError) -> None:
+        self.cause = cause
 
 
 @dataclasses.dataclass(frozen=True)
 class _GuardedTokenSource:
-    """A token source whose errors can be told from those of the call."""
+    """A token source that raises ``_LoginError``, to distinguish login failures from request failures."""
 
     source: TokenSource
 
     def get_token(self) -> str:
         return self._wrap_errors(self.source.get_token)
 
-    def renew(self, refused: str) -> str | None:
-        return self._wrap_errors(lambda: self.source.renew(refused))
+    def renew(self, rejected_token: str) -> str | None:
+        return self._wrap_errors(lambda: self.source.renew(rejected_token))
 
-    def _wrap_errors(self, ask: Callable[[], T]) -> T:
+    def _wrap_errors(self, operation: Callable[[], T]) -> T:
         try:
-            return ask()
+            return operation()
         except ConfigDBError as error:
             raise _LoginError(error) from None

@@ -1,4 +1,4 @@
-"""Makes a client from plain settings: where Nailgun is, whose certificate it has, how to log in (U3, U12)."""
+"""Creates a Nailgun client from a URL, a CA file and the login environment variables (U3, U12)."""
 
 from __future__ import annotations
 
@@ -17,19 +17,19 @@ from configdb_sync.keystone.clouds import get_master_defaults
 from configdb_sync.nailgun.client import NAILGUN, NailgunClient
 
 MASTER_CERTIFICATE = Path("/var/lib/fuel/keys/master/nginx/nginx.crt")
-"""The self-signed certificate of the master's web server, where the master itself keeps it."""
+"""The path of the web server's self-signed certificate on a Fuel master."""
 
 DEFAULT_LIMITS = TransferLimits(connect=5.0, read=120.0, total=240.0)
-"""Nailgun computes deployment data when it is asked: a minute passes before the first byte."""
+"""Nailgun computes deployment data on demand, which can delay the first byte by a minute."""
 
 
 def get_keystone_trust(nailgun_trust: Trust, environ: Mapping[str, str], nailgun_url: str) -> Trust:
-    """Return what verifies a login's Keystone: the same as Nailgun if both are on one host."""
+    """Return how to verify Keystone's certificate: like Nailgun's if they share a host, else with the system CAs."""
     return nailgun_trust if get_host(environ.get("OS_AUTH_URL", "")) == get_host(nailgun_url) else Trust()
 
 
 def is_master_web_server(url: str, master_hosts: Collection[str], nailgun_url: str | None) -> bool:
-    """Return whether ``url`` is served by the master's nginx, and so under the master's self-signed certificate."""
+    """Return whether ``url`` is served by the master's nginx, which uses the master's self-signed certificate."""
     try:
         # Port 8000 redirects to 8443 when the master forces HTTPS.
         ports = {8000, 8443, *([urlsplit(nailgun_url).port] if nailgun_url else [])}
@@ -39,7 +39,7 @@ def is_master_web_server(url: str, master_hosts: Collection[str], nailgun_url: s
 
 
 def get_nailgun_trust(ca_file: Path | None, master_certificate: Path = MASTER_CERTIFICATE) -> Trust:
-    """Return what verifies Nailgun: the file that was named, else the master's own certificate if it is there."""
+    """Return how to verify Nailgun's certificate: with ``ca_file``, the master's certificate, or the system CAs."""
     if ca_file is not None:
         # Fuel writes the master's IP addresses into its certificate as DNS names, which no name check accepts.
         return Trust(ca_file, ignore_hostname=is_server_certificate(ca_file))
@@ -56,34 +56,40 @@ def connect(
     policy: RetryPolicy | None = None,
     timing: Timing | None = None,
 ) -> NailgunClient:
-    """Return a client of the Nailgun at ``where``; nothing is sent before the first call.
+    """Return a client for the Nailgun at ``url``. It connects on first use.
 
-    ``ca_file`` holds the authorities to trust. Without it ``own_certificate`` is trusted if that file is there: it must
-    then be the very certificate that the peer has, under whatever name it is reached (a master answers on several, and
-    its certificate names one). The login is what ``OS_*`` or ``clouds.yaml`` of ``environ`` say. A user without a
-    Keystone is one of the Keystone beside Nailgun, behind the same web server. Raises ``SettingsError``.
+    ``ca_file`` holds the CAs to trust. Without it, ``master_certificate`` is pinned if that file exists. The host name
+    is then not checked, because a master has several names and its certificate lists only one. Credentials come from
+    the ``OS_*`` variables in ``environ`` or from ``clouds.yaml``. Without an auth URL, the Keystone behind Nailgun's
+    web server is used. Raises ``SettingsError``.
     """
     if ca_file is not None and not ca_file.is_file():
-        raise SettingsError(f"the authority file {ca_file} isn't there", hint="see --nailgun-ca")
+        raise SettingsError(f"the CA file {ca_file} does not exist", hint="check --nailgun-ca")
     trust = get_nailgun_trust(ca_file, master_certificate)
 
-    def way(base: str) -> Transport:
-        secure = trust.file if base.startswith("https:") else None
+    def create_transport(base_url: str) -> Transport:
+        trusted_file = trust.file if base_url.startswith("https:") else None
         return HttpTransport(
-            base, limits=limits, ca_file=secure, ignore_hostname=trust.ignore_hostname, ca_option=NAILGUN.ca_option
+            base_url,
+            limits=limits,
+            ca_file=trusted_file,
+            ignore_hostname=trust.ignore_hostname,
+            ca_option=NAILGUN.ca_option,
         )
 
-    def login(base: str) -> TokenSource | None:
-        given = environ
-        if not given.get("OS_AUTH_URL") and not given.get("OS_CLOUD"):
-            if not given.get("OS_USERNAME") and not given.get("OS_USER_ID"):
+    def login(base_url: str) -> TokenSource | None:
+        variables = environ
+        if not variables.get("OS_AUTH_URL") and not variables.get("OS_CLOUD"):
+            if not variables.get("OS_USERNAME") and not variables.get("OS_USER_ID"):
                 return None
-            given = {**environ, "OS_AUTH_URL": f"{base}/keystone"}
-        given = {**given, **get_master_defaults(given, {get_host(base)})}
-        # Late: keystoneauth takes longer to load than a small run takes.
+            variables = {**environ, "OS_AUTH_URL": f"{base_url}/keystone"}
+        variables = {**variables, **get_master_defaults(variables, {get_host(base_url)})}
+        # Imported late, because loading keystoneauth takes longer than a small run.
         from configdb_sync.keystone.login import read_login
 
-        own = get_keystone_trust(trust, given, base)
-        return read_login(given, default_ca=own.file, ignore_hostname=own.ignore_hostname, limits=limits)
+        keystone_trust = get_keystone_trust(trust, variables, base_url)
+        return read_login(
+            variables, default_ca=keystone_trust.file, ignore_hostname=keystone_trust.ignore_hostname, limits=limits
+        )
 
-    return NailgunClient(url, way, login, policy, timing)
+    return NailgunClient(url, create_transport, login, policy, timing)

@@ -1,6 +1,7 @@
-"""What Nailgun says, as values, and how they are read from its JSON. Pure.
+"""Nailgun's resources, and the parsers for their JSON.
 
-Readers take hostile input: what isn't as it must be is a ``ValueError`` with a text that shows no content.
+Responses are untrusted. The parsers raise ``ValueError`` with a message that names the field but never its value.
+Unknown fields are ignored, because they vary between Fuel releases.
 """
 
 from __future__ import annotations
@@ -8,28 +9,37 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field
+from typing import Annotated, TypeVar
+
+import msgspec
 
 from configdb_sync.common.jsonvalues import Json
-from configdb_sync.http.json_bodies import a_list, an_object, kind_of
 
 MASTER_UID = "master"
-"""The identity of the Fuel Master: never a node of an environment, though Nailgun lists data for it."""
+"""The uid of the Fuel Master. Nailgun has deployment data for it, but it is not a node of any environment."""
 
 COMMON_UID = "common"
-"""What stands for all nodes where Nailgun tells deployment data in parts."""
+"""The uid under which split deployment data lists the values shared by all nodes."""
+
+_T = TypeVar("_T")
+_Id = Annotated[int, msgspec.Meta(gt=0, lt=10**18)]
+_Name = Annotated[str, msgspec.Meta(min_length=1, max_length=255)]
+_UID_PATTERN = re.compile(r"[1-9][0-9]{0,17}")
 
 
-@dataclass(frozen=True)
-class NailgunVersion:
-    """Which Nailgun this is (``9.0``), and whether it wants a token."""
+class NailgunVersion(msgspec.Struct, frozen=True):
+    """The Fuel release, such as ``9.0``, and whether the API requires a token."""
 
-    release: str
-    auth_required: bool
+    release: _Name
+    auth_required: bool = True
+
+    def __post_init__(self) -> None:
+        _check_printable(release=self.release)
 
 
 @dataclass(frozen=True)
 class Cluster:
-    """An environment. ``customized``: someone uploaded data in place of what Nailgun computes for nodes."""
+    """An environment. ``is_customized`` means that an operator uploaded deployment data to replace the defaults."""
 
     id: int
     name: str
@@ -39,7 +49,7 @@ class Cluster:
 
 @dataclass(frozen=True)
 class NailgunNode:
-    """A node of an environment. ``id`` as text is its fact ``uid`` and its identity everywhere else."""
+    """A node of an environment."""
 
     id: int
     fqdn: str | None
@@ -51,41 +61,43 @@ class NailgunNode:
 
     @property
     def uid(self) -> str:
-        """The id as text."""
+        """The ID as a string, which is both the node's ``uid`` fact and its node ID."""
         return str(self.id)
 
 
 @dataclass(frozen=True)
 class DeploymentData:
-    """What nodes are given: ``nodes`` by identity, laid over what is ``common`` to all (none before Fuel 9.2)."""
+    """Deployment data, split into ``common`` values (empty before Fuel 9.2) and each node's values by node ID."""
 
     common: Mapping[str, Json] = field(default_factory=dict, repr=False)
     nodes: Mapping[str, Mapping[str, Json]] = field(default_factory=dict, repr=False)
 
-    def apply_custom_data(self, other: DeploymentData) -> DeploymentData:
-        """Return the data with what was uploaded in place of it, as Nailgun puts it together: what is common is laid
-        over, a node's own replaced."""
-        nodes = {identity: other.nodes.get(identity, own) for identity, own in self.nodes.items()}
-        return DeploymentData(_deep_merge(self.common, other.common), nodes)
+    def apply_custom_data(self, custom: DeploymentData) -> DeploymentData:
+        """Apply uploaded data as Nailgun does: common values are merged, and a node's values are replaced."""
+        nodes = {node_id: custom.nodes.get(node_id, values) for node_id, values in self.nodes.items()}
+        return DeploymentData(_deep_merge(self.common, custom.common), nodes)
 
     def merge_per_node(self) -> dict[str, Mapping[str, Json]]:
-        """Return each node's data, by identity; what is the same for several is the same object."""
-        return {identity: _deep_merge(self.common, own) for identity, own in self.nodes.items()}
+        """Return each node's complete data by node ID. Common values are shared between the nodes, not copied."""
+        return {node_id: _deep_merge(self.common, values) for node_id, values in self.nodes.items()}
 
 
-def _deep_merge(below: Mapping[str, Json], above: Mapping[str, Json]) -> dict[str, Json]:
-    """Return ``above`` laid over ``below``, mappings into mappings."""
-    found = dict(below)
-    for key, value in above.items():
-        inner = found.get(key)
-        found[key] = _deep_merge(inner, value) if isinstance(inner, dict) and isinstance(value, dict) else value
-    return found
+def _deep_merge(base: Mapping[str, Json], overrides: Mapping[str, Json]) -> dict[str, Json]:
+    """Return ``base`` updated with ``overrides``, merging nested dicts recursively."""
+    merged = dict(base)
+    for key, value in overrides.items():
+        existing = merged.get(key)
+        merged[key] = _deep_merge(existing, value) if isinstance(existing, dict) and isinstance(value, dict) else value
+    return merged
 
 
 @dataclass(frozen=True)
 class PluginSettings:
-    """What the user set of a plugin in the Fuel UI: ``values`` by attribute (a password among them), and ``metadata``,
-    which holds the plugin's constants beside Nailgun's own."""
+    """A plugin's settings from the Fuel UI.
+
+    ``values`` maps attribute names to values and may include a password. ``metadata`` holds the plugin's constants
+    along with Nailgun's bookkeeping.
+    """
 
     enabled: bool
     values: Mapping[str, Json] = field(repr=False)
@@ -94,7 +106,7 @@ class PluginSettings:
 
 @dataclass(frozen=True)
 class PluginLink:
-    """A link on an environment's dashboard in the Fuel UI; ``number`` is None for one that is to be made."""
+    """A link on an environment's dashboard in the Fuel UI. ``id`` is None until the link has been created."""
 
     title: str
     url: str
@@ -102,134 +114,169 @@ class PluginLink:
     id: int | None = None
 
 
-_LONGEST = 255
-_ID_LIMIT = 10**18
-_UID = re.compile(r"[1-9][0-9]{0,17}")
+# The response schemas. Fields typed as Json are not essential, so an unexpected type there does not fail the request.
 
 
-def parse_version(value: Json) -> NailgunVersion:
-    """Return the version. A Nailgun that doesn't say whether it wants a token wants one."""
-    found = an_object(value, "the version")
-    required = found.get("auth_required", True)
-    if not isinstance(required, bool):
-        raise ValueError(f"auth_required is {kind_of(required)}, not a truth value")
-    return NailgunVersion(_text(found, "release"), required)
+class _ClusterBody(msgspec.Struct):
+    id: _Id
+    name: _Name
+    status: _Name
+    is_customized: Json = False
+
+    def __post_init__(self) -> None:
+        _check_printable(name=self.name, status=self.status)
 
 
-def parse_cluster(value: Json) -> Cluster:
-    """Return an environment."""
-    found = an_object(value, "an environment")
-    customized = found.get("is_customized") is True
-    return Cluster(_id(found, "id"), _text(found, "name"), _text(found, "status"), customized)
+class _NodeBody(msgspec.Struct):
+    id: _Id
+    cluster: int | float
+    status: _Name
+    online: bool
+    pending_deletion: bool
+    roles: tuple[str, ...] = ()
+    fqdn: Json = None
+    name: Json = None
+
+    def __post_init__(self) -> None:
+        # Any empty value means that the node has no FQDN yet.
+        self.fqdn = msgspec.convert(self.fqdn or None, _Name | None)
+        _check_printable(status=self.status, fqdn=self.fqdn or "")
 
 
-def parse_nodes(value: Json, env: int) -> tuple[NailgunNode, ...]:
-    """Return the nodes of environment ``env``, by id; one that says it is of another environment is no answer."""
-    found: dict[int, NailgunNode] = {}
-    for item in a_list(value, "the nodes"):
-        owner = an_object(item, "a node").get("cluster")
-        if owner != env or isinstance(owner, bool):
-            raise ValueError(f"a node is not of environment {env}")
-        node = _node(item)
-        if node.id in found:
-            raise ValueError(f"node {node.id} stands twice in it")
-        found[node.id] = node
-    return tuple(found[number] for number in sorted(found))
+class _LinkBody(msgspec.Struct):
+    id: _Id
+    title: Json = None
+    url: Json = None
+    description: Json = None
 
 
-def _node(value: dict[str, Json]) -> NailgunNode:
-    roles = a_list(value.get("roles", []), "a node's roles")
-    if not all(isinstance(role, str) for role in roles):
-        raise ValueError("a node's roles hold something else than names")
-    return NailgunNode(
-        id=_id(value, "id"),
-        fqdn=_text(value, "fqdn") if value.get("fqdn") else None,
-        status=_text(value, "status"),
-        online=_flag(value, "online"),
-        pending_deletion=_flag(value, "pending_deletion"),
-        roles=tuple(roles),
-        name=name if isinstance(name := value.get("name"), str) else None,
+class _NotificationBody(msgspec.Struct):
+    id: _Id
+
+
+class _AttributesBody(msgspec.Struct):
+    editable: dict[str, Json]
+
+
+class _PluginMetadata(msgspec.Struct):
+    enabled: Json = False
+    chosen_id: Json = None
+    versions: list[dict[str, Json]] = []
+
+
+class _PluginSection(msgspec.Struct):
+    metadata: _PluginMetadata
+
+
+class _PluginVersion(msgspec.Struct):
+    metadata: dict[str, Json]
+
+
+class _DeploymentEntry(msgspec.Struct):
+    uid: int | str
+
+
+def parse_version(body: Json) -> NailgunVersion:
+    """Parse the response to ``GET /api/version``."""
+    return _convert(body, NailgunVersion, "the version")
+
+
+def parse_cluster(body: Json) -> Cluster:
+    """Parse the response to ``GET /api/clusters/ID``."""
+    cluster = _convert(body, _ClusterBody, "the environment")
+    return Cluster(cluster.id, cluster.name, cluster.status, cluster.is_customized is True)
+
+
+def parse_nodes(body: Json, env: int) -> tuple[NailgunNode, ...]:
+    """Parse a node list and sort it by ID. Every node must belong to the environment ``env``."""
+    nodes: dict[int, NailgunNode] = {}
+    for node in _convert(body, list[_NodeBody], "the node list"):
+        if node.cluster != env:
+            raise ValueError(f"the node list includes a node that is not in environment {env}")
+        if node.id in nodes:
+            raise ValueError(f"the node list includes node {node.id} twice")
+        nodes[node.id] = NailgunNode(
+            id=node.id,
+            fqdn=node.fqdn,
+            status=node.status,
+            online=node.online,
+            pending_deletion=node.pending_deletion,
+            roles=node.roles,
+            name=node.name if isinstance(node.name, str) else None,
+        )
+    return tuple(nodes[node_id] for node_id in sorted(nodes))
+
+
+def parse_plugin_settings(body: Json, plugin: str) -> PluginSettings | None:
+    """Return the settings of a plugin's chosen version from an environment's attributes, or None if it has none."""
+    sections = _convert(body, _AttributesBody, "the attribute list").editable
+    if plugin not in sections:
+        return None
+    metadata = _convert(sections[plugin], _PluginSection, "the plugin's section").metadata
+    version = _find_chosen_version(metadata)
+    values = {
+        name: attribute["value"]
+        for name, attribute in version.items()
+        if name != "metadata" and isinstance(attribute, dict) and "value" in attribute
+    }
+    return PluginSettings(metadata.enabled is True, values, version.get("metadata", {}))
+
+
+def _find_chosen_version(plugin: _PluginMetadata) -> dict[str, Json]:
+    """Return the attributes of the chosen version, or else of the only version, or else an empty dict."""
+    versions = _convert(plugin.versions, list[_PluginVersion], "the plugin's version list")
+    for version, attributes in zip(versions, plugin.versions, strict=True):
+        if version.metadata.get("plugin_id") == plugin.chosen_id:
+            return attributes
+    return plugin.versions[0] if len(plugin.versions) == 1 else {}
+
+
+def parse_links(body: Json) -> tuple[PluginLink, ...]:
+    """Parse an environment's dashboard links. Their texts come from other plugins and are not sanitized."""
+    return tuple(
+        PluginLink(_get_text(link.title), _get_text(link.url), _get_text(link.description), link.id)
+        for link in _convert(body, list[_LinkBody], "the link list")
     )
 
 
-def parse_plugin_settings(value: Json, plugin: str) -> PluginSettings | None:
-    """Return a plugin's settings of an environment's attributes, of the version chosen; None if it has none."""
-    editable = an_object(an_object(value, "the attributes").get("editable"), "editable")
-    if plugin not in editable:
-        return None
-    general = an_object(an_object(editable[plugin], "the plugin's section").get("metadata"), "its metadata")
-    versions = [an_object(one, "a version") for one in a_list(general.get("versions", []), "its versions")]
-    chosen = [
-        one
-        for one in versions
-        if an_object(one.get("metadata"), "a version's metadata").get("plugin_id") == general.get("chosen_id")
-    ]
-    section = chosen[0] if chosen else versions[0] if len(versions) == 1 else {}
-    values = {
-        name: attribute["value"]
-        for name, attribute in section.items()
-        if name != "metadata" and isinstance(attribute, dict) and "value" in attribute
-    }
-    return PluginSettings(general.get("enabled") is True, values, section.get("metadata", {}))
+def parse_notification_id(body: Json) -> int:
+    """Return the ID of a newly created notification."""
+    return _convert(body, _NotificationBody, "the notification").id
 
 
-def parse_links(value: Json) -> tuple[PluginLink, ...]:
-    """Return the links of an environment; texts are as whoever made them wrote them."""
-    found = []
-    for item in a_list(value, "the links"):
-        link = an_object(item, "a link")
-        texts = {name: link.get(name) for name in ("title", "url", "description")}
-        title, url, description = (text if isinstance(text, str) else "" for text in texts.values())
-        found.append(PluginLink(title, url, description, _id(link, "id")))
-    return tuple(found)
-
-
-def parse_notification_id(value: Json) -> int:
-    """Return the number of a notification that was made."""
-    return _id(an_object(value, "the notification"), "id")
-
-
-def parse_deployment_data(value: Json) -> DeploymentData:
-    """Return the deployment data, the master's left out.
-
-    A node stands once in it: this Nailgun merges its roles. Whether ``uid`` is the node's is for others to check.
-    """
+def parse_deployment_data(body: Json) -> DeploymentData:
+    """Parse deployment data, omitting the master's. Each node must appear once, with its roles merged."""
     common: dict[str, Json] = {}
-    found: dict[str, Mapping[str, Json]] = {}
-    for item in a_list(value, "the deployment data"):
-        uid = an_object(item, "a node's deployment data").get("uid")
-        identity = str(uid) if isinstance(uid, int) and not isinstance(uid, bool) else uid
-        if identity == MASTER_UID:
-            continue
-        if identity == COMMON_UID:
-            if common:
-                raise ValueError("what is common to all nodes stands twice in it")
-            common = {key: each for key, each in item.items() if key != "uid"}
-            continue
-        if not isinstance(identity, str) or not _UID.fullmatch(identity):
-            raise ValueError("a node's deployment data has no uid that is a node's id")
-        if identity in found:
-            raise ValueError(f"node {identity} stands twice in it")
-        found[identity] = item
-    return DeploymentData(common, found)
+    nodes: dict[str, Mapping[str, Json]] = {}
+    for entry, values in zip(_convert(body, list[_DeploymentEntry], "the deployment data"), body, strict=True):
+        uid = str(entry.uid)
+        if uid in nodes or (uid == COMMON_UID and common):
+            raise ValueError(f"the deployment data includes uid {uid} twice")
+        if uid == COMMON_UID:
+            common = {key: value for key, value in values.items() if key != "uid"}
+        elif _UID_PATTERN.fullmatch(uid):
+            nodes[uid] = values
+        elif uid != MASTER_UID:
+            raise ValueError("the deployment data includes a uid that is not a node ID")
+    return DeploymentData(common, nodes)
 
 
-def _flag(value: dict[str, Json], name: str) -> bool:
-    found = value.get(name)
-    if not isinstance(found, bool):
-        raise ValueError(f"{name} is {kind_of(found)}, not a truth value")
-    return found
+def _convert(body: Json, schema: type[_T], description: str) -> _T:
+    # msgspec's messages name only types and fields. That would change if a schema used an Enum or a Literal.
+    try:
+        return msgspec.convert(body, schema)
+    except msgspec.ValidationError as error:
+        # In our messages, backticks mark parameters and commands.
+        raise ValueError(f"{description} is invalid: {error}".replace("`", "'")) from None
+    except UnicodeEncodeError:
+        raise ValueError(f"{description} contains invalid Unicode") from None
 
 
-def _id(value: dict[str, Json], name: str) -> int:
-    found = value.get(name)
-    if not isinstance(found, int) or isinstance(found, bool) or not 0 < found < _ID_LIMIT:
-        raise ValueError(f"{name} is {kind_of(found)}, not an id")
-    return found
+def _check_printable(**fields: str) -> None:
+    for name, text in fields.items():
+        if not text.isprintable():
+            raise ValueError(f"{name} contains unprintable characters")
 
 
-def _text(value: dict[str, Json], name: str) -> str:
-    found = value.get(name)
-    if not isinstance(found, str) or not found or len(found) > _LONGEST or not found.isprintable():
-        raise ValueError(f"{name} is {kind_of(found)}, not a name of 1 to {_LONGEST} printable characters")
-    return found
+def _get_text(value: Json) -> str:
+    return value if isinstance(value, str) else ""

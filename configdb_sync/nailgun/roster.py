@@ -1,4 +1,4 @@
-"""An environment's nodes as Nailgun lists them: names, states, and which of them can be worked on now. Pure."""
+"""An environment's nodes as listed by Nailgun, and which of them can be synced now."""
 
 from __future__ import annotations
 
@@ -22,9 +22,9 @@ _SKIP_REASONS = {
 
 
 def get_skip_reason(node: NailgunNode) -> str | None:
-    """Return why a node can't be worked on now, None if it can."""
+    """Return why a node cannot be synced now, or None if it can."""
     if node.pending_deletion:
-        return "it is to be deleted"
+        return "it is pending deletion"
     if node.status == "removing":
         return "it is being deleted"
     if node.status in _SKIP_REASONS:
@@ -34,7 +34,7 @@ def get_skip_reason(node: NailgunNode) -> str | None:
 
 @dataclass(frozen=True)
 class Roster:
-    """The nodes of environment ``environment``, by id, from the Nailgun at ``source``."""
+    """The nodes of one environment, as listed by the Nailgun at ``url``."""
 
     url: str
     environment: int
@@ -42,40 +42,41 @@ class Roster:
 
     @cached_property
     def by_id(self) -> Mapping[str, NailgunNode]:
-        """The nodes by their ids as text."""
+        """The nodes by node ID."""
         return {node.uid: node for node in self.nodes}
 
     @cached_property
     def _by_fqdn(self) -> Mapping[str, tuple[NailgunNode, ...]]:
-        found: dict[str, tuple[NailgunNode, ...]] = {}
+        nodes_by_fqdn: dict[str, tuple[NailgunNode, ...]] = {}
         for node in self.nodes:
             if node.fqdn is not None:
-                name = node.fqdn.lower()
-                found[name] = (*found.get(name, ()), node)
-        return found
+                fqdn = node.fqdn.lower()
+                nodes_by_fqdn[fqdn] = (*nodes_by_fqdn.get(fqdn, ()), node)
+        return nodes_by_fqdn
 
     @property
     def statuses(self) -> Mapping[str, str]:
-        """Nailgun's status of each node, by identity (U14)."""
+        """Each node's status by node ID (U14)."""
         return {node.uid: node.status for node in self.nodes}
 
     def find_ids(self, fqdn: str) -> tuple[str, ...]:
-        """Return the identities of the nodes of that name: none, one, or several where Nailgun contradicts itself."""
+        """Return the IDs of the nodes with this FQDN. There is at most one, unless Nailgun's data is inconsistent."""
         return tuple(node.uid for node in self._by_fqdn.get(fqdn.lower(), ()))
 
     def check(self, uid: str, fqdn: str | None) -> None:
-        """Raise ``NodeError`` unless Nailgun knows a node of this name under just this id (U4)."""
-        where = f"environment {self.environment} of Nailgun {self.url}"
+        """Raise ``NodeError`` unless Nailgun has exactly one node with this FQDN, and its ID is ``uid`` (U4)."""
+        scope = f"environment {self.environment} of Nailgun {self.url}"
         if uid == MASTER_UID:
-            raise NodeError("it is the Fuel Master, which is no node", hint="take it out of what is synchronised")
+            raise NodeError("this is the Fuel Master, not a node", hint="exclude it from the sync")
         if fqdn is None:
-            raise NodeError("it has no fact fqdn, so it can't be found in Nailgun", hint="deploy the node")
-        found = self.find_ids(fqdn)
-        if not found:
-            raise NodeError(f"{where} has no node {fqdn}", hint="see `fuel node`; is the node another environment's?")
-        if found != (uid,):
-            ids = " and ".join(found)
+            raise NodeError("the node has no fqdn fact, so it cannot be found in Nailgun", hint="deploy the node")
+        node_ids = self.find_ids(fqdn)
+        if not node_ids:
             raise NodeError(
-                f"{where} knows {fqdn} as {ids}, its facts say uid {uid}",
-                hint="nothing of it was touched; are these the files of a node that was replaced?",
+                f"{scope} has no node {fqdn}", hint="run `fuel node` to see whether it belongs to another environment"
+            )
+        if node_ids != (uid,):
+            raise NodeError(
+                f"{scope} lists {fqdn} as {' and '.join(node_ids)}, but the node's uid fact is {uid}",
+                hint="the node was not changed; check whether these files belong to a node that was replaced",
             )

@@ -1,1 +1,1 @@
-"""Ways to reach nodes. Knows nothing of ConfigDB or of what is written in the files."""
+"""Access to files on nodes. This package knows nothing about ConfigDB or the content of the files."""

@@ -1,8 +1,8 @@
-"""Nodes as a directory of trees, ``<root>/node-<id>/etc/hiera/...``, as ``rsync`` copies them from nodes.
+"""Nodes stored as local directory trees, ``<root>/node-<id>/etc/hiera/...``, such as copies made with ``rsync``.
 
-The identity is the text after ``node-`` as it stands. It has to be the fact ``uid``, so ``node-07`` is the
-node ``07`` and contradicts a ``uid`` of 7. Whatever else is beside these directories is no node. A ``node-...``
-that is a symbolic link is listed and then fails: to skip it in silence would leave a node out.
+The node ID is the literal text after ``node-`` and must equal the ``uid`` fact, so ``node-07`` does not match a ``uid``
+of 7. Other entries in the root are ignored. A ``node-<id>`` symlink is listed and then fails to open, because skipping
+it would silently omit a node.
 """
 
 from __future__ import annotations
@@ -33,14 +33,14 @@ from configdb_sync.nodes.writable import ASTUTE_LINK, parse_writable_setting
 from configdb_sync.settings.loader import DEFAULT_WRITABLE
 
 _NODE_PREFIX = "node-"
-_LAYOUT_HINT = "a directory with node-<id>/etc/hiera in it is expected"
+_LAYOUT_HINT = "expected a directory that contains node-<id>/etc/hiera"
 
 
 class DirectoryNodes:
-    """The nodes of one environment as trees below ``root`` (``Nodes`` of ``node_files``).
+    """A ``Nodes`` implementation for the directory trees below ``root``.
 
-    ``env`` is the environment's number, ``writable`` the setting that says which files may be written
-    (``SettingsError`` for what it can't hold). ``clock`` gives seconds since the epoch.
+    ``env`` is the environment ID. ``writable`` lists the paths that may be written; an invalid entry raises
+    ``SettingsError``. ``clock`` returns the Unix time.
     """
 
     def __init__(
@@ -59,11 +59,11 @@ class DirectoryNodes:
 
     @property
     def location(self) -> str:
-        """``directory:`` and the absolute path of the directory."""
+        """``directory:`` followed by the absolute path of the root."""
         return f"{DIRECTORY_LOCATION_PREFIX}{escape_name(str(self._root))}"
 
     def list_ids(self) -> Sequence[str]:
-        """Return the ids of all ``node-<id>`` directories, ``2`` before ``10``; ``SettingsError`` for none."""
+        """Return the IDs of all ``node-<id>`` directories in natural order. Raises ``SettingsError`` if none exist."""
         root = escape_name(str(self._root))
         try:
             with os.scandir(self._root) as entries:
@@ -74,53 +74,55 @@ class DirectoryNodes:
                     if entry.name.startswith(_NODE_PREFIX) and entry.name != _NODE_PREFIX
                 ]
         except OSError as error:
-            raise SettingsError(f"{root} can't be used: {error.strerror}", hint=_LAYOUT_HINT) from error
+            raise SettingsError(f"cannot list {root}: {error.strerror}", hint=_LAYOUT_HINT) from error
         if not names:
-            raise SettingsError(f"{root} holds no node-<id> directories", hint=_LAYOUT_HINT)
+            raise SettingsError(f"{root} contains no node-<id> directories", hint=_LAYOUT_HINT)
         return sorted((escape_name(name.removeprefix(_NODE_PREFIX)) for name in names), key=natural_sort_key)
 
-    def read(self, identities: Sequence[str]) -> Iterator[NodeSnapshot | NodeError]:
-        """Yield each node when it is asked for, one held at a time."""
-        for identity in identities:
+    def read(self, node_ids: Sequence[str]) -> Iterator[NodeSnapshot | NodeError]:
+        """Read the nodes lazily, so that only one is in memory at a time."""
+        for node_id in node_ids:
             try:
-                with self._open_tree(identity) as tree:
-                    item: NodeSnapshot | NodeError = read_tree(tree, identity, self._limits)
+                with self._open_tree(node_id) as tree:
+                    snapshot_or_error: NodeSnapshot | NodeError = read_tree(tree, node_id, self._limits)
             except NodeError as error:
-                item = error
-            yield item
+                snapshot_or_error = error
+            yield snapshot_or_error
 
-    def write(self, identity: str, path: str, content: bytes, expected: NodeFile | None) -> NodeFile:
-        """Replace the file, or create it; see ``Nodes.write`` and ``tree_writing``."""
-        with self._open_tree(identity) as tree, annotate_file_errors(identity, path, "written"):
+    def write(self, node_id: str, path: str, content: bytes, expected: NodeFile | None) -> NodeFile:
+        """Replace or create a file; see ``Nodes.write``."""
+        with self._open_tree(node_id) as tree, annotate_file_errors(node_id, path, "written"):
             node_files.check_path(path)
             if len(content) > self._limits.file_bytes:
                 raise NodeFileError(f"would be larger than {self._limits.file_bytes} bytes")
             if expected is None:
                 return self._create(tree, path, content)
-            with self._open_unchanged_file(tree, path, expected) as (place, live):
-                return build_node_file(path, place.target, content, tree_writing.replace(place.dir_fd, live, content))
+            with self._open_unchanged_file(tree, path, expected) as (resolved, open_file):
+                return build_node_file(
+                    path, resolved.target, content, tree_writing.replace(resolved.dir_fd, open_file, content)
+                )
 
-    def remove(self, identity: str, expected: NodeFile) -> None:
-        """Remove the file, and the directories that were made for it and are empty now."""
-        with self._open_tree(identity) as tree, annotate_file_errors(identity, expected.path, "removed"):
+    def remove(self, node_id: str, expected: NodeFile) -> None:
+        """Remove a file, along with any directories that were created for it and are now empty."""
+        with self._open_tree(node_id) as tree, annotate_file_errors(node_id, expected.path, "removed"):
             node_files.check_path(expected.path)
-            with self._open_unchanged_file(tree, expected.path, expected) as (place, live):
+            with self._open_unchanged_file(tree, expected.path, expected) as (resolved, open_file):
                 node_files.check_removable(expected)
-                tree_writing.remove(place.dir_fd, live)
+                tree_writing.remove(resolved.dir_fd, open_file)
             tree_writing.prune_directories(tree, expected.path)
 
     def _create(self, tree: NodeTree, path: str, content: bytes) -> NodeFile:
         try:
             tree_writing.create_directories(tree, path, self._writable.check)
-            with tree.resolve(f"{HIERA_DIR}/{path}") as place:
-                self._writable.check(place.target)
-                if place.file_stat is not None:
+            with tree.resolve(f"{HIERA_DIR}/{path}") as resolved:
+                self._writable.check(resolved.target)
+                if resolved.file_stat is not None:
                     raise node_files.build_already_exists_error()
-                if place.is_symlink:
-                    raise node_files.build_dangling_link_error(place.target)
-                tree_writing.remove_stale_temp_files(place.dir_fd, self._clock(), None)
-                found = tree_writing.create(place.dir_fd, place.name, content, node_files.NEW_FILE_MODE)
-                return build_node_file(path, place.target, content, found)
+                if resolved.is_symlink:
+                    raise node_files.build_dangling_link_error(resolved.target)
+                tree_writing.remove_stale_temp_files(resolved.dir_fd, self._clock(), None)
+                file_stat = tree_writing.create(resolved.dir_fd, resolved.name, content, node_files.NEW_FILE_MODE)
+                return build_node_file(path, resolved.target, content, file_stat)
         except BaseException:
             tree_writing.prune_directories(tree, path)
             raise
@@ -129,46 +131,45 @@ class DirectoryNodes:
     def _open_unchanged_file(
         self, tree: NodeTree, path: str, expected: NodeFile
     ) -> Iterator[tuple[ResolvedPath, tree_writing.OpenFile]]:
-        """Yield the file, open, if it is as ``expected`` and may be written."""
+        """Open the file and yield it, after checking that it matches ``expected`` and may be written."""
         with contextlib.ExitStack() as stack:
             try:
-                place = stack.enter_context(tree.resolve(f"{HIERA_DIR}/{path}"))
+                resolved = stack.enter_context(tree.resolve(f"{HIERA_DIR}/{path}"))
             except FileNotFoundError as error:
                 raise node_files.build_changed_error() from error
-            if place.target != expected.target or not place.is_file:
+            if resolved.target != expected.target or not resolved.is_file:
                 raise node_files.build_changed_error()
-            self._check_writable(tree, place.target)
-            tree_writing.remove_stale_temp_files(place.dir_fd, self._clock(), place.file_stat)
-            descriptor = stack.enter_context(open_regular_file(place))
-            live = tree_writing.inspect_file(descriptor, place.name, self._limits.file_bytes)
-            if live.sha256 != expected.sha256:
+            self._check_writable(tree, resolved.target)
+            tree_writing.remove_stale_temp_files(resolved.dir_fd, self._clock(), resolved.file_stat)
+            descriptor = stack.enter_context(open_regular_file(resolved))
+            open_file = tree_writing.inspect_file(descriptor, resolved.name, self._limits.file_bytes)
+            if open_file.sha256 != expected.sha256:
                 raise node_files.build_changed_error()
-            yield place, live
+            yield resolved, open_file
 
     def _check_writable(self, tree: NodeTree, target: str) -> None:
         if self._writable.allows_via_astute_link(target):
-            with contextlib.suppress(OSError), tree.resolve(ASTUTE_LINK) as place:
-                if place.target == target:
+            with contextlib.suppress(OSError), tree.resolve(ASTUTE_LINK) as resolved:
+                if resolved.target == target:
                     return
         self._writable.check(target)
 
     @contextlib.contextmanager
-    def _open_tree(self, identity: str) -> Iterator[NodeTree]:
-        if not identity or not is_printable_name(identity) or "/" in identity:
-            raise NodeError("can't be the name of a node", node=escape_name(identity))
+    def _open_tree(self, node_id: str) -> Iterator[NodeTree]:
+        if not node_id or not is_printable_name(node_id) or "/" in node_id:
+            raise NodeError("the node ID is not a valid directory name", node=escape_name(node_id))
         try:
-            root = os.open(self._root, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
+            root_fd = os.open(self._root, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
             try:
-                top = os.open(_NODE_PREFIX + identity, DIRECTORY_OPEN_FLAGS, dir_fd=root)
+                node_fd = os.open(_NODE_PREFIX + node_id, DIRECTORY_OPEN_FLAGS, dir_fd=root_fd)
             finally:
-                os.close(root)
+                os.close(root_fd)
         except OSError as error:
+            path = f"{escape_name(str(self._root))}/{_NODE_PREFIX}{node_id}"
             raise NodeError(
-                f"{escape_name(str(self._root))}/{_NODE_PREFIX}{identity} can't be opened: {node_files.describe_os_error(error)}",
-                hint=_LAYOUT_HINT,
-                node=identity,
+                f"{path} can't be opened: {node_files.describe_os_error(error)}", hint=_LAYOUT_HINT, node=node_id
             ) from error
         try:
-            yield NodeTree(top)
+            yield NodeTree(node_fd)
         finally:
-            os.close(top)
+            os.close(node_fd)

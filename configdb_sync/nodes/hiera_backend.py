@@ -1,17 +1,17 @@
-"""Removes the Hiera backend from nodes, with the same Ruby code as the plugin's task ``configdb_hiera_off`` (U15).
+"""Removes the Hiera backend from nodes, using the same Ruby code as the ``configdb_hiera_off`` task (U15).
 
-The code is sent along, so that it works whichever version of the plugin the node has, and without any.
+The code is sent with the command, so it works with any version of the plugin on the node, or with none.
 """
 
 from __future__ import annotations
 
-import json
 import shutil
 import subprocess
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, TypeVar
+
+import msgspec
 
 from configdb_sync.errors import NodeError, SettingsError
 from configdb_sync.mcollective.outcomes import Rpc
@@ -21,7 +21,7 @@ from configdb_sync.nodes.remote.command_output import CommandOutput, describe_co
 from configdb_sync.nodes.remote.commands import CommandBuilder
 
 RUBY_LIBRARY_DIR = Path("deployment_scripts/puppet/configdb/lib/configdb_hiera")
-"""Where the Ruby code is, below the directory that holds this package."""
+"""The location of the Ruby code, relative to the directory that contains this package."""
 
 _RUBY_FILES = (
     "errors",
@@ -35,12 +35,11 @@ _RUBY_FILES = (
 _RUBY_ENTRY_POINT = "ConfigdbHiera::Setup::Removal.main(*ARGV)\n"
 _OUTPUT_PREFIX = b"configdb-sync 1 "
 _LOCAL_TIMEOUT_SECONDS = 60
-_T = TypeVar("_T")
 
 
 @dataclass(frozen=True)
 class RemovalRequest:
-    """What to do: ``named`` says that the user named these nodes, ``look`` that nothing may be changed."""
+    """The options of a removal. ``explicit_nodes`` means that the user selected the nodes by name."""
 
     environment: int
     explicit_nodes: bool
@@ -48,7 +47,7 @@ class RemovalRequest:
 
     @property
     def arguments(self) -> tuple[str, str, str]:
-        """The arguments of the Ruby program, after the root."""
+        """The arguments of the Ruby program that follow the root directory."""
         return str(self.environment), "yes" if self.explicit_nodes else "no", "look" if self.dry_run else "remove"
 
 
@@ -56,9 +55,9 @@ class RemovalRequest:
 class RemovalResult:
     """The result for one node.
 
-    ``found``: paths of the backend's parts; they are removed now, unless the order was to look. ``own``: the
-    settings file, if the operator wrote it; it stays. ``other``: the node's environment if it is another one; nothing
-    was done then.
+    ``paths`` are the backend's files, which have been removed unless this was a dry run. ``operator_config`` is the
+    path of a settings file that the operator wrote, which is kept. ``other_environment`` is set if the node was skipped
+    because it belongs to that environment.
     """
 
     node_id: str
@@ -67,83 +66,88 @@ class RemovalResult:
     other_environment: int | None = None
 
 
+class _RemovalReport(msgspec.Struct):
+    """The JSON that the Ruby program prints."""
+
+    environment: int | None
+    paths: tuple[str, ...] = msgspec.field(name="found")
+    operator_config: str | None = msgspec.field(name="own")
+    error: str | None
+
+
 def build_removal_program(directory: Path) -> bytes:
-    """Return the Ruby program; ``directory`` holds this package. Raises ``SettingsError`` if the code isn't there."""
+    """Assemble the Ruby program. ``directory`` contains this package. Raises ``SettingsError`` if it is missing."""
     try:
         parts = [(directory / RUBY_LIBRARY_DIR / f"{name}.rb").read_bytes() for name in _RUBY_FILES]
     except OSError as error:
         raise SettingsError(
-            f"the Hiera backend's code isn't here: {error.filename}: {error.strerror}",
-            hint="use configdb-sync of the plugin or of its source directory",
+            f"cannot read the Hiera backend's code: {error.filename}: {error.strerror}",
+            hint="run the configdb-sync that is installed with the plugin, or run it from a source checkout",
         ) from error
     return b"\n".join([*parts, _RUBY_ENTRY_POINT.encode()])
 
 
 def remove_over_bus(
-    rpc: Rpc, code: bytes, identities: Sequence[str], order: RemovalRequest, *, timeout: float
+    rpc: Rpc, program: bytes, node_ids: Sequence[str], request: RemovalRequest, *, timeout: float
 ) -> Iterator[RemovalResult | NodeError]:
-    """Remove the backend from nodes; yield one item for each, as they come. Raises ``BusError``."""
-    command = CommandBuilder(max(1, round(timeout))).run_ruby(code, "/", *order.arguments)
-    for identity, output in Agents(rpc, timeout).run_all(command, identities):
-        yield output if isinstance(output, NodeError) else _parse_result(identity, output, order)
+    """Remove the backend over MCollective and yield one result per node as it arrives. Raises ``BusError``."""
+    command = CommandBuilder(max(1, round(timeout))).run_ruby(program, "/", *request.arguments)
+    for node_id, output in Agents(rpc, timeout).run_all(command, node_ids):
+        yield output if isinstance(output, NodeError) else _parse_result(node_id, output, request)
 
 
 def remove_in_trees(
-    root: Path, code: bytes, identities: Sequence[str], order: RemovalRequest
+    root: Path, program: bytes, node_ids: Sequence[str], request: RemovalRequest
 ) -> Iterator[RemovalResult | NodeError]:
-    """Remove the backend from trees ``<root>/node-<id>``; yield one item for each. Raises ``SettingsError`` if this
-    machine has no Ruby."""
+    """Remove the backend from the local trees ``<root>/node-<id>`` and yield one result per node.
+
+    Raises ``SettingsError`` if Ruby is not installed.
+    """
     ruby = shutil.which("ruby")
     if ruby is None:
-        raise SettingsError("there is no ruby on this machine", hint="install it, or use --from mcollective")
-    for identity in identities:
-        tree = root / f"node-{identity}"
-        if not is_printable_name(identity) or "/" in identity or tree.is_symlink() or not tree.is_dir():
-            yield NodeError(f"{escape_name(str(tree))} is no directory of a node", node=identity)
+        raise SettingsError("ruby is not installed", hint="install Ruby, or remove the backend over MCollective")
+    for node_id in node_ids:
+        tree = root / f"node-{node_id}"
+        if not is_printable_name(node_id) or "/" in node_id or tree.is_symlink() or not tree.is_dir():
+            yield NodeError(f"{escape_name(str(tree))} is not a node directory", node=node_id)
             continue
-        command = [ruby, "-", str(tree), *order.arguments]
+        command = [ruby, "-", str(tree), *request.arguments]
         try:
-            done = subprocess.run(  # noqa: S603  # our own program; a directory's name is an argument of it
-                command, input=code, capture_output=True, check=False, timeout=_LOCAL_TIMEOUT_SECONDS
+            process = subprocess.run(  # noqa: S603  # the program is ours, and the directory is only an argument
+                command, input=program, capture_output=True, check=False, timeout=_LOCAL_TIMEOUT_SECONDS
             )
         except subprocess.TimeoutExpired:
-            yield NodeError("its files take too long", node=identity)
+            yield NodeError(f"the removal timed out after {_LOCAL_TIMEOUT_SECONDS} s", node=node_id)
         else:
-            yield _parse_result(identity, CommandOutput(done.stdout, done.stderr, done.returncode), order)
+            yield _parse_result(node_id, CommandOutput(process.stdout, process.stderr, process.returncode), request)
 
 
-def _parse_result(identity: str, output: CommandOutput, order: RemovalRequest) -> RemovalResult | NodeError:
-    """Return what a node's answer says."""
-    try:
-        environment, found, own, error = _parse_report(output.stdout)
-    except (ValueError, TypeError, KeyError, RecursionError):
-        environment, found, own, error = None, (), None, "its answer can't be understood"
-    error = describe_command_failure(output) or error
-    if error is not None:
-        return NodeError(error, node=identity)
-    if environment == order.environment or (environment is None and (order.explicit_nodes or not found)):
-        return RemovalResult(identity, found, own)
+def _parse_result(node_id: str, output: CommandOutput, request: RemovalRequest) -> RemovalResult | NodeError:
+    report = _parse_report(output.stdout)
+    failure = describe_command_failure(output)
+    if failure or report is None:
+        return NodeError(failure or "the node's reply is malformed", node=node_id)
+    if report.error is not None:
+        return NodeError(escape_name(report.error), node=node_id)
+    environment, paths = report.environment, tuple(map(escape_name, report.paths))
+    if environment == request.environment or (environment is None and (request.explicit_nodes or not paths)):
+        return RemovalResult(node_id, paths, report.operator_config and escape_name(report.operator_config))
     if environment is None:
         return NodeError(
-            f"has the backend ({', '.join(found)}) and doesn't say of which environment it is",
-            hint=f"name it: --node {identity}",
-            node=identity,
+            f"the node has the backend ({', '.join(paths)}), but its environment is unknown",
+            hint=f'select the node explicitly with `nodes="{node_id}"`',
+            node=node_id,
         )
-    if order.explicit_nodes:
-        return NodeError(f"belongs to environment {environment}", hint="nothing was changed on it", node=identity)
-    return RemovalResult(identity, other_environment=environment)
+    if request.explicit_nodes:
+        return NodeError(f"the node belongs to environment {environment}", hint="it was not changed", node=node_id)
+    return RemovalResult(node_id, other_environment=environment)
 
 
-def _parse_report(stdout: bytes) -> tuple[int | None, tuple[str, ...], str | None, str | None]:
-    """Return environment, paths found, the operator's own file and the error of an answer. Raises for any other."""
-    answer: Any = json.loads(stdout.removeprefix(_OUTPUT_PREFIX)) if stdout.startswith(_OUTPUT_PREFIX) else None
-    environment, found = _checked(answer["environment"], int), _checked(answer["found"], list)
-    own, error = _checked(answer["own"], str), _checked(answer["error"], str)
-    paths = tuple(escape_name(_checked(path, str) or "") for path in found or ())
-    return environment, paths, None if own is None else escape_name(own), None if error is None else escape_name(error)
-
-
-def _checked(value: Any, kind: type[_T]) -> _T | None:
-    if value is not None and (not isinstance(value, kind) or isinstance(value, bool)):
-        raise TypeError
-    return value
+def _parse_report(stdout: bytes) -> _RemovalReport | None:
+    """Parse the output of the Ruby program, or return None if it is malformed."""
+    if not stdout.startswith(_OUTPUT_PREFIX):
+        return None
+    try:
+        return msgspec.json.decode(stdout.removeprefix(_OUTPUT_PREFIX), type=_RemovalReport)
+    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+        return None

@@ -1,6 +1,6 @@
-"""The nodes of an environment over MCollective, with the agents that Fuel nodes have already (U8, U10); their check.
+"""Access to nodes over MCollective, using only the agents that Fuel already installs (U8, U10).
 
-The check is of their two agents, of whether their settings can be read, and of their clocks. It writes nothing.
+``check_over_bus`` verifies both agents, the settings files and the clock of each node without writing anything.
 """
 
 from __future__ import annotations
@@ -47,22 +47,22 @@ from configdb_sync.nodes.writable import parse_writable_setting
 from configdb_sync.settings.loader import DEFAULT_WRITABLE
 
 MASTER_IDENTITY = "master"
-"""The Fuel Master's own identity on the bus: it is no node."""
+"""The Fuel Master's identity on the bus. It is never treated as a node."""
 
 _FOLLOW_UP_BATCH_SIZE = 8
-"""How many nodes that need more than one command are read at a time: each is held in memory meanwhile."""
+"""How many nodes that need follow-up commands are read at a time. Their files are held in memory meanwhile."""
 
 _FollowUps = dict[str, tuple[RemoteNodeReader, str]]
-"""Readings that need a further command, with the command, by identity."""
+"""The readers that need another command, and that command, by node ID."""
 
 
 class MCollectiveNodes:
-    """The nodes on the bus (``Nodes`` of ``node_files``).
+    """A ``Nodes`` implementation for the nodes on the message bus.
 
-    ``env``, ``writable``: as for ``DirectoryNodes``. ``timeout``: seconds that a node has to answer; its commands end
-    by themselves after as many. ``discovery_timeout``: seconds that ``identities`` waits for nodes to show up, if not all that
-    are ``expected`` have answered before. ``awaited_ids``: nodes that get a second, longer chance to show up.
-    ``root``: what stands before all paths on nodes (tests). ``token``: eight fresh hexadecimal digits.
+    ``env`` and ``writable`` are as for ``DirectoryNodes``. ``timeout`` limits, in seconds, both the wait for a node's
+    reply and the command on the node. ``list_ids`` waits ``discovery_timeout`` seconds, or until all ``expected_ids``
+    have replied, and pings once more with a longer timeout if any of ``awaited_ids`` is missing. ``root`` is prepended
+    to all paths on nodes, for tests. ``generate_token`` returns eight random hex digits.
     """
 
     def __init__(
@@ -91,109 +91,111 @@ class MCollectiveNodes:
 
     @property
     def location(self) -> str:
-        """``nodes``: there is one bus for a master, whatever its address."""
+        """A constant, because a master has only one bus regardless of the broker's address."""
         return BUS_LOCATION
 
     def list_ids(self) -> Sequence[str]:
-        """Return the nodes that answer or are expected, without the master, ``2`` before ``10``.
+        """Return the IDs of the nodes that reply or are expected, in natural order and without the master.
 
-        Raises ``BusError``, also if there is none.
+        Raises ``BusError`` if the bus is unusable or there are no nodes.
         """
-        found = self._rpc.discover(timeout=self._discovery_timeout, expected=self._expected_ids)
-        if late := self._awaited_ids.difference(found):
-            found += self._rpc.discover(timeout=3 * self._discovery_timeout, expected=late)
-        # Fuel's identities are numbers; an FQDN is found by the node's facts.
-        asked = [name for name in self._expected_ids if name.isascii() and name.isdigit()]
-        nodes = {name for name in (*found, *asked) if name != MASTER_IDENTITY and is_printable_name(name)}
-        if not nodes:
+        responding_ids = self._rpc.discover(timeout=self._discovery_timeout, expected=self._expected_ids)
+        if missing_ids := self._awaited_ids.difference(responding_ids):
+            responding_ids += self._rpc.discover(timeout=3 * self._discovery_timeout, expected=missing_ids)
+        # Fuel's node IDs are numeric. Anything else is an FQDN, which is matched against the nodes' facts later.
+        expected_ids = [name for name in self._expected_ids if name.isascii() and name.isdigit()]
+        node_ids = {
+            name for name in (*responding_ids, *expected_ids) if name != MASTER_IDENTITY and is_printable_name(name)
+        }
+        if not node_ids:
             raise BusError(
-                f"no node answers on the bus within {self._discovery_timeout:g} s",
-                hint="check that nodes are on, and that mcollective runs on them with the master's psk",
+                f"no node responded on the bus within {self._discovery_timeout:g} s",
+                hint="check that the nodes are up and that mcollective runs on them with the master's psk",
                 phase="discovery",
             )
-        return sorted(nodes, key=natural_sort_key)
+        return sorted(node_ids, key=natural_sort_key)
 
-    def read(self, identities: Sequence[str]) -> Iterator[NodeSnapshot | NodeError]:
-        """Yield the nodes as they answer; all are asked at once, as many as the bus allows."""
-        due = dict.fromkeys(identities)
+    def read(self, node_ids: Sequence[str]) -> Iterator[NodeSnapshot | NodeError]:
+        """Read the nodes concurrently and yield each one as its reply arrives."""
+        pending_ids = dict.fromkeys(node_ids)
         try:
-            for item in self._read(list(due)):
-                del due[item.node_id if isinstance(item, NodeSnapshot) else item.node or ""]
-                yield item
+            for outcome in self._read(list(pending_ids)):
+                del pending_ids[outcome.node_id if isinstance(outcome, NodeSnapshot) else outcome.node or ""]
+                yield outcome
         except BusError as error:
-            # What was read counts; the run goes on with it and names the others.
-            for identity in due:
-                yield NodeError(error.message, hint=error.hint, node=identity, phase="read")
+            # Keep the nodes that were read, and report an error for each of the others.
+            for node_id in pending_ids:
+                yield NodeError(error.message, hint=error.hint, node=node_id, phase="read")
 
-    def _read(self, identities: Sequence[str]) -> Iterator[NodeSnapshot | NodeError]:
-        first = RemoteNodeReader("", self._commands, self._limits).build_first_command()
-        further: _FollowUps = {}
-        for identity, output in self._agents.run_all(first, identities):
-            yield from _advance_reader(RemoteNodeReader(identity, self._commands, self._limits), output, further)
-            if len(further) == _FOLLOW_UP_BATCH_SIZE:
-                yield from self._run_follow_ups(further)
-                further = {}
-        yield from self._run_follow_ups(further)
+    def _read(self, node_ids: Sequence[str]) -> Iterator[NodeSnapshot | NodeError]:
+        first_command = RemoteNodeReader("", self._commands, self._limits).build_first_command()
+        follow_ups: _FollowUps = {}
+        for node_id, output in self._agents.run_all(first_command, node_ids):
+            yield from _advance_reader(RemoteNodeReader(node_id, self._commands, self._limits), output, follow_ups)
+            if len(follow_ups) == _FOLLOW_UP_BATCH_SIZE:
+                yield from self._run_follow_ups(follow_ups)
+                follow_ups = {}
+        yield from self._run_follow_ups(follow_ups)
 
-    def _run_follow_ups(self, readings: _FollowUps) -> Iterator[NodeSnapshot | NodeError]:
-        while readings:
-            further: _FollowUps = {}
-            commands = {identity: command for identity, (_, command) in readings.items()}
-            for identity, output in self._agents.run_each(commands):
-                yield from _advance_reader(readings[identity][0], output, further)
-            readings = further
+    def _run_follow_ups(self, follow_ups: _FollowUps) -> Iterator[NodeSnapshot | NodeError]:
+        while follow_ups:
+            next_follow_ups: _FollowUps = {}
+            commands = {node_id: command for node_id, (_, command) in follow_ups.items()}
+            for node_id, output in self._agents.run_each(commands):
+                yield from _advance_reader(follow_ups[node_id][0], output, next_follow_ups)
+            follow_ups = next_follow_ups
 
-    def write(self, identity: str, path: str, content: bytes, expected: NodeFile | None) -> NodeFile:
-        """Replace the file, or create it; see ``Nodes.write`` and ``remote.writing``."""
-        with annotate_file_errors(identity, path, "written"), _translate_bus_errors("written"):
+    def write(self, node_id: str, path: str, content: bytes, expected: NodeFile | None) -> NodeFile:
+        """Replace or create a file; see ``Nodes.write``."""
+        with annotate_file_errors(node_id, path, "written"), _translate_bus_errors("written"):
             check_path(path)
             if len(content) > self._limits.file_bytes:
                 raise NodeFileError(f"would be larger than {self._limits.file_bytes} bytes")
-            writer = self._create_writer(identity)
+            writer = self._create_writer(node_id)
             if expected is None:
                 return writer.create(path, content, self._writable)
             return writer.replace(path, content, expected, self._writable)
 
-    def remove(self, identity: str, expected: NodeFile) -> None:
-        """Remove the file, and the directories that were made for it and are empty now."""
-        with annotate_file_errors(identity, expected.path, "removed"), _translate_bus_errors("removed"):
+    def remove(self, node_id: str, expected: NodeFile) -> None:
+        """Remove a file, along with any directories that were created for it and are now empty."""
+        with annotate_file_errors(node_id, expected.path, "removed"), _translate_bus_errors("removed"):
             check_path(expected.path)
             self._writable.check(expected.target)
             check_removable(expected)
-            self._create_writer(identity).remove(expected)
+            self._create_writer(node_id).remove(expected)
 
-    def _create_writer(self, identity: str) -> RemoteFileWriter:
-        return RemoteFileWriter(self._agents, self._commands, identity, self._generate_token)
+    def _create_writer(self, node_id: str) -> RemoteFileWriter:
+        return RemoteFileWriter(self._agents, self._commands, node_id, self._generate_token)
 
 
 def _advance_reader(
-    reading: RemoteNodeReader, output: CommandOutput | NodeError, further: _FollowUps
+    reader: RemoteNodeReader, output: CommandOutput | NodeError, follow_ups: _FollowUps
 ) -> Iterator[NodeSnapshot | NodeError]:
-    """Yield what was read of a node, or note in ``further`` the command that it needs next."""
-    step = output if isinstance(output, NodeError) else reading.feed(output)
+    """Yield a node's snapshot or error if it is finished. Otherwise add its next command to ``follow_ups``."""
+    step = output if isinstance(output, NodeError) else reader.feed(output)
     if isinstance(step, str):
-        further[reading.node_id] = (reading, step)
+        follow_ups[reader.node_id] = (reader, step)
     else:
         yield step
 
 
 @contextlib.contextmanager
-def _translate_bus_errors(doing: str) -> Iterator[None]:
-    """Turn an error of the bus into one of the file, so that the run goes on with the others."""
+def _translate_bus_errors(action: str) -> Iterator[None]:
+    """Convert a ``BusError`` into a ``NodeFileError``, so that the run continues with the other files."""
     try:
         yield
     except BusError as error:
-        raise NodeFileError(f"can't be {doing}: {error.message}", hint=error.hint) from error
+        raise NodeFileError(f"can't be {action}: {error.message}", hint=error.hint) from error
 
 
-# The agent finds that it exists and may not be overwritten: that it says so shows that it works.
+# This path always exists. An upload without overwrite must be rejected, which proves that the agent works.
 _PROBE_PATH = "/"
 _ABORTED_STATUS = 1
 
 
 @dataclass(frozen=True)
 class NodeCheck:
-    """The result for one node. ``files``: settings files found. ``ahead``: seconds that its clock is ahead of ours."""
+    """The health of one node. ``clock_offset`` is how many seconds its clock is ahead of ours."""
 
     node_id: str
     file_count: int = 0
@@ -201,29 +203,33 @@ class NodeCheck:
     error: NodeError | None = None
 
 
-def check_over_bus(rpc: Rpc, identities: Sequence[str], *, timeout: float, now: Callable[[], float]) -> list[NodeCheck]:
-    """Return the result for each node, in the order given. ``timeout``: seconds for each of the two agents; ``now``:
-    seconds since 1970. Raises ``BusError``."""
-    found: dict[str, NodeCheck] = {}
+def check_over_bus(rpc: Rpc, node_ids: Sequence[str], *, timeout: float, now: Callable[[], float]) -> list[NodeCheck]:
+    """Check each node and return the results in the order of ``node_ids``. Raises ``BusError``.
+
+    ``timeout`` is in seconds and applies to each of the two agents. ``now`` returns the Unix time.
+    """
+    checks: dict[str, NodeCheck] = {}
     command = CommandBuilder(max(1, round(timeout))).read([HIERA_DIR.encode()], contents=False)
-    for outcome in rpc.call(SHELL_AGENT, SHELL_ACTION, {"cmd": command}, identities, timeout=timeout):
-        found[outcome.identity] = _check_listing(outcome, now())
-    usable = [name for name in identities if isinstance(found[name].error, NotDeployedError | None)]
-    for outcome in Agents(rpc, timeout).upload(_PROBE_PATH, b"never written", usable, overwrite=False):
+    for outcome in rpc.call(SHELL_AGENT, SHELL_ACTION, {"cmd": command}, node_ids, timeout=timeout):
+        checks[outcome.identity] = _check_listing(outcome, now())
+    reachable_ids = [node_id for node_id in node_ids if isinstance(checks[node_id].error, NotDeployedError | None)]
+    for outcome in Agents(rpc, timeout).upload(_PROBE_PATH, b"never written", reachable_ids, overwrite=False):
         if not isinstance(outcome, ErrorReply) or outcome.code != _ABORTED_STATUS:
-            failed = get_agent_error(outcome) or NodeError("overwrote what it must not", node=outcome.identity)
-            failed.message = f"its agent {UPLOAD_AGENT} can't be used: {failed.message}"
-            found[outcome.identity] = NodeCheck(outcome.identity, error=failed)
-    return [found[name] for name in identities]
+            error = get_agent_error(outcome) or NodeError(
+                "it accepted an upload that it should have rejected", node=outcome.identity
+            )
+            error.message = f"the {UPLOAD_AGENT} agent is not working: {error.message}"
+            checks[outcome.identity] = NodeCheck(outcome.identity, error=error)
+    return [checks[node_id] for node_id in node_ids]
 
 
 def _check_listing(outcome: Outcome, now: float) -> NodeCheck:
     output = parse_command_output(outcome)
     if isinstance(output, NodeError):
         return NodeCheck(outcome.identity, error=output)
-    sent = outcome.sent_at if isinstance(outcome, Reply) else 0
+    sent_at = outcome.sent_at if isinstance(outcome, Reply) else 0
     try:
-        return NodeCheck(outcome.identity, _count_files(outcome.identity, output), sent - now if sent else 0.0)
+        return NodeCheck(outcome.identity, _count_files(outcome.identity, output), sent_at - now if sent_at else 0.0)
     except NodeError as error:
         return NodeCheck(outcome.identity, error=error)
     except OutputError as error:
@@ -231,10 +237,10 @@ def _check_listing(outcome: Outcome, now: float) -> NodeCheck:
 
 
 def _count_files(node_id: str, output: CommandOutput) -> int:
-    """Return how many settings files there are. Raises ``NodeError`` or ``OutputError`` if they can't be listed."""
-    why = describe_command_failure(output)
-    if why is not None:
-        raise OutputError(why)
+    """Count the settings files in a listing. Raises ``NodeError`` or ``OutputError`` if listing them failed."""
+    failure = describe_command_failure(output)
+    if failure is not None:
+        raise OutputError(failure)
     listing = parse_listing(decompress_output(output.stdout, ReadLimits().stream_bytes).content, contents=False)
     if not listing.targets.get(HIERA_DIR.encode()):
         raise build_missing_hiera_error(node_id, listing.hiera_yaml)

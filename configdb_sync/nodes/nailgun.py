@@ -1,7 +1,7 @@
-"""Nailgun's deployment data of nodes, presented as files (U21).
+"""Presents Nailgun's deployment data as read-only node files (U21).
 
-The data of a node is one file, ``astute.yaml``, as 9.x uploads it, in JSON. Read only. ``sync.nailgun_source`` decides
-which data sources of Fuel 10's layout it belongs to.
+Each node has one file, ``astute.yaml``, with the content that Fuel 9 would upload, serialized as JSON.
+``sync.nailgun_source`` splits it into the data sources of the Fuel 10 layout.
 """
 
 from __future__ import annotations
@@ -20,17 +20,16 @@ from configdb_sync.nodes.node_files import NAILGUN_LOCATION, NodeFile, NodeSnaps
 ASTUTE_FILE = "astute.yaml"
 
 _NODES_PER_REQUEST = 20
-"""Nodes asked for at once: the data of 20 of 200 nodes is about 10 MB, and the work that Nailgun does for each call is
-most of the time that it takes."""
+"""The batch size. Nailgun's overhead per request dominates, but in a 200-node environment 20 nodes take 10 MB."""
 
 NodeData = Mapping[str, Json]
 
 
 class NailgunNodes:
-    """The nodes of an environment (``Nodes`` of ``node_files``) in the deployment data of ``client``.
+    """A ``Nodes`` implementation backed by Nailgun's deployment data.
 
-    All nodes of ``roster`` that are not to be deleted, also those that can't be reached: Nailgun has their data. Values
-    that several nodes share are held once.
+    It includes every node in ``roster`` that is not being deleted, even offline ones. Values that are equal on several
+    nodes are stored once.
     """
 
     def __init__(self, client: NailgunClient, roster: Roster) -> None:
@@ -39,53 +38,57 @@ class NailgunNodes:
 
     @property
     def location(self) -> str:
-        """The same for any Nailgun: nothing is remembered of these nodes but their names."""
+        """A constant, because only the names of these nodes are stored between runs."""
         return NAILGUN_LOCATION
 
     def list_ids(self) -> Sequence[str]:
-        """Return the ids, ``2`` before ``10``. Raises ``NodeError`` if there is none."""
-        found = [node.uid for node in self._roster.nodes if not node.pending_deletion and node.status != "removing"]
-        if not found:
+        """Return the node IDs in numeric order. Raises ``NodeError`` if there are none."""
+        node_ids = [node.uid for node in self._roster.nodes if not node.pending_deletion and node.status != "removing"]
+        if not node_ids:
             raise NodeError(
                 f"environment {self._roster.environment} of Nailgun {self._roster.url} has no nodes",
                 hint="add nodes to it first",
             )
-        return found
+        return node_ids
 
     @cached_property
     def data(self) -> Mapping[str, NodeData]:
-        """All nodes' deployment data, by identity; asked for once. Raises as ``NailgunClient.deployment`` does."""
-        held: dict[str, Json] = {}
-        found: dict[str, NodeData] = {}
-        identities = self.list_ids()
-        for start in range(0, len(identities), _NODES_PER_REQUEST):
-            part = self._client.get_deployment_data(
-                self._roster.environment, identities[start : start + _NODES_PER_REQUEST]
+        """The deployment data by node ID, fetched on first use. Raises the errors of ``NailgunClient``."""
+        shared_values: dict[str, Json] = {}
+        data_by_node: dict[str, NodeData] = {}
+        node_ids = self.list_ids()
+        for start in range(0, len(node_ids), _NODES_PER_REQUEST):
+            batch = self._client.get_deployment_data(
+                self._roster.environment, node_ids[start : start + _NODES_PER_REQUEST]
             )
-            for identity, whole in part.items():
-                found[identity] = {key: held.setdefault(hash_value(value), value) for key, value in whole.items()}
-        return found
+            for node_id, values in batch.items():
+                data_by_node[node_id] = {
+                    key: shared_values.setdefault(hash_value(value), value) for key, value in values.items()
+                }
+        return data_by_node
 
-    def read(self, identities: Sequence[str]) -> Iterator[NodeSnapshot | NodeError]:
-        """Yield each node's data as its one file."""
-        for identity in identities:
-            whole = self.data.get(identity)
-            if whole is None:
-                yield NodeError("Nailgun has no deployment data of it", hint="give it a role first", node=identity)
+    def read(self, node_ids: Sequence[str]) -> Iterator[NodeSnapshot | NodeError]:
+        """Yield a snapshot with a single file for each node."""
+        for node_id in node_ids:
+            document = self.data.get(node_id)
+            if document is None:
+                yield NodeError(
+                    "Nailgun has no deployment data for this node", hint="assign a role to the node first", node=node_id
+                )
             else:
-                yield NodeSnapshot(identity, {ASTUTE_FILE: build_document_file(ASTUTE_FILE, whole)}, {})
+                yield NodeSnapshot(node_id, {ASTUTE_FILE: build_document_file(ASTUTE_FILE, document)}, {})
 
-    def write(self, identity: str, path: str, content: bytes, expected: NodeFile | None) -> NodeFile:
-        """Raise ``NodeFileError``: nothing is written back (U21)."""
-        raise NodeFileError("Nailgun's data isn't written to", node=identity, file=path)
+    def write(self, node_id: str, path: str, content: bytes, expected: NodeFile | None) -> NodeFile:
+        """Always raise ``NodeFileError``, because Nailgun's data is read-only (U21)."""
+        raise NodeFileError("Nailgun's deployment data is read-only", node=node_id, file=path)
 
-    def remove(self, identity: str, expected: NodeFile) -> None:
-        """Raise ``NodeFileError``."""
-        raise NodeFileError("Nailgun's data isn't written to", node=identity, file=expected.path)
+    def remove(self, node_id: str, expected: NodeFile) -> None:
+        """Always raise ``NodeFileError``, because Nailgun's data is read-only (U21)."""
+        raise NodeFileError("Nailgun's deployment data is read-only", node=node_id, file=expected.path)
 
 
 def build_document_file(path: str, document: NodeData) -> NodeFile:
-    """Return a document as the file that it would be, in JSON. Its digest doesn't depend on the order of keys."""
+    """Return a ``NodeFile`` that contains ``document`` as JSON. Its digest does not depend on key order."""
     content = dumps(dict(document)).encode("ascii")
     digest = hashlib.sha256(json.dumps(document, sort_keys=True).encode("ascii")).hexdigest()
     return NodeFile(path, f"/etc/hiera/{path}", content, digest, 0o640, 0, 0)

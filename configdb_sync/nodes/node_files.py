@@ -1,7 +1,7 @@
-"""A node's files as the rest of the product sees them, and what every way to reach nodes must do.
+"""The ``Nodes`` interface, the files that it returns, and the checks and errors that its implementations share.
 
-Paths are POSIX paths below the node's hiera directory (``override/plugins.yaml`` is ``/etc/hiera/override/plugins.yaml``);
-they come from nodes and are hostile until checked.
+Paths are relative to the node's Hiera directory, so ``override/plugins.yaml`` is ``/etc/hiera/override/plugins.yaml``.
+They come from nodes and must be validated before use.
 """
 
 from __future__ import annotations
@@ -24,27 +24,27 @@ HIERA_DIR = "/etc/hiera"
 """The directory of the settings files on a node."""
 
 HIERA_YAML_PATHS = ("/etc/puppetlabs/puppet/hiera.yaml", "/etc/puppet/hiera.yaml", "/etc/hiera.yaml")
-"""Where a node's own ``hiera.yaml`` is: the first of these that is a file. It is read, and never written."""
+"""The possible locations of a node's ``hiera.yaml``, in order of precedence. It is never written."""
 
 MAX_HIERA_YAML_BYTES = 64 << 10
-"""Bytes of a ``hiera.yaml``; a larger one is left out."""
+"""A larger ``hiera.yaml`` is ignored."""
 
 NEW_FILE_MODE = 0o640
-"""The mode of files that are created: they may hold passwords, so the stricter one of Fuel's two."""
+"""The mode of new files. They may contain passwords, so this is the stricter of the two modes that Fuel uses."""
 
 YAML_SUFFIX = ".yaml"
-UNPRINTABLE_NAME_MESSAGE = "has a name that is not plain UTF-8 text"
+UNPRINTABLE_NAME_MESSAGE = "the name is not printable UTF-8"
 
 _UNPRINTABLE_CATEGORIES = frozenset({"Cc", "Cs", "Zl", "Zp"})
 
 
 @dataclass(frozen=True)
 class ReadLimits:
-    """How much of a node is read at most; what is beyond is reported and never loaded.
+    """Limits on reading one node. Anything that exceeds them is reported as an error instead of being loaded.
 
-    ``file`` and ``node`` are bytes; ``entries`` and ``depth`` count what is below the hiera directory (Fuel has tens of
-    entries, two levels deep). Over the bus alone: ``stream`` is the most bytes that one answer unpacks to, ``tries``
-    how often a file that changes meanwhile is read, ``requests`` the most commands.
+    ``entries`` and ``depth`` apply to the Hiera directory, where Fuel has a few dozen entries in two levels. Three
+    limits apply only to MCollective: ``stream_bytes`` is the decompressed size of one reply, ``attempts`` is how often
+    to read a file that keeps changing, and ``requests`` is the number of commands.
     """
 
     file_bytes: int = 32 << 20
@@ -58,10 +58,10 @@ class ReadLimits:
 
 @dataclass(frozen=True)
 class NodeFile:
-    """One file as it was read: its bytes and what must stay as it is when it is written.
+    """A file's content, and the attributes that a write must preserve.
 
-    ``target`` is the absolute path on the node that links lead to (``/etc/fuel/cluster/16/astute.yaml`` for
-    ``astute.yaml``). ``sha256`` is of ``content``.
+    ``target`` is the absolute path on the node after resolving symlinks, such as ``/etc/fuel/cluster/16/astute.yaml``
+    for ``astute.yaml``. ``sha256`` is the hex digest of ``content``.
     """
 
     path: str
@@ -75,12 +75,13 @@ class NodeFile:
 
 @dataclass(frozen=True)
 class NodeSnapshot:
-    """What was read of one node. ``faults`` holds what could not be read, by path.
+    """The files read from one node, and the errors for those that could not be read, both by path.
 
-    A path in ``faults`` that ends in ``/`` is a directory that could not be listed: a file below it may exist, so do not
-    take it for missing. Odd characters in these paths are escaped. No path is in both mappings.
+    A key of ``errors`` that ends in ``/`` is a directory that could not be listed, so files below it must not be
+    assumed missing. Keys of ``errors`` are escaped with ``escape_name``. No path is in both mappings.
 
-    ``hiera_yaml`` is the node's ``hiera.yaml``, None if there is none that can be read; that is no fault.
+    ``hiera_yaml`` is the content of the node's ``hiera.yaml``, or None if it is missing or unreadable, which is not an
+    error.
     """
 
     node_id: str
@@ -89,10 +90,10 @@ class NodeSnapshot:
     hiera_yaml: bytes | None = field(default=None, repr=False, kw_only=True)
 
     def find_error(self, path: str) -> NodeFileError | None:
-        """Return why the file ``path``, or a directory above it, could not be read; None if all were read."""
-        steps = path.split("/")
-        directories = ("/".join(steps[:count]) + "/" for count in range(1, len(steps)))
-        return next((self.errors[place] for place in (path, *directories) if place in self.errors), None)
+        """Return the read error for ``path`` or one of its parent directories, or None."""
+        components = path.split("/")
+        directories = ("/".join(components[:count]) + "/" for count in range(1, len(components)))
+        return next((self.errors[candidate] for candidate in (path, *directories) if candidate in self.errors), None)
 
 
 @dataclass(frozen=True)
@@ -103,54 +104,54 @@ class SkippedNode(NodeSnapshot):
     fqdn: str | None
 
 
-# The values of ``Nodes.place``. They are stored with each run.
+# The values of ``Nodes.location``. They are stored with each run.
 BUS_LOCATION = "nodes"
 NAILGUN_LOCATION = "nailgun"
 DIRECTORY_LOCATION_PREFIX = "directory:"
 
 
 class Nodes(Protocol):
-    """One way to reach the nodes of an environment (U8, U10)."""
+    """Reads and writes the files of an environment's nodes (U8, U10)."""
 
     @property
     def location(self) -> str:
-        """A text that names where these nodes are, the same at every run (``directory:/srv/trees``)."""
+        """A description of where the nodes are that is stable between runs, such as ``directory:/srv/trees``."""
 
     def list_ids(self) -> Sequence[str]:
-        """Return the identities of all nodes in a stable order.
+        """Return the IDs of all nodes in a stable order.
 
-        Raises ``SettingsError``, ``NodeError`` or ``BusError`` if the place itself can't be used.
+        Raises ``SettingsError``, ``NodeError`` or ``BusError`` if the source as a whole is unusable.
         """
 
-    def read(self, identities: Sequence[str]) -> Iterator[NodeSnapshot | NodeError]:
-        """Yield each node's files as they come, in any order: exactly one item an identity.
+    def read(self, node_ids: Sequence[str]) -> Iterator[NodeSnapshot | NodeError]:
+        """Yield exactly one snapshot or error per node, in any order.
 
-        Lazy: no more than a few nodes are held at a time. A node that fails is an item, never an exception.
+        Only a few nodes are held in memory at a time. A node's failure is yielded, never raised.
         """
 
-    def write(self, identity: str, path: str, content: bytes, expected: NodeFile | None) -> NodeFile:
-        """Replace one file whole, or create it if ``expected`` is None; return it as it now is.
+    def write(self, node_id: str, path: str, content: bytes, expected: NodeFile | None) -> NodeFile:
+        """Atomically replace a file, or create it if ``expected`` is None, and return the new file.
 
-        Atomic, with owner, group, mode and links as they were. Raises ``FileChangedError`` if the file isn't
-        ``expected`` any more (or exists though None was expected), ``NodeFileError`` for every other failure;
-        the old file is then intact and nothing is left beside it.
+        Owner, group, mode and symlinks are preserved. Raises ``FileChangedError`` if the file on the node does not
+        match ``expected``, and ``NodeFileError`` for other failures. After a failure, the old file is intact and no
+        temporary file remains.
         """
 
-    def remove(self, identity: str, expected: NodeFile) -> None:
-        """Remove a file that an earlier run created. Raises as ``write`` does."""
+    def remove(self, node_id: str, expected: NodeFile) -> None:
+        """Remove a file that an earlier run created. Raises the same errors as ``write``."""
 
 
 @functools.lru_cache(maxsize=1024)
 def is_printable_name(name: str) -> bool:
-    """Return whether a name is UTF-8 without control characters, line ends and backslashes.
+    """Return whether ``name`` is valid UTF-8 without control characters, line breaks or backslashes.
 
-    Backslashes are out so that a name as ``shown`` is never another file's plain name.
+    Backslashes are excluded so that an escaped name can never equal the plain name of another file.
     """
     return "\\" not in name and not any(unicodedata.category(char) in _UNPRINTABLE_CATEGORIES for char in name)
 
 
 def escape_name(name: str) -> str:
-    """Return ``name`` fit for a message: odd characters, and bytes that are no UTF-8, as ``\\xff``."""
+    """Escape unprintable characters and invalid UTF-8 bytes in ``name`` for display, in the style of ``\\xff``."""
     return name if is_printable_name(name) else "".join(map(_escape_char, name))
 
 
@@ -159,104 +160,108 @@ def _escape_char(char: str) -> str:
         return "\\\\"
     if unicodedata.category(char) not in _UNPRINTABLE_CATEGORIES:
         return char
-    # The file system's codec maps a byte that isn't UTF-8 to one of these code points.
+    # The surrogateescape handler maps invalid UTF-8 bytes to these code points.
     code = ord(char) - 0xDC00 if 0xDC80 <= ord(char) <= 0xDCFF else ord(char)
     return f"\\x{code:02x}" if code < 0x100 else f"\\u{code:04x}"
 
 
 def check_path(path: str) -> None:
-    """Raise ``NodeFileError`` (without node and file) unless ``path`` can be a settings file below the hiera directory."""
-    steps = path.split("/")
-    if not is_printable_name(path) or not path.endswith(YAML_SUFFIX) or any(step in {"", ".", ".."} for step in steps):
-        raise NodeFileError(f"can't be a settings file below {HIERA_DIR}")
+    """Raise ``NodeFileError`` unless ``path`` is a valid relative path for a settings file."""
+    components = path.split("/")
+    if (
+        not is_printable_name(path)
+        or not path.endswith(YAML_SUFFIX)
+        or any(component in {"", ".", ".."} for component in components)
+    ):
+        raise NodeFileError(f"not a valid path for a settings file below {HIERA_DIR}")
 
 
 def check_removable(file: NodeFile) -> None:
-    """Raise ``NodeFileError`` for a file that links lead elsewhere."""
+    """Raise ``NodeFileError`` if ``file`` is reached through a symlink."""
     if file.target != f"{HIERA_DIR}/{file.path}":
-        raise NodeFileError(f"leads to {file.target}; only a file that was created here can be removed")
+        raise NodeFileError(f"resolves to {file.target}; only files that configdb-sync created can be removed")
 
 
 def find_duplicate_paths(files: Mapping[str, NodeFile]) -> dict[str, NodeFileError]:
-    """Return the faults of all paths but one of each file: one file is one data source's.
+    """Return an error for each extra path to the same file, because a file can belong to only one data source.
 
-    The file's own path counts, or else the first.
+    The path without symlinks wins, or else the first in sort order.
     """
     owners: dict[str, str] = {}
     for path, file in sorted(files.items()):
         if file.target == f"{HIERA_DIR}/{path}" or file.target not in owners:
             owners[file.target] = path
     return {
-        path: NodeFileError(f"leads to the same file as {owners[file.target]}, {file.target}")
+        path: NodeFileError(f"resolves to the same file as {owners[file.target]}, {file.target}")
         for path, file in files.items()
         if owners[file.target] != path
     }
 
 
-def build_node_file(path: str, target: str, content: bytes, found: os.stat_result) -> NodeFile:
-    """Return a file with the state that the system gives for it."""
+def build_node_file(path: str, target: str, content: bytes, file_stat: os.stat_result) -> NodeFile:
+    """Build a ``NodeFile`` from a file's content and ``stat`` result."""
     sha256 = hashlib.sha256(content).hexdigest()
-    return NodeFile(path, target, content, sha256, stat.S_IMODE(found.st_mode), found.st_uid, found.st_gid)
+    return NodeFile(path, target, content, sha256, stat.S_IMODE(file_stat.st_mode), file_stat.st_uid, file_stat.st_gid)
 
 
 ERRNO_HINTS = {
-    errno.EROFS: "its file system is read-only: copy the trees to a place that can be written",
+    errno.EROFS: "copy the trees to a writable file system",
     errno.EACCES: "run as root or as the owner of the tree",
-    errno.EPERM: "run as root or as the owner of the tree, and look for an immutable flag (lsattr)",
+    errno.EPERM: "run as root or as the owner of the tree, and check for an immutable flag with lsattr",
     errno.ENOSPC: "free space on its file system",
     errno.EDQUOT: "raise the quota or free space",
-    errno.ELOOP: "its links lead in a circle, or a directory was replaced by a link just now",
-    errno.ENOTDIR: "a part of its path is no directory",
+    errno.ELOOP: "check for a symlink loop, or for a directory that was just replaced by a symlink",
+    errno.ENOTDIR: "a component of the path is not a directory",
 }
-"""What to do about an error of the system, by its number."""
+"""Hints for operating system errors, by errno."""
 
 
 def describe_os_error(error: OSError) -> str:
-    """Return the system's own words for an error."""
+    """Return the operating system's message for ``error``, without the file name."""
     return os.strerror(error.errno) if error.errno else str(error)
 
 
-def build_file_error(error: OSError, doing: str, *, node: str, file: str) -> NodeFileError:
-    """Return the error for a file that couldn't be ``doing`` (``read``, ``written``, ``removed``)."""
+def build_file_error(error: OSError, action: str, *, node: str, file: str) -> NodeFileError:
+    """Convert an ``OSError`` into a ``NodeFileError``. ``action`` is ``read``, ``written`` or ``removed``."""
     return NodeFileError(
-        f"can't be {doing}: {describe_os_error(error)}", hint=ERRNO_HINTS.get(error.errno or 0), node=node, file=file
+        f"can't be {action}: {describe_os_error(error)}", hint=ERRNO_HINTS.get(error.errno or 0), node=node, file=file
     )
 
 
 @contextlib.contextmanager
-def annotate_file_errors(identity: str, path: str, doing: str) -> Iterator[None]:
-    """Give every error of the block its node and file; an OSError becomes a ``NodeFileError``."""
+def annotate_file_errors(node_id: str, path: str, action: str) -> Iterator[None]:
+    """Add the node and file to errors raised in the block, and convert ``OSError`` into ``NodeFileError``."""
     file = escape_name(path)
     try:
         yield
     except NodeFileError as error:
-        error.node, error.file = identity, file
+        error.node, error.file = node_id, file
         raise
     except OSError as error:
-        raise build_file_error(error, doing, node=identity, file=file) from error
+        raise build_file_error(error, action, node=node_id, file=file) from error
 
 
 def build_changed_error() -> FileChangedError:
     """Return the error for a file that someone else changed, moved or removed since it was read."""
-    return FileChangedError("was changed after it was read; it was left alone", hint="run again")
+    return FileChangedError("was changed after it was read, so it was not overwritten", hint="run again")
 
 
 def build_already_exists_error() -> FileChangedError:
-    """Return the error for a file that exists though it was to be created."""
+    """Return the error for a file that appeared just before we tried to create it."""
     return FileChangedError("was created by someone else after the node was read", hint="run again")
 
 
-def build_hard_link_error(names: int) -> NodeFileError:
-    """Return the error for a file with several names."""
+def build_hard_link_error(link_count: int) -> NodeFileError:
+    """Return the error for a file with several hard links."""
     return NodeFileError(
-        f"has {names} names (hard links), which a write would separate",
-        hint="make it a file of its own: copy it, and move the copy over it",
+        f"has {link_count} hard links, which replacing the file would break",
+        hint="break the link yourself: copy the file, then move the copy over it",
     )
 
 
 def build_dangling_link_error(target: str) -> NodeFileError:
-    """Return the error for a link to a file that isn't there."""
-    return NodeFileError(f"is a link to {target}, which isn't there")
+    """Return the error for a symlink whose target does not exist."""
+    return NodeFileError(f"is a symlink to {target}, which does not exist")
 
 
 def build_missing_hiera_error(node_id: str, hiera_yaml: bytes | None) -> NodeError:
@@ -271,15 +276,15 @@ def build_missing_hiera_error(node_id: str, hiera_yaml: bytes | None) -> NodeErr
 
 
 def build_file_too_large_error(limit: int) -> NodeFileError:
-    """Return the error for a file that is larger than the limit for one."""
-    return NodeFileError(f"is larger than {limit} bytes", hint="no settings file is; check what it is")
+    """Return the error for a file that exceeds the size limit."""
+    return NodeFileError(f"is larger than {limit} bytes", hint="check whether it is really a settings file")
 
 
 def build_node_too_large_error(limit: int) -> NodeFileError:
-    """Return the error for the file with which a node's files exceed the limit for one node."""
-    return NodeFileError(f"was not read: the node's files are larger than {limit} bytes together")
+    """Return the error for a file that takes a node's files over their total size limit."""
+    return NodeFileError(f"was not read, because the node's files exceed {limit} bytes in total")
 
 
 def build_concurrent_write_error() -> NodeFileError:
     """Return the error for a file that changes each time it is read."""
-    return NodeFileError("is being written at this moment", hint="run again")
+    return NodeFileError("kept changing while it was being read", hint="run again")

@@ -16,17 +16,17 @@ from configdb_sync.nailgun.roster import DEPLOYING, READY, Roster, get_skip_reas
 from configdb_sync.nodes.node_files import NodeFile, Nodes, NodeSnapshot, SkippedNode
 
 
-def is_awaiting_deployment(result: NodeSnapshot | NodeError, status: str | None) -> bool:
+def is_awaiting_deployment(outcome: NodeSnapshot | NodeError, status: str | None) -> bool:
     """Return whether a node has no settings because no deployment has included it yet.
 
-    ``result`` is what reading the node returned. ``status`` is its status in Nailgun, or None without Nailgun.
+    ``outcome`` is what reading the node returned. ``status`` is its status in Nailgun, or None without Nailgun.
     """
     if status in {DEPLOYING, READY}:
         return False
-    if isinstance(result, NodeSnapshot):
+    if isinstance(outcome, NodeSnapshot):
         # Without Nailgun, the mere existence of /etc/hiera is the sign that a deployment has reached the node.
-        return status is not None and not result.files
-    return isinstance(result, NotDeployedError)
+        return status is not None and not outcome.files
+    return isinstance(outcome, NotDeployedError)
 
 
 @dataclass(frozen=True)
@@ -46,7 +46,7 @@ class SelectedNodes:
 
     @property
     def location(self) -> str:
-        """See ``Nodes.place``."""
+        """The location of the underlying source."""
         return self.source.location
 
     @cached_property
@@ -62,12 +62,12 @@ class SelectedNodes:
         listed_ids = self.roster.by_id if self.roster else self.member_ids or ()
         return sorted({*self._reachable_ids, *listed_ids}, key=natural_sort_key)
 
-    def read(self, identities: Sequence[str]) -> Iterator[NodeSnapshot | NodeError]:
+    def read(self, node_ids: Sequence[str]) -> Iterator[NodeSnapshot | NodeError]:
         """Yield one result for each node, starting with those that are skipped without being read."""
         readable_ids = []
-        for node_id in identities:
-            if skipped := self._skip_unavailable(node_id):
-                yield skipped
+        for node_id in node_ids:
+            if skipped_node := self._skip_unavailable(node_id):
+                yield skipped_node
             else:
                 readable_ids.append(node_id)
         if readable_ids:
@@ -76,25 +76,25 @@ class SelectedNodes:
     def _skip_unavailable(self, node_id: str) -> SkippedNode | None:
         node = self.roster.by_id.get(node_id) if self.roster else None
         if node is not None and (reason := get_skip_reason(node)):
-            return SkippedNode(node_id, {}, {}, f"Nailgun says that {reason} (status {node.status})", node.fqdn)
+            return SkippedNode(node_id, {}, {}, f"Nailgun reports that {reason} (status {node.status})", node.fqdn)
         if node_id in self._reachable_ids:
             return None
         if node is None:
             return SkippedNode(node_id, {}, {}, "it does not respond", None)
-        return SkippedNode(node_id, {}, {}, f"Nailgun has it, but it isn't at {self.location}", node.fqdn)
+        return SkippedNode(node_id, {}, {}, f"Nailgun lists it, but it was not found at {self.location}", node.fqdn)
 
-    def _skip_undeployed(self, result: NodeSnapshot | NodeError) -> NodeSnapshot | NodeError:
-        node_id = result.node_id if isinstance(result, NodeSnapshot) else result.node or ""
+    def _skip_undeployed(self, outcome: NodeSnapshot | NodeError) -> NodeSnapshot | NodeError:
+        node_id = outcome.node_id if isinstance(outcome, NodeSnapshot) else outcome.node or ""
         node = self.roster.by_id.get(node_id) if self.roster else None
         status, fqdn = (node.status, node.fqdn) if node else (None, None)
-        if is_awaiting_deployment(result, status) and node_id not in self.requested:
+        if is_awaiting_deployment(outcome, status) and node_id not in self.requested:
             return SkippedNode(node_id, {}, {}, "it has not been deployed yet", fqdn)
-        return result
+        return outcome
 
-    def write(self, identity: str, path: str, content: bytes, expected: NodeFile | None) -> NodeFile:
-        """See ``Nodes.write``."""
-        return self.source.write(identity, path, content, expected)
+    def write(self, node_id: str, path: str, content: bytes, expected: NodeFile | None) -> NodeFile:
+        """Replace or create a file through the underlying source."""
+        return self.source.write(node_id, path, content, expected)
 
-    def remove(self, identity: str, expected: NodeFile) -> None:
-        """See ``Nodes.remove``."""
-        self.source.remove(identity, expected)
+    def remove(self, node_id: str, expected: NodeFile) -> None:
+        """Remove a file through the underlying source."""
+        self.source.remove(node_id, expected)

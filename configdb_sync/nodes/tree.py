@@ -1,8 +1,8 @@
-"""A node's directory tree, walked so that nothing outside it is ever opened (``docs/node-files.md``, Reading).
+"""Resolves paths inside a node's directory tree without ever opening anything outside it.
 
-Every path is walked directory by directory on open descriptors. This module alone reads and follows links, and ``..`` goes
-back on the descriptors it came by. So neither a link, nor ``..``, nor someone who moves directories at the same time can
-lead out of the tree: at worst the walk fails.
+Paths are walked one component at a time on open descriptors. Symlinks are resolved here instead of by the kernel, and
+``..`` returns to the previous descriptor. Neither symlinks, ``..`` nor concurrent renames can therefore escape the
+tree; at worst, the walk fails.
 """
 
 from __future__ import annotations
@@ -21,19 +21,19 @@ DIRECTORY_OPEN_FLAGS = os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEX
 FILE_OPEN_FLAGS = os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_CLOEXEC
 
 MAX_LINKS = 40
-"""As many links in one path as Linux itself follows."""
+"""The maximum number of symlinks in one path, the same as in Linux."""
 
 _MAX_LINK_TEXT_BYTES = 4096
-# No colon, space, brace or line end: no text of these characters is a YAML mapping, so none can be settings.
+# Without colons, spaces, braces or newlines, matching text cannot be a YAML mapping, so it is never a settings file.
 _LINK_TEXT_PATTERN = re.compile(r"[\w./@%+=,~-]+")
 
 
 @dataclass(frozen=True)
 class ResolvedPath:
-    """Where a path leads: ``name`` in the open directory ``directory``, the absolute path ``target`` on the node.
+    """A resolved path: the entry ``name`` in the open directory ``dir_fd``, at the absolute node path ``target``.
 
-    ``found`` is the state of what is there (never a symbolic link), None if nothing is. ``linked`` says that the path's
-    last name is a symbolic link; with a ``found`` of None it is a dangling one.
+    ``file_stat`` describes the entry, which is never a symlink, and is None if it does not exist. ``is_symlink`` means
+    that the last component of the original path was a symlink, which is dangling if ``file_stat`` is None.
     """
 
     dir_fd: int
@@ -44,86 +44,85 @@ class ResolvedPath:
 
     @property
     def is_file(self) -> bool:
-        """Whether a regular file is there."""
+        """Whether the path resolves to a regular file."""
         return self.file_stat is not None and stat.S_ISREG(self.file_stat.st_mode)
 
     @property
     def is_directory(self) -> bool:
-        """Whether a directory is there."""
+        """Whether the path resolves to a directory."""
         return self.file_stat is not None and stat.S_ISDIR(self.file_stat.st_mode)
 
 
 class NodeTree:
-    """One node's tree; ``top`` is a descriptor of the directory that is ``/`` on the node, not closed here."""
+    """One node's tree. ``root_fd`` is the directory that acts as the node's ``/``; the caller must close it."""
 
-    def __init__(self, top: int) -> None:
-        self._root_fd = top
+    def __init__(self, root_fd: int) -> None:
+        self._root_fd = root_fd
 
     @contextmanager
     def resolve(self, path: str) -> Iterator[ResolvedPath]:
-        """Yield where the absolute node path ``path`` leads, links followed; its directory is open until then.
+        """Resolve an absolute node path, following symlinks. The parent directory stays open within the context.
 
-        A regular file that holds nothing but the text of a link, as in copies without symbolic links, is
-        followed like that link. Raises OSError: ENOENT for a missing directory on the way, ELOOP for too
-        many links, ENOTDIR, EACCES.
+        A regular file that contains only a path is followed like a symlink, because some copy tools flatten symlinks
+        that way. Raises ``OSError`` with ENOENT for a missing parent directory, ELOOP, ENOTDIR or EACCES.
         """
-        with _DirectoryStack(self._root_fd) as steps:
-            place = _walk(steps, path)
+        with _DirectoryStack(self._root_fd) as stack:
+            resolved = _walk(stack, path)
             for _ in range(MAX_LINKS):
-                following = _read_flattened_link(place)
-                if following is None or not self._is_file(following):
+                link_target = _read_flattened_link(resolved)
+                if link_target is None or not self._is_file(link_target):
                     break
-                place = _walk(steps, following)
+                resolved = _walk(stack, link_target)
             else:
                 raise OSError(errno.ELOOP, os.strerror(errno.ELOOP))
-            yield place
+            yield resolved
 
     @contextmanager
     def open_directory(self, path: str) -> Iterator[OpenDirectory]:
-        """Yield the directory that ``path`` leads to, open until then. Raises OSError as ``at`` does."""
-        with _DirectoryStack(self._root_fd) as steps:
-            place = _walk(steps, path)
-            if place.name != ".":
-                steps.push(place.name)
-            yield OpenDirectory(self, path, steps)
+        """Open the directory at ``path`` for the duration of the context. Raises the same errors as ``resolve``."""
+        with _DirectoryStack(self._root_fd) as stack:
+            resolved = _walk(stack, path)
+            if resolved.name != ".":
+                stack.push(resolved.name)
+            yield OpenDirectory(self, path, stack)
 
     def _is_file(self, path: str) -> bool:
-        with suppress(OSError), _DirectoryStack(self._root_fd) as steps:
-            return _walk(steps, path).is_file
+        with suppress(OSError), _DirectoryStack(self._root_fd) as stack:
+            return _walk(stack, path).is_file
         return False
 
 
 class OpenDirectory:
-    """An open directory, whose entries are found without another walk."""
+    """An open directory whose entries can be resolved without walking from the root again."""
 
-    def __init__(self, tree: NodeTree, path: str, steps: _DirectoryStack) -> None:
+    def __init__(self, tree: NodeTree, path: str, stack: _DirectoryStack) -> None:
         self._tree = tree
         self._path = path
-        self._stack = steps
+        self._stack = stack
 
     @property
     def descriptor(self) -> int:
-        """The directory itself."""
+        """The directory's file descriptor."""
         return self._stack.dir_fd
 
     @contextmanager
     def resolve(self, name: str) -> Iterator[ResolvedPath]:
-        """Yield where a name in the directory leads, as ``NodeTree.at`` does for its path."""
-        found = lstat_or_none(self.descriptor, name)
-        if found is not None and stat.S_ISREG(found.st_mode):
-            place = ResolvedPath(self.descriptor, name, self._stack.build_path(name), found, is_symlink=False)
-            if _read_flattened_link(place) is None:
-                yield place
+        """Resolve an entry of this directory, with the same result as ``NodeTree.resolve``."""
+        file_stat = lstat_or_none(self.descriptor, name)
+        if file_stat is not None and stat.S_ISREG(file_stat.st_mode):
+            resolved = ResolvedPath(self.descriptor, name, self._stack.build_path(name), file_stat, is_symlink=False)
+            if _read_flattened_link(resolved) is None:
+                yield resolved
                 return
-        with self._tree.resolve(posixpath.join(self._path, name)) as place:
-            yield place
+        with self._tree.resolve(posixpath.join(self._path, name)) as resolved:
+            yield resolved
 
 
 class _DirectoryStack:
-    """The open directories from the tree's top to where a walk stands."""
+    """The open directories from the root of the tree down to the current position of a walk."""
 
-    def __init__(self, top: int) -> None:
-        self._root_fd = top
+    def __init__(self, root_fd: int) -> None:
+        self._root_fd = root_fd
         self._entries: list[tuple[str, int]] = []
 
     def __enter__(self) -> _DirectoryStack:
@@ -137,7 +136,7 @@ class _DirectoryStack:
         return self._entries[-1][1] if self._entries else self._root_fd
 
     def build_path(self, name: str) -> str:
-        return "/" + "/".join([*(step for step, _ in self._entries), name])
+        return "/" + "/".join([*(component for component, _ in self._entries), name])
 
     def push(self, name: str) -> None:
         self._entries.append((name, os.open(name, DIRECTORY_OPEN_FLAGS, dir_fd=self.dir_fd)))
@@ -151,53 +150,53 @@ class _DirectoryStack:
             self.pop()
 
 
-def _walk(steps: _DirectoryStack, path: str) -> ResolvedPath:
-    steps.reset()
-    ahead = deque(path.split("/"))
-    links = 0
-    linked = False
-    while ahead:
-        part = ahead.popleft()
-        if part in {"", "."}:
+def _walk(stack: _DirectoryStack, path: str) -> ResolvedPath:
+    stack.reset()
+    remaining = deque(path.split("/"))
+    link_count = 0
+    is_symlink = False
+    while remaining:
+        component = remaining.popleft()
+        if component in {"", "."}:
             continue
-        if part == "..":
-            steps.pop()
+        if component == "..":
+            stack.pop()
             continue
-        found = lstat_or_none(steps.dir_fd, part)
-        if found is not None and stat.S_ISLNK(found.st_mode):
-            links += 1
-            if links > MAX_LINKS:
+        file_stat = lstat_or_none(stack.dir_fd, component)
+        if file_stat is not None and stat.S_ISLNK(file_stat.st_mode):
+            link_count += 1
+            if link_count > MAX_LINKS:
                 raise OSError(errno.ELOOP, os.strerror(errno.ELOOP))
-            linked = linked or not _has_components(ahead)
-            text = os.readlink(part, dir_fd=steps.dir_fd)
-            if text.startswith("/"):
-                steps.reset()
-            ahead.extendleft(reversed(text.split("/")))
-        elif _has_components(ahead):
-            steps.push(part)
+            is_symlink = is_symlink or not _has_components(remaining)
+            link_target = os.readlink(component, dir_fd=stack.dir_fd)
+            if link_target.startswith("/"):
+                stack.reset()
+            remaining.extendleft(reversed(link_target.split("/")))
+        elif _has_components(remaining):
+            stack.push(component)
         else:
-            return ResolvedPath(steps.dir_fd, part, steps.build_path(part), found, linked)
-    # The path ends on a directory that was stepped into already: the top, or a link's "..".
-    return ResolvedPath(steps.dir_fd, ".", steps.build_path("."), os.fstat(steps.dir_fd), linked)
+            return ResolvedPath(stack.dir_fd, component, stack.build_path(component), file_stat, is_symlink)
+    # The path ends at a directory that is already open: the root, or the result of "..".
+    return ResolvedPath(stack.dir_fd, ".", stack.build_path("."), os.fstat(stack.dir_fd), is_symlink)
 
 
-def _has_components(steps: Iterable[str]) -> bool:
-    return any(step not in {"", "."} for step in steps)
+def _has_components(components: Iterable[str]) -> bool:
+    return any(component not in {"", "."} for component in components)
 
 
-def lstat_or_none(directory: int, name: str) -> os.stat_result | None:
-    """Return the state of a name in an open directory, a link's own; None if nothing is there."""
+def lstat_or_none(dir_fd: int, name: str) -> os.stat_result | None:
+    """Return the ``lstat`` result of an entry in an open directory, or None if it does not exist."""
     try:
-        return os.stat(name, dir_fd=directory, follow_symlinks=False)
+        return os.stat(name, dir_fd=dir_fd, follow_symlinks=False)
     except FileNotFoundError:
         return None
 
 
-def _read_flattened_link(place: ResolvedPath) -> str | None:
-    """Return the node path that the file at ``place`` leads to if it is a link's text, else None."""
-    if not place.is_file or place.file_stat is None or not 0 < place.file_stat.st_size <= _MAX_LINK_TEXT_BYTES:
+def _read_flattened_link(resolved: ResolvedPath) -> str | None:
+    """Return the node path that a flattened symlink points to, or None if the file is not one."""
+    if not resolved.is_file or resolved.file_stat is None or not 0 < resolved.file_stat.st_size <= _MAX_LINK_TEXT_BYTES:
         return None
-    descriptor = os.open(place.name, FILE_OPEN_FLAGS, dir_fd=place.dir_fd)
+    descriptor = os.open(resolved.name, FILE_OPEN_FLAGS, dir_fd=resolved.dir_fd)
     try:
         content = os.read(descriptor, _MAX_LINK_TEXT_BYTES + 1)
     finally:
@@ -208,4 +207,4 @@ def _read_flattened_link(place: ResolvedPath) -> str | None:
         return None
     if len(content) > _MAX_LINK_TEXT_BYTES or not _LINK_TEXT_PATTERN.fullmatch(text):
         return None
-    return posixpath.join(posixpath.dirname(place.target), text)
+    return posixpath.join(posixpath.dirname(resolved.target), text)

@@ -1,6 +1,6 @@
-"""Reads one node's tree: every ``*.yaml`` below the hiera directory, each one read or a fault.
+"""Reads every ``*.yaml`` file below the Hiera directory of a local node tree.
 
-A file is read whole: bounded, never a device, never half of a write that is in progress.
+Reads are limited in size, never open devices, and never return a partially written file.
 """
 
 from __future__ import annotations
@@ -32,16 +32,20 @@ _Inode = tuple[int, int]
 
 
 @contextmanager
-def open_regular_file(place: ResolvedPath) -> Iterator[int]:
-    """Yield a descriptor (read only) of the regular file at ``place``.
+def open_regular_file(resolved: ResolvedPath) -> Iterator[int]:
+    """Open the regular file at ``resolved`` for reading and yield its descriptor.
 
-    Raises ``NodeFileError`` (without node and file) if nothing or something else is there, OSError otherwise.
+    Raises ``NodeFileError`` if it is missing or not a regular file, and ``OSError`` for other failures.
     """
-    if place.file_stat is None:
-        raise node_files.build_dangling_link_error(place.target) if place.is_symlink else NodeFileError("is not there")
-    if not place.is_file:
+    if resolved.file_stat is None:
+        raise (
+            node_files.build_dangling_link_error(resolved.target)
+            if resolved.is_symlink
+            else NodeFileError("does not exist")
+        )
+    if not resolved.is_file:
         raise NodeFileError("is not a regular file")
-    descriptor = os.open(place.name, FILE_OPEN_FLAGS, dir_fd=place.dir_fd)
+    descriptor = os.open(resolved.name, FILE_OPEN_FLAGS, dir_fd=resolved.dir_fd)
     try:
         if not stat.S_ISREG(os.fstat(descriptor).st_mode):
             raise NodeFileError("is not a regular file")
@@ -51,57 +55,53 @@ def open_regular_file(place: ResolvedPath) -> Iterator[int]:
 
 
 def read_stable_content(descriptor: int, limit: int) -> tuple[bytes, os.stat_result]:
-    """Return content and state of an open regular file.
+    """Return the content and ``stat`` result of an open regular file.
 
-    Raises ``NodeFileError`` (without node and file) for more than ``limit`` bytes and for a file that is
-    being written in place, as Astute's ``uploadfile`` agent does.
+    Raises ``NodeFileError`` if it is larger than ``limit`` bytes or is being written in place, as Astute's
+    ``uploadfile`` agent does.
     """
     for _ in range(_READ_ATTEMPTS):
-        before = os.fstat(descriptor)
-        if before.st_size > limit:
+        stat_before = os.fstat(descriptor)
+        if stat_before.st_size > limit:
             raise node_files.build_file_too_large_error(limit)
-        content = _read_up_to(descriptor, before.st_size + 1)
-        after = os.fstat(descriptor)
-        same = (before.st_size, before.st_mtime_ns) == (after.st_size, after.st_mtime_ns)
-        if len(content) == after.st_size and same:
-            return content, after
+        content = _read_up_to(descriptor, stat_before.st_size + 1)
+        stat_after = os.fstat(descriptor)
+        is_unchanged = (stat_before.st_size, stat_before.st_mtime_ns) == (stat_after.st_size, stat_after.st_mtime_ns)
+        if len(content) == stat_after.st_size and is_unchanged:
+            return content, stat_after
     raise node_files.build_concurrent_write_error()
 
 
-def _read_up_to(descriptor: int, most: int) -> bytes:
-    parts: list[bytes] = []
-    place = 0
-    while place < most:
-        part = os.pread(descriptor, most - place, place)
-        if not part:
+def _read_up_to(descriptor: int, max_bytes: int) -> bytes:
+    chunks: list[bytes] = []
+    offset = 0
+    while offset < max_bytes:
+        chunk = os.pread(descriptor, max_bytes - offset, offset)
+        if not chunk:
             break
-        parts.append(part)
-        place += len(part)
-    return b"".join(parts)
+        chunks.append(chunk)
+        offset += len(chunk)
+    return b"".join(chunks)
 
 
-def read_tree(tree: NodeTree, identity: str, limits: ReadLimits) -> NodeSnapshot:
-    """Return what lies below the node's hiera directory, and its ``hiera.yaml``.
-
-    A fault's key that ends in ``/`` is a directory that could not be listed. Raises ``NodeError`` if the hiera directory
-    itself can't be listed.
-    """
-    reading = _TreeReader(tree, identity, limits)
-    reading.read_directory("", ())
-    for path, error in node_files.find_duplicate_paths(reading.files).items():
-        del reading.files[path]
-        reading.record_error(path, error)
-    files, faults = dict(sorted(reading.files.items())), dict(sorted(reading.errors.items()))
-    return NodeSnapshot(identity, files, faults, hiera_yaml=_read_hiera_yaml(tree))
+def read_tree(tree: NodeTree, node_id: str, limits: ReadLimits) -> NodeSnapshot:
+    """Read a node's settings files and ``hiera.yaml``. Raises ``NodeError`` if the Hiera directory cannot be listed."""
+    reader = _TreeReader(tree, node_id, limits)
+    reader.read_directory("", ())
+    for path, error in node_files.find_duplicate_paths(reader.files).items():
+        del reader.files[path]
+        reader.record_error(path, error)
+    files, errors = dict(sorted(reader.files.items())), dict(sorted(reader.errors.items()))
+    return NodeSnapshot(node_id, files, errors, hiera_yaml=_read_hiera_yaml(tree))
 
 
 def _read_hiera_yaml(tree: NodeTree) -> bytes | None:
     for path in HIERA_YAML_PATHS:
         try:
-            with tree.resolve(path) as place:
-                if not place.is_file:
+            with tree.resolve(path) as resolved:
+                if not resolved.is_file:
                     continue
-                with open_regular_file(place) as descriptor:
+                with open_regular_file(resolved) as descriptor:
                     return read_stable_content(descriptor, MAX_HIERA_YAML_BYTES)[0]
         except NodeFileError:
             return None
@@ -111,11 +111,11 @@ def _read_hiera_yaml(tree: NodeTree) -> bytes | None:
 
 
 class _TreeReader:
-    def __init__(self, tree: NodeTree, identity: str, limits: ReadLimits) -> None:
+    def __init__(self, tree: NodeTree, node_id: str, limits: ReadLimits) -> None:
         self.files: dict[str, NodeFile] = {}
         self.errors: dict[str, NodeFileError] = {}
         self._tree = tree
-        self._node_id = identity
+        self._node_id = node_id
         self._limits = limits
         self._remaining_bytes = limits.node_bytes
         self._entry_count = 0
@@ -127,51 +127,54 @@ class _TreeReader:
         error.node, error.file = self._node_id, file
         self.errors[file] = error
 
-    def read_directory(self, prefix: str, above: tuple[_Inode, ...]) -> None:
-        """Read what lies in a directory and below it; ``above`` are the directories that it lies in."""
+    def read_directory(self, prefix: str, ancestors: tuple[_Inode, ...]) -> None:
+        """Read a directory recursively. ``ancestors`` holds the inodes of its parent directories, to detect loops."""
         try:
             with self._tree.open_directory(f"{HIERA_DIR}/{prefix}") as directory:
-                names, inode = self._list_directory(directory.descriptor, above)
-                self._read_files(directory, prefix, [name for name, _ in names if name.endswith(YAML_SUFFIX)])
+                entries, inode = self._list_directory(directory.descriptor, ancestors)
+                self._read_files(directory, prefix, [name for name, _ in entries if name.endswith(YAML_SUFFIX)])
         except (OSError, NodeFileError) as error:
             if prefix:
                 self.record_error(prefix, error)
                 return
             if isinstance(error, FileNotFoundError):
                 raise node_files.build_missing_hiera_error(self._node_id, _read_hiera_yaml(self._tree)) from error
-            why = node_files.describe_os_error(error) if isinstance(error, OSError) else error.message
+            reason = node_files.describe_os_error(error) if isinstance(error, OSError) else error.message
             raise NodeError(
-                f"{HIERA_DIR} can't be listed: {why}", hint="a node needs this directory", node=self._node_id
+                f"{HIERA_DIR} can't be listed: {reason}", hint="check the directory on the node", node=self._node_id
             ) from error
-        for name, mode in names:
+        for name, mode in entries:
             path = prefix + name
             if name.endswith(YAML_SUFFIX):
                 continue
             if stat.S_ISDIR(mode) or (stat.S_ISLNK(mode) and self._is_directory_link(path)):
                 if is_printable_name(name):
-                    self.read_directory(path + "/", (*above, inode))
+                    self.read_directory(path + "/", (*ancestors, inode))
                 else:
                     self.record_error(path + "/", NodeFileError(UNPRINTABLE_NAME_MESSAGE))
 
-    def _list_directory(self, directory: int, above: tuple[_Inode, ...]) -> tuple[list[tuple[str, int]], _Inode]:
-        """Return the names in a directory with their modes, and its inode. Raises ``NodeFileError`` if it is too much."""
-        names = sorted(os.listdir(directory))
+    def _list_directory(self, dir_fd: int, ancestors: tuple[_Inode, ...]) -> tuple[list[tuple[str, int]], _Inode]:
+        """Return a directory's (name, mode) pairs and its inode. Raises ``NodeFileError`` for a loop or a limit."""
+        names = sorted(os.listdir(dir_fd))
         self._entry_count += len(names)
         if self._entry_count > self._limits.entries:
-            raise NodeFileError(f"holds more than {self._limits.entries} entries", hint="check what fills it")
-        found = os.fstat(directory)
-        inode = (found.st_dev, found.st_ino)
-        if inode in above:
-            raise NodeFileError("is a link to a directory that it lies in")
-        if len(above) > self._limits.depth:
-            raise NodeFileError(f"lies more than {self._limits.depth} directories deep")
-        return [(name, _get_mode(directory, name)) for name in names], inode
+            raise NodeFileError(
+                f"the Hiera directory has more than {self._limits.entries} entries",
+                hint="remove files that do not belong there",
+            )
+        file_stat = os.fstat(dir_fd)
+        inode = (file_stat.st_dev, file_stat.st_ino)
+        if inode in ancestors:
+            raise NodeFileError("is a symlink to one of its parent directories")
+        if len(ancestors) > self._limits.depth:
+            raise NodeFileError(f"is nested more than {self._limits.depth} directories deep")
+        return [(name, _get_mode(dir_fd, name)) for name in names], inode
 
     def _is_directory_link(self, path: str) -> bool:
-        """Return whether a link not named ``*.yaml`` leads to a directory, or to nothing, where one may have been."""
+        """Return whether a symlink points to a directory. Broken links count too, since they may have hidden one."""
         try:
-            with self._tree.resolve(f"{HIERA_DIR}/{path}") as place:
-                return place.is_directory or place.file_stat is None
+            with self._tree.resolve(f"{HIERA_DIR}/{path}") as resolved:
+                return resolved.is_directory or resolved.file_stat is None
         except OSError:
             return True
 
@@ -186,15 +189,15 @@ class _TreeReader:
                 self.record_error(path, error)
 
     def _read_file(self, directory: OpenDirectory, path: str, name: str) -> NodeFile:
-        with directory.resolve(name) as place:
-            with open_regular_file(place) as descriptor:
-                content, found = read_stable_content(descriptor, self._limits.file_bytes)
+        with directory.resolve(name) as resolved:
+            with open_regular_file(resolved) as descriptor:
+                content, file_stat = read_stable_content(descriptor, self._limits.file_bytes)
             if len(content) > self._remaining_bytes:
                 raise node_files.build_node_too_large_error(self._limits.node_bytes)
             self._remaining_bytes -= len(content)
-            return node_files.build_node_file(path, place.target, content, found)
+            return node_files.build_node_file(path, resolved.target, content, file_stat)
 
 
-def _get_mode(directory: int, name: str) -> int:
-    found = lstat_or_none(directory, name)
-    return 0 if found is None else found.st_mode
+def _get_mode(dir_fd: int, name: str) -> int:
+    file_stat = lstat_or_none(dir_fd, name)
+    return 0 if file_stat is None else file_stat.st_mode

@@ -1,9 +1,9 @@
-"""Replaces, creates and removes a file in an open directory, and the directories made for it (W01, W02, R3).
+"""Atomically replaces, creates and removes files in a local node tree (W01, W02, R3).
 
-A reader at any moment finds the old file or the new one. The new content is written to a temporary file of mode
-0600 in the same directory, gets the old file's attributes, is checked and renamed. A killed run leaves such a
-temporary file, whose name no Hiera reads; the next write to the directory removes it. A directory that was made for a file
-holds an empty file ``.configdb-sync.directory``, so that a new master too knows whose it is.
+New content goes to a temporary file with mode 0600 in the same directory, gets the old file's attributes, and is
+verified and renamed, so readers see either the old or the new file. If the process is killed, the temporary file
+remains; Hiera ignores it and a later write removes it. Directories that we create contain an empty marker file, so that
+they can be recognized and pruned even from a reinstalled master.
 """
 
 from __future__ import annotations
@@ -29,18 +29,18 @@ from configdb_sync.nodes.tree import DIRECTORY_OPEN_FLAGS, NodeTree, ResolvedPat
 from configdb_sync.nodes.tree_reading import read_stable_content
 
 STALE_TEMP_FILE_SECONDS = 600.0
-"""Seconds after which a temporary file can't belong to a write in progress."""
+"""The age at which a temporary file can no longer belong to a running write."""
 MARKER_FILE = ".configdb-sync.directory"
 
 _TEMP_NAME_PATTERN = re.compile(r"\.configdb-sync\.[0-9a-f]{16}\.tmp")
 _ACL_XATTR = "system.posix_acl_access"
-# Made by the kernel from the content or tied to the program in it: wrong on other content.
+# These attributes are derived from the content or tied to it, so they must not be copied to new content.
 _CONTENT_BOUND_XATTRS = frozenset({"security.ima", "security.evm", "security.capability"})
 
 
 @dataclass(frozen=True)
 class OpenFile:
-    """A file that is open for the whole of its replacement: its state and its content's digest."""
+    """A file that stays open while it is replaced, with its ``stat`` result and digest from when it was read."""
 
     descriptor: int
     name: str
@@ -49,184 +49,191 @@ class OpenFile:
 
 
 def inspect_file(descriptor: int, name: str, limit: int) -> OpenFile:
-    """Read an open regular file of at most ``limit`` bytes. Raises as ``read_whole`` does."""
-    content, found = read_stable_content(descriptor, limit)
-    return OpenFile(descriptor, name, found, hashlib.sha256(content).hexdigest())
+    """Hash an open regular file of at most ``limit`` bytes. Raises the errors of ``read_stable_content``."""
+    content, file_stat = read_stable_content(descriptor, limit)
+    return OpenFile(descriptor, name, file_stat, hashlib.sha256(content).hexdigest())
 
 
-def replace(directory: int, live: OpenFile, content: bytes) -> os.stat_result:
-    """Put ``content`` in place of ``live``, with its owner, group, mode, labels; return the new file's state.
+def replace(dir_fd: int, open_file: OpenFile, content: bytes) -> os.stat_result:
+    """Replace a file's content, preserving owner, group, mode and labels, and return the new ``stat`` result.
 
-    Raises ``FileChangedError`` if the file isn't ``live`` any more, ``NodeFileError`` or OSError for what
-    fails; the old file is then intact and the temporary one gone.
+    Raises ``FileChangedError`` if the file has changed since it was inspected, and ``NodeFileError`` or ``OSError`` for
+    other failures. The old file is then intact and the temporary file is removed.
     """
-    if live.file_stat.st_nlink > 1:
-        raise build_hard_link_error(live.file_stat.st_nlink)
-    with _create_temp_file(directory) as (temporary, descriptor):
+    if open_file.file_stat.st_nlink > 1:
+        raise build_hard_link_error(open_file.file_stat.st_nlink)
+    with _create_temp_file(dir_fd) as (temp_name, descriptor):
         _write_all(descriptor, content)
-        _set_owner(descriptor, live.file_stat.st_uid, live.file_stat.st_gid)
-        _copy_xattrs(descriptor, live.descriptor)
-        os.fchmod(descriptor, stat.S_IMODE(live.file_stat.st_mode))
+        _set_owner(descriptor, open_file.file_stat.st_uid, open_file.file_stat.st_gid)
+        _copy_xattrs(descriptor, open_file.descriptor)
+        os.fchmod(descriptor, stat.S_IMODE(open_file.file_stat.st_mode))
         os.fsync(descriptor)
         _verify_content(descriptor, content)
-        _check_unchanged(directory, live)
-        os.rename(temporary, live.name, src_dir_fd=directory, dst_dir_fd=directory)
-        _fsync_directory(directory)
+        _check_unchanged(dir_fd, open_file)
+        os.rename(temp_name, open_file.name, src_dir_fd=dir_fd, dst_dir_fd=dir_fd)
+        _fsync_directory(dir_fd)
         return os.fstat(descriptor)
 
 
-def create(directory: int, name: str, content: bytes, mode: int) -> os.stat_result:
-    """Create a file, owned as its directory is where this process may give files away; return its state.
+def create(dir_fd: int, name: str, content: bytes, mode: int) -> os.stat_result:
+    """Create a file and return its ``stat`` result. It gets the directory's owner if we are allowed to set that.
 
-    Raises ``FileChangedError`` if something has that name already, even if it came this very moment.
+    Raises ``FileChangedError`` if the name exists, even if it appeared during this call.
     """
-    with _create_temp_file(directory) as (temporary, descriptor):
+    with _create_temp_file(dir_fd) as (temp_name, descriptor):
         _write_all(descriptor, content)
-        _inherit_owner(descriptor, directory)
+        _inherit_owner(descriptor, dir_fd)
         os.fchmod(descriptor, mode)
         os.fsync(descriptor)
         _verify_content(descriptor, content)
         try:
-            # Unlike a rename, a link never replaces.
-            os.link(temporary, name, src_dir_fd=directory, dst_dir_fd=directory, follow_symlinks=False)
+            # Unlike rename, link fails if the destination exists.
+            os.link(temp_name, name, src_dir_fd=dir_fd, dst_dir_fd=dir_fd, follow_symlinks=False)
         except FileExistsError as error:
             raise build_already_exists_error() from error
-        os.unlink(temporary, dir_fd=directory)
-        _fsync_directory(directory)
+        os.unlink(temp_name, dir_fd=dir_fd)
+        _fsync_directory(dir_fd)
         return os.fstat(descriptor)
 
 
-def remove(directory: int, live: OpenFile) -> None:
-    """Remove ``live``. Raises ``FileChangedError`` if the file isn't that any more."""
-    _check_unchanged(directory, live)
-    os.unlink(live.name, dir_fd=directory)
-    _fsync_directory(directory)
+def remove(dir_fd: int, open_file: OpenFile) -> None:
+    """Remove a file. Raises ``FileChangedError`` if it has changed since it was inspected."""
+    _check_unchanged(dir_fd, open_file)
+    os.unlink(open_file.name, dir_fd=dir_fd)
+    _fsync_directory(dir_fd)
 
 
-def remove_stale_temp_files(directory: int, now: float, beside: os.stat_result | None) -> None:
-    """Remove temporary files of killed runs, older than ``LEFTOVER_AGE`` at ``now`` (seconds, epoch).
+def remove_stale_temp_files(dir_fd: int, now: float, target_stat: os.stat_result | None) -> None:
+    """Remove temporary files that killed runs left behind. ``now`` is the Unix time.
 
-    One that is a second name of the file ``beside``, left between a creation's last two steps, goes at once.
-    Failures are ignored: a leftover is harmless.
+    A temporary file is removed once it is older than ``STALE_TEMP_FILE_SECONDS``, or immediately if it is a hard link
+    to ``target_stat``, which happens when ``create`` is killed before its last step. Failures are ignored, because
+    leftover files are harmless.
     """
-    for name in os.listdir(directory):
+    for name in os.listdir(dir_fd):
         if not _TEMP_NAME_PATTERN.fullmatch(name):
             continue
         with contextlib.suppress(OSError):
-            found = os.stat(name, dir_fd=directory, follow_symlinks=False)
-            twin = beside is not None and (found.st_dev, found.st_ino) == (beside.st_dev, beside.st_ino)
-            if stat.S_ISREG(found.st_mode) and (twin or now - found.st_mtime > STALE_TEMP_FILE_SECONDS):
-                os.unlink(name, dir_fd=directory)
+            file_stat = os.stat(name, dir_fd=dir_fd, follow_symlinks=False)
+            is_hard_link = target_stat is not None and (file_stat.st_dev, file_stat.st_ino) == (
+                target_stat.st_dev,
+                target_stat.st_ino,
+            )
+            if stat.S_ISREG(file_stat.st_mode) and (is_hard_link or now - file_stat.st_mtime > STALE_TEMP_FILE_SECONDS):
+                os.unlink(name, dir_fd=dir_fd)
 
 
-def create_directories(tree: NodeTree, path: str, check: Callable[[str], None]) -> None:
-    """Make each missing directory between the node's hiera directory and the file ``path`` below it.
+def create_directories(tree: NodeTree, path: str, check_writable: Callable[[str], None]) -> None:
+    """Create the missing parent directories of ``path``, each with the owner, group and mode of its parent.
 
-    They get owner, group and mode of the directory that they are made in. ``check`` gets the absolute path of each and
-    raises if it mustn't be made. Raises ``NodeFileError`` (without node and file) if
-    something else is in the way, OSError otherwise.
+    ``check_writable`` is called with each new directory's absolute path and raises to prevent its creation. Raises
+    ``NodeFileError`` if a parent exists but is not a directory, and ``OSError`` for other failures.
     """
     for parent in _list_parents(path):
-        with tree.resolve(parent) as place:
-            if place.is_directory:
+        with tree.resolve(parent) as resolved:
+            if resolved.is_directory:
                 continue
-            if place.file_stat is not None or place.is_symlink:
-                raise NodeFileError(f"can't be created: {place.target} is in the way and is no directory")
-            check(place.target)
-            _create_directory(place)
+            if resolved.file_stat is not None or resolved.is_symlink:
+                raise NodeFileError(f"can't be created: {resolved.target} is not a directory")
+            check_writable(resolved.target)
+            _create_directory(resolved)
 
 
 def prune_directories(tree: NodeTree, path: str) -> None:
-    """Remove the directories above the file ``path`` that this product made and that are empty again."""
+    """Remove the parent directories of ``path`` that we created and that are now empty."""
     for parent in reversed(_list_parents(path)):
         try:
-            with tree.resolve(parent) as place:
-                if not place.is_directory or place.is_symlink or not _remove_marked_directory(place):
+            with tree.resolve(parent) as resolved:
+                if not resolved.is_directory or resolved.is_symlink or not _remove_marked_directory(resolved):
                     return
         except OSError:
             return
 
 
 def _list_parents(path: str) -> list[str]:
-    steps = path.split("/")[:-1]
-    return ["/".join([HIERA_DIR, *steps[: count + 1]]) for count in range(len(steps))]
+    components = path.split("/")[:-1]
+    return ["/".join([HIERA_DIR, *components[: count + 1]]) for count in range(len(components))]
 
 
-def _create_directory(place: ResolvedPath) -> None:
+def _create_directory(resolved: ResolvedPath) -> None:
     with contextlib.suppress(FileExistsError):
-        os.mkdir(place.name, 0o700, dir_fd=place.dir_fd)
-        made = os.open(place.name, DIRECTORY_OPEN_FLAGS, dir_fd=place.dir_fd)
+        os.mkdir(resolved.name, 0o700, dir_fd=resolved.dir_fd)
+        new_dir_fd = os.open(resolved.name, DIRECTORY_OPEN_FLAGS, dir_fd=resolved.dir_fd)
         try:
-            _inherit_owner(made, place.dir_fd)
-            os.fchmod(made, stat.S_IMODE(os.fstat(place.dir_fd).st_mode))
-            os.close(os.open(MARKER_FILE, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, 0o600, dir_fd=made))
-            _fsync_directory(made)
-            _fsync_directory(place.dir_fd)
+            _inherit_owner(new_dir_fd, resolved.dir_fd)
+            os.fchmod(new_dir_fd, stat.S_IMODE(os.fstat(resolved.dir_fd).st_mode))
+            os.close(
+                os.open(MARKER_FILE, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, 0o600, dir_fd=new_dir_fd)
+            )
+            _fsync_directory(new_dir_fd)
+            _fsync_directory(resolved.dir_fd)
         finally:
-            os.close(made)
+            os.close(new_dir_fd)
 
 
-def _remove_marked_directory(place: ResolvedPath) -> bool:
-    directory = os.open(place.name, DIRECTORY_OPEN_FLAGS, dir_fd=place.dir_fd)
+def _remove_marked_directory(resolved: ResolvedPath) -> bool:
+    dir_fd = os.open(resolved.name, DIRECTORY_OPEN_FLAGS, dir_fd=resolved.dir_fd)
     try:
-        if os.listdir(directory) != [MARKER_FILE]:  # noqa: PTH208  a descriptor, no path
+        if os.listdir(dir_fd) != [MARKER_FILE]:  # noqa: PTH208  a descriptor, no path
             return False
-        os.unlink(MARKER_FILE, dir_fd=directory)
+        os.unlink(MARKER_FILE, dir_fd=dir_fd)
     finally:
-        os.close(directory)
-    os.rmdir(place.name, dir_fd=place.dir_fd)
-    _fsync_directory(place.dir_fd)
+        os.close(dir_fd)
+    os.rmdir(resolved.name, dir_fd=resolved.dir_fd)
+    _fsync_directory(resolved.dir_fd)
     return True
 
 
 @contextlib.contextmanager
-def _create_temp_file(directory: int) -> Iterator[tuple[str, int]]:
+def _create_temp_file(dir_fd: int) -> Iterator[tuple[str, int]]:
     name = f".configdb-sync.{secrets.token_hex(8)}.tmp"
     flags = os.O_RDWR | os.O_CREAT | os.O_EXCL | os.O_NOFOLLOW | os.O_CLOEXEC
-    descriptor = os.open(name, flags, 0o600, dir_fd=directory)
+    descriptor = os.open(name, flags, 0o600, dir_fd=dir_fd)
     try:
         yield name, descriptor
     finally:
         os.close(descriptor)
-        # Gone already after a rename. What can't be removed now is a leftover for the next write.
+        # The file is already gone after a rename. If removing it fails, a later write cleans it up.
         with contextlib.suppress(OSError):
-            os.unlink(name, dir_fd=directory)
+            os.unlink(name, dir_fd=dir_fd)
 
 
 def _write_all(descriptor: int, content: bytes) -> None:
-    rest = memoryview(content)
-    while rest:
-        rest = rest[os.write(descriptor, rest) :]
+    unwritten = memoryview(content)
+    while unwritten:
+        unwritten = unwritten[os.write(descriptor, unwritten) :]
 
 
 def _verify_content(descriptor: int, content: bytes) -> None:
-    found, _ = read_stable_content(descriptor, len(content))
-    if found != content:
-        raise NodeFileError("reads back differently from what was written", hint="check the node's disk")
+    actual_content, _ = read_stable_content(descriptor, len(content))
+    if actual_content != content:
+        raise NodeFileError("the content read back differs from what was written", hint="check the node's disk")
 
 
-def _check_unchanged(directory: int, live: OpenFile) -> None:
-    """Raise ``FileChangedError`` unless the name in ``directory`` is still ``live``, state and content."""
+def _check_unchanged(dir_fd: int, open_file: OpenFile) -> None:
+    """Raise ``FileChangedError`` unless the directory entry still has the same inode, attributes and content."""
     try:
-        now = os.stat(live.name, dir_fd=directory, follow_symlinks=False)
-        content, found = read_stable_content(live.descriptor, live.file_stat.st_size)
+        entry_stat = os.stat(open_file.name, dir_fd=dir_fd, follow_symlinks=False)
+        content, file_stat = read_stable_content(open_file.descriptor, open_file.file_stat.st_size)
     except (FileNotFoundError, NodeFileError) as error:
         raise build_changed_error() from error
-    same_file = _get_stat_signature(now) == _get_stat_signature(live.file_stat) == _get_stat_signature(found)
-    if not same_file or hashlib.sha256(content).hexdigest() != live.sha256:
+    is_same_file = (
+        _get_stat_signature(entry_stat) == _get_stat_signature(open_file.file_stat) == _get_stat_signature(file_stat)
+    )
+    if not is_same_file or hashlib.sha256(content).hexdigest() != open_file.sha256:
         raise build_changed_error()
 
 
-def _get_stat_signature(found: os.stat_result) -> tuple[int, ...]:
-    place = found.st_dev, found.st_ino
-    return (*place, found.st_mode, found.st_uid, found.st_gid, found.st_size, found.st_mtime_ns)
+def _get_stat_signature(file_stat: os.stat_result) -> tuple[int, ...]:
+    inode = file_stat.st_dev, file_stat.st_ino
+    return (*inode, file_stat.st_mode, file_stat.st_uid, file_stat.st_gid, file_stat.st_size, file_stat.st_mtime_ns)
 
 
-def _inherit_owner(descriptor: int, directory: int) -> None:
-    """Give a new file or directory its directory's owner and group if this process may; otherwise leave it."""
-    parent = os.fstat(directory)
+def _inherit_owner(descriptor: int, dir_fd: int) -> None:
+    """Give a new file or directory the owner and group of its parent, if we have permission to."""
+    parent_stat = os.fstat(dir_fd)
     with contextlib.suppress(PermissionError):
-        _chown(descriptor, parent.st_uid, parent.st_gid)
+        _chown(descriptor, parent_stat.st_uid, parent_stat.st_gid)
 
 
 def _set_owner(descriptor: int, owner: int, group: int) -> None:
@@ -234,29 +241,31 @@ def _set_owner(descriptor: int, owner: int, group: int) -> None:
         _chown(descriptor, owner, group)
     except PermissionError as error:
         raise NodeFileError(
-            f"belongs to {owner}:{group}, which only root can give a file to",
+            f"is owned by {owner}:{group}, and only root can preserve that",
             hint="run as root or as its owner",
         ) from error
 
 
 def _chown(descriptor: int, owner: int, group: int) -> None:
-    now = os.fstat(descriptor)
-    if (now.st_uid, now.st_gid) != (owner, group):
+    file_stat = os.fstat(descriptor)
+    if (file_stat.st_uid, file_stat.st_gid) != (owner, group):
         os.fchown(descriptor, owner, group)
 
 
-def _copy_xattrs(descriptor: int, like: int) -> None:
-    """Copy extended attributes (SELinux label, access list, users' own) where the file system has them."""
-    wanted, present = _read_xattrs(like), _read_xattrs(descriptor)
-    for name, value in wanted.items():
-        if present.get(name) == value:
+def _copy_xattrs(descriptor: int, source_fd: int) -> None:
+    """Copy extended attributes, such as the SELinux label and the ACL, if the file system supports them."""
+    source_xattrs, current_xattrs = _read_xattrs(source_fd), _read_xattrs(descriptor)
+    for name, value in source_xattrs.items():
+        if current_xattrs.get(name) == value:
             continue
         try:
             os.setxattr(descriptor, name, value)
         except PermissionError as error:
-            raise NodeFileError(f"its attribute {name} can't be kept: {error.strerror}", hint="run as root") from error
-    if _ACL_XATTR in present and _ACL_XATTR not in wanted:
-        # A directory's default list gave it to the new file; the old one had none.
+            raise NodeFileError(
+                f"cannot preserve the extended attribute {name}: {error.strerror}", hint="run as root"
+            ) from error
+    if _ACL_XATTR in current_xattrs and _ACL_XATTR not in source_xattrs:
+        # The new file inherited the directory's default ACL, but the old file had none.
         os.removexattr(descriptor, _ACL_XATTR)
 
 
@@ -267,25 +276,25 @@ def _read_xattrs(descriptor: int) -> dict[str, bytes]:
         if error.errno in {errno.ENOTSUP, errno.ENOSYS}:
             return {}
         raise
-    found: dict[str, bytes] = {}
+    xattrs: dict[str, bytes] = {}
     for name in names:
         if name in _CONTENT_BOUND_XATTRS:
             continue
         try:
-            found[name] = os.getxattr(descriptor, name)
+            xattrs[name] = os.getxattr(descriptor, name)
         except OSError as error:
-            # Listed, yet not readable: a label of a module that is switched off, or gone meanwhile.
+            # A listed attribute may have just been removed, or may belong to a disabled security module.
             if error.errno not in {errno.ENODATA, errno.ENOTSUP}:
                 raise
-    return found
+    return xattrs
 
 
-def _fsync_directory(directory: int) -> None:
-    """Have the disk hold an open directory's names as they are now (R3). Raises OSError if the disk fails."""
+def _fsync_directory(dir_fd: int) -> None:
+    """Flush a directory's entries to disk (R3). Raises ``OSError`` on a disk error."""
     try:
-        os.fsync(directory)
+        os.fsync(dir_fd)
     except OSError as error:
         if error.errno not in {errno.EINVAL, errno.ENOTSUP, errno.ENOSYS}:
             raise
-        # A file system that can't sync one directory alone syncs all that it has.
+        # This file system cannot sync a single directory, so sync everything.
         os.sync()

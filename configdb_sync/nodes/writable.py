@@ -1,4 +1,4 @@
-"""Which of a node's files may be written (the setting ``writable``). Pure: the caller follows links."""
+"""Decides which files on a node may be written, according to the ``writable`` setting. Callers resolve symlinks."""
 
 from __future__ import annotations
 
@@ -12,61 +12,64 @@ from configdb_sync.settings.parsers import ENV_PLACEHOLDER, ROLE_PLACEHOLDER
 from configdb_sync.settings.parsers import parse_writable_paths as checked_places
 
 ASTUTE_LINK = "/etc/astute.yaml"
-"""Fuel's link that may lead to a file named after a role."""
+"""Fuel's symlink to the node's main settings file, which may be named after a role."""
 
 
 @dataclass(frozen=True)
 class WritablePaths:
-    """``places``: absolute paths at or below which files may be written. ``linked``: files that may be written only
-    where ``BASE`` leads to them, as the texts before and after a role. ``setting``: both, as they are shown."""
+    """The parsed ``writable`` setting.
+
+    Files at or below ``paths`` may be written. ``role_patterns`` are the (prefix, suffix) pairs around a role name; a
+    matching file may be written only if ``ASTUTE_LINK`` points to it. ``setting`` holds all entries, for display.
+    """
 
     paths: tuple[str, ...]
     role_patterns: tuple[tuple[str, str], ...] = ()
     setting: tuple[str, ...] = ()
 
     def allows(self, target: str) -> bool:
-        """Return whether a file may be written, whatever links to it; ``target`` is where links lead."""
-        return any(target == place or target.startswith(f"{place}/") for place in self.paths)
+        """Return whether the resolved path ``target`` may always be written."""
+        return any(target == path or target.startswith(f"{path}/") for path in self.paths)
 
     def allows_via_astute_link(self, target: str) -> bool:
-        """Return whether a file may be written if ``BASE`` leads to it."""
+        """Return whether ``target`` may be written provided that ``ASTUTE_LINK`` points to it."""
         return any(
-            len(target) > len(before) + len(after)
-            and target.startswith(before)
-            and target.endswith(after)
-            and "/" not in target[len(before) : len(target) - len(after)]
+            len(target) > len(prefix) + len(suffix)
+            and target.startswith(prefix)
+            and target.endswith(suffix)
+            and "/" not in target[len(prefix) : len(target) - len(suffix)]
             and is_printable_name(target)
-            for before, after in self.role_patterns
+            for prefix, suffix in self.role_patterns
         )
 
     def check(self, target: str) -> None:
-        """Raise ``NodeFileError`` for a file that may not be written, links to it aside."""
+        """Raise ``NodeFileError`` unless ``allows`` is true for ``target``."""
         if not self.allows(target):
             raise self.build_error(target)
 
     def build_error(self, target: str) -> NodeFileError:
         """Return the error for a file that may not be written."""
         return NodeFileError(
-            f"leads to {escape_name(target)}, which may not be written",
-            hint=f"the setting writable allows {', '.join(self.setting)}",
+            f"resolves to {escape_name(target)}, which may not be written",
+            hint=f"the writable setting allows {', '.join(self.setting)}",
         )
 
 
 def parse_writable_setting(setting: Sequence[str] = DEFAULT_WRITABLE, env: int | None = None) -> WritablePaths:
-    """Return the places that a setting allows on nodes; those that name the environment don't count without ``env``.
+    """Parse the ``writable`` setting. Entries that contain the environment ID are dropped if ``env`` is None.
 
-    Raises ``SettingsError`` for what the setting can't hold.
+    Raises ``SettingsError`` for an invalid entry.
     """
     try:
         setting = checked_places(list(setting))
     except ValueError as error:
-        raise SettingsError("writable is not valid", hint=str(error)) from None
-    known = [
-        place.replace(ENV_PLACEHOLDER, str(env)) for place in setting if env is not None or ENV_PLACEHOLDER not in place
+        raise SettingsError("the writable setting is invalid", hint=str(error)) from None
+    entries = [
+        entry.replace(ENV_PLACEHOLDER, str(env)) for entry in setting if env is not None or ENV_PLACEHOLDER not in entry
     ]
-    halves = [place.partition(ROLE_PLACEHOLDER) for place in known]
+    partitions = [entry.partition(ROLE_PLACEHOLDER) for entry in entries]
     return WritablePaths(
-        paths=tuple(before for before, role, _ in halves if not role),
-        role_patterns=tuple((before, after) for before, role, after in halves if role),
-        setting=tuple(known),
+        paths=tuple(prefix for prefix, role, _ in partitions if not role),
+        role_patterns=tuple((prefix, suffix) for prefix, role, suffix in partitions if role),
+        setting=tuple(entries),
     )

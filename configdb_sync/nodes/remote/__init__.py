@@ -1,1 +1,1 @@
-"""Files of nodes through two agents alone: the commands that run on a node, and the reading of what they print."""
+"""File access through Fuel's two MCollective agents: the commands that run on nodes and the parsers of their output."""

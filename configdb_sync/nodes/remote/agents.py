@@ -1,4 +1,4 @@
-"""The two agents that every Fuel node has, as the calls that this product makes to them (U8, B19)."""
+"""Wrappers for the two MCollective agents that every Fuel node has (U8, B19)."""
 
 from __future__ import annotations
 
@@ -18,41 +18,41 @@ MAX_PATH_LENGTH = 256
 _UNSAFE_PATH_PATTERN = re.compile(r"[`$;|<>]|&&")
 
 MAX_UPLOAD_BYTES = 1_500_000
-"""Bytes of one upload: with its envelope a message stays below 2 MB."""
+"""The maximum size of one upload, which keeps the whole message below 2 MB."""
 SINGLE_PART_NAME = "new"
-"""The name of the part that is the whole content."""
+"""The part name used when the content fits in one upload."""
 _PADDING = b"."
 
 
 @dataclass(frozen=True)
 class Agents:
-    """Calls nodes' agents. ``timeout``: seconds that a node has to answer."""
+    """Runs commands on nodes and uploads files to them. Each node has ``timeout`` seconds to reply."""
 
     rpc: Rpc
     timeout: float
 
-    def run_all(self, command: str, identities: Sequence[str]) -> Iterator[tuple[str, CommandOutput | NodeError]]:
-        """Have all nodes run a command; yield each one's output as it comes. Raises ``BusError``."""
-        for outcome in self.rpc.call(SHELL_AGENT, SHELL_ACTION, {"cmd": command}, identities, timeout=self.timeout):
+    def run_all(self, command: str, node_ids: Sequence[str]) -> Iterator[tuple[str, CommandOutput | NodeError]]:
+        """Run the same command on all nodes and yield each node's output as it arrives. Raises ``BusError``."""
+        for outcome in self.rpc.call(SHELL_AGENT, SHELL_ACTION, {"cmd": command}, node_ids, timeout=self.timeout):
             yield outcome.identity, parse_command_output(outcome)
 
     def run_each(self, commands: dict[str, str]) -> Iterator[tuple[str, CommandOutput | NodeError]]:
-        """Have each node run a command of its own. Raises ``BusError``."""
-        requests = {identity: {"cmd": command} for identity, command in commands.items()}
+        """Run a different command on each node and yield the outputs as they arrive. Raises ``BusError``."""
+        requests = {node_id: {"cmd": command} for node_id, command in commands.items()}
         for outcome in self.rpc.call_each(SHELL_AGENT, SHELL_ACTION, requests, timeout=self.timeout):
             yield outcome.identity, parse_command_output(outcome)
 
-    def run(self, identity: str, command: str) -> CommandOutput:
-        """Have one node run a command. Raises ``NodeError`` if its output didn't come, ``BusError``."""
-        for _, output in self.run_all(command, [identity]):
+    def run(self, node_id: str, command: str) -> CommandOutput:
+        """Run a command on one node. Raises ``NodeError`` if it returns no output, or ``BusError``."""
+        for _, output in self.run_all(command, [node_id]):
             if isinstance(output, NodeError):
                 raise output
             return output
-        raise NodeError("was not asked", node=identity)
+        raise NodeError("the bus returned no outcome for this node", node=node_id)
 
-    def upload(self, path: str, content: bytes, identities: Sequence[str], *, overwrite: bool) -> Iterator[Outcome]:
-        """Write ``content`` to the file ``path`` on nodes, owned by root, mode 0600. Raises ``BusError``."""
-        data = {
+    def upload(self, path: str, content: bytes, node_ids: Sequence[str], *, overwrite: bool) -> Iterator[Outcome]:
+        """Upload ``content`` to ``path`` on the nodes, owned by root with mode 0600. Raises ``BusError``."""
+        inputs = {
             "path": path,
             "content": content,
             "overwrite": overwrite,
@@ -61,35 +61,35 @@ class Agents:
             "group_owner": "root",
             "permissions": "0600",
         }
-        yield from self.rpc.call(UPLOAD_AGENT, UPLOAD_ACTION, data, identities, timeout=self.timeout)
+        yield from self.rpc.call(UPLOAD_AGENT, UPLOAD_ACTION, inputs, node_ids, timeout=self.timeout)
 
 
 def get_agent_error(outcome: Outcome) -> NodeError | None:
-    """Return why an agent didn't do what it was asked for, None if it did."""
+    """Return the error for a failed agent call, or None if it succeeded."""
     if isinstance(outcome, NoReply):
-        return NodeError(f"doesn't answer: {outcome.reason}", node=outcome.identity)
+        return NodeError(f"the node did not respond: {outcome.reason}", node=outcome.identity)
     if isinstance(outcome, ErrorReply):
         return NodeError(
-            f"its agent failed: {escape_name(outcome.text) or 'no message'} (code {outcome.code})",
-            hint="its own log, /var/log/mcollective.log, may say more",
+            f"the agent failed: {escape_name(outcome.text) or 'no message'} (code {outcome.code})",
+            hint="see /var/log/mcollective.log on the node",
             node=outcome.identity,
         )
     return None
 
 
 def parse_command_output(outcome: Outcome) -> CommandOutput | NodeError:
-    """Return what a command printed, or why that is not known."""
-    found = get_agent_error(outcome)
-    if found is not None or not isinstance(outcome, Reply):
-        return found or NodeError("its answer can't be understood", node=outcome.identity)
+    """Return the output of a shell command, or the error if the agent did not provide it."""
+    agent_error = get_agent_error(outcome)
+    if agent_error is not None or not isinstance(outcome, Reply):
+        return agent_error or NodeError("the node's reply is malformed", node=outcome.identity)
     data = outcome.data
     try:
-        code = data.get("exit_code")
-        if isinstance(code, bool) or not isinstance(code, int):
-            raise OutputError("no exit code")
-        return CommandOutput(_to_bytes(data.get("stdout")), _to_bytes(data.get("stderr")), code)
+        exit_code = data.get("exit_code")
+        if isinstance(exit_code, bool) or not isinstance(exit_code, int):
+            raise OutputError("the exit code is missing")
+        return CommandOutput(_to_bytes(data.get("stdout")), _to_bytes(data.get("stderr")), exit_code)
     except OutputError as error:
-        return NodeError(f"its answer can't be understood: {error}", node=outcome.identity)
+        return NodeError(f"the node's reply is malformed: {error}", node=outcome.identity)
 
 
 def _to_bytes(value: object) -> bytes:
@@ -99,46 +99,43 @@ def _to_bytes(value: object) -> bytes:
         return value.encode("utf-8", "surrogateescape")
     if isinstance(value, bytes):
         return value
-    raise OutputError("an output that is no text")
+    raise OutputError("the output is not a string")
 
 
 def check_upload_path(path: str) -> None:
-    """Raise ``NodeFileError`` for a path that the agent ``uploadfile`` refuses (B19)."""
+    """Raise ``NodeFileError`` if the ``uploadfile`` agent would reject ``path`` (B19)."""
     if len(path) > MAX_PATH_LENGTH:
         raise NodeFileError(
-            f"can't be written: its path on the node is too long for the agent, which takes {MAX_PATH_LENGTH} characters, "
-            f"{MAX_PATH_LENGTH - 35} without the temporary file's name"
+            f"can't be written: the path is too long; the upload agent accepts {MAX_PATH_LENGTH} characters, which"
+            f" leaves {MAX_PATH_LENGTH - 35} for the directory"
         )
-    found = _UNSAFE_PATH_PATTERN.search(path)
-    if found is not None:
-        raise NodeFileError(f"can't be written: the agent takes no path with {found[0]} in it")
+    match = _UNSAFE_PATH_PATTERN.search(path)
+    if match is not None:
+        raise NodeFileError(f"can't be written: the upload agent rejects paths that contain {match[0]}")
 
 
 @dataclass(frozen=True)
 class UploadPart:
-    """The content of one upload, and its name in the temporary directory.
-
-    A name that ends in ``p`` says that one byte was appended to the content.
-    """
+    """One upload and its file name in the temporary directory. A name ending in ``p`` marks one byte of padding."""
 
     name: str
     content: bytes = field(repr=False)
 
 
 def split_upload(content: bytes, limit: int = MAX_UPLOAD_BYTES) -> list[UploadPart]:
-    """Return a content in parts that the agent ``uploadfile`` takes (B19); none for an empty one.
+    """Split ``content`` into parts that the ``uploadfile`` agent accepts (B19). Empty content has no parts.
 
-    The agent's own rule is ``^.+$``: it refuses content without any character besides line ends.
+    The agent validates content against ``^.+$``, so a part that consists only of newlines is padded.
     """
-    pieces = [content[place : place + limit] for place in range(0, len(content), limit)]
-    if len(pieces) == 1 and content.strip(b"\n"):
+    chunks = [content[offset : offset + limit] for offset in range(0, len(content), limit)]
+    if len(chunks) == 1 and content.strip(b"\n"):
         return [UploadPart(SINGLE_PART_NAME, content)]
     return [
-        UploadPart(str(number), piece) if piece.strip(b"\n") else UploadPart(f"{number}p", piece + _PADDING)
-        for number, piece in enumerate(pieces, start=1)
+        UploadPart(str(number), chunk) if chunk.strip(b"\n") else UploadPart(f"{number}p", chunk + _PADDING)
+        for number, chunk in enumerate(chunks, start=1)
     ]
 
 
-def list_parts_to_join(found: list[UploadPart]) -> list[str]:
-    """Return the names of the parts that the node has to put together: none for a single whole one."""
-    return [part.name for part in found if part.name != SINGLE_PART_NAME]
+def list_parts_to_join(parts: list[UploadPart]) -> list[str]:
+    """Return the names of the parts that the node must concatenate. A single complete part needs no joining."""
+    return [part.name for part in parts if part.name != SINGLE_PART_NAME]

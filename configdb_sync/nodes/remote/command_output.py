@@ -1,8 +1,8 @@
-"""What a node's commands print, as values. Pure; whatever a node prints is a value or an ``OutputError``.
+"""Parsers for the output of commands on nodes. The output is untrusted; anything malformed raises ``OutputError``.
 
-``unpacked`` undoes the base64 of gzip that all reading commands print, ``listed`` reads what ``scripts/read.sh`` prints
-of the settings files, ``split`` and ``Assembly`` what ``scripts/pieces.sh`` prints of files that did not fit in there.
-Names are hostile bytes; NUL, which none can hold, ends them.
+``decompress_output`` decodes the base64-encoded gzip that all read commands print. ``parse_listing`` parses the output
+of ``scripts/read.sh``. ``ChunkedDownload`` reassembles larger files from the output of ``scripts/chunks.sh``. File
+names are arbitrary bytes, so records are terminated by NUL.
 """
 
 from __future__ import annotations
@@ -25,9 +25,9 @@ _MAX_ERROR_LENGTH = 200
 _TIMEOUT_EXIT_CODES = frozenset({124, 137})
 _NOT_STARTED_EXIT_CODE = 42
 _REMOTE_ERRNO_HINTS = {
-    errno.EROFS: "its file system is read-only on the node",
-    errno.EACCES: "check on the node what denies it: attributes (lsattr), SELinux, a network file system",
-    errno.EPERM: "check on the node what denies it: attributes (lsattr), SELinux, a network file system",
+    errno.EROFS: "remount the node's file system as writable",
+    errno.EACCES: "check the file attributes (lsattr), SELinux and network mounts on the node",
+    errno.EPERM: "check the file attributes (lsattr), SELinux and network mounts on the node",
 }
 _HINTS_BY_STRERROR = {
     os.strerror(number): hint for number, hint in (node_files.ERRNO_HINTS | _REMOTE_ERRNO_HINTS).items()
@@ -45,18 +45,18 @@ _ESCAPES = {b"\\n": b"\n", b"\\r": b"\r", b"\\\\": b"\\"}
 
 _LINES_PER_CHUNK = 5
 _RANGE_ARGUMENT_BYTES = 30
-"""What offset and length take in a command at most."""
+"""The maximum space that a chunk's offset and length take in a command."""
 _CHUNK_OVERHEAD_BYTES = 600
-"""What a piece takes in an answer besides its content, with room to spare."""
+"""A generous estimate of the space that a chunk takes in a reply in addition to its content."""
 
 
 class OutputError(ValueError):
-    """A node printed what its command can't have printed. The text is ours alone and holds nothing of it."""
+    """A command's output is malformed. The message never quotes the output."""
 
 
 @dataclass(frozen=True)
 class CommandOutput:
-    """The outputs of the agent ``execute_shell_command``."""
+    """The outputs of the ``execute_shell_command`` agent."""
 
     stdout: bytes = field(repr=False)
     stderr: bytes = field(repr=False)
@@ -64,69 +64,70 @@ class CommandOutput:
 
 
 def describe_command_failure(output: CommandOutput) -> str | None:
-    """Return why a command didn't run to its end, None if it did."""
+    """Return why a command failed, or None if it succeeded."""
     if output.exit_code == 0:
         return None
     if output.exit_code in _TIMEOUT_EXIT_CODES:
-        return "its command took too long and was ended"
+        return "the command timed out"
     if output.exit_code == _NOT_STARTED_EXIT_CODE and not output.stdout and not output.stderr:
-        return "its command could not be started (exit code 42)"
-    said = format_last_line(output.stderr)
-    return f"its command failed (exit code {output.exit_code})" + (f": {said}" if said else "")
+        return "the command could not be started (exit code 42)"
+    last_line = format_last_line(output.stderr)
+    return f"the command failed (exit code {output.exit_code})" + (f": {last_line}" if last_line else "")
 
 
 def format_last_line(stderr: bytes) -> str:
-    """Return the last line of an error output, escaped and cut."""
+    """Return the last line of ``stderr``, escaped and truncated."""
     lines = decode_text(stderr).strip().splitlines()
     text = escape_name(lines[-1]) if lines else ""
     return text if len(text) <= _MAX_ERROR_LENGTH else f"{text[: _MAX_ERROR_LENGTH - 3]}..."
 
 
 def parse_system_error(stderr: bytes) -> tuple[str, str | None]:
-    """Return the system's error in a program's last error line (``No space left on device``), and what to do."""
-    words = re.sub(r"^.*: ", "", format_last_line(stderr)) or "no reason given"
-    return words, _HINTS_BY_STRERROR.get(words)
+    """Extract the system error, such as ``No space left on device``, from ``stderr``. Return it with its hint."""
+    reason = re.sub(r"^.*: ", "", format_last_line(stderr)) or "no reason given"
+    return reason, _HINTS_BY_STRERROR.get(reason)
 
 
 def decode_text(content: bytes) -> str:
-    """Return bytes from a node as Python holds names of files: what is no UTF-8 is kept."""
+    """Decode bytes from a node like a file name, preserving invalid UTF-8 as surrogates."""
     return content.decode("utf-8", "surrogateescape")
 
 
 @dataclass(frozen=True)
 class DecompressedOutput:
-    """What was printed, and whether that is all (``whole``) or only the beginning."""
+    """Decompressed output. ``is_complete`` is false if it was truncated."""
 
     content: bytes = field(repr=False)
     is_complete: bool
 
 
 def decode_base64(text: bytes) -> bytes:
-    """Return the bytes that a text in base64 stands for. Raises ``OutputError``."""
+    """Decode strict base64. Raises ``OutputError``."""
     try:
         return binascii.a2b_base64(text, strict_mode=True) if text else b""
     except binascii.Error:
-        raise OutputError("what it printed is not base64") from None
+        raise OutputError("the output is not base64") from None
 
 
-def decompress_output(text: bytes, most: int) -> DecompressedOutput:
-    """Return the bytes that were printed, at most ``most`` of them. Raises ``OutputError``."""
-    packed = decode_base64(text)
-    unpacker = zlib.decompressobj(_GZIP_WBITS)
+def decompress_output(text: bytes, max_bytes: int) -> DecompressedOutput:
+    """Decode base64-encoded gzip, up to ``max_bytes`` of decompressed data. Raises ``OutputError``."""
+    compressed = decode_base64(text)
+    decompressor = zlib.decompressobj(_GZIP_WBITS)
     try:
-        content = unpacker.decompress(packed, most)
+        content = decompressor.decompress(compressed, max_bytes)
     except zlib.error:
-        raise OutputError("what it printed is not compressed as it should be") from None
-    if unpacker.unused_data:
-        raise OutputError("what it printed continues after its end")
-    return DecompressedOutput(content, unpacker.eof)
+        raise OutputError("the output is not valid gzip data") from None
+    if decompressor.unused_data:
+        raise OutputError("the output has trailing data after the gzip stream")
+    return DecompressedOutput(content, decompressor.eof)
 
 
 @dataclass(frozen=True)
 class FileState:
-    """``kind`` is find's letter, links followed (``f``, ``d``; ``l`` for a link that leads nowhere).
+    """A file's metadata, after following symlinks.
 
-    ``stamp`` (time of change of the content, device, inode) and the rest tell one state of a file from another.
+    ``kind`` is the type letter from ``find``: ``f``, ``d``, or ``l`` for a dangling symlink. ``stamp`` holds the
+    modification time, device and inode, so that two states compare unequal if the file has changed.
     """
 
     kind: str
@@ -138,27 +139,26 @@ class FileState:
 
     @property
     def inode(self) -> bytes:
-        """Device and inode: which file or directory it is, by whatever path."""
+        """The device and inode numbers, which identify the file regardless of its path."""
         return self.stamp.split(b" ", 1)[1]
 
 
 def _parse_file_state(text: bytes) -> FileState:
-    found = _STATE_PATTERN.fullmatch(text)
-    if found is None:
-        raise OutputError("the state of a file can't be understood")
-    kind = found["kind"].decode("latin-1")
-    numbers = (int(found["mode"], 8), int(found["owner"]), int(found["group"]), int(found["size"]))
-    return FileState(kind, *numbers, found["stamp"])
+    match = _STATE_PATTERN.fullmatch(text)
+    if match is None:
+        raise OutputError("the output has malformed file metadata")
+    kind = match["kind"].decode("latin-1")
+    numbers = (int(match["mode"], 8), int(match["owner"]), int(match["group"]), int(match["size"]))
+    return FileState(kind, *numbers, match["stamp"])
 
 
 @dataclass
 class FileListing:
-    """What lies below some directories, by absolute path on the machine.
+    """The entries below some directories, keyed by absolute path.
 
-    ``targets``: where links and the directories themselves lead, empty if nowhere. ``digests``: sha256 in hex of the
-    regular files named ``*.yaml``; ``contents``: those that were printed and have their digest. ``large``: files beyond
-    the limit. ``unlistable``: directories that can't be read. ``whole``: whether the listing came to its end.
-    ``hiera_yaml``: the node's, None if there is none or it is too large.
+    ``targets`` holds the resolved paths of symlinks and of the listed directories, and is empty for a dangling link.
+    ``digests`` holds the hex SHA-256 of each regular ``*.yaml`` file. ``contents`` holds the files that were printed
+    and match their digest. ``hiera_yaml`` is None if that file is missing or too large.
     """
 
     is_complete: bool = False
@@ -172,10 +172,10 @@ class FileListing:
 
 
 def parse_listing(content: bytes, *, contents: bool = True) -> FileListing:
-    """Return what a stream lists.
+    """Parse the decompressed output of ``read.sh``. Raises ``OutputError``.
 
-    ``contents``: whether contents are in it. Then what is behind them can be lost, where they are cut or a file changed
-    while it was read. Raises ``OutputError`` for what no command of ours prints.
+    ``contents`` indicates whether the output includes file contents. If so, truncated output or a file that changed
+    during the read results in an incomplete listing instead of an error.
     """
     return _ListingParser(content, contents=contents).parse()
 
@@ -189,7 +189,7 @@ class _ListingParser:
 
     def parse(self) -> FileListing:
         if self._read_record() != _HEADER:
-            raise OutputError("its answer doesn't begin as it should")
+            raise OutputError("the output does not start with the expected header")
         self._parse_hiera_yaml()
         try:
             while not (self._offset + len(_TRAILER) == len(self._content) and self._content.endswith(_TRAILER)):
@@ -197,17 +197,17 @@ class _ListingParser:
         except OutputError:
             if not self._listing.digests or not self._with_contents:
                 raise
-            # Behind contents that aren't what was listed, records can't be told from contents.
+            # Once a file's content differs from its listed size, the following records cannot be located.
             return self._listing
         self._listing.is_complete = True
         return self._listing
 
-    def _read_record(self, end: bytes = b"\0") -> bytes:
-        place = self._content.find(end, self._offset)
-        if place < 0:
-            raise OutputError("it has more files than one answer can list, or printed only a part")
-        record = self._content[self._offset : place]
-        self._offset = place + 1
+    def _read_record(self, terminator: bytes = b"\0") -> bytes:
+        position = self._content.find(terminator, self._offset)
+        if position < 0:
+            raise OutputError("the file listing is truncated; the node may have too many files")
+        record = self._content[self._offset : position]
+        self._offset = position + 1
         return record
 
     def _parse_hiera_yaml(self) -> None:
@@ -217,23 +217,23 @@ class _ListingParser:
 
     def _parse_record(self) -> None:
         record = self._read_record()
-        tag, rest = record[:2], record[2:]
-        state, slash, path = rest.partition(b" /")
+        tag, payload = record[:2], record[2:]
+        state, separator, path = payload.partition(b" /")
         if record == b"s":
             self._parse_content_section()
-        elif tag == b"f " and slash:
+        elif tag == b"f " and separator:
             self._listing.entries[b"/" + path] = _parse_file_state(state)
-        elif tag == b"t " and rest.startswith(b"/"):
-            self._listing.targets[rest] = self._read_record().removesuffix(b"\n.")
-        elif tag == b"x " and rest.startswith(b"/"):
-            self._listing.oversized.add(rest)
-        elif tag == b"u " and rest.startswith(b"/"):
-            self._listing.unlistable.add(rest)
+        elif tag == b"t " and payload.startswith(b"/"):
+            self._listing.targets[payload] = self._read_record().removesuffix(b"\n.")
+        elif tag == b"x " and payload.startswith(b"/"):
+            self._listing.oversized.add(payload)
+        elif tag == b"u " and payload.startswith(b"/"):
+            self._listing.unlistable.add(payload)
         else:
-            raise OutputError("its answer has an unknown record")
+            raise OutputError("the output has a record of unknown type")
 
     def _parse_content_section(self) -> None:
-        """Parse the digests of files and, behind them, their contents."""
+        """Parse a block of digests and the file contents that follow it."""
         paths = []
         while line := self._read_record(b"\n"):
             paths.append(self._parse_digest_line(line))
@@ -245,25 +245,25 @@ class _ListingParser:
             self._offset = end
 
     def _parse_digest_line(self, line: bytes) -> bytes:
-        found = _DIGEST_PATTERN.fullmatch(line)
-        if found is None:
-            raise OutputError("its answer has a digest that can't be understood")
-        path = found["path"]
-        if found["escaped"]:
-            path = re.sub(rb"\\[nr\\]", lambda match: _ESCAPES[match[0]], path)
+        match = _DIGEST_PATTERN.fullmatch(line)
+        if match is None:
+            raise OutputError("the output has a malformed digest")
+        path = match["path"]
+        if match["escaped"]:
+            path = re.sub(rb"\\[nr\\]", lambda escape: _ESCAPES[escape[0]], path)
         if path not in self._listing.entries:
-            raise OutputError("its answer has a digest of a file that it doesn't list")
-        digest = found["digest"].decode("ascii")
+            raise OutputError("the output has a digest for a file that it does not list")
+        digest = match["digest"].decode("ascii")
         if self._listing.digests.setdefault(path, digest) != digest:
-            raise OutputError("its answer has two digests of one file")
+            raise OutputError("the output has two different digests for one file")
         return path
 
 
 @dataclass
 class ChunkedDownload:
-    """A file that is read in pieces: ``path`` on the machine; ``content`` or ``fault`` is set at its end.
+    """A file that is downloaded in chunks. When it is finished, either ``content`` or ``error`` is set.
 
-    ``most``: bytes that it may have. ``tries``: how often to begin again when it changes meanwhile.
+    If the file changes during the download, it restarts until ``attempts_left`` is used up.
     """
 
     path: str
@@ -279,37 +279,37 @@ class ChunkedDownload:
 
     @property
     def is_pending(self) -> bool:
-        """Whether pieces of it are missing still."""
+        """Whether more chunks are needed."""
         return self.content is None and self.error is None
 
-    def feed(self, piece: FileChunk, lines: Sequence[bytes]) -> None:
-        """Take the lines that were printed for ``piece``. Raises ``OutputError``."""
-        before, digest, packed, after, said = lines
-        if not before:
-            self._fail(NodeFileError("is not there any more"))
+    def feed(self, chunk: FileChunk, lines: Sequence[bytes]) -> None:
+        """Process the output lines for one chunk. Raises ``OutputError``."""
+        state_before, digest, encoded_content, state_after, encoded_error = lines
+        if not state_before:
+            self._fail(NodeFileError("no longer exists"))
             return
-        state = _parse_file_state(before)
+        state = _parse_file_state(state_before)
         if state.kind != "f":
             self._fail(NodeFileError("is not a regular file"))
         elif state.size > self.max_bytes:
             self._fail(node_files.build_file_too_large_error(self.max_bytes))
-        elif said:
-            words, hint = parse_system_error(decode_base64(said))
-            self._fail(NodeFileError(f"can't be read: {words}", hint=hint))
-        elif not after or _parse_file_state(after) != state or (piece.offset and self.state != state):
+        elif encoded_error:
+            reason, hint = parse_system_error(decode_base64(encoded_error))
+            self._fail(NodeFileError(f"can't be read: {reason}", hint=hint))
+        elif not state_after or _parse_file_state(state_after) != state or (chunk.offset and self.state != state):
             self._restart()
         else:
-            self._append_chunk(piece, state, digest, packed)
+            self._append_chunk(chunk, state, digest, encoded_content)
 
-    def _append_chunk(self, piece: FileChunk, state: FileState, digest: bytes, packed: bytes) -> None:
-        if not piece.offset:
+    def _append_chunk(self, chunk: FileChunk, state: FileState, digest: bytes, encoded_content: bytes) -> None:
+        if not chunk.offset:
             self.state, self.digest, self.size = state, digest.decode("ascii", "replace"), state.size
-        stream = decompress_output(packed, piece.length)
+        stream = decompress_output(encoded_content, chunk.length)
         if not stream.is_complete:
-            raise OutputError("a piece of a file is not whole")
+            raise OutputError("a file chunk is truncated")
         self.parts.append(stream.content)
         self.received_bytes += len(stream.content)
-        if self.received_bytes < state.size and len(stream.content) == piece.length:
+        if self.received_bytes < state.size and len(stream.content) == chunk.length:
             return
         content = b"".join(self.parts)
         if self.received_bytes == state.size and hashlib.sha256(content).hexdigest() == self.digest:
@@ -328,22 +328,22 @@ class ChunkedDownload:
 
 
 def plan_next_chunks(files: Iterable[ChunkedDownload]) -> list[FileChunk]:
-    """Return what to ask for next: pieces of as many files as fit in one command and one answer."""
-    asked: list[FileChunk] = []
-    room, left = MAX_CHUNK_BATCH_BYTES, MAX_ARGUMENT_BYTES
+    """Return the next chunks to request, covering as many files as fit in one command and one reply."""
+    chunks: list[FileChunk] = []
+    reply_budget, argument_budget = MAX_CHUNK_BATCH_BYTES, MAX_ARGUMENT_BYTES
     for file in files:
-        length = min(max(file.size - file.received_bytes, 1), room)
-        left -= measure_argument(file.path) + _RANGE_ARGUMENT_BYTES
-        if asked and (left < 0 or length <= 0):
+        length = min(max(file.size - file.received_bytes, 1), reply_budget)
+        argument_budget -= measure_argument(file.path) + _RANGE_ARGUMENT_BYTES
+        if chunks and (argument_budget < 0 or length <= 0):
             break
-        asked.append(FileChunk(file.path, file.received_bytes, length))
-        room -= length + _CHUNK_OVERHEAD_BYTES
-    return asked
+        chunks.append(FileChunk(file.path, file.received_bytes, length))
+        reply_budget -= length + _CHUNK_OVERHEAD_BYTES
+    return chunks
 
 
 def split_chunk_output(stdout: bytes, count: int) -> list[list[bytes]]:
-    """Return the lines printed for each of ``count`` pieces. Raises ``OutputError``."""
+    """Split the output of ``chunks.sh`` into the lines for each of ``count`` chunks. Raises ``OutputError``."""
     lines = stdout.split(b"\n")
     if len(lines) != count * _LINES_PER_CHUNK + 1:
-        raise OutputError("its answer has other pieces of files than it was asked for")
-    return [lines[place : place + _LINES_PER_CHUNK] for place in range(0, count * _LINES_PER_CHUNK, _LINES_PER_CHUNK)]
+        raise OutputError("the output does not contain the requested number of file chunks")
+    return [lines[start : start + _LINES_PER_CHUNK] for start in range(0, count * _LINES_PER_CHUNK, _LINES_PER_CHUNK)]

@@ -1,8 +1,8 @@
-"""The shell commands that run on nodes (U8, U10), made from the scripts in the directory ``scripts``.
+"""Builds the shell commands that run on nodes from the files in ``scripts`` (U8, U10).
 
-They need no more than Ubuntu 14.04 and CentOS 7 have: a POSIX shell, coreutils, findutils, gzip. A command ends by
-itself (``timeout``), since an agent that gives up leaves its command running. No command holds the content of a file:
-commands show in ``ps`` and in the node's log.
+They need only what Ubuntu 14.04 and CentOS 7 provide: a POSIX shell, coreutils, findutils and gzip. Every command runs
+under ``timeout``, because the agent leaves a command running when it gives up on it. Commands never contain file
+content, because they are visible in ``ps`` and in the node's log.
 """
 
 from __future__ import annotations
@@ -19,22 +19,22 @@ from importlib.resources import files
 from configdb_sync.nodes.node_files import HIERA_DIR, HIERA_YAML_PATHS, MAX_HIERA_YAML_BYTES, NEW_FILE_MODE, NodeFile
 
 MAX_OUTPUT_BYTES = 1_900_000
-"""Characters that a reading command prints at most (a multiple of 4, as base64 is): a message stays below 2 MB."""
+"""The output limit of a read command. It is a multiple of 4 for base64 and keeps the message below 2 MB."""
 
 MAX_CHUNK_BATCH_BYTES = 1_300_000
-"""Bytes in all that ``pieces`` may ask for: as base64, even if they can't be compressed, they fit in a message."""
+"""The total size of the chunks in one command. In base64, they fit in a message even if they are incompressible."""
 
 MAX_ARGUMENT_BYTES = 90_000
-"""Bytes that the names in one command may take: Linux allows 128 KiB for one argument of ``sh -c``, script included."""
+"""The space for file names in one command. Linux limits the argument of ``sh -c``, script included, to 128 KiB."""
 
 _KILL_AFTER_SECONDS = 5
-_STANDALONE_SCRIPTS = frozenset({"read", "pieces", "ruby"})
-"""Scripts that don't need what the others have in common."""
+_STANDALONE_SCRIPTS = frozenset({"read", "chunks", "ruby"})
+"""The scripts that do not need ``common.sh``."""
 
 
 @dataclass(frozen=True)
 class FileChunk:
-    """What to read of one file: ``length`` bytes from ``offset`` on."""
+    """A byte range of one file."""
 
     path: str
     offset: int
@@ -43,10 +43,7 @@ class FileChunk:
 
 @dataclass(frozen=True)
 class CommandBuilder:
-    """Makes commands for nodes whose ``/`` is the directory ``root`` (only tests give one) and that end by themselves.
-
-    ``limit`` is the most seconds that a command may take, ``file_limit`` the most bytes of a file that is read.
-    """
+    """Builds commands that time out after ``timeout`` seconds. ``root`` is prepended to all paths, for tests."""
 
     timeout: int = 60
     max_file_bytes: int = 32 << 20
@@ -54,62 +51,74 @@ class CommandBuilder:
 
     @property
     def hiera_dir(self) -> str:
-        """The hiera directory."""
+        """The path of the Hiera directory, including ``root``."""
         return self.root + HIERA_DIR
 
     def read(self, directories: Sequence[bytes], *, contents: bool = True) -> str:
-        """Return the command that prints the node's ``hiera.yaml`` and all settings files below ``directories``, or just
-        lists these; see ``listing``."""
-        own = [self.root + path for path in HIERA_YAML_PATHS]
-        how = "cat" if contents else "true"
-        # One byte more than the limit tells a file that is larger.
+        """Return a command that prints ``hiera.yaml`` and the settings files below ``directories``.
+
+        If ``contents`` is false, the settings files are only listed. ``parse_listing`` parses the output.
+        """
+        hiera_yaml_paths = [self.root + path for path in HIERA_YAML_PATHS]
+        print_command = "cat" if contents else "true"
+        # Read one byte more than the limit to detect an oversized hiera.yaml.
         return self._build_command(
-            "read", self.max_file_bytes, MAX_OUTPUT_BYTES, how, MAX_HIERA_YAML_BYTES + 1, *own, *directories
+            "read",
+            self.max_file_bytes,
+            MAX_OUTPUT_BYTES,
+            print_command,
+            MAX_HIERA_YAML_BYTES + 1,
+            *hiera_yaml_paths,
+            *directories,
         )
 
-    def read_chunks(self, pieces: Sequence[FileChunk]) -> str:
-        """Return the command that prints pieces of files; see ``pieces``."""
-        arguments = [argument for piece in pieces for argument in (piece.path, piece.offset, piece.length)]
-        return self._build_command("pieces", *arguments)
+    def read_chunks(self, chunks: Sequence[FileChunk]) -> str:
+        """Return a command that prints the given file chunks."""
+        arguments = [argument for chunk in chunks for argument in (chunk.path, chunk.offset, chunk.length)]
+        return self._build_command("chunks", *arguments)
 
-    def begin_replace(self, file: NodeFile, temporary: str, parts: Sequence[str], link: str = "") -> str:
-        """Return the command that makes ready to replace a file; with ``link`` only if that path leads to it too."""
+    def begin_replace(self, file: NodeFile, temp_name: str, parts: Sequence[str], link: str = "") -> str:
+        """Return a command that prepares to replace ``file``. If ``link`` is given, it must point to the file."""
         return self._build_command(
-            "replace-begin", *self._build_file_arguments(file), temporary, link and self.root + link, *parts
+            "replace-begin", *self._build_file_arguments(file), temp_name, link and self.root + link, *parts
         )
 
-    def finish_replace(self, file: NodeFile, new: str, temporary: str, parts: Sequence[str]) -> str:
-        """Return the command that puts the content with the sha256 ``new`` in place of the file."""
-        return self._build_command("replace-end", *self._build_file_arguments(file), new, temporary, *parts)
+    def finish_replace(self, file: NodeFile, new_sha256: str, temp_name: str, parts: Sequence[str]) -> str:
+        """Return a command that verifies the uploaded content and moves it over ``file``."""
+        return self._build_command("replace-end", *self._build_file_arguments(file), new_sha256, temp_name, *parts)
 
-    def begin_create(self, path: str, temporary: str, writable: Sequence[str], parts: Sequence[str]) -> str:
-        """Return the command that makes ready to create a file at one of the places ``writable`` or below it."""
-        places = [self.root + place for place in writable]
-        return self._build_command("create-begin", self.hiera_dir, path, temporary, len(places), *places, *parts)
-
-    def finish_create(self, directory: str, path: str, new: str, temporary: str, parts: Sequence[str]) -> str:
-        """Return the command that puts the content of sha256 ``new`` in the directory that ``create_begin`` named."""
+    def begin_create(self, path: str, temp_name: str, writable: Sequence[str], parts: Sequence[str]) -> str:
+        """Return a command that prepares to create a file, provided that it is at or below a ``writable`` path."""
+        allowed_paths = [self.root + allowed_path for allowed_path in writable]
         return self._build_command(
-            "create-end", directory, self.hiera_dir, path, new, f"{NEW_FILE_MODE:04o}", temporary, *parts
+            "create-begin", self.hiera_dir, path, temp_name, len(allowed_paths), *allowed_paths, *parts
+        )
+
+    def finish_create(self, directory: str, path: str, new_sha256: str, temp_name: str, parts: Sequence[str]) -> str:
+        """Return a command that verifies the upload and links it into the directory reported by ``begin_create``."""
+        return self._build_command(
+            "create-end", directory, self.hiera_dir, path, new_sha256, f"{NEW_FILE_MODE:04o}", temp_name, *parts
         )
 
     def remove(self, file: NodeFile) -> str:
         """Return the command that removes a file."""
         return self._build_command("remove", self.hiera_dir, file.path, self.root + file.target, file.sha256)
 
-    def discard(self, directory: str, temporary: str, path: str) -> str:
-        """Return the command that removes what a write left in ``directory`` (as it is on the machine)."""
-        return self._build_command("discard", directory, temporary, self.hiera_dir, path)
+    def discard(self, directory: str, temp_name: str, path: str) -> str:
+        """Return a command that cleans up after a failed write. ``directory`` already includes ``root``."""
+        return self._build_command("discard", directory, temp_name, self.hiera_dir, path)
 
     def run_ruby(self, program: bytes, *arguments: str) -> str:
-        """Return the command that runs a Ruby program. Like all commands it shows in the node's list of processes."""
+        """Return a command that runs a Ruby program. The program is visible in the node's process list."""
         return self._build_command("ruby", base64.b64encode(gzip.compress(program, mtime=0)), *arguments)
 
     def _build_file_arguments(self, file: NodeFile) -> tuple[str, str, str]:
         return f"{self.hiera_dir}/{file.path}", self.root + file.target, file.sha256
 
     def _build_command(self, name: str, *arguments: str | bytes | int) -> str:
-        texts = [one.decode("utf-8") if isinstance(one, bytes) else str(one) for one in arguments]
+        string_arguments = [
+            argument.decode("utf-8") if isinstance(argument, bytes) else str(argument) for argument in arguments
+        ]
         words = [
             "timeout",
             "-k",
@@ -119,20 +128,20 @@ class CommandBuilder:
             "-c",
             load_script(name),
             name,
-            *texts,
+            *string_arguments,
         ]
         return shlex.join(words)
 
 
 def measure_argument(name: str) -> int:
-    """Return how many bytes a name takes in a command: a quote in it takes five."""
+    """Return the number of bytes that ``name`` takes in a command after shell quoting."""
     return len(shlex.quote(name).encode()) + 1
 
 
 @functools.cache
 def load_script(name: str) -> str:
-    """Return a script as it is sent: without comments and indents, with what it has in common with others."""
+    """Return a script with its shared preamble, stripped of comments, indentation and blank lines."""
     directory = files(__package__) / "scripts"
-    names = ["environment", name] if name in _STANDALONE_SCRIPTS else ["environment", "common", name]
-    text = "".join((directory / f"{one}.sh").read_text(encoding="utf-8") for one in names)
-    return re.sub(r"^(?:[ ]+|[ ]*#.*\n|\n)", "", text, flags=re.MULTILINE)
+    parts = ["environment", name] if name in _STANDALONE_SCRIPTS else ["environment", "common", name]
+    source = "".join((directory / f"{part}.sh").read_text(encoding="utf-8") for part in parts)
+    return re.sub(r"^(?:[ ]+|[ ]*#.*\n|\n)", "", source, flags=re.MULTILINE)

@@ -1,7 +1,7 @@
-"""The reading of one node over the bus: a command's output goes in, the next command or the result comes out.
+"""A state machine that reads one node over the bus. It does no I/O itself.
 
-No I/O. An ordinary node takes one command; links to directories, more than an answer holds and files that change
-meanwhile take further ones.
+A typical node needs one command. Symlinked directories, output that exceeds one reply, and files that change during the
+read need more.
 """
 
 from __future__ import annotations
@@ -38,12 +38,12 @@ from configdb_sync.nodes.remote.command_output import (
 from configdb_sync.nodes.remote.commands import MAX_ARGUMENT_BYTES, CommandBuilder, FileChunk, measure_argument
 
 NextStep = str | NodeSnapshot | NodeError
-"""A further command, or the result: what was read, or why nothing was."""
+"""The next command to run, or the final snapshot or error."""
 
 
 @dataclass
 class RemoteNodeReader:
-    """The reading of one node. ``first`` is its first command; ``take`` takes each command's output."""
+    """Reads one node. Run ``build_first_command``, then pass each output to ``feed`` until it returns a result."""
 
     node_id: str
     commands: CommandBuilder
@@ -69,15 +69,15 @@ class RemoteNodeReader:
         self._remaining_bytes = self.limits.node_bytes
 
     def build_first_command(self) -> str:
-        """Return the first command."""
+        """Return the command that starts the read."""
         return self.commands.read(self._roots)
 
     def feed(self, output: CommandOutput) -> NextStep:
-        """Take what the last command left and return what comes next."""
+        """Process the output of the previous command and return the next step."""
         self._request_count += 1
-        why = describe_command_failure(output)
-        if why is not None:
-            return self._build_read_error(why)
+        failure = describe_command_failure(output)
+        if failure is not None:
+            return self._build_read_error(failure)
         try:
             if self._requested_chunks is not None:
                 return self._process_chunks(self._requested_chunks, output.stdout)
@@ -85,16 +85,18 @@ class RemoteNodeReader:
             listing = parse_listing(stream.content, contents=self._with_contents)
             self._hiera_yaml = listing.hiera_yaml
             if not listing.is_complete:
-                # The contents that came are kept; the list is read again without any.
-                self._prefetched = {path: (listing.digests[path], found) for path, found in listing.contents.items()}
+                # Keep the contents that arrived, and repeat the listing without contents.
+                self._prefetched = {
+                    path: (listing.digests[path], content) for path, content in listing.contents.items()
+                }
                 self._with_contents = False
                 return self.commands.read(self._roots, contents=False)
             return self._process_listing(listing)
         except OutputError as error:
             return self._build_read_error(str(error))
 
-    def _build_read_error(self, why: str) -> NodeError:
-        return NodeError(f"its settings files can't be read: {why}", hint="run again", node=self.node_id)
+    def _build_read_error(self, reason: str) -> NodeError:
+        return NodeError(f"cannot read the settings files: {reason}", hint="run again", node=self.node_id)
 
     def _record_error(self, path: str, error: NodeFileError) -> None:
         file = escape_name(path)
@@ -103,26 +105,26 @@ class RemoteNodeReader:
         self._files.pop(path, None)
 
     def _process_listing(self, listing: FileListing) -> NextStep:
-        base = self.commands.hiera_dir.encode()
-        if base not in self._directories and base not in listing.entries:
+        hiera_dir = self.commands.hiera_dir.encode()
+        if hiera_dir not in self._directories and hiera_dir not in listing.entries:
             return node_files.build_missing_hiera_error(self.node_id, listing.hiera_yaml)
-        if base not in self._directories and base in listing.unlistable:
-            return NodeError(f"{HIERA_DIR} can't be listed", hint="a node needs this directory", node=self.node_id)
+        if hiera_dir not in self._directories and hiera_dir in listing.unlistable:
+            return NodeError(f"{HIERA_DIR} can't be listed", hint="check the directory on the node", node=self.node_id)
         self._entry_count += len(listing.entries)
         self._directories |= {path: state for path, state in listing.entries.items() if state.kind == "d"}
         for path in sorted({*listing.entries, *listing.targets, *listing.oversized}):
-            if path == base or not path.startswith(base + b"/"):
+            if path == hiera_dir or not path.startswith(hiera_dir + b"/"):
                 continue
-            inside = decode_text(path[len(base) + 1 :])
-            if not is_printable_name(posixpath.dirname(inside)):
-                # The directory is a fault already.
+            relative_path = decode_text(path[len(hiera_dir) + 1 :])
+            if not is_printable_name(posixpath.dirname(relative_path)):
+                # The parent directory has already been reported as an error.
                 continue
-            if inside.endswith(YAML_SUFFIX):
+            if relative_path.endswith(YAML_SUFFIX):
                 try:
-                    self._process_file(inside, path, listing)
+                    self._process_file(relative_path, path, listing)
                 except NodeFileError as error:
-                    self._record_error(inside, error)
-            elif self._should_follow(inside, path, listing):
+                    self._record_error(relative_path, error)
+            elif self._should_follow(relative_path, path, listing):
                 self._followed.add(path)
                 self._to_follow.append(path)
         if self._to_follow:
@@ -131,44 +133,48 @@ class RemoteNodeReader:
         return self._continue_or_finish()
 
     def _pop_next_roots(self) -> list[bytes]:
-        """Remove from the list, and return, as many directories as one command can name."""
-        left, count = MAX_ARGUMENT_BYTES, 0
+        """Remove and return as many pending directories as fit in one command."""
+        argument_budget, count = MAX_ARGUMENT_BYTES, 0
         for path in self._to_follow:
-            left -= measure_argument(decode_text(path))
-            if left < 0:
+            argument_budget -= measure_argument(decode_text(path))
+            if argument_budget < 0:
                 break
             count += 1
-        found, self._to_follow = self._to_follow[:count], self._to_follow[count:]
-        return found
+        roots, self._to_follow = self._to_follow[:count], self._to_follow[count:]
+        return roots
 
-    def _should_follow(self, inside: str, path: bytes, listing: FileListing) -> bool:
-        """Return whether this is a link to a directory that has to be listed too; a directory's fault is noted."""
+    def _should_follow(self, relative_path: str, path: bytes, listing: FileListing) -> bool:
+        """Return whether ``path`` is a symlink to a directory that must be listed too. Records directory errors."""
         state = listing.entries.get(path)
         if state is not None and state.kind not in {"d", "l"}:
             return False
-        linked = path in listing.targets and path not in self._followed
-        why = self._diagnose_directory(inside, path, listing, linked=linked)
-        if why is not None:
-            self._record_error(inside + "/", NodeFileError(why))
-        return linked and why is None
+        is_new_link = path in listing.targets and path not in self._followed
+        reason = self._diagnose_directory(relative_path, path, listing, is_new_link=is_new_link)
+        if reason is not None:
+            self._record_error(relative_path + "/", NodeFileError(reason))
+        return is_new_link and reason is None
 
-    def _diagnose_directory(self, inside: str, path: bytes, listing: FileListing, *, linked: bool) -> str | None:
+    def _diagnose_directory(
+        self, relative_path: str, path: bytes, listing: FileListing, *, is_new_link: bool
+    ) -> str | None:
         state = listing.entries.get(path)
-        if not is_printable_name(inside):
+        if not is_printable_name(relative_path):
             return UNPRINTABLE_NAME_MESSAGE
         if state is None or state.kind == "l" or path in listing.unlistable:
             return "can't be listed" if state and state.kind == "d" else "can't be read: No such file or directory"
-        if inside.count("/") >= self.limits.depth:
-            return f"lies more than {self.limits.depth} directories deep"
-        above = [self._directories[directory] for directory in _iter_parents(path) if directory in self._directories]
-        if linked and state.inode in {directory.inode for directory in above}:
-            return "is a link to a directory that it lies in"
-        if linked and (self._entry_count > self.limits.entries or self._request_count >= self.limits.requests):
-            return "was not listed: there is too much in the node's directories"
+        if relative_path.count("/") >= self.limits.depth:
+            return f"is nested more than {self.limits.depth} directories deep"
+        ancestors = [
+            self._directories[directory] for directory in _iter_parents(path) if directory in self._directories
+        ]
+        if is_new_link and state.inode in {directory.inode for directory in ancestors}:
+            return "is a symlink to one of its parent directories"
+        if is_new_link and (self._entry_count > self.limits.entries or self._request_count >= self.limits.requests):
+            return "was not listed, because the node has too many files or directories"
         return None
 
-    def _process_file(self, inside: str, path: bytes, listing: FileListing) -> None:
-        if not is_printable_name(inside):
+    def _process_file(self, relative_path: str, path: bytes, listing: FileListing) -> None:
+        if not is_printable_name(relative_path):
             raise NodeFileError(UNPRINTABLE_NAME_MESSAGE)
         state = listing.entries.get(path)
         if path in listing.oversized or (
@@ -180,23 +186,23 @@ class RemoteNodeReader:
             raise (
                 node_files.build_dangling_link_error(escape_name(target))
                 if target
-                else NodeFileError("is a link that leads nowhere")
+                else NodeFileError("is a broken symlink")
             )
         if state.kind != "f":
             raise NodeFileError("is not a regular file")
         if not target or not is_printable_name(target):
-            raise NodeFileError("leads to a file whose name is not plain UTF-8 text")
+            raise NodeFileError("resolves to a file whose name is not printable UTF-8")
         if state.size > self._remaining_bytes:
             raise node_files.build_node_too_large_error(self.limits.node_bytes)
         self._remaining_bytes -= state.size
-        self._targets[inside] = target
+        self._targets[relative_path] = target
         content = self._find_content(path, listing)
         if content is None:
-            self._downloads[inside] = ChunkedDownload(
+            self._downloads[relative_path] = ChunkedDownload(
                 decode_text(path), self.limits.file_bytes, self.limits.attempts, state.size
             )
         else:
-            self._add_file(inside, state, content, listing.digests[path])
+            self._add_file(relative_path, state, content, listing.digests[path])
 
     def _find_content(self, path: bytes, listing: FileListing) -> bytes | None:
         if path in listing.contents:
@@ -205,44 +211,48 @@ class RemoteNodeReader:
         return content if digest and digest == listing.digests.get(path) else None
 
     def _resolve_target(self, path: bytes, listing: FileListing) -> str:
-        """Return where a file really lies, as the node sees it; empty if a link leads nowhere."""
+        """Return the file's path on the node after resolving symlinks, or an empty string for a broken symlink."""
         if path in listing.targets:
-            found = listing.targets[path]
+            target = listing.targets[path]
         else:
-            directory = next((above for above in _iter_parents(path) if listing.targets.get(above)), path)
-            found = listing.targets.get(directory, b"").rstrip(b"/") + path[len(directory) :]
-        return decode_text(found).removeprefix(self.commands.root) if found else ""
+            directory = next((parent for parent in _iter_parents(path) if listing.targets.get(parent)), path)
+            target = listing.targets.get(directory, b"").rstrip(b"/") + path[len(directory) :]
+        return decode_text(target).removeprefix(self.commands.root) if target else ""
 
-    def _add_file(self, inside: str, state: FileState, content: bytes, digest: str) -> None:
-        target = self._targets[inside]
-        self._files[inside] = NodeFile(inside, target, content, digest, state.mode, state.owner, state.group)
+    def _add_file(self, relative_path: str, state: FileState, content: bytes, digest: str) -> None:
+        target = self._targets[relative_path]
+        self._files[relative_path] = NodeFile(
+            relative_path, target, content, digest, state.mode, state.owner, state.group
+        )
 
-    def _process_chunks(self, asked: list[FileChunk], stdout: bytes) -> NextStep:
-        by_path = {assembly.path: assembly for assembly in self._downloads.values()}
-        for piece, lines in zip(asked, split_chunk_output(stdout, len(asked)), strict=True):
-            by_path[piece.path].feed(piece, lines)
-        for inside, assembly in list(self._downloads.items()):
-            if assembly.is_pending:
+    def _process_chunks(self, chunks: list[FileChunk], stdout: bytes) -> NextStep:
+        downloads_by_path = {download.path: download for download in self._downloads.values()}
+        for chunk, lines in zip(chunks, split_chunk_output(stdout, len(chunks)), strict=True):
+            downloads_by_path[chunk.path].feed(chunk, lines)
+        for relative_path, download in list(self._downloads.items()):
+            if download.is_pending:
                 continue
-            del self._downloads[inside]
-            if assembly.content is not None and assembly.state is not None:
-                self._add_file(inside, assembly.state, assembly.content, assembly.digest)
+            del self._downloads[relative_path]
+            if download.content is not None and download.state is not None:
+                self._add_file(relative_path, download.state, download.content, download.digest)
             else:
-                self._record_error(inside, assembly.error or NodeFileError("is not there any more"))
+                self._record_error(relative_path, download.error or NodeFileError("no longer exists"))
         return self._continue_or_finish()
 
     def _continue_or_finish(self) -> NextStep:
         if self._request_count >= self.limits.requests:
-            for inside in [*self._downloads]:
-                self._record_error(inside, NodeFileError("was not read: the node's files took too many requests"))
+            for relative_path in [*self._downloads]:
+                self._record_error(
+                    relative_path, NodeFileError("was not read, because the request limit for this node was reached")
+                )
             self._downloads.clear()
         if self._downloads:
             self._requested_chunks = plan_next_chunks(self._downloads.values())
             return self.commands.read_chunks(self._requested_chunks)
         for path, error in node_files.find_duplicate_paths(self._files).items():
             self._record_error(path, error)
-        files, faults = dict(sorted(self._files.items())), dict(sorted(self._errors.items()))
-        return NodeSnapshot(self.node_id, files, faults, hiera_yaml=self._hiera_yaml)
+        files, errors = dict(sorted(self._files.items())), dict(sorted(self._errors.items()))
+        return NodeSnapshot(self.node_id, files, errors, hiera_yaml=self._hiera_yaml)
 
 
 def _iter_parents(path: bytes) -> Iterator[bytes]:

@@ -1,9 +1,9 @@
-"""Replaces, creates and removes one file of a node through the two agents (W01, W02).
+"""Replaces, creates and removes a file on a node through the two agents (W01, W02, W04, W05).
 
-The content goes to a temporary directory (0700) beside the file, into files that are created empty with mode 0600. One
-command then checks that all is as it was, gives the new file the old one's attributes and renames it. A killed write
-leaves such a directory; the next write of that file, or a later one to its directory, removes it. An upload that comes
-too late finds no directory, so it leaves nothing behind (W01, W02, W04, W05).
+The first command creates a temporary directory (0700) next to the file, with empty files (0600) for the uploads. After
+the upload, a second command checks that the file is unchanged, copies its attributes and renames the new file over it.
+If a write is killed, a later write removes its directory. An upload that arrives too late fails because the directory
+is gone, so it leaves nothing behind.
 """
 
 from __future__ import annotations
@@ -35,23 +35,26 @@ from configdb_sync.nodes.remote.command_output import (
 from configdb_sync.nodes.remote.commands import CommandBuilder
 from configdb_sync.nodes.writable import ASTUTE_LINK, WritablePaths
 
-# What a writing command prints: one word, and what belongs to it.
-_REPLY_PATTERN = re.compile(rb"configdb-sync 1 (?P<word>[a-z]+)(?: (?P<rest>[^\n]*))?\n(?:(?P<more>[^\n]*)\n)?")
+# A write command prints a status word with optional details, and sometimes a path on a second line.
+_REPLY_PATTERN = re.compile(rb"configdb-sync 1 (?P<status>[a-z]+)(?: (?P<details>[^\n]*))?\n(?:(?P<path>[^\n]*)\n)?")
 _WRITTEN_FILE_PATTERN = re.compile(rb"(?P<mode>[0-7]{1,4}) (?P<owner>\d+) (?P<group>\d+) (?P<sha256>[0-9a-f]{64})")
 _RETRY_HINT = "run again"
 _ERRORS_BY_STATUS = {
-    "damaged": ("what arrived on the node isn't what was sent", _RETRY_HINT),
-    "lost": ("its temporary file is gone; another run wrote it at the same time", _RETRY_HINT),
-    "unsettled": ("was changed, but the node's disk doesn't confirm the change", "check the disk, then run again"),
-    "undressed": ("its owner, group, mode or label can't be kept", "check on the node what is special about it"),
-    "blocked": ("can't be created: a part of its path is no directory", None),
-    "dangling": ("is a link to a file that isn't there", None),
+    "damaged": ("the upload was corrupted in transit", _RETRY_HINT),
+    "lost": ("the temporary file disappeared, probably because another run wrote the same file", _RETRY_HINT),
+    "unsettled": ("was changed, but flushing it to the node's disk failed", "check the disk, then run again"),
+    "undressed": (
+        "cannot preserve the file's owner, group, mode or SELinux label",
+        "check the file's attributes on the node",
+    ),
+    "blocked": ("can't be created: a component of the path is not a directory", None),
+    "dangling": ("is a symlink to a file that does not exist", None),
 }
 
 
 @dataclass(frozen=True)
 class RemoteFileWriter:
-    """Writes one node's files. ``token``: eight fresh hexadecimal digits for each call."""
+    """Writes files on one node. ``generate_token`` returns eight random hex digits for temporary names."""
 
     agents: Agents
     commands: CommandBuilder
@@ -59,114 +62,114 @@ class RemoteFileWriter:
     generate_token: Callable[[], str]
 
     def replace(self, path: str, content: bytes, expected: NodeFile, writable: WritablePaths) -> NodeFile:
-        """Replace the file that was read as ``expected``. Raises ``FileChangedError``, ``NodeFileError``."""
-        linked = not writable.allows(expected.target)
-        if linked and not writable.allows_via_astute_link(expected.target):
+        """Replace the file that was read as ``expected``. Raises ``FileChangedError`` or ``NodeFileError``."""
+        requires_link = not writable.allows(expected.target)
+        if requires_link and not writable.allows_via_astute_link(expected.target):
             raise writable.build_error(expected.target)
         directory = self.commands.root + posixpath.dirname(expected.target)
-        temporary = self._generate_temp_name(expected.target)
-        found = split_upload(content)
-        new = hashlib.sha256(content).hexdigest()
-        check_upload_path(_build_longest_upload_path(directory, temporary))
-        begin = self.commands.begin_replace(
-            expected, temporary, list_parts_to_join(found), ASTUTE_LINK if linked else ""
+        temp_name = self._generate_temp_name(expected.target)
+        parts = split_upload(content)
+        new_sha256 = hashlib.sha256(content).hexdigest()
+        check_upload_path(_build_longest_upload_path(directory, temp_name))
+        begin_command = self.commands.begin_replace(
+            expected, temp_name, list_parts_to_join(parts), ASTUTE_LINK if requires_link else ""
         )
-        if self._run(begin, "ready", "forbidden")["word"] == b"forbidden":
+        if self._run(begin_command, "ready", "forbidden")["status"] == b"forbidden":
             raise writable.build_error(expected.target)
-        self._upload_parts(found, directory, temporary, path)
-        end = self.commands.finish_replace(expected, new, temporary, list_parts_to_join(found))
-        return _parse_written_file(path, expected.target, content, self._run(end, "written"))
+        self._upload_parts(parts, directory, temp_name, path)
+        finish_command = self.commands.finish_replace(expected, new_sha256, temp_name, list_parts_to_join(parts))
+        return _parse_written_file(path, expected.target, content, self._run(finish_command, "written"))
 
     def create(self, path: str, content: bytes, writable: WritablePaths) -> NodeFile:
-        """Create a file where nothing is and ``writable`` allows one. Raises as ``replace``."""
-        temporary = self._generate_temp_name(posixpath.join(HIERA_DIR, path))
-        found = split_upload(content)
-        new = hashlib.sha256(content).hexdigest()
+        """Create a file that does not exist yet. Raises the same errors as ``replace``."""
+        temp_name = self._generate_temp_name(posixpath.join(HIERA_DIR, path))
+        parts = split_upload(content)
+        new_sha256 = hashlib.sha256(content).hexdigest()
         check_upload_path(
-            _build_longest_upload_path(posixpath.dirname(posixpath.join(self.commands.hiera_dir, path)), temporary)
+            _build_longest_upload_path(posixpath.dirname(posixpath.join(self.commands.hiera_dir, path)), temp_name)
         )
-        begin = self.commands.begin_create(path, temporary, writable.paths, list_parts_to_join(found))
-        ready = self._run(begin, "ready", "forbidden")
-        directory = decode_text(ready["more"] or b"")
-        if ready["word"] == b"forbidden":
+        begin_command = self.commands.begin_create(path, temp_name, writable.paths, list_parts_to_join(parts))
+        reply = self._run(begin_command, "ready", "forbidden")
+        directory = decode_text(reply["path"] or b"")
+        if reply["status"] == b"forbidden":
             raise writable.build_error(directory.removeprefix(self.commands.root))
         if not directory.startswith(self.commands.root + "/") or not is_printable_name(directory):
-            raise NodeFileError("can't be created: its directory has a name that is not plain UTF-8 text")
+            raise NodeFileError("can't be created: the directory name is not printable UTF-8")
         target = posixpath.join(directory.removeprefix(self.commands.root), posixpath.basename(path))
-        with self._discard_on_error(directory, temporary, path):
-            # The node has checked this already; its answer is checked too.
+        with self._discard_on_error(directory, temp_name, path):
+            # The script has already checked this, but the node's reply is not trusted.
             writable.check(target)
-            check_upload_path(_build_longest_upload_path(directory, temporary))
-        self._upload_parts(found, directory, temporary, path)
-        end = self.commands.finish_create(directory, path, new, temporary, list_parts_to_join(found))
-        return _parse_written_file(path, target, content, self._run(end, "written"))
+            check_upload_path(_build_longest_upload_path(directory, temp_name))
+        self._upload_parts(parts, directory, temp_name, path)
+        finish_command = self.commands.finish_create(directory, path, new_sha256, temp_name, list_parts_to_join(parts))
+        return _parse_written_file(path, target, content, self._run(finish_command, "written"))
 
     def remove(self, expected: NodeFile) -> None:
-        """Remove the file, and the directories that were made for it. Raises as ``replace``."""
-        self._run(self.commands.remove(expected), "gone", doing="removed")
+        """Remove a file and the directories that were created for it. Raises the same errors as ``replace``."""
+        self._run(self.commands.remove(expected), "gone", action="removed")
 
     def _generate_temp_name(self, target: str) -> str:
         return f".configdb-sync.{hashlib.sha256(target.encode()).hexdigest()[:8]}{self.generate_token()}.tmp"
 
-    def _upload_parts(self, found: Sequence[UploadPart], directory: str, temporary: str, path: str) -> None:
-        with self._discard_on_error(directory, temporary, path):
-            for part in found:
-                place = f"{directory}/{temporary}/{part.name}"
-                for outcome in self.agents.upload(place, part.content, [self.node_id], overwrite=True):
+    def _upload_parts(self, parts: Sequence[UploadPart], directory: str, temp_name: str, path: str) -> None:
+        with self._discard_on_error(directory, temp_name, path):
+            for part in parts:
+                upload_path = f"{directory}/{temp_name}/{part.name}"
+                for outcome in self.agents.upload(upload_path, part.content, [self.node_id], overwrite=True):
                     error = get_agent_error(outcome)
                     if error is not None:
                         raise _to_file_error(error) from error
 
     @contextlib.contextmanager
-    def _discard_on_error(self, directory: str, temporary: str, path: str) -> Iterator[None]:
+    def _discard_on_error(self, directory: str, temp_name: str, path: str) -> Iterator[None]:
         """Remove the temporary directory if the block fails. If that fails too, the next write removes it."""
         try:
             yield
         except BaseException:
             with contextlib.suppress(NodeError, BusError):
-                self.agents.run(self.node_id, self.commands.discard(directory, temporary, path))
+                self.agents.run(self.node_id, self.commands.discard(directory, temp_name, path))
             raise
 
-    def _run(self, command: str, *wanted: str, doing: str = "written") -> re.Match[bytes]:
-        """Run a command; return its reply if it is one of ``wanted``."""
+    def _run(self, command: str, *expected_statuses: str, action: str = "written") -> re.Match[bytes]:
+        """Run a command and return its parsed reply. Raises ``NodeFileError`` unless the status is an expected one."""
         try:
             output = self.agents.run(self.node_id, command)
         except NodeError as error:
-            raise _to_file_error(error, doing) from error
-        found = _REPLY_PATTERN.fullmatch(output.stdout) if output.exit_code == 0 else None
-        if found is None:
-            why = describe_command_failure(output) or "the node's answer can't be understood"
-            raise NodeFileError(f"can't be {doing}: {why}", hint=_RETRY_HINT)
-        if found["word"].decode("ascii") not in wanted:
-            raise _build_status_error(found, output, doing)
-        return found
+            raise _to_file_error(error, action) from error
+        reply = _REPLY_PATTERN.fullmatch(output.stdout) if output.exit_code == 0 else None
+        if reply is None:
+            reason = describe_command_failure(output) or "the node's reply is malformed"
+            raise NodeFileError(f"can't be {action}: {reason}", hint=_RETRY_HINT)
+        if reply["status"].decode("ascii") not in expected_statuses:
+            raise _build_status_error(reply, output, action)
+        return reply
 
 
-def _build_longest_upload_path(directory: str, temporary: str) -> str:
-    return f"{directory}/{temporary}/new"
+def _build_longest_upload_path(directory: str, temp_name: str) -> str:
+    return f"{directory}/{temp_name}/new"
 
 
 def _parse_written_file(path: str, target: str, content: bytes, reply: re.Match[bytes]) -> NodeFile:
-    state = _WRITTEN_FILE_PATTERN.fullmatch(reply["rest"] or b"")
+    match = _WRITTEN_FILE_PATTERN.fullmatch(reply["details"] or b"")
     sha256 = hashlib.sha256(content).hexdigest()
-    if state is None or state["sha256"].decode("ascii") != sha256:
-        raise NodeFileError("has another content right after it was written", hint=_RETRY_HINT)
-    return NodeFile(path, target, content, sha256, int(state["mode"], 8), int(state["owner"]), int(state["group"]))
+    if match is None or match["sha256"].decode("ascii") != sha256:
+        raise NodeFileError("the content differs right after it was written", hint=_RETRY_HINT)
+    return NodeFile(path, target, content, sha256, int(match["mode"], 8), int(match["owner"]), int(match["group"]))
 
 
-def _build_status_error(reply: re.Match[bytes], output: CommandOutput, doing: str) -> NodeFileError:
-    word, rest = reply["word"].decode("ascii"), reply["rest"] or b""
-    if word == "changed":
+def _build_status_error(reply: re.Match[bytes], output: CommandOutput, action: str) -> NodeFileError:
+    status, details = reply["status"].decode("ascii"), reply["details"] or b""
+    if status == "changed":
         return node_files.build_changed_error()
-    if word == "appeared":
+    if status == "appeared":
         return node_files.build_already_exists_error()
-    if word == "linked":
-        return node_files.build_hard_link_error(int(rest) if rest.isdigit() else 2)
-    if word in _ERRORS_BY_STATUS:
-        return NodeFileError(*_ERRORS_BY_STATUS[word])
-    words, hint = parse_system_error(output.stderr)
-    return NodeFileError(f"can't be {doing}: {words}", hint=hint)
+    if status == "linked":
+        return node_files.build_hard_link_error(int(details) if details.isdigit() else 2)
+    if status in _ERRORS_BY_STATUS:
+        return NodeFileError(*_ERRORS_BY_STATUS[status])
+    reason, hint = parse_system_error(output.stderr)
+    return NodeFileError(f"can't be {action}: {reason}", hint=hint)
 
 
-def _to_file_error(error: NodeError, doing: str = "written") -> NodeFileError:
-    return NodeFileError(f"can't be {doing}: the node {error.message}", hint=error.hint)
+def _to_file_error(error: NodeError, action: str = "written") -> NodeFileError:
+    return NodeFileError(f"can't be {action}: {error.message}", hint=error.hint)

@@ -102,7 +102,7 @@ def _format_state(tree: Tree, path: str) -> str:
 
 
 def read_chunks(tree: Tree, arguments: Sequence[str]) -> bytes:
-    """Return what ``pieces.sh`` prints."""
+    """Return what ``chunks.sh`` prints."""
     lines: list[bytes] = []
     for place in range(0, len(arguments) - 2, 3):
         path, offset, length = arguments[place], int(arguments[place + 1]), int(arguments[place + 2])
@@ -315,7 +315,7 @@ def execute(tree: Tree, command: str) -> CommandOutput:
         return _FIXED_OUTPUTS[name]
     if name == "read":
         return CommandOutput(read(tree, arguments), b"", 0)
-    if name == "pieces":
+    if name == "chunks":
         return CommandOutput(read_chunks(tree, arguments), b"", 0)
     try:
         WRITE_SCRIPTS[name](tree, list(arguments))
@@ -335,5 +335,5 @@ def _parse_command(command: str) -> tuple[str, tuple[str, ...]] | None:
     if len(words) < 8 or words[0] != "timeout" or words[4:6] != ["sh", "-c"]:
         return None
     name = words[7]
-    known = name in {"read", "pieces", "ruby", *WRITE_SCRIPTS}
+    known = name in {"read", "chunks", "ruby", *WRITE_SCRIPTS}
     return (name, tuple(words[8:])) if known and words[6] == load_script(name) else None

@@ -1,76 +1,77 @@
-# The common part of all writing scripts. They print one line that begins with "configdb-sync 1" and says the result.
-# Everything happens in the directory where the file really lies (cd -P), so nobody can put another one in its place.
+# Shared by all scripts that write. Each prints a status line that starts with "configdb-sync 1". The scripts work
+# inside the file's physical directory (cd -P), so that it cannot be swapped for another one.
 umask 077
-MARK=.configdb-sync.directory
-say() {
+MARKER=.configdb-sync.directory
+finish() {
     printf 'configdb-sync 1 %s\n' "$*"
     exit 0
 }
-drop() {
-    rm -rf -- "./$temporary"
-    say "$@"
+abort() {
+    rm -rf -- "./$staging"
+    finish "$@"
 }
-# The sha256 of a file, and whether the file "$name" is still the one that was read.
+# Print a file's SHA-256.
 digest() { sha256sum <"$1" | head -c 64; }
-unchanged() {
+# Succeed if the file "$name" is still the one that was read.
+is_unchanged() {
     [ "$(readlink -f -- "$path")" = "$target" ] && [ -f "./$name" ] && [ ! -L "./$name" ] &&
         [ "$(digest "./$name")" = "$sha256" ]
 }
-# Goes to the directory of the file "$path", which must be "$target".
-enter() {
-    [ "$(readlink -f -- "$path")" = "$target" ] || say changed
+# Change to the directory of "$path", which must resolve to "$target".
+enter_directory() {
+    [ "$(readlink -f -- "$path")" = "$target" ] || finish changed
     directory=${target%/*} name=${target##*/}
-    cd -P -- "${directory:-/}" && [ "$(pwd -P)" = "${directory:-/}" ] || say changed
-    [ -f "./$name" ] && [ ! -L "./$name" ] || say changed
+    cd -P -- "${directory:-/}" && [ "$(pwd -P)" = "${directory:-/}" ] || finish changed
+    [ -f "./$name" ] && [ ! -L "./$name" ] || finish changed
 }
-# Removes what killed runs left: of the same file at once, of others after ten minutes.
-clean() {
-    same=${temporary%????????.tmp}
-    for old in "$same"????????.tmp; do
-        [ -L "$old" ] || [ ! -d "$old" ] || rm -rf -- "./$old"
+# Remove staging directories of killed runs: immediately for the same file, after ten minutes for other files.
+remove_stale() {
+    prefix=${staging%????????.tmp}
+    for stale in "$prefix"????????.tmp; do
+        [ -L "$stale" ] || [ ! -d "$stale" ] || rm -rf -- "./$stale"
     done
     find . -maxdepth 1 -type d -name '.configdb-sync.????????????????.tmp' -mmin +10 -exec rm -rf -- {} + || :
 }
-# Makes the directory (0700) that the content goes to, with empty files (0600) in it.
-begin() {
-    clean
-    mkdir -m 700 -- "./$temporary" || return 1
+# Create the staging directory (0700), with an empty file (0600) for each upload.
+create_staging() {
+    remove_stale
+    mkdir -m 700 -- "./$staging" || return 1
     for part in new "$@"; do
-        (set -C && : >"./$temporary/$part") || { rm -rf -- "./$temporary" && return 1; }
+        (set -C && : >"./$staging/$part") || { rm -rf -- "./$staging" && return 1; }
     done
 }
-# Puts the parts together and checks the whole. A part named *p has one byte too many, which made it fit to be sent.
-gather() {
+# Concatenate the uploaded parts and verify the digest. A part named *p ends with one byte of padding.
+join_parts() {
     [ $# = 0 ] || for part do
         case $part in
-        *p) head -c -1 -- "./$temporary/$part" ;;
-        *) cat -- "./$temporary/$part" ;;
-        esac || drop failed
-    done >"./$temporary/new" || drop failed
-    [ "$(digest "./$temporary/new")" = "$new" ] || drop damaged
+        *p) head -c -1 -- "./$staging/$part" ;;
+        *) cat -- "./$staging/$part" ;;
+        esac || abort failed
+    done >"./$staging/new" || abort failed
+    [ "$(digest "./$staging/new")" = "$new_sha256" ] || abort damaged
 }
-labelled() { [ -e /sys/fs/selinux/enforce ] || [ -e /selinux/enforce ]; }
-# Syncs a file, or a directory's names, to the disk. The shell opens it, since dd opens no directory; dd syncs its output.
-# A file system that can't sync one file alone syncs everything.
-settle() {
-    said=$(dd if=/dev/null conv=fsync status=none 2>&1 1<"$1") || case $said in
+has_selinux() { [ -e /sys/fs/selinux/enforce ] || [ -e /selinux/enforce ]; }
+# Flush a file or directory to disk. dd cannot open a directory, so the shell opens the path as dd's output. If the file
+# system cannot sync a single file, sync everything.
+fsync_path() {
+    error=$(dd if=/dev/null conv=fsync status=none 2>&1 1<"$1") || case $error in
     *'Invalid argument' | *'not implemented' | *'not supported') sync ;;
     *)
-        printf '%s\n' "$said" >&2
+        printf '%s\n' "$error" >&2
         return 1
         ;;
     esac
 }
-# "written" is reported only after a sync, also if an earlier try was killed before it could report.
-report() {
-    settle . || say unsettled
-    say written "$(stat -c '%a %u %g' -- "./$name")" "$(digest "./$name")"
+# Always sync before reporting "written", because an earlier attempt may have been killed before it synced.
+report_written() {
+    fsync_path . || finish unsettled
+    finish written "$(stat -c '%a %u %g' -- "./$name")" "$(digest "./$name")"
 }
-# Removes the directories between "$base" and "$path" that we made and that hold nothing else.
+# Remove the empty directories between "$base" and "$path" that we created.
 prune() {
-    at=$path
-    while at=${at%/*} && [ "$at" != "$base" ]; do
-        [ ! -L "$at" ] && [ "$(ls -A -- "$at")" = "$MARK" ] && rm -f -- "$at/$MARK" && rmdir -- "$at" || break
-        settle "${at%/*}"
+    parent=$path
+    while parent=${parent%/*} && [ "$parent" != "$base" ]; do
+        [ ! -L "$parent" ] && [ "$(ls -A -- "$parent")" = "$MARKER" ] && rm -f -- "$parent/$MARKER" && rmdir -- "$parent" || break
+        fsync_path "${parent%/*}"
     done 2>/dev/null
 }

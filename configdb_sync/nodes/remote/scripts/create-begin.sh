@@ -1,37 +1,38 @@
-# Makes ready to create a file. Arguments: hiera directory, path below it, temporary directory, the number of places where
-# files may be written and these, the parts. A second line says which directory it is, or what must not be written.
-base=$1 rest=$2 path=$1/$2 temporary=$3 count=$4
+# Prepare to create a file.
+# Arguments: Hiera directory, relative path, staging directory, number of writable paths, those paths, part names.
+# The second line of output is the file's directory, or the path that may not be written.
+base=$1 rest=$2 path=$1/$2 staging=$3 count=$4
 shift 4
-within() {
-    it=$1 left=$count
+check_writable() {
+    candidate=$1 remaining=$count
     shift
-    for place do
-        [ "$left" -gt 0 ] || break
-        left=$((left - 1))
-        case $it in "$place" | "$place"/*) return 0 ;; esac
+    for allowed do
+        [ "$remaining" -gt 0 ] || break
+        remaining=$((remaining - 1))
+        case $candidate in "$allowed" | "$allowed"/*) return 0 ;; esac
     done
-    printf 'configdb-sync 1 forbidden\n%s\n' "$it"
+    printf 'configdb-sync 1 forbidden\n%s\n' "$candidate"
     exit 0
 }
-undo() {
+roll_back() {
     prune
-    say "$@"
+    finish "$@"
 }
-cd -P -- "$base" || say failed
+cd -P -- "$base" || finish failed
 while [ "$rest" != "${rest#*/}" ]; do
-    step=${rest%%/*} rest=${rest#*/}
-    if [ ! -d "./$step" ]; then
-        [ ! -e "./$step" ] && [ ! -L "./$step" ] || undo blocked
-        within "$(pwd -P)/$step" "$@"
-        mkdir -m 700 -- "./$step" || undo failed
-        : >"./$step/$MARK" && chown --reference=. -- "./$step" && chmod --reference=. -- "./$step" || undo failed
-        ! labelled || restorecon -- "./$step" || :
+    component=${rest%%/*} rest=${rest#*/}
+    if [ ! -d "./$component" ]; then
+        [ ! -e "./$component" ] && [ ! -L "./$component" ] || roll_back blocked
+        check_writable "$(pwd -P)/$component" "$@"
+        mkdir -m 700 -- "./$component" || roll_back failed
+        : >"./$component/$MARKER" && chown --reference=. -- "./$component" && chmod --reference=. -- "./$component" || roll_back failed
+        ! has_selinux || restorecon -- "./$component" || :
     fi
-    cd -P -- "./$step" || undo failed
+    cd -P -- "./$component" || roll_back failed
 done
-within "$(pwd -P)/$rest" "$@"
-[ ! -L "./$rest" ] || [ -e "./$rest" ] || undo dangling
-[ ! -e "./$rest" ] || undo appeared
+check_writable "$(pwd -P)/$rest" "$@"
+[ ! -L "./$rest" ] || [ -e "./$rest" ] || roll_back dangling
+[ ! -e "./$rest" ] || roll_back appeared
 shift "$count"
-begin "$@" || undo failed
+create_staging "$@" || roll_back failed
 printf 'configdb-sync 1 ready\n%s\n' "$(pwd -P)"

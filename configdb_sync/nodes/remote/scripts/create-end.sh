@@ -1,31 +1,31 @@
-# Puts a new file in place, never over another. Arguments: the directory that create-begin named, hiera directory, path below
-# it, sha256 of the content, mode, temporary directory, parts.
-directory=$1 base=$2 path=$2/$3 name=${3##*/} new=$4 mode=$5 temporary=$6
+# Link a new file into place, without ever overwriting an existing one.
+# Arguments: directory from create-begin, Hiera directory, relative path, SHA-256, mode, staging directory, part names.
+directory=$1 base=$2 path=$2/$3 name=${3##*/} new_sha256=$4 mode=$5 staging=$6
 shift 6
-cd -P -- "$directory" && [ "$(pwd -P)" = "$directory" ] || say changed
-if [ ! -d "./$temporary" ]; then
-    # Asked twice, as after a lost connection: it may be done already.
-    [ ! -f "./$name" ] || [ "$(digest "./$name")" != "$new" ] || report
-    say lost
+cd -P -- "$directory" && [ "$(pwd -P)" = "$directory" ] || finish changed
+if [ ! -d "./$staging" ]; then
+    # The command may have been resent after a lost connection, in which case the file already exists.
+    [ ! -f "./$name" ] || [ "$(digest "./$name")" != "$new_sha256" ] || report_written
+    finish lost
 fi
-undo() {
-    rm -rf -- "./$temporary"
+roll_back() {
+    rm -rf -- "./$staging"
     prune
-    say "$@"
+    finish "$@"
 }
-drop() { undo "$@"; }
-gather "$@"
-chown --reference=. -- "./$temporary/new" && chmod "$mode" -- "./$temporary/new" || undo failed
-settle "./$temporary/new" || undo failed
-if ! ln -T -- "./$temporary/new" "./$name"; then
-    [ ! -e "./$name" ] && [ ! -L "./$name" ] || undo appeared
-    undo failed
+abort() { roll_back "$@"; }
+join_parts "$@"
+chown --reference=. -- "./$staging/new" && chmod "$mode" -- "./$staging/new" || roll_back failed
+fsync_path "./$staging/new" || roll_back failed
+if ! ln -T -- "./$staging/new" "./$name"; then
+    [ ! -e "./$name" ] && [ ! -L "./$name" ] || roll_back appeared
+    roll_back failed
 fi
-rm -rf -- "./$temporary"
-! labelled || ! restorecon -- "./$name" || settle "./$name" || say unsettled
-# The directories on the way may be new as well.
-at=$path
-while at=${at%/*} && [ "${#at}" -ge "${#base}" ]; do
-    settle "$at" || say unsettled
+rm -rf -- "./$staging"
+! has_selinux || ! restorecon -- "./$name" || fsync_path "./$name" || finish unsettled
+# The parent directories may be new too.
+parent=$path
+while parent=${parent%/*} && [ "${#parent}" -ge "${#base}" ]; do
+    fsync_path "$parent" || finish unsettled
 done
-report
+report_written

@@ -1,6 +1,7 @@
-# Takes away the temporary directory of a write that is given up. Arguments: its directory, itself, hiera directory, path below.
+# Remove the staging directory of a failed write.
+# Arguments: its parent directory, its name, Hiera directory, relative path of the file.
 base=$3 path=$3/$4
-cd -P -- "$1" || say gone
+cd -P -- "$1" || finish gone
 rm -rf -- "./$2"
 prune
-say gone
+finish gone

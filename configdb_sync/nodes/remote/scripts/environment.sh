@@ -1,8 +1,8 @@
-# What comes before all scripts: the agent's environment is the node's own, and these variables change what programs do.
+# Prepended to every script. The agent inherits the node's environment, and these variables change how programs behave.
 unset POSIXLY_CORRECT _POSIX2_VERSION QUOTING_STYLE GZIP CDPATH
 export LC_ALL=C
-# The agent's library collects what we print in a file below /tmp that every user of the node can open, and reads it by
-# its name when we are done. Another file takes its place, in case someone opened the first already.
+# The agent captures our output in a world-readable file below /tmp and reads it by name after we exit. Replace it with
+# a private file, because another user may already have opened the original.
 out=$(readlink "/proc/$$/fd/1") || out=
 case $out in
 */systemu_*/stdout)

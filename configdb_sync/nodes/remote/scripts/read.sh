@@ -1,20 +1,20 @@
-# Prints all settings files below some directories as one compressed stream, cut after so many characters.
-# Arguments: the most bytes of one file, the most characters to print, "cat" to print contents ("true" for none), the
-# most bytes of a hiera.yaml, three places where it may be, the directories. There are as few programs in it as can be:
-# starting them is what it takes.
+# Print all settings files below some directories as one base64-encoded gzip stream.
+# Arguments: maximum file size, maximum output size, "cat" to print contents or "true" to omit them, maximum size of
+# hiera.yaml, its three possible paths, the directories.
+# Starting processes dominates the run time, so this script starts as few as possible.
 #
-# In the stream: records that end in NUL, in any order after the first; at the very end "end".
-#   configdb-sync 1        the first one
-#   h BASE64               right behind it: the first hiera.yaml that is there, if any
-#   t PATH NUL TARGET      where a link or one of the directories leads, empty if nowhere; behind a link's target "\n."
-#   f KIND MODE OWNER GROUP SIZE TIME DEVICE INODE PATH     a directory, an entry named *.yaml, or what a link leads to
-#   x PATH                 a file that is larger than the most
-#   u PATH                 a directory that can't be listed
-#   s                      then lines of sha256sum of files named *.yaml, an empty line, and their contents in order
-# The script within is quoted: it holds no such quote, and no name is ever part of it. Find prints what it has before it
-# starts it.
-export large=$1 print=$3
-most=$2
+# The stream consists of NUL-terminated records, followed by "end". Only the first two have a fixed position.
+#   configdb-sync 1        the header
+#   h BASE64               the first hiera.yaml that exists, if any
+#   t PATH NUL TARGET      the target of a symlink (followed by "\n.") or of a given directory; empty if there is none
+#   f KIND MODE OWNER GROUP SIZE TIME DEVICE INODE PATH     a directory, a *.yaml entry, or the target of a symlink
+#   x PATH                 a file that exceeds the maximum size
+#   u PATH                 a directory that cannot be listed
+#   s                      followed by sha256sum lines for *.yaml files, an empty line, and their contents in order
+# The inner scripts are single-quoted, so they must not contain that quote. File names reach them only as arguments.
+# find flushes its own output before it starts them.
+export max_size=$1 printer=$3
+max_output=$2
 {
     printf 'configdb-sync 1\0'
     for file in "$5" "$6" "$7"; do
@@ -26,9 +26,9 @@ most=$2
     for directory do
         cd -P -- "$directory" && printf 't %s\0%s\0' "$directory" "$PWD" || printf 't %s\0\0' "$directory"
     done
-    form='f %y %m %U %G %s %T@ %D %i %p\0'
-    find -H "$@" -maxdepth 17 -name '*.yaml' -prune -type f -size "+${large}c" -printf 'x %p\0' \
-        -o \( -type l -o -name '*.yaml' -type f -printf "$form" \) -exec sh -c '
+    format='f %y %m %U %G %s %T@ %D %i %p\0'
+    find -H "$@" -maxdepth 17 -name '*.yaml' -prune -type f -size "+${max_size}c" -printf 'x %p\0' \
+        -o \( -type l -o -name '*.yaml' -type f -printf "$format" \) -exec sh -c '
             for name do
                 shift
                 if [ -L "$name" ]; then
@@ -39,7 +39,7 @@ most=$2
                     [ ! -d "$name" ] || kind=d
                     printf "f %s %s %s\0" "$kind" "$state" "$name"
                     size=${state#* * * }
-                    case $kind$name in f*.yaml) [ "${size%% *}" -le "$large" ] || continue ;; *) continue ;; esac
+                    case $kind$name in f*.yaml) [ "${size%% *}" -le "$max_size" ] || continue ;; *) continue ;; esac
                 fi
                 set -- "$@" "$name"
             done
@@ -47,12 +47,12 @@ most=$2
             printf "s\0"
             sha256sum -b -- "$@"
             echo
-            "$print" -- "$@"
+            "$printer" -- "$@"
             exit 0' sh {} + \
-        -o \( -type d -o -name '*.yaml' \) -printf "$form" ||
+        -o \( -type d -o -name '*.yaml' \) -printf "$format" ||
         find -H "$@" -maxdepth 16 -name '*.yaml' -prune -o -type d -exec sh -c '
             for directory do
                 ls -A -- "$directory" >/dev/null || printf "u %s\0" "$directory"
             done' sh {} +
     printf end
-} 2>/dev/null | gzip -1 | base64 -w 0 | head -c "$most"
+} 2>/dev/null | gzip -1 | base64 -w 0 | head -c "$max_output"

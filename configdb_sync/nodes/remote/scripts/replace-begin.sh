@@ -1,13 +1,13 @@
-# Makes ready to replace a file. Arguments: its path, where that leads, its sha256, the temporary directory, a link that
-# must lead there too (or nothing), its parts.
-path=$1 target=$2 sha256=$3 temporary=$4 link=$5
+# Prepare to replace a file.
+# Arguments: path, resolved path, SHA-256, staging directory, a symlink that must point to the file or "", part names.
+path=$1 target=$2 sha256=$3 staging=$4 link=$5
 shift 5
-[ -z "$link" ] || [ "$(readlink -f -- "$link")" = "$target" ] || say forbidden
-enter
-[ "$(digest "./$name")" = "$sha256" ] || say changed
+[ -z "$link" ] || [ "$(readlink -f -- "$link")" = "$target" ] || finish forbidden
+enter_directory
+[ "$(digest "./$name")" = "$sha256" ] || finish changed
 links=$(stat -c %h -- "./$name")
-[ "$links" = 1 ] || say linked "$links"
-begin "$@" || say failed
-cp --attributes-only --preserve=all -- "./$name" "./$temporary/new" || drop failed
-chmod 600 -- "./$temporary/new" || drop failed
-say ready
+[ "$links" = 1 ] || finish linked "$links"
+create_staging "$@" || finish failed
+cp --attributes-only --preserve=all -- "./$name" "./$staging/new" || abort failed
+chmod 600 -- "./$staging/new" || abort failed
+finish ready

@@ -1,23 +1,24 @@
-# Puts the new content in place. Arguments: path, target, sha256, sha256 of the new content, temporary directory, parts.
-path=$1 target=$2 sha256=$3 new=$4 temporary=$5
+# Move the uploaded content over a file.
+# Arguments: path, resolved path, old SHA-256, new SHA-256, staging directory, part names.
+path=$1 target=$2 sha256=$3 new_sha256=$4 staging=$5
 shift 5
-enter
-if [ ! -d "./$temporary" ]; then
-    # Asked twice, as after a lost connection: it may be done already.
-    [ "$(digest "./$name")" != "$new" ] || report
-    say lost
+enter_directory
+if [ ! -d "./$staging" ]; then
+    # The command may have been resent after a lost connection, in which case the file is already replaced.
+    [ "$(digest "./$name")" != "$new_sha256" ] || report_written
+    finish lost
 fi
-gather "$@"
-chown --reference="./$name" -- "./$temporary/new" && chmod --reference="./$name" -- "./$temporary/new" || drop failed
-form='%a %u %g'
-if labelled; then
-    form='%a %u %g %C'
-    [ "$(stat -c %C -- "./$temporary/new")" = "$(stat -c %C -- "./$name")" ] ||
-        chcon --reference="./$name" -- "./$temporary/new" || drop failed
+join_parts "$@"
+chown --reference="./$name" -- "./$staging/new" && chmod --reference="./$name" -- "./$staging/new" || abort failed
+format='%a %u %g'
+if has_selinux; then
+    format='%a %u %g %C'
+    [ "$(stat -c %C -- "./$staging/new")" = "$(stat -c %C -- "./$name")" ] ||
+        chcon --reference="./$name" -- "./$staging/new" || abort failed
 fi
-[ "$(stat -c "$form" -- "./$temporary/new")" = "$(stat -c "$form" -- "./$name")" ] || drop undressed
-settle "./$temporary/new" || drop failed
-unchanged && [ "$(stat -c %h -- "./$name")" = 1 ] || drop changed
-mv -fT -- "./$temporary/new" "./$name" || drop failed
-rm -rf -- "./$temporary"
-report
+[ "$(stat -c "$format" -- "./$staging/new")" = "$(stat -c "$format" -- "./$name")" ] || abort undressed
+fsync_path "./$staging/new" || abort failed
+is_unchanged && [ "$(stat -c %h -- "./$name")" = 1 ] || abort changed
+mv -fT -- "./$staging/new" "./$name" || abort failed
+rm -rf -- "./$staging"
+report_written
