@@ -135,7 +135,7 @@ def _parse_result(node_id: str, output: CommandOutput, request: RemovalRequest) 
     if environment is None:
         return NodeError(
             f"the node has the backend ({', '.join(paths)}), but its environment is unknown",
-            hint=f'select the node explicitly with `nodes="{node_id}"`',
+            hint=f'select the node explicitly with `node="{node_id}"`',
             node=node_id,
         )
     if request.explicit_nodes:

@@ -120,7 +120,7 @@ def test_over_tls_the_authority_must_be_right(doctor: Doctor, tmp_path: Path) ->
 
 def test_a_wrong_password_is_the_brokers_and_the_nodes_are_not_asked(doctor: Doctor) -> None:
     found = doctor(password="CANARY-wrong", code=ExitCode.NODES)
-    assert "refused user 'mcollective' at vhost 'mcollective'" in found["broker"]
+    assert "refused user 'mcollective' on vhost 'mcollective'" in found["broker"]
     assert "check user, password and vhost" in found["broker"]
     assert found["nodes"] == "unused: "
 
@@ -132,7 +132,7 @@ def test_an_exchange_that_is_not_there(doctor: Doctor) -> None:
 
 
 def test_a_broker_that_is_away(doctor: Doctor) -> None:
-    assert "the broker 127.0.0.1:1 can't be used" in doctor(port=1, code=ExitCode.NODES)["broker"]
+    assert "cannot connect to broker 127.0.0.1:1" in doctor(port=1, code=ExitCode.NODES)["broker"]
 
 
 def test_settings_that_are_not_there_are_an_error_only_if_they_were_named(product: Product, tmp_path: Path) -> None:
@@ -154,7 +154,7 @@ def test_each_node_that_fails_is_named(doctor: Doctor) -> None:
             assert found["nodes"] == "ok: 3 answer, both agents work, 6 settings files"
         with simulated(doctor.laboratory, "71", "72", bare="72", faults="71=exit:42"):
             found = doctor("--env", 5, "--nailgun", url, code=ExitCode.PARTIAL)
-    assert found["nodes"].startswith("failed: 3 of 3 can't be worked on: node 71: its command could not be started")
+    assert found["nodes"].startswith("failed: 3 of 3 can't be worked on: node 71: the command could not be started")
     assert "node 72: /etc/hiera does not exist; node 73: doesn't answer within" in found["nodes"]
 
 

@@ -124,7 +124,7 @@ def test_nodes_are_selected_by_any_name_or_role(product: Product, bus: Bus, monk
     named = remove(product, monkeypatch, None, "--node", "3")
     assert (named.code, named.out.splitlines()[0]) == (
         3,
-        "node 3: failed: belongs to environment 7 (nothing was changed on it)",
+        "node 3: failed: the node belongs to environment 7 (it was not changed)",
     )
 
 

@@ -92,7 +92,7 @@ def test_other_environments_are_left_alone(node: FuelNode, product: Product) -> 
     named = product(*wrong, "--node", "1")
     assert (named.code, named.out.splitlines()[0]) == (
         3,
-        "node 1: failed: belongs to environment 5 (nothing was changed on it)",
+        "node 1: failed: the node belongs to environment 5 (it was not changed)",
     )
     assert snapshot_contents(node.root) == there
 
@@ -105,7 +105,7 @@ def test_a_node_that_does_not_say_its_environment_must_be_named(node: FuelNode, 
     trees = node.root.parent
     done = product(*REMOVE, "--from", trees)
     assert (done.code, snapshot_contents(node.root)) == (3, there)
-    assert "doesn't say of which environment it is (name it: --node 1)" in done.out
+    assert "its environment is unknown" in done.out
     assert product(*REMOVE, "--from", trees, "--node", "1").code == 0
     assert secrets(node.root) == []
 
@@ -141,7 +141,7 @@ def test_trees_that_are_none(product: Product, tmp_path: Path) -> None:
     done = product(*REMOVE, "--from", tmp_path / "trees", "--node", "1,2,3")
     assert done.code == 3
     assert done.out.splitlines()[0] == "node 1: has nothing of the backend"
-    assert [line.endswith("is no directory of a node") for line in done.out.splitlines()] == [False, True, True, False]
+    assert [line.endswith("is not a node directory") for line in done.out.splitlines()] == [False, True, True, False]
     assert product(*REMOVE, "--from", tmp_path).code == 2
 
 
@@ -164,20 +164,20 @@ def test_the_whole_program_fits_into_a_command() -> None:
 
 
 def test_without_the_code_it_says_so(tmp_path: Path) -> None:
-    with pytest.raises(SettingsError, match="the Hiera backend's code isn't here"):
+    with pytest.raises(SettingsError, match="cannot read the Hiera backend's code"):
         build_removal_program(tmp_path)
 
 
 @pytest.mark.parametrize(
     ("stdout", "code", "what"),
     [
-        (b"", 0, "its answer can't be understood"),
-        (b"configdb-sync 1 []\n", 0, "its answer can't be understood"),
-        (b'configdb-sync 1 {"environment": true, "found": [], "own": null, "error": null}', 0, "can't be understood"),
-        (b'configdb-sync 1 {"environment": 5, "found": [1], "own": null, "error": null}', 0, "can't be understood"),
+        (b"", 0, "reply is malformed"),
+        (b"configdb-sync 1 []\n", 0, "reply is malformed"),
+        (b'configdb-sync 1 {"environment": true, "found": [], "own": null, "error": null}', 0, "reply is malformed"),
+        (b'configdb-sync 1 {"environment": 5, "found": [1], "own": null, "error": null}', 0, "reply is malformed"),
         (b'configdb-sync 1 {"environment": 5, "found": [], "own": null, "error": "a\\u001bb"}', 0, r"a\x1bb"),
-        (b"", 1, "its command failed"),
-        (b"", 124, "took too long"),
+        (b"", 1, "the command failed"),
+        (b"", 124, "timed out"),
     ],
 )
 def test_what_nodes_may_answer(stdout: bytes, code: int, what: str) -> None:
@@ -197,5 +197,5 @@ def test_a_node_without_ruby_says_so(tmp_path: Path) -> None:
     order = RemovalRequest(5, explicit_nodes=False, dry_run=False)
     (found,) = remove_over_bus(ShellRpc(path=str(tmp_path)), b"", ["46"], order, timeout=5)
     assert isinstance(found, NodeError)
-    assert found.message.endswith("it has no ruby")
+    assert found.message.endswith("ruby is not installed")
     assert not isinstance(found, RemovalResult)

@@ -190,7 +190,7 @@ def test_b17_a_host_that_drops_what_it_gets() -> None:
         start = time.monotonic()
         with (
             run_broker(reply_to_all) as fake,
-            pytest.raises(BrokerUnreachableError, match=r"no answer within 0\.5 s") as error,
+            pytest.raises(BrokerUnreachableError, match=r"no response within 0\.5 s") as error,
         ):
             ask(
                 BusRpc(
@@ -320,7 +320,7 @@ def test_a_broker_without_heartbeats_is_lost() -> None:
         assert link.receive(0.01) is None
         timer = threading.Timer(0.2, lambda: setattr(clock, "ahead", 5.0))
         timer.start()
-        with pytest.raises(BrokerLostError, match="no heartbeat either") as error:
+        with pytest.raises(BrokerLostError, match="no data or heartbeat") as error:
             link.receive(60)
         timer.join()
     assert error.value.phase == "call"
@@ -425,7 +425,7 @@ def test_an_error_of_the_broker_ends_the_call_with_its_words() -> None:
     ):
         ask(rpc, "1", "2")
     assert "internal_error: no exchange 'x' ***\\x1b[0m" in str(error.value)
-    assert "given up after losing 2 connections, no answer from 2 nodes: 1, 2" in str(error.value)
+    assert "after losing 2 connections, with no reply from 2 nodes: 1, 2" in str(error.value)
     assert PSK not in repr(error.value)
 
 

@@ -53,7 +53,7 @@ def test_one_that_does_not_deliver() -> None:
 
     with run_broker(silent) as fake:
         settings = fake.build_settings(connect_timeout=2)
-        with pytest.raises(BusError, match=r"took a message for mcollective_broadcast .* in time"):
+        with pytest.raises(BusError, match=r"accepted a message for mcollective_broadcast .* in time"):
             check_broker(settings.hosts[0], settings, SystemClock(), "doctor-1")
 
 

@@ -156,12 +156,12 @@ def test_switches(tmp_path: Path) -> None:
     [
         (without("connector"), "connector is 'activemq'"),
         (FUEL.replace("provider = psk", "provider = ssl"), "securityprovider is 'ssl'"),
-        (without("plugin.psk"), "has no plugin.psk and no variable MCOLLECTIVE_PSK"),
+        (without("plugin.psk"), "has no plugin.psk (add it to the file or set MCOLLECTIVE_PSK)"),
         (without("plugin.rabbitmq.pool.size"), "has no plugin.rabbitmq.pool.size"),
         (without("plugin.rabbitmq.pool.1.host"), "has no plugin.rabbitmq.pool.1.host"),
         (
             without("plugin.rabbitmq.pool.1.pass"),
-            "pool.1.password and no variable STOMP_PASSWORD",
+            "pool.1.password (add it to the file or set STOMP_PASSWORD)",
         ),
         (FUEL + "plugin.rabbitmq.pool.size = 0\n", "plugin.rabbitmq.pool.size is '0'"),
         (FUEL + "plugin.rabbitmq.pool.size = 999999\n", "plugin.rabbitmq.pool.size is '999999'"),
@@ -184,7 +184,7 @@ def test_what_cannot_be_used_is_named_without_secrets(tmp_path: Path, text: str,
 
 
 def test_a_file_that_is_not_there_is_named(tmp_path: Path) -> None:
-    with pytest.raises(SettingsError, match=r"none\.cfg can't be read: No such file or directory .name them with"):
+    with pytest.raises(SettingsError, match=r"none\.cfg: No such file or directory.*--mco-config"):
         read_config(tmp_path / "none.cfg", {}, identity="x", uid=0, limits=BusLimits())
 
 
@@ -209,5 +209,5 @@ def test_a_collective_and_one_address_for_all_broadcasts() -> None:
 @pytest.mark.parametrize("identity", ["", "a/b", "a b", "é", "1\n", "*"])
 def test_what_is_no_identity_is_no_address(identity: str) -> None:
     connector = RabbitMQConnector("master", 60)
-    with pytest.raises(BusError, match="is no identity"):
+    with pytest.raises(BusError, match="not a valid MCollective identity"):
         connector.route_to_node(identity, connector.build_reply_queue("x"))

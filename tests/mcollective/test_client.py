@@ -231,7 +231,7 @@ def test_b04_a_broker_that_is_lost_each_time_ends_the_call() -> None:
         peer.accept_login()
         peer.read()
 
-    with run_broker(lose) as fake, pytest.raises(BrokerLostError, match="no answer from 2 nodes") as error:
+    with run_broker(lose) as fake, pytest.raises(BrokerLostError, match="no reply from 2 nodes") as error:
         ask(fake, "1", "2", reconnects=2)
     assert fake.connections == 3
     assert error.value.phase == "call"
@@ -252,7 +252,7 @@ def test_what_must_not_be_done_twice_is_not_asked_again() -> None:
     missing = [name for name, one in outcomes.items() if isinstance(one, NoReply)]
     # Those that had been asked are left; the others were only due.
     assert missing
-    assert all("may have done it" in outcomes[name].reason for name in missing)  # type: ignore[union-attr]
+    assert all("may have executed it" in outcomes[name].reason for name in missing)  # type: ignore[union-attr]
     assert isinstance(outcomes["4"], Reply)
 
 
@@ -364,7 +364,7 @@ def test_a_reply_beyond_the_limit_spoils_that_node_alone() -> None:
         outcomes, counts = ask(fake, "1", "2", "3", clock=clock, frame_bytes=1 << 20)
     two = outcomes["2"]
     assert isinstance(two, NoReply)
-    assert "beyond the limit" in two.reason
+    assert "size limit" in two.reason
     assert isinstance(outcomes["3"], Reply)
     assert counts == ReplyCounts(unreadable=1)
 
@@ -385,7 +385,7 @@ def test_b11_a_request_carries_the_ttl_and_a_silent_node_the_hint() -> None:
     assert abs(sent[0].sent_at - time.time()) < TIMEOUT_SECONDS
     one = outcomes["1"]
     assert isinstance(one, NoReply)
-    assert "clock or ttl" in one.reason
+    assert "ttl of 4294957 s" in one.reason
 
 
 def wrapped(peer: Peer, clock: FastForwardClock | None = None) -> None:
@@ -414,7 +414,7 @@ def test_b13_base64_where_it_is_not_set_names_the_setting() -> None:
         outcomes, counts = ask(fake, "1", clock=clock)
     one = outcomes["1"]
     assert isinstance(one, NoReply)
-    assert "in base64, and plugin.rabbitmq.base64 is not set" in one.reason
+    assert "in base64, but plugin.rabbitmq.base64 is not set" in one.reason
     assert counts == ReplyCounts(unreadable=1)
 
 
@@ -433,7 +433,7 @@ def test_b13_no_base64_where_it_is_set_names_the_setting() -> None:
         outcomes, _ = ask(fake, "1", clock=clock, base64=True)
     one = outcomes["1"]
     assert isinstance(one, NoReply)
-    assert "not in base64, and plugin.rabbitmq.base64 is set" in one.reason
+    assert "not in base64, but plugin.rabbitmq.base64 is set" in one.reason
 
 
 def test_b18_a_silent_node_is_missing_and_the_others_are_not() -> None:
@@ -583,7 +583,7 @@ def test_what_is_no_identity_is_refused_before_anything_is_sent(identity: str) -
     with (
         run_broker(reply_to_all) as fake,
         BusRpc(fake.build_settings()) as rpc,
-        pytest.raises(BusError, match="is no identity"),
+        pytest.raises(BusError, match="not a valid MCollective identity"),
     ):
         rpc.call("a", "b", {}, ["1", identity], timeout=5)
     assert fake.connections == 0
@@ -591,12 +591,12 @@ def test_what_is_no_identity_is_refused_before_anything_is_sent(identity: str) -
 
 def test_a_request_beyond_the_limit_is_refused_before_anything_is_sent() -> None:
     with run_broker(reply_to_all) as fake, BusRpc(fake.build_settings()) as rpc:
-        with pytest.raises(MarshalError, match="more than 4000000") as error:
+        with pytest.raises(MarshalError, match="limit of 4000000") as error:
             rpc.call_each("a", "b", {"1": {}, "2": {"content": b"x" * 4_000_000}}, timeout=5)
         assert error.value.node == "2"
         with pytest.raises(MarshalError):
             rpc.call("a", "b", {"x": 1.5}, ["1"], timeout=5)
-        with BusRpc(fake.build_settings(base64=True)) as other, pytest.raises(MarshalError, match="a request of 42"):
+        with BusRpc(fake.build_settings(base64=True)) as other, pytest.raises(MarshalError, match="request is 42"):
             other.call("a", "b", {"content": b"x" * 3_200_000}, ["1"], timeout=5)
     assert fake.connections == 0
 

@@ -87,7 +87,7 @@ def test_debug_shows_the_bus_and_no_secret(
         options = ("--mco-config", config(tmp_path, fake.port), "--mco-timeout", "60")
         assert product("ping", "--debug", "-q", *options).err == ""
     lines = [record.getMessage() for record in caplog.records]
-    assert lines == [f"connected to broker 127.0.0.1:{fake.port}", "2 nodes answered a ping of all"]
+    assert lines == [f"connected to broker 127.0.0.1:{fake.port}", "2 nodes replied to the discovery ping"]
     assert not {PSK, PASSWORD} & {*caplog.text.split()}
 
 

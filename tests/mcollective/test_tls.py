@@ -73,7 +73,7 @@ def test_a_listener_that_stays_silent_where_tls_is_due(authority: Authority) -> 
 
     with run_broker(silent) as fake:
         start = time.monotonic()
-        with pytest.raises(BrokerUnreachableError, match="no answer within 1 s") as error:
+        with pytest.raises(BrokerUnreachableError, match="no response within 1 s") as error:
             BusRpc(trusting(authority, fake.port, limit=1)).discover(timeout=1)
         assert time.monotonic() - start < SOON
     assert error.value.phase == "handshake"

@@ -122,7 +122,7 @@ def test_no_token_is_sent_where_none_is_wanted(small: Nailgun, client: Clients) 
 
 def test_without_a_login_it_says_what_to_set(nailgun: Nailgun, client: Clients) -> None:
     """U3: on every release even the version is told only to those who are logged in."""
-    with pytest.raises(AccessError, match=r"wants a login.*plugin's settings.*OS_USERNAME") as caught:
+    with pytest.raises(AccessError, match=r"requires a login.*plugin's settings.*OS_USERNAME") as caught:
         client(nailgun.url, None).get_version()
     assert get_exit_code(caught.value) is ExitCode.ACCESS
     assert nailgun.requests == [("/api/version", None)]
@@ -138,7 +138,7 @@ def test_a_token_that_nailgun_refuses_is_another_keystones(nailgun: Nailgun, cli
 @pytest.mark.parametrize("asked", ["Basic realm=x", "Bearer", ""])
 def test_who_wants_another_login_than_keystones_gets_no_token(small: Nailgun, client: Clients, asked: str) -> None:
     small.handlers["/version"] = _as("", 401, "text/html", WWW_Authenticate=asked)
-    with pytest.raises(NailgunResponseError, match="wants no token of Keystone's"):
+    with pytest.raises(NailgunResponseError, match="does not accept Keystone tokens"):
         client(small.url, FixedToken("CANARY")).get_version()
     assert {token for _, token in small.requests} == {None}
 
@@ -310,14 +310,14 @@ class TestRedirects:
     def test_what_leads_to_another_host_is_refused(self, small: Nailgun, client: Clients) -> None:
         small.token = "CANARY"
         elsewhere = small.url.replace("127.0.0.1", "localhost").replace("http:", "https:")
-        with serve_redirects(elsewhere, []) as url, pytest.raises(NailgunResponseError, match="isn't followed"):
+        with serve_redirects(elsewhere, []) as url, pytest.raises(NailgunResponseError, match="not followed"):
             client(url, FixedToken("CANARY")).list_nodes(5)
         assert small.requests == []
 
     def test_what_leads_to_plain_http_is_refused(self, small: Nailgun, client: Clients) -> None:
         small.token = "CANARY"
         seen: list[tuple[str, str | None]] = []
-        with serve_redirects(small.url, seen) as url, pytest.raises(NailgunResponseError, match="isn't followed"):
+        with serve_redirects(small.url, seen) as url, pytest.raises(NailgunResponseError, match="not followed"):
             client(url, FixedToken("CANARY")).list_nodes(5)
         assert small.requests == []
         assert {token for _, token in seen} == {None}

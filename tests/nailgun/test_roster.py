@@ -27,7 +27,7 @@ def test_a_node_can_be_worked_on_while_it_is_deployed(status: str) -> None:
         ({"status": "discover"}, "operating system"),
         ({"status": "provisioning"}, "operating system"),
         ({"status": "removing"}, "deleted"),
-        ({"pending_deletion": True}, "deleted"),
+        ({"pending_deletion": True}, "pending deletion"),
         ({"online": False}, "offline"),
     ],
 )
@@ -46,7 +46,7 @@ def test_a_node_is_found_by_its_fqdn_whatever_its_case() -> None:
         ("46", "node-9.example.com", "has no node"),
         ("46", "node-47.example.com", "as 47"),
         ("99", "node-1.example.com", "as 46"),
-        ("46", None, "no fact fqdn"),
+        ("46", None, "no fqdn fact"),
         ("master", "fuel.example.com", "Fuel Master"),
     ],
 )

@@ -61,7 +61,7 @@ def test_a_place_without_nodes_is_named_with_what_was_expected(tmp_path: Path, c
     with pytest.raises(SettingsError) as caught:
         open_nodes(place).list_ids()
     assert str(place) in str(caught.value)
-    assert "a directory with node-<id>/etc/hiera in it is expected" in str(caught.value)
+    assert "node-<id>/etc/hiera" in str(caught.value)
 
 
 def test_a_place_that_goes_away_is_an_error_for_each_node(tmp_path: Path) -> None:
@@ -146,15 +146,17 @@ def test_only_the_allowed_places_are_written(tmp_path: Path) -> None:
     files = read_node(nodes).files
     before = snapshot(tmp_path)
     for path in ("shadow.yaml", "beside.yaml"):
-        with pytest.raises(NodeFileError, match=rf"node 46, file {path}: leads to /etc/.*, which may not be written"):
+        with pytest.raises(
+            NodeFileError, match=rf"node 46, file {path}: resolves to /etc/.*, which may not be written"
+        ):
             nodes.write("46", path, NEW, files[path])
     for path in ("directory/new.yaml", "directory/deep/new.yaml"):
-        with pytest.raises(NodeFileError, match=r"leads to /etc/hiera-more/.*, which may not be written"):
+        with pytest.raises(NodeFileError, match=r"resolves to /etc/hiera-more/.*, which may not be written"):
             nodes.write("46", path, NEW, None)
     other = DirectoryNodes(tmp_path, env=17)
     with pytest.raises(
         NodeFileError,
-        match=r"writable allows /etc/hiera, /etc/astute\.yaml, /etc/fuel/cluster/17, /etc/<role>\.yaml",
+        match=r"writable setting allows /etc/hiera, /etc/astute\.yaml, /etc/fuel/cluster/17, /etc/<role>\.yaml",
     ):
         other.write("46", "astute.yaml", NEW, files["astute.yaml"])
     with pytest.raises(NodeFileError, match="which may not be written"):
@@ -166,7 +168,7 @@ def test_only_the_allowed_places_are_written(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("place", ["etc/hiera", "", "/etc/../root", "./x"])
 def test_an_allowed_place_must_be_an_absolute_path(tmp_path: Path, place: str) -> None:
-    with pytest.raises(SettingsError, match="writable is not valid"):
+    with pytest.raises(SettingsError, match="writable setting is invalid"):
         DirectoryNodes(tmp_path, env=16, writable=[place])
 
 
@@ -190,7 +192,7 @@ def test_an_allowed_place_must_be_an_absolute_path(tmp_path: Path, place: str) -
 def test_an_odd_path_is_never_written(tmp_path: Path, path: str) -> None:
     create_node(tmp_path)
     before = snapshot(tmp_path)
-    with pytest.raises(NodeFileError, match="can't be a settings file"):
+    with pytest.raises(NodeFileError, match="not a valid path"):
         open_nodes(tmp_path).write("46", path, NEW, None)
     assert snapshot(tmp_path) == before
 
@@ -255,10 +257,10 @@ def test_what_is_there_is_never_replaced_by_a_new_file(tmp_path: Path) -> None:
     nodes = open_nodes(tmp_path)
     for path, error, text in (
         ("astute.yaml", FileChangedError, "was created by someone else"),
-        ("dangling.yaml", NodeFileError, "is a link to /etc/hiera/nothing"),
+        ("dangling.yaml", NodeFileError, "is a symlink to /etc/hiera/nothing"),
         ("directory.yaml", FileChangedError, "was created by someone else"),
-        ("file/x.yaml", NodeFileError, "in the way and is no directory"),
-        ("nowhere/x.yaml", NodeFileError, r"can't be written|in the way"),
+        ("file/x.yaml", NodeFileError, "is not a directory"),
+        ("nowhere/x.yaml", NodeFileError, r"can't be written|is not a directory"),
     ):
         with pytest.raises(error, match=text):
             nodes.write("46", path, NEW, None)
@@ -292,7 +294,7 @@ def test_a_link_is_never_removed_nor_what_it_leads_to(tmp_path: Path) -> None:
     create_node(tmp_path)
     before = snapshot(tmp_path)
     nodes = open_nodes(tmp_path)
-    with pytest.raises(NodeFileError, match="only a file that was created here can be removed"):
+    with pytest.raises(NodeFileError, match="only files that configdb-sync created"):
         nodes.remove("46", read_node_file(nodes, "astute.yaml"))
     assert snapshot(tmp_path) == before
 
@@ -302,7 +304,7 @@ def test_a_file_with_a_second_name_outside_is_not_written(tmp_path: Path) -> Non
     (tmp_path / "outside.yaml").write_bytes(ASTUTE)
     os.link(tmp_path / "outside.yaml", node / "etc/hiera/globals.yaml")
     nodes = open_nodes(tmp_path)
-    with pytest.raises(NodeFileError, match=r"has 2 names \(hard links\)"):
+    with pytest.raises(NodeFileError, match=r"has 2 hard links"):
         nodes.write("46", "globals.yaml", NEW, read_node_file(nodes, "globals.yaml"))
     assert (tmp_path / "outside.yaml").read_bytes() == ASTUTE
 

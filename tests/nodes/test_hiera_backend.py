@@ -57,7 +57,7 @@ def test_nothing_is_left_on_nodes(laboratory: Laboratory, server: Server, produc
         again = product(*REMOVE, *bus, "--node", "1,2,9", "--mco-timeout", 2)
         assert again.code == 3
         assert sorted(again.out.splitlines())[:2] == [f"node {name}: has nothing of the backend" for name in (1, 2)]
-        assert "node 9: failed: doesn't answer" in again.out
+        assert "node 9: failed: the node did not respond" in again.out
         log = "".join(node.log for node in laboratory.nodes.values())
         new_lines = set(log.splitlines()) - earlier_lines
         assert new_lines

@@ -248,7 +248,9 @@ def test_a_daemon_killed_between_upload_and_rename_leaves_a_whole_file(
 
     monkeypatch.setattr(Agents, "upload", upload_and_kill)
     short = MCollectiveNodes(nodes._rpc, env=ENVIRONMENT, timeout=5)
-    with pytest.raises(NodeFileError, match=r"node 121, file globals\.yaml: can't be written: the node doesn't answer"):
+    with pytest.raises(
+        NodeFileError, match=r"node 121, file globals\.yaml: can't be written: the node did not respond"
+    ):
         short.write("121", "globals.yaml", b"ours: 1\n", file)
     monkeypatch.undo()
     path = trees / "121/root/etc/hiera/globals.yaml"
@@ -271,7 +273,7 @@ def test_a_node_that_is_down_is_named_and_the_others_go_on(
         found = list(short.read(NODES))
         errors = [item for item in found if isinstance(item, NodeError)]
         assert [error.node for error in errors] == ["125"]
-        assert "doesn't answer: no reply within 5 s" in errors[0].message
+        assert "did not respond: no reply within 5 s" in errors[0].message
         done = run("sync", "--node", "121,125", "--mco-timeout", 5, "--format", "json")
         assert done.code == 3
         assert {node["node"]: len(node["problems"]) for node in done.json["nodes"]} == {"121": 0, "125": 1}
@@ -292,7 +294,7 @@ def test_a_broker_that_goes_away_fails_what_is_left_and_a_later_run_converges(
     assert len(rest) == 3
     for item in rest:
         assert isinstance(item, NodeSnapshot) or "broker" in item.message
-    with pytest.raises(NodeFileError, match=r"node 121, file globals\.yaml: can't be written: the broker"):
+    with pytest.raises(NodeFileError, match=r"node 121, file globals\.yaml: can't be written: .*broker"):
         nodes.write("121", "globals.yaml", b"ours: 1\n", file)
     lab.broker.start()
     lab.wait_for_nodes()
@@ -306,6 +308,6 @@ def test_a_key_that_differs_names_every_node(lab: Laboratory, trees: Path, produ
     config.write_text(lab.config.read_text().replace(lab.psk, "another-key"))
     done = product("plan", "--env", ENVIRONMENT, "--from", "mcollective", "--mco-config", config)
     assert done.code == 8
-    assert "no node answers on the bus within 5 s" in done.err
+    assert "no node responded on the bus within 5 s" in done.err
     assert "another-key" not in done.err
     assert done.out == ""

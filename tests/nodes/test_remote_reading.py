@@ -97,12 +97,12 @@ def test_each_file_that_cant_be_read_is_a_fault_and_the_others_go_on(tmp_path: P
     found = read(node, ReadLimits(file_bytes=100))
     assert sorted(found.files) == ["astute.yaml", "full.yaml"]
     assert whats(found) == {
-        "dangling.yaml": "is a link to /etc/hiera/nothing.yaml, which isn't there",
-        "deeper.yaml": "is a link that leads nowhere",
+        "dangling.yaml": "is a symlink to /etc/hiera/nothing.yaml, which does not exist",
+        "deeper.yaml": "is a broken symlink",
         "fifo.yaml": "is not a regular file",
         "directory.yaml": "is not a regular file",
         "large.yaml": "is larger than 100 bytes",
-        "loop.yaml": "is a link that leads nowhere",
+        "loop.yaml": "is a broken symlink",
         "socket.yaml": "is not a regular file",
         "to-fifo.yaml": "is not a regular file",
         "to-large.yaml": "is larger than 100 bytes",
@@ -168,7 +168,7 @@ def test_hostile_names_confuse_nobody(tmp_path: Path) -> None:
             "s\\x01.yaml",
             "tab\\x09.yaml",
         ],
-        "has a name that is not plain UTF-8 text",
+        "the name is not printable UTF-8",
     )
 
 
@@ -192,9 +192,9 @@ def test_links_to_directories_are_followed_by_a_further_command(tmp_path: Path) 
     }
     assert whats(found) == {
         "nowhere/": "can't be read: No such file or directory",
-        "plugins/deep/b.yaml": "leads to the same file as plugins/a.yaml, /etc/elsewhere/a.yaml",
-        "plugins/deep/back/": "is a link to a directory that it lies in",
-        "round/": "is a link to a directory that it lies in",
+        "plugins/deep/b.yaml": "resolves to the same file as plugins/a.yaml, /etc/elsewhere/a.yaml",
+        "plugins/deep/back/": "is a symlink to one of its parent directories",
+        "round/": "is a symlink to one of its parent directories",
     }
 
 
@@ -214,7 +214,7 @@ def test_a_directory_too_deep_is_a_fault(tmp_path: Path) -> None:
     (deep / "q/y.yaml").write_text("y: 1\n")
     found = read(node)
     assert "a/b/c/d/e/f/g/h/i/j/k/l/m/n/o/p/x.yaml" in found.files
-    assert whats(found) == {"a/b/c/d/e/f/g/h/i/j/k/l/m/n/o/p/q/": "lies more than 16 directories deep"}
+    assert whats(found) == {"a/b/c/d/e/f/g/h/i/j/k/l/m/n/o/p/q/": "is nested more than 16 directories deep"}
 
 
 def test_a_node_without_the_directory_is_an_error(tmp_path: Path) -> None:
@@ -250,7 +250,7 @@ def test_more_than_a_node_may_have_is_a_fault(tmp_path: Path) -> None:
         (node / f"etc/hiera/{name}.yaml").write_bytes(b"#" * 100)
     found = read(node, ReadLimits(node_bytes=240))
     assert len(found.files) == 3
-    assert set(whats(found).values()) == {"was not read: the node's files are larger than 240 bytes together"}
+    assert set(whats(found).values()) == {"was not read, because the node's files exceed 240 bytes in total"}
 
 
 class Changing:
@@ -295,7 +295,7 @@ def test_a_file_that_changes_for_ever_is_a_fault(tmp_path: Path) -> None:
             break
         path.write_bytes(path.read_bytes()[1:])
     assert isinstance(found, NodeSnapshot)
-    assert (list(found.files), whats(found)) == (["astute.yaml"], {"a.yaml": "is being written at this moment"})
+    assert (list(found.files), whats(found)) == (["astute.yaml"], {"a.yaml": "kept changing while it was being read"})
 
 
 def test_a_file_that_goes_or_becomes_something_else_between_pieces_is_a_fault(tmp_path: Path) -> None:
@@ -316,7 +316,7 @@ def test_a_file_that_goes_or_becomes_something_else_between_pieces_is_a_fault(tm
     assert isinstance(found, NodeSnapshot)
     assert sorted(found.files) == ["a.yaml", "astute.yaml"]
     assert whats(found) == {
-        "b.yaml": "is not there any more",
+        "b.yaml": "no longer exists",
         "c.yaml": "is not a regular file",
         "d.yaml": "is larger than 33554432 bytes",
     }
@@ -350,7 +350,7 @@ def test_a_command_ends_by_itself(tmp_path: Path) -> None:
     reading = RemoteNodeReader("46", CommandBuilder(timeout=1, root=str(node)))
     found = reading.feed(shell.run(reading.build_first_command(), path))
     assert isinstance(found, NodeError)
-    assert "its command took too long and was ended" in str(found)
+    assert "timed out" in str(found)
     assert not mark.exists()
 
 
@@ -363,7 +363,7 @@ def test_what_is_missing_on_a_node_is_said(tmp_path: Path) -> None:
     reading = RemoteNodeReader("46", CommandBuilder(root=str(node)))
     found = reading.feed(shell.run(reading.build_first_command(), str(few)))
     assert isinstance(found, NodeError)
-    assert "its settings files can't be read" in str(found)
+    assert "cannot read the settings files" in str(found)
 
 
 def test_a_directory_that_cant_be_listed_and_a_file_that_cant_be_read() -> None:
@@ -441,12 +441,12 @@ def test_commands_hold_paths_alone_and_fit_in_one_argument(tmp_path: Path) -> No
     ("output", "text"),
     [
         (CommandOutput(b"", b"", 42), "could not be started (exit code 42)"),
-        (CommandOutput(b"", b"", 124), "took too long and was ended"),
+        (CommandOutput(b"", b"", 124), "timed out"),
         (CommandOutput(b"", b"sh: 1: timeout: not found\n", 127), "failed (exit code 127): sh: 1: timeout: not found"),
         (CommandOutput(b"", b"x\n\x1b[31m" + b"y" * 300, 1), "failed (exit code 1): \\x1b[31m" + "y" * 100),
-        (CommandOutput(b"", b"", 0), "printed only a part"),
+        (CommandOutput(b"", b"", 0), "listing is truncated"),
         (CommandOutput(b"?", b"", 0), "is not base64"),
-        (CommandOutput(b"AAAA", b"", 0), "is not compressed as it should be"),
+        (CommandOutput(b"AAAA", b"", 0), "is not valid gzip"),
     ],
 )
 def test_an_answer_that_isnt_ours_is_an_error_of_that_node(output: CommandOutput, text: str) -> None:

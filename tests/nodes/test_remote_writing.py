@@ -210,13 +210,13 @@ def test_only_the_allowed_places_are_written(node: Path) -> None:
     before = snapshot(node)
     rpc.requests.clear()
     for path in ("shadow.yaml", "beside.yaml"):
-        with pytest.raises(NodeFileError, match=rf"node 46, file {path}: leads to /etc/.*, which may not be"):
+        with pytest.raises(NodeFileError, match=rf"node 46, file {path}: resolves to /etc/.*, which may not be"):
             nodes.write("46", path, NEW, found.files[path])
         with pytest.raises(NodeFileError, match="which may not be written"):
             nodes.remove("46", found.files[path])
     assert not rpc.requests
     for path in ("directory/new.yaml", "directory/deep/new.yaml"):
-        with pytest.raises(NodeFileError, match=r"leads to /etc/hiera-more/.*, which may not be written .*16"):
+        with pytest.raises(NodeFileError, match=r"resolves to /etc/hiera-more/.*, which may not be written .*16"):
             nodes.write("46", path, NEW, None)
     assert snapshot(node) == before
 
@@ -224,7 +224,7 @@ def test_only_the_allowed_places_are_written(node: Path) -> None:
 @pytest.mark.parametrize("path", ["", "x", "/x.yaml", "../x.yaml", "a\nb.yaml", "a\\b.yaml", "\udcff.yaml"])
 def test_an_odd_path_is_never_written(node: Path, path: str) -> None:
     rpc = ShellRpc()
-    with pytest.raises(NodeFileError, match="can't be a settings file"):
+    with pytest.raises(NodeFileError, match="not a valid path"):
         nodes_at(node, rpc).write("46", path, NEW, None)
     assert not rpc.requests
 
@@ -256,7 +256,7 @@ def test_what_the_agent_refuses_is_never_sent(node: Path, path: str) -> None:
         nodes.write("46", place, NEW, None)
         return
     before = snapshot(node)
-    with pytest.raises(NodeFileError, match=r"can't be written: (its path on the node is too long|the agent takes)"):
+    with pytest.raises(NodeFileError, match=r"can't be written: (the path is too long|the upload agent rejects)"):
         nodes.write("46", place, NEW, None)
     assert snapshot(node) == before
     assert not [agent for agent, _ in rpc.requests if agent == "uploadfile"]
@@ -300,10 +300,10 @@ def test_what_is_there_is_never_replaced_by_a_new_file(node: Path) -> None:
     nodes = nodes_at(node)
     for path, error, text in (
         ("astute.yaml", FileChangedError, "was created by someone else"),
-        ("dangling.yaml", NodeFileError, "is a link to a file that isn't there"),
+        ("dangling.yaml", NodeFileError, "is a symlink to a file that does not exist"),
         ("directory.yaml", FileChangedError, "was created by someone else"),
-        ("file/x.yaml", NodeFileError, "a part of its path is no directory"),
-        ("nowhere/x.yaml", NodeFileError, "a part of its path is no directory"),
+        ("file/x.yaml", NodeFileError, "is not a directory"),
+        ("nowhere/x.yaml", NodeFileError, "is not a directory"),
     ):
         with pytest.raises(error, match=text):
             nodes.write("46", path, NEW, None)
@@ -326,7 +326,7 @@ def test_a_link_is_never_removed_nor_what_it_leads_to(node: Path) -> None:
     nodes = nodes_at(node)
     file = file_of(nodes, "astute.yaml")
     before = snapshot(node)
-    with pytest.raises(NodeFileError, match="only a file that was created here can be removed"):
+    with pytest.raises(NodeFileError, match="only files that configdb-sync created"):
         nodes.remove("46", file)
     assert snapshot(node) == before
 
@@ -336,7 +336,7 @@ def test_a_file_with_a_second_name_is_not_written(node: Path) -> None:
     os.link(node / "outside.yaml", node / "etc/hiera/globals.yaml")
     nodes = nodes_at(node)
     before = snapshot(node)
-    with pytest.raises(NodeFileError, match=r"has 2 names \(hard links\)"):
+    with pytest.raises(NodeFileError, match=r"has 2 hard links"):
         nodes.write("46", "globals.yaml", NEW, file_of(nodes, "globals.yaml"))
     assert snapshot(node) == before
 
@@ -392,7 +392,7 @@ def test_a_part_that_arrives_cut_is_not_put_in_place(node: Path) -> None:
     nodes = nodes_at(node, ShellRpc(intercept=on_upload(cut)))
     before = snapshot(node)
     for path, expected in (("astute.yaml", file_of(nodes, "astute.yaml")), ("override/new.yaml", None)):
-        with pytest.raises(NodeFileError, match=rf"node 46, file {path}: what arrived on the node isn't what was sent"):
+        with pytest.raises(NodeFileError, match=rf"node 46, file {path}: the upload was corrupted"):
             nodes.write("46", path, NEW, expected)
         assert snapshot(node) == before
 
@@ -400,8 +400,8 @@ def test_a_part_that_arrives_cut_is_not_put_in_place(node: Path) -> None:
 @pytest.mark.parametrize(
     ("outcome", "text"),
     [
-        (NoReply("46", "no reply within 60 s"), "the node doesn't answer: no reply within 60 s"),
-        (ErrorReply("46", 1, "exists"), "the node its agent failed: exists .code 1"),
+        (NoReply("46", "no reply within 60 s"), "the node did not respond: no reply within 60 s"),
+        (ErrorReply("46", 1, "exists"), "the agent failed: exists .code 1"),
         (ErrorReply("46", 4, "Cannot validate input content"), "Cannot validate input content .code 4"),
         (ErrorReply("46", 5, "No space left on device @ io_write"), "No space left on device @ io_write .code 5"),
     ],
@@ -498,7 +498,7 @@ def test_a_node_that_lies_about_what_it_wrote_is_found_out(node: Path) -> None:
         return Reply(identity, {"stdout": said, "stderr": b"", "exit_code": 0})
 
     nodes = nodes_at(node, ShellRpc(intercept=lie))
-    with pytest.raises(NodeFileError, match="has another content right after it was written"):
+    with pytest.raises(NodeFileError, match="content differs right after it was written"):
         nodes.write("46", "astute.yaml", NEW, file_of(nodes, "astute.yaml"))
 
 
@@ -520,9 +520,9 @@ def test_an_answer_that_isnt_ours_fails_that_file(node: Path, said: bytes) -> No
         return Reply(identity, {"stdout": said, "stderr": b"", "exit_code": 0})
 
     nodes = nodes_at(node, ShellRpc(intercept=answer))
-    with pytest.raises(NodeFileError, match="the node's answer can't be understood"):
+    with pytest.raises(NodeFileError, match="reply is malformed"):
         nodes.write("46", "astute.yaml", NEW, file_of(nodes, "astute.yaml"))
-    with pytest.raises(NodeFileError, match="the node's answer can't be understood"):
+    with pytest.raises(NodeFileError, match="reply is malformed"):
         nodes.write("46", "x.yaml", NEW, None)
 
 
@@ -536,14 +536,14 @@ def test_a_directory_that_a_node_makes_up_is_never_written_to(node: Path, direct
         return Reply(identity, {"stdout": b"configdb-sync 1 ready\n" + named + b"\n", "stderr": b"", "exit_code": 0})
 
     nodes = nodes_at(node, ShellRpc(intercept=answer))
-    with pytest.raises(NodeFileError, match=r"which may not be written|not plain"):
+    with pytest.raises(NodeFileError, match=r"which may not be written|not printable"):
         nodes.write("46", "x.yaml", NEW, None)
 
 
 def test_a_command_that_takes_too_long_ends_and_the_file_stays(node: Path, tmp_path: Path) -> None:
     rpc = ShellRpc(path=wrap_program(tmp_path, "cp", "sleep 30"))
     nodes = nodes_at(node, rpc, timeout=1)
-    with pytest.raises(NodeFileError, match="its command took too long and was ended"):
+    with pytest.raises(NodeFileError, match="timed out"):
         nodes.write("46", "astute.yaml", NEW, file_of(nodes, "astute.yaml"))
     assert (node / TARGET).read_bytes() == ASTUTE
     rpc.path = ShellRpc().path
@@ -640,7 +640,5 @@ def test_a_read_only_file_system_is_named(small_disk: Path) -> None:
     file = file_of(nodes, "astute.yaml")
     subprocess.run(["mount", "-o", "remount,ro", str(small_disk)], check=True)
     for path, expected in (("astute.yaml", file), ("override/new.yaml", None), ("new.yaml", None)):
-        with pytest.raises(
-            NodeFileError, match=f"file {path}: can't be written: Read-only file system .*read-only on the node"
-        ):
+        with pytest.raises(NodeFileError, match=f"file {path}: can't be written: Read-only file system .*remount"):
             nodes.write("46", path, NEW, expected)

@@ -51,7 +51,7 @@ def test_a_directory_with_nodes_that_nailgun_does_not_know() -> None:
     assert [type(one).__name__ for one in found] == ["SkippedNode", "SkippedNode", "NodeRead", "NodeRead"]
     left_out = {one.node_id: one.reason for one in found if isinstance(one, SkippedNode)}
     assert "offline" in left_out["2"]
-    assert "isn't at somewhere" in left_out["10"]
+    assert "not found at somewhere" in left_out["10"]
     assert place.reads == ["1", "30"]
     assert place.asked == 1  # asking may take as long as the bus's patience
 

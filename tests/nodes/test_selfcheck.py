@@ -60,16 +60,16 @@ def test_a_clock_that_is_ahead_or_behind() -> None:
 @pytest.mark.parametrize(
     ("one", "other", "said"),
     [
-        (NoReply("1", "no reply"), THERE, "doesn't answer: no reply"),
-        (ErrorReply("1", 5, "no method"), THERE, "its agent failed: no method"),
+        (NoReply("1", "no reply"), THERE, "did not respond: no reply"),
+        (ErrorReply("1", 5, "no method"), THERE, "the agent failed: no method"),
         (shell(b"", 42), THERE, "could not be started"),
         (shell(b"", 1, b"sh: gzip: not found"), THERE, "gzip: not found"),
         (shell(b"configdb-sync 1\0t /etc/hiera\0\0end"), THERE, "/etc/hiera does not exist"),
         (shell(b"configdb-sync 1\0t /etc/hiera\0/etc/hiera\0u /etc/hiera/x\0end"), THERE, "1 directories below"),
-        (shell(b"nonsense\0"), THERE, "doesn't begin as it should"),
-        (shell(), NoReply("1", "no reply"), "its agent uploadfile can't be used: doesn't answer"),
-        (shell(), ErrorReply("1", 4, "no such input"), "its agent uploadfile can't be used: its agent failed"),
-        (shell(), Reply("1", {"msg": b"File was uploaded!"}), "overwrote what it must not"),
+        (shell(b"nonsense\0"), THERE, "expected header"),
+        (shell(), NoReply("1", "no reply"), "uploadfile agent is not working: the node did not respond"),
+        (shell(), ErrorReply("1", 4, "no such input"), "uploadfile agent is not working: the agent failed"),
+        (shell(), Reply("1", {"msg": b"File was uploaded!"}), "should have rejected"),
     ],
 )
 def test_what_is_wrong_is_said(one: Outcome, other: Outcome, said: str) -> None:

@@ -56,13 +56,13 @@ def test_each_file_that_cant_be_read_is_a_fault_and_the_others_go_on(tmp_path: P
     assert count_open_descriptors() == before
     assert sorted(found.files) == ["astute.yaml", "full.yaml"]
     assert {path: fault.message for path, fault in found.errors.items()} == {
-        "bad\\xff.yaml": "has a name that is not plain UTF-8 text",
-        "dangling.yaml": "is a link to /etc/hiera/nothing.yaml, which isn't there",
+        "bad\\xff.yaml": "the name is not printable UTF-8",
+        "dangling.yaml": "is a symlink to /etc/hiera/nothing.yaml, which does not exist",
         "deeper.yaml": "can't be read: No such file or directory",
         "fifo.yaml": "is not a regular file",
         "directory.yaml": "is not a regular file",
         "large.yaml": "is larger than 100 bytes",
-        "line\\x0abreak.yaml": "has a name that is not plain UTF-8 text",
+        "line\\x0abreak.yaml": "the name is not printable UTF-8",
         "loop.yaml": "can't be read: Too many levels of symbolic links",
         "socket.yaml": "is not a regular file",
         "to-fifo.yaml": "is not a regular file",
@@ -83,7 +83,7 @@ def test_a_directory_that_cant_be_listed_is_a_fault_for_all_below_it(tmp_path: P
     assert found.find_error("plugins/ldap.yaml") is found.errors["plugins/"]
     assert found.find_error("plugins/deep/ldap.yaml") is found.errors["plugins/"]
     assert found.find_error("override/plugins.yaml") is None
-    assert found.errors["override/again/"].message == "is a link to a directory that it lies in"
+    assert found.errors["override/again/"].message == "is a symlink to one of its parent directories"
 
 
 def test_a_link_to_a_directory_is_followed_as_on_the_node(tmp_path: Path) -> None:
@@ -109,7 +109,7 @@ def test_one_file_by_two_paths_is_read_once(tmp_path: Path) -> None:
     (hiera / "zz.yaml").symlink_to("../astute.yaml")
     found = read_node(open_nodes(tmp_path))
     assert sorted(found.files) == ["astute.yaml", "globals.yaml"]
-    assert found.errors["alias.yaml"].message == "leads to the same file as globals.yaml, /etc/hiera/globals.yaml"
+    assert found.errors["alias.yaml"].message == "resolves to the same file as globals.yaml, /etc/hiera/globals.yaml"
     assert "same file as astute.yaml" in found.errors["zz.yaml"].message
 
 
@@ -122,9 +122,9 @@ def test_hostile_depth_number_and_size_are_bounded(tmp_path: Path) -> None:
         (place / "x.yaml").write_bytes(b"a: 1\n")
     found = read_node(open_nodes(tmp_path))
     assert len(found.files) == 17
-    assert [fault.message for fault in found.errors.values()] == ["lies more than 16 directories deep"]
+    assert [fault.message for fault in found.errors.values()] == ["is nested more than 16 directories deep"]
     found = read_node(DirectoryNodes(tmp_path, env=16, limits=ReadLimits(entries=5)))
-    assert [fault.message for fault in found.errors.values()] == ["holds more than 5 entries"]
+    assert [fault.message for fault in found.errors.values()] == ["the Hiera directory has more than 5 entries"]
     small = DirectoryNodes(tmp_path, env=16, limits=ReadLimits(node_bytes=len(ASTUTE) + 5))
     assert sorted(read_node(small).files) == ["astute.yaml", "d/x.yaml"]
 
@@ -149,10 +149,10 @@ def test_a_node_without_the_directory_is_an_error_for_that_node(tmp_path: Path) 
             "node 49: .*node-49 can't be opened",
             "node 50: .*node-50 can't be opened",
             "node 51: .*node-51 can't be opened: No such file",
-            r"node \.\./46: can't be the name",
-            "node : can't be the name",
-            r"node a\\x00b: can't be the name",
-            r"node 46\\x0a: can't be the name",
+            r"node \.\./46: the node ID is not a valid",
+            "node : the node ID is not a valid",
+            r"node a\\x00b: the node ID is not a valid",
+            r"node 46\\x0a: the node ID is not a valid",
         ],
         strict=True,
     ):

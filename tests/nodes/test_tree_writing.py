@@ -141,7 +141,7 @@ def test_what_reads_back_differently_is_not_taken(directory: Directory, monkeypa
     monkeypatch.setattr(
         tree_writing, "_write_all", lambda descriptor, content: os.write(descriptor, content[:-1] + b"?")
     )
-    with pytest.raises(NodeFileError, match="reads back differently"):
+    with pytest.raises(NodeFileError, match="read back differs"):
         tree_writing.replace(directory.descriptor, directory.look(), NEW)
     assert directory.file.read_bytes() == OLD
     assert directory.names() == ["x.yaml"]
@@ -198,7 +198,7 @@ def test_a_change_just_before_the_rename_is_reported_and_never_overwritten(
 
 def test_a_file_with_two_names_is_refused(directory: Directory, tmp_path: Path) -> None:
     os.link(directory.file, tmp_path / "second")
-    with pytest.raises(NodeFileError, match="has 2 names"):
+    with pytest.raises(NodeFileError, match="has 2 hard links"):
         tree_writing.replace(directory.descriptor, directory.look(), NEW)
     assert (tmp_path / "second").read_bytes() == OLD
 
@@ -257,7 +257,7 @@ def test_a_label_that_cant_be_kept_keeps_the_old_file(directory: Directory, monk
         raise PermissionError(errno.EPERM, os.strerror(errno.EPERM))
 
     monkeypatch.setattr(os, "setxattr", refuse)
-    with pytest.raises(NodeFileError, match=r"its attribute security\.selinux can't be kept"):
+    with pytest.raises(NodeFileError, match=r"attribute security\.selinux"):
         tree_writing.replace(directory.descriptor, live, NEW)
     assert directory.file.read_bytes() == OLD
 

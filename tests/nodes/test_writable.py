@@ -76,7 +76,7 @@ def test_the_file_of_a_role_that_astute_yaml_does_not_lead_to_is_left_alone(
     file = file_of(way, "other.yaml")
     before = snapshot(node)
     with pytest.raises(
-        NodeFileError, match=r"leads to /etc/other-role\.yaml, .*the setting writable allows /etc/hiera,"
+        NodeFileError, match=r"resolves to /etc/other-role\.yaml, .*writable setting allows /etc/hiera,"
     ):
         way.write("46", "other.yaml", NEW, file)
     assert snapshot(node) == before
@@ -89,7 +89,7 @@ def test_only_a_plain_name_is_a_role(nodes: Open, node: Path) -> None:
         link(node / "etc/astute.yaml", target)
         link(node / "etc/hiera/astute.yaml", "../astute.yaml")
         way = nodes()
-        with pytest.raises(NodeFileError, match="the setting writable allows"):
+        with pytest.raises(NodeFileError, match="writable setting allows"):
             way.write("46", "astute.yaml", NEW, file_of(way))
         assert (node / "etc" / target).read_bytes() == ASTUTE
 
@@ -113,7 +113,7 @@ def test_another_environments_directory_is_never_written(nodes: Open, node: Path
     link(node / "etc/hiera/astute.yaml", "../astute.yaml")
     way = nodes()
     file = file_of(way)
-    with pytest.raises(NodeFileError, match=r"cluster/17/astute\.yaml.*writable allows .*/etc/fuel/cluster/16"):
+    with pytest.raises(NodeFileError, match=r"cluster/17/astute\.yaml.*writable setting allows .*/etc/fuel/cluster/16"):
         way.write("46", "astute.yaml", NEW, file)
     assert nodes(env=17).write("46", "astute.yaml", NEW, file).content == NEW
 
@@ -123,12 +123,12 @@ def test_what_the_setting_names_is_written_and_nothing_else(nodes: Open, node: P
     (node / "srv/plugin.yaml").write_bytes(b"x: 1\n")
     link(node / "etc/hiera/plugin.yaml", "../../srv/plugin.yaml")
     link(node / "etc/hiera/directory", "../../srv/directory")
-    with pytest.raises(NodeFileError, match="the setting writable allows"):
+    with pytest.raises(NodeFileError, match="writable setting allows"):
         nodes().write("46", "directory/new.yaml", NEW, None)
     way = nodes(["/srv/"])
     assert way.write("46", "plugin.yaml", NEW, file_of(way, "plugin.yaml")).content == NEW
     assert way.write("46", "directory/new.yaml", NEW, None).target == "/srv/directory/new.yaml"
-    with pytest.raises(NodeFileError, match=r"the setting writable allows /srv\)"):
+    with pytest.raises(NodeFileError, match=r"writable setting allows /srv\)"):
         way.write("46", "astute.yaml", NEW, file_of(way))
 
 
@@ -155,7 +155,7 @@ def test_what_the_setting_names_is_written_and_nothing_else(nodes: Open, node: P
     ],
 )
 def test_what_would_open_more_than_it_says_is_refused(place: str) -> None:
-    with pytest.raises(SettingsError, match="writable is not valid"):
+    with pytest.raises(SettingsError, match="writable setting is invalid"):
         parse_writable_setting(["/etc/hiera", place], 16)
 
 

@@ -28,7 +28,7 @@ def test_from_the_package(master: Jail, tmp_path: Path) -> None:
             before = snapshot_contents(root)
             assert node.last_line("on").startswith("ok:")
     done = master.run(REMOVE)
-    assert (done.returncode, "there is no ruby on this machine" in done.stderr) == (2, True), done
+    assert (done.returncode, "ruby is not installed" in done.stderr) == (2, True), done
     shutil.copy(ruby, master.root / "usr/bin/ruby")
     done = master.run(REMOVE)
     assert done.returncode == 0, done.stdout + done.stderr

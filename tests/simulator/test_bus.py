@@ -78,21 +78,21 @@ def errors(items: Sequence[NodeSnapshot | NodeError]) -> dict[str, str]:
 
 
 WRONG = {
-    "silent": "doesn't answer: no reply within 10 s",
-    "mute": "doesn't answer: no reply within 10 s",
-    "delay:30": "doesn't answer: no reply within 10 s",
-    "wrong-hash": "doesn't answer: no valid reply within 10 s",
-    "wrong-request": "doesn't answer: no reply within 10 s",
-    "foreign:2": "doesn't answer: no reply within 10 s",
-    "foreign:99": "doesn't answer: no reply within 10 s",
-    "code:1": "its agent failed: simulated failure 1 (code 1)",
-    "code:4": "its agent failed: simulated failure 4 (code 4)",
-    "code:5": "its agent failed: simulated failure 5 (code 5)",
-    "exit:42": "its settings files can't be read: its command could not be started (exit code 42)",
-    "exit:124": "its settings files can't be read: its command took too long and was ended",
-    "binary": "its settings files can't be read: what it printed is not base64",
-    "oversize:3000000": "its settings files can't be read: what it printed is not compressed as it should be",
-    "oversize:20000000": "doesn't answer: no valid reply within 10 s; in its name came a message of 20",
+    "silent": "did not respond: no reply within 10 s",
+    "mute": "did not respond: no reply within 10 s",
+    "delay:30": "did not respond: no reply within 10 s",
+    "wrong-hash": "did not respond: no valid reply within 10 s",
+    "wrong-request": "did not respond: no reply within 10 s",
+    "foreign:2": "did not respond: no reply within 10 s",
+    "foreign:99": "did not respond: no reply within 10 s",
+    "code:1": "the agent failed: simulated failure 1 (code 1)",
+    "code:4": "the agent failed: simulated failure 4 (code 4)",
+    "code:5": "the agent failed: simulated failure 5 (code 5)",
+    "exit:42": "the command could not be started (exit code 42)",
+    "exit:124": "timed out",
+    "binary": "is not base64",
+    "oversize:3000000": "is not valid gzip",
+    "oversize:20000000": "did not respond: no valid reply within 10 s; discarded one reply: the message exceeds",
 }
 
 
@@ -129,12 +129,12 @@ def test_a_silent_node_is_not_discovered_and_a_mute_one_is(lab: Laboratory) -> N
 @pytest.mark.parametrize(
     ("fault", "text"),
     [
-        ("partial", "what arrived on the node isn't what was sent"),
-        ("mute", "the node doesn't answer: no reply within 2 s"),
+        ("partial", "the upload was corrupted"),
+        ("mute", "the node did not respond: no reply within 2 s"),
         ("code:5", "simulated failure 5"),
-        ("exit:42", "its command could not be started"),
-        ("binary", "the node's answer can't be understood"),
-        ("oversize:3000000", "the node's answer can't be understood"),
+        ("exit:42", "the command could not be started"),
+        ("binary", "reply is malformed"),
+        ("oversize:3000000", "reply is malformed"),
     ],
 )
 def test_a_write_that_goes_wrong_leaves_the_file(lab: Laboratory, fault: str, text: str) -> None:
@@ -237,12 +237,12 @@ def test_the_command(lab: Laboratory) -> None:
     with subprocess.Popen(simulator(lab, "--simulate", "50"), stdout=subprocess.PIPE, text=True) as process:
         try:
             assert process.stdout is not None
-            assert "50 nodes answer on 127.0.0.1:" in process.stdout.readline()
+            assert "50 nodes are running on 127.0.0.1:" in process.stdout.readline()
             found = run([sys.executable, "-m", "configdb_sync", "ping", *PING, "--mco-config", str(lab.config)])
             assert json.loads(found.stdout)["missing"] == ["51"], found.stderr
             refused = run(simulator(lab, "--simulate", "3"))
             assert refused.returncode == 2
-            assert "nodes of these names answer on this bus: 1, 2, 3" in refused.stderr
+            assert "IDs are already in use on this bus: 1, 2, 3" in refused.stderr
         finally:
             os.kill(process.pid, signal.SIGTERM)
         assert process.wait(60) == 0
@@ -255,7 +255,7 @@ def test_the_command_on_a_broker_of_its_own(lab: Laboratory) -> None:
         try:
             assert process.stdout is not None
             config = process.stdout.readline().split("--mco-config ")[1].strip()
-            assert "3 nodes answer on 127.0.0.1:" in process.stdout.readline()
+            assert "3 nodes are running on 127.0.0.1:" in process.stdout.readline()
             asked = ("--node", "1,2,3", "--mco-timeout", "3", "--format", "json", "--mco-config", config)
             found = run([sys.executable, "-m", "configdb_sync", "ping", *asked])
             assert json.loads(found.stdout)["missing"] == ["2"], found.stderr
@@ -266,12 +266,12 @@ def test_the_command_on_a_broker_of_its_own(lab: Laboratory) -> None:
 
 def test_trees_of_ones_own(tmp_path: Path, lab: Laboratory) -> None:
     refused = run(simulator(lab, "--from", str(tmp_path)))
-    assert (refused.returncode, "holds no node-<id> directories" in refused.stderr) == (2, True)
+    assert (refused.returncode, "contains no node-<id> directories" in refused.stderr) == (2, True)
     create_node(tmp_path, "46")
     with subprocess.Popen(simulator(lab, "--from", str(tmp_path)), stdout=subprocess.PIPE) as process:
         try:
             assert process.stdout is not None
-            assert process.stdout.readline().startswith(b"1 nodes answer on ")
+            assert process.stdout.readline().startswith(b"1 nodes are running on ")
             with asked(lab) as nodes:
                 (found,) = nodes.read(["46"])
                 assert isinstance(found, NodeSnapshot)

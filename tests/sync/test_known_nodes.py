@@ -51,7 +51,7 @@ def test_a_node_whose_id_is_another_one_in_nailgun_fails_alone(product: Product,
     code, nodes = sync(product, nailgun, trees)
     assert code == ExitCode.PARTIAL
     assert "as 12, its facts say uid 2" in problems(nodes["2"])
-    assert nodes["12"]["notes"] == [f"skipped: Nailgun has it, but it isn't at directory:{trees}"]
+    assert nodes["12"]["notes"] == [f"skipped: Nailgun lists it, but it was not found at directory:{trees}"]
 
 
 @pytest.mark.parametrize(

@@ -29,7 +29,7 @@ def build_node_trees(count: int | None, environment: int, directory: Path | None
         return {str(number): Tree(build_sample_tree(str(number), environment)) for number in range(1, (count or 4) + 1)}
     found = sorted(directory.glob("node-*"), key=lambda path: natural_sort_key(path.name))
     if not found:
-        raise SettingsError(f"{directory} holds no node-<id> directories", hint="give a directory of node trees")
+        raise SettingsError(f"{directory} contains no node-<id> directories", hint="give a directory of node trees")
     try:
         return {path.name.removeprefix("node-"): Tree(load_tree(path)) for path in found[:count]}
     except OSError as error:
@@ -48,7 +48,7 @@ def run_simulator(settings: BusSettings, trees: Mapping[str, Tree], faults: Sequ
         signal.signal(number, lambda *_: stop.set())
     host = settings.hosts[0]
     Simulator(settings, nodes, SystemClock()).run(
-        stop.is_set, lambda: click.echo(f"{len(trees)} nodes answer on {host}; end with Ctrl-C")
+        stop.is_set, lambda: click.echo(f"{len(trees)} nodes are running on {host}; end with Ctrl-C")
     )
     click.echo(f"{nodes.request_count} requests")
 
@@ -58,4 +58,4 @@ def _check_identities_unused(settings: BusSettings, identities: set[str]) -> Non
         there = identities & set(bus.discover(timeout=_DISCOVERY_SECONDS))
     if there:
         names = ", ".join(sorted(there, key=natural_sort_key)[:5])
-        raise SettingsError(f"nodes of these names answer on this bus: {names}", hint="use a broker of your own")
+        raise SettingsError(f"IDs are already in use on this bus: {names}", hint="use a broker of your own")
