@@ -75,14 +75,14 @@ def test_move_to_new_master_keeps_overrides_and_writes_nothing(
     assert {path: facts for path, facts in snapshot_contents(trees).items() if "node-4" not in path} == original
 
 
-@pytest.mark.parametrize("point", ["run-begun", "after-upload", "after-record", "after-write", "node-done"])
+@pytest.mark.parametrize("point", ["run-started", "after-upload", "after-record", "after-write", "node-done"])
 def test_backup_of_interrupted_run_can_be_resumed(
     product: Product, new_master: Product, tmp_path: Path, point: str
 ) -> None:
     """The run is killed before the backup. The old master then finishes it, so the nodes are ahead of the backup."""
     trees = create_node_trees(tmp_path / "trees", "1", "2")
     sync = ("sync", "--env", 5, "--from", trees)
-    if point not in {"run-begun", "after-upload"}:
+    if point not in {"run-started", "after-upload"}:
         run_ok(product, *sync)
         run_ok(
             product,

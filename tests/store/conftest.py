@@ -15,7 +15,7 @@ from tests.support.clocks import ManualClock
 
 
 @pytest.fixture(params=["sqlite", "postgresql"])
-def own_url(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[str]:
+def store_url(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[str]:
     """The URL of an empty database."""
     if request.param == "sqlite":
         yield f"sqlite:///{tmp_path}/own.sqlite"
@@ -27,9 +27,9 @@ def own_url(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[str]:
 
 
 @pytest.fixture
-def own_database(own_url: str) -> Iterator[Database]:
+def store_database(store_url: str) -> Iterator[Database]:
     """The product's own database, its tables made."""
-    with closing(open_store(own_url)) as database:
+    with closing(open_store(store_url)) as database:
         yield database
 
 

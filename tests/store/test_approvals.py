@@ -38,8 +38,8 @@ def test_changes_come_back_as_they_were(found: list[UnsafeChange]) -> None:
     assert decode_changes(encode_changes(found)) == tuple(found)
 
 
-def test_exactly_what_was_withheld_is_let_through_once(own_database: Database, clock: ManualClock) -> None:
-    approvals = Approvals(own_database, clock)
+def test_exactly_what_was_withheld_is_let_through_once(store_database: Database, clock: ManualClock) -> None:
+    approvals = Approvals(store_database, clock)
     approvals.withhold(5, "req-1", [ONE, TWO])
     assert approvals.list_approved(5) == (frozenset(), frozenset())
     assert approvals.approve(BOTH, "ann") == 2
@@ -58,17 +58,17 @@ def test_exactly_what_was_withheld_is_let_through_once(own_database: Database, c
 
 
 def test_a_digest_that_only_a_plan_showed_is_known_when_a_run_finds_it(
-    own_database: Database, clock: ManualClock
+    store_database: Database, clock: ManualClock
 ) -> None:
-    approvals = Approvals(own_database, clock)
+    approvals = Approvals(store_database, clock)
     assert approvals.approve(BOTH, "ann") is None
     assert approvals.list_approved(5) == (frozenset(), frozenset({BOTH}))
     approvals.attach_changes(5, [ONE, TWO])
     assert approvals.list_approved(5) == (frozenset({ONE, TWO}), frozenset())
 
 
-def test_an_approval_does_not_last_for_ever(own_database: Database, clock: ManualClock) -> None:
-    approvals = Approvals(own_database, clock)
+def test_an_approval_does_not_last_for_ever(store_database: Database, clock: ManualClock) -> None:
+    approvals = Approvals(store_database, clock)
     approvals.withhold(5, "req-1", [ONE])
     approvals.approve(hash_unsafe_changes([ONE]), "ann")
     for number in range(APPROVAL_LIFETIME_RUNS):
@@ -80,8 +80,8 @@ def test_an_approval_does_not_last_for_ever(own_database: Database, clock: Manua
 
 
 @pytest.mark.parametrize("years", [-30, 30])
-def test_a_wrong_clock_takes_no_approval_away(own_database: Database, clock: ManualClock, years: int) -> None:
-    approvals = Approvals(own_database, clock)
+def test_a_wrong_clock_takes_no_approval_away(store_database: Database, clock: ManualClock, years: int) -> None:
+    approvals = Approvals(store_database, clock)
     approvals.withhold(5, "req-1", [ONE])
     approvals.approve(hash_unsafe_changes([ONE]), "ann")
     clock.sleep(years * 365 * 86400)
@@ -90,6 +90,6 @@ def test_a_wrong_clock_takes_no_approval_away(own_database: Database, clock: Man
 
 
 @pytest.mark.parametrize("digest", ["", "0123", "0123456789AB", "'; drop --xx"])
-def test_what_is_no_digest_is_refused(own_database: Database, clock: ManualClock, digest: str) -> None:
+def test_what_is_no_digest_is_refused(store_database: Database, clock: ManualClock, digest: str) -> None:
     with pytest.raises(UnsafeError, match="no digest"):
-        Approvals(own_database, clock).approve(digest, "ann")
+        Approvals(store_database, clock).approve(digest, "ann")

@@ -17,8 +17,8 @@ FAILED = Finding(5, FindingKind.RUN_FAILED, "the last run ended with DIED")
 
 
 @pytest.fixture
-def findings(own_database: Database, clock: ManualClock) -> FindingStore:
-    return FindingStore(own_database, clock)
+def findings(store_database: Database, clock: ManualClock) -> FindingStore:
+    return FindingStore(store_database, clock)
 
 
 def test_the_same_is_the_same_until_it_is_settled_and_again_after(findings: FindingStore, clock: ManualClock) -> None:

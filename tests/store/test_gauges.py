@@ -33,8 +33,8 @@ def values(database: Database, clock: ManualClock) -> dict[str, float]:
 
 
 @pytest.fixture
-def findings(own_database: Database, clock: ManualClock) -> FindingStore:
-    return FindingStore(own_database, clock)
+def findings(store_database: Database, clock: ManualClock) -> FindingStore:
+    return FindingStore(store_database, clock)
 
 
 def run(database: Database, clock: ManualClock, identity: str, outcome: str) -> None:
@@ -44,10 +44,10 @@ def run(database: Database, clock: ManualClock, identity: str, outcome: str) -> 
     journal.abort(outcome, ExitCode.PARTIAL, {})
 
 
-def test_an_environment_with_runs_and_no_round(own_database: Database, clock: ManualClock) -> None:
-    assert values(own_database, clock) == {}
-    run(own_database, clock, "req-1", "PARTIAL")
-    assert values(own_database, clock) == {
+def test_an_environment_with_runs_and_no_round(store_database: Database, clock: ManualClock) -> None:
+    assert values(store_database, clock) == {}
+    run(store_database, clock, "req-1", "PARTIAL")
+    assert values(store_database, clock) == {
         "5 last_run_timestamp_seconds": clock.now().timestamp(),
         "5 last_run_success": 0,
         "5 last_run_nodes_failed": 1,
@@ -55,7 +55,7 @@ def test_an_environment_with_runs_and_no_round(own_database: Database, clock: Ma
 
 
 def test_counts_of_the_round_and_of_what_is_so(
-    findings: FindingStore, own_database: Database, clock: ManualClock
+    findings: FindingStore, store_database: Database, clock: ManualClock
 ) -> None:
     now = clock.now()
     drift = Finding(5, FindingKind.DRIFT, "x", node="3", data_source="globals", count=4)
@@ -83,24 +83,24 @@ def test_counts_of_the_round_and_of_what_is_so(
         "5 findings override-expired": 1,
         "5 findings node-failed": 1,
     }
-    assert values(own_database, clock) == expected
+    assert values(store_database, clock) == expected
     clock.sleep(60)
     findings.resolve(5, {FindingKind.DRIFT}, {"3", "4"})
     findings.save_round(WatchRound(5, now, clock.now(), "CONFIGDB", "away"))
-    after = values(own_database, clock)
+    after = values(store_database, clock)
     assert (after["5 keys_drifted"], after["5 watch_success"]) == (0, 0), "at once, before the next round"
     assert after["5 watch_complete_timestamp_seconds"] == now.timestamp()
     findings.save_round(WatchRound(5, now, clock.now() + timedelta(1), SKIPPED, "a run is at work"))
-    assert values(own_database, clock)["5 watch_success"] == 1
+    assert values(store_database, clock)["5 watch_success"] == 1
 
 
 def test_the_environments_home_is_its_tenant(
-    findings: FindingStore, own_database: Database, clock: ManualClock
+    findings: FindingStore, store_database: Database, clock: ManualClock
 ) -> None:
     findings.save_round(WatchRound(5, clock.now(), clock.now(), "CONFIGDB", "away"))
-    with own_database.transaction() as one:
+    with store_database.transaction() as one:
         row = {"created": 1, "updated": 1}
         one.execute(sa.insert(TENANTS).values(id='ac"me', **row))
         number = one.execute(sa.select(TENANTS.c.number)).scalar_one()
         one.execute(sa.insert(HOLDINGS).values(tenant=number, environment=5, home=True, **row))
-    assert values(own_database, clock)['5ac"me watch_success'] == 0
+    assert values(store_database, clock)['5ac"me watch_success'] == 0

@@ -30,10 +30,10 @@ def make(
 
 
 @pytest.fixture
-def shared(own_database: Database, monkeypatch: pytest.MonkeyPatch) -> Database:
+def shared(store_database: Database, monkeypatch: pytest.MonkeyPatch) -> Database:
     """A database whose leases go by the test's clock, which stands still."""
     monkeypatch.setattr(module, "read_shared_time", lambda _, clock: clock.now().timestamp())
-    return own_database
+    return store_database
 
 
 def test_a_second_master_waits_and_is_told_who_works(shared: Database, clock: ManualClock) -> None:
@@ -83,9 +83,9 @@ def test_a_run_that_this_host_knows_to_be_over_is_not_waited_for(shared: Databas
     assert clock.elapsed == 0
 
 
-def test_one_of_many_gets_it(own_url: str) -> None:
+def test_one_of_many_gets_it(store_url: str) -> None:
     def take(number: int) -> bool:
-        with closing(open_store(own_url)) as database:
+        with closing(open_store(store_url)) as database:
             try:
                 Lease(database, "environment 5", f"req-{number}", f"host-{number}", SystemClock()).acquire(0)
             except BusyError:
@@ -96,12 +96,12 @@ def test_one_of_many_gets_it(own_url: str) -> None:
         assert sum(pool.map(take, range(16))) == 1
 
 
-def test_it_is_renewed_while_the_run_works(own_database: Database, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_it_is_renewed_while_the_run_works(store_database: Database, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(module, "RENEW_INTERVAL_SECONDS", 0.01)
-    lease = Lease(own_database, "environment 5", "req-1", "one", SystemClock())
+    lease = Lease(store_database, "environment 5", "req-1", "one", SystemClock())
 
     def until() -> float:
-        found = own_database.read(lambda connection: connection.execute(LEASES.select()).one())
+        found = store_database.read(lambda connection: connection.execute(LEASES.select()).one())
         return float(found.until)
 
     lease.acquire(0)
@@ -111,34 +111,34 @@ def test_it_is_renewed_while_the_run_works(own_database: Database, monkeypatch: 
         while until() == first and SystemClock().monotonic() < end:
             SystemClock().sleep(0.01)
         assert until() > first
-    assert own_database.read(lambda connection: connection.execute(LEASES.select()).all()) == []
+    assert store_database.read(lambda connection: connection.execute(LEASES.select()).all()) == []
 
 
 @pytest.mark.parametrize("days", [-31, 31])
 def test_a_clock_that_is_set_neither_frees_a_lease_nor_holds_it(
-    own_database: Database, clock: ManualClock, monkeypatch: pytest.MonkeyPatch, days: int
+    store_database: Database, clock: ManualClock, monkeypatch: pytest.MonkeyPatch, days: int
 ) -> None:
     shift = 0.0
     monkeypatch.setattr(module, "read_shared_time", lambda _, clock: clock.now().timestamp() + shift)
-    held = make(own_database, clock, "req-1")
+    held = make(store_database, clock, "req-1")
     held.acquire(0)
     shift = days * 86400.0
     with pytest.raises(BusyError, match="req-1"):
-        make(own_database, clock, "req-2", "two").acquire(LEASE_SECONDS / 2)
+        make(store_database, clock, "req-2", "two").acquire(LEASE_SECONDS / 2)
     held.check()
     held.renew()
-    make(own_database, clock, "req-2", "two").acquire(LEASE_SECONDS + 2)
+    make(store_database, clock, "req-2", "two").acquire(LEASE_SECONDS + 2)
 
 
 @pytest.mark.parametrize("days", [-31, 31])
 def test_a_row_whose_time_is_over_is_free_for_one_that_goes_by_the_clock(
-    own_database: Database, clock: ManualClock, monkeypatch: pytest.MonkeyPatch, days: int
+    store_database: Database, clock: ManualClock, monkeypatch: pytest.MonkeyPatch, days: int
 ) -> None:
     """One that ends later than any can was taken under another clock: it is free too."""
     shift = 0.0
     monkeypatch.setattr(module, "read_shared_time", lambda _, clock: clock.now().timestamp() + shift)
-    make(own_database, clock, "one").acquire(0)
-    other = make(own_database, clock, "two", "two")
+    make(store_database, clock, "one").acquire(0)
+    other = make(store_database, clock, "two", "two")
     other.trust_expiry = True
     assert (held := other.try_acquire()) is not None
     assert (held.holder, held.host) == ("one", "one")

@@ -16,16 +16,18 @@ from configdb_sync.store.schema import OVERRIDE_NOTES
 NOTE = {"place": "/", "data_source": "astute", "digest": "0", "author": "é", "time": "2026-01-01T00:00:00+00:00"}
 
 
-def test_notes_belong_to_one_environment_of_one_server(own_database: Database, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_notes_belong_to_one_environment_of_one_server(
+    store_database: Database, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(changes, "resolve_address", Mock())
     monkeypatch.setattr(changes, "rewrite", Mock())
     owners = [("http://a.example", 1), ("http://a.example", 2), ("http://b.example", 1)]
     body = compress_json({"notes": [{**NOTE, "key": ["a"]}, {**NOTE, "key": ["b"]}, {**NOTE, "key": []}, "malformed"]})
     rows = [{"server": server, "environment": id_, "body": body} for server, id_ in owners]
-    own_database.write(lambda connection: connection.execute(OVERRIDE_NOTES.insert(), rows))
-    stores = [LegacyStore(OverrideStorage(Mock(base=server), id_, {}), own_database) for server, id_ in owners]
+    store_database.write(lambda connection: connection.execute(OVERRIDE_NOTES.insert(), rows))
+    stores = [LegacyStore(OverrideStorage(Mock(base=server), id_, {}), store_database) for server, id_ in owners]
 
     stores[0].delete(lambda note: note.key == ("a",))
     assert [[note.key[0] for note in store.read()] for store in stores] == [["b"], ["a", "b"], ["a", "b"]]
     stores[0].delete(lambda _: True)
-    assert len(own_database.read(lambda connection: connection.execute(OVERRIDE_NOTES.select()).all())) == 2
+    assert len(store_database.read(lambda connection: connection.execute(OVERRIDE_NOTES.select()).all())) == 2

@@ -39,11 +39,11 @@ Begin = Callable[..., RunJournal]
 
 
 @pytest.fixture
-def begin(own_database: Database, clock: ManualClock) -> Begin:
+def begin(store_database: Database, clock: ManualClock) -> Begin:
     def new(run: str, **more: Any) -> RunJournal:
         clock.sleep(10)
         whole = more.pop("whole", True)
-        journal = RunJournal(own_database, replace(ABOUT, id=run, **more), clock, all_nodes=whole)
+        journal = RunJournal(store_database, replace(ABOUT, id=run, **more), clock, all_nodes=whole)
         journal.begin()
         return journal
 
@@ -51,8 +51,8 @@ def begin(own_database: Database, clock: ManualClock) -> Begin:
 
 
 @pytest.fixture
-def past(own_database: Database, clock: ManualClock) -> RunStore:
-    return RunStore(own_database, clock, LocalProcesses("one", lambda pid: pid == 7))
+def past(store_database: Database, clock: ManualClock) -> RunStore:
+    return RunStore(store_database, clock, LocalProcesses("one", lambda pid: pid == 7))
 
 
 def done(journal: RunJournal, report: NodeReport) -> None:
@@ -82,18 +82,18 @@ def test_a_run_is_remembered_with_its_report(begin: Begin, past: RunStore) -> No
 
 
 def test_a_run_is_at_work_as_long_as_its_lease_and_its_process_are_there(
-    begin: Begin, past: RunStore, own_database: Database, clock: ManualClock
+    begin: Begin, past: RunStore, store_database: Database, clock: ManualClock
 ) -> None:
     begin("req-1")
     assert past.find("req-1").outcome == DIED
-    Lease(own_database, "environment 5", "req-1", "one", clock).acquire(0)
+    Lease(store_database, "environment 5", "req-1", "one", clock).acquire(0)
     # PostgreSQL's own clock is far ahead of the test's.
-    if not own_database.is_postgresql:
+    if not store_database.is_postgresql:
         assert past.find("req-1").outcome == RUNNING
         clock.sleep(100)
     else:
         assert past.find("req-1").outcome == RUNNING
-        own_database.write(lambda connection: connection.exec_driver_sql("UPDATE leases SET until = 0"))
+        store_database.write(lambda connection: connection.exec_driver_sql("UPDATE leases SET until = 0"))
     assert past.find("req-1").outcome == DIED
     assert past.find_running(5) is None
 
@@ -127,7 +127,7 @@ def test_nodes_done_are_known_though_the_run_is_killed(begin: Begin, clock: Manu
 
 
 def test_older_runs_are_dropped_with_all_that_hangs_on_them(
-    begin: Begin, past: RunStore, own_database: Database
+    begin: Begin, past: RunStore, store_database: Database
 ) -> None:
     begin("req-other", environment=6)
     for number in range(6):
@@ -137,7 +137,7 @@ def test_older_runs_are_dropped_with_all_that_hangs_on_them(
 
     def rows(table: str) -> int:
         query = f"SELECT count(*) FROM {table}"
-        return int(own_database.read(lambda connection: connection.exec_driver_sql(query).scalar_one()))
+        return int(store_database.read(lambda connection: connection.exec_driver_sql(query).scalar_one()))
 
     assert rows("run_nodes") == rows("run_reports") == 3
 
@@ -171,17 +171,17 @@ def test_a_run_is_found_by_the_beginning_of_its_identity(begin: Begin, past: Run
 
 
 def test_data_sources_stand_as_runs_found_them(
-    begin: Begin, past: RunStore, own_database: Database, clock: ManualClock
+    begin: Begin, past: RunStore, store_database: Database, clock: ManualClock
 ) -> None:
     """S8: BUILD while a run is at work, ERROR with what went wrong, ACTIVE when all agrees; no BUILD for ever."""
     for name in THERE:
         record = Record("v", ("f",))
-        RecordStore(own_database, ABOUT.source, 5, "req-1").save(name, {"astute": record, "globals": record})
+        RecordStore(store_database, ABOUT.source, 5, "req-1").save(name, {"astute": record, "globals": record})
 
     def states() -> dict[str, tuple[SyncState, str]]:
-        return {name: (one.state, one.details) for name, one in read_source_states(own_database, past, 5).items()}
+        return {name: (one.state, one.details) for name, one in read_source_states(store_database, past, 5).items()}
 
-    lease = Lease(own_database, "environment 5", "req-1", "one", clock)
+    lease = Lease(store_database, "environment 5", "req-1", "one", clock)
     lease.acquire(0)
     journal = begin("req-1")
     building = (SyncState.BUILD, "run req-1 is at work")
@@ -201,13 +201,13 @@ def test_data_sources_stand_as_runs_found_them(
 
 
 def test_what_was_wrong_with_a_node_that_is_gone_is_forgotten(
-    begin: Begin, past: RunStore, own_database: Database
+    begin: Begin, past: RunStore, store_database: Database
 ) -> None:
     gone = node("9", errors.DocumentError("broken", data_source="astute"))
     finish(begin("req-1", whole=False), "req-1", gone)
-    assert read_source_states(own_database, past, 5)["astute"].state is SyncState.ERROR
+    assert read_source_states(store_database, past, 5)["astute"].state is SyncState.ERROR
     finish(begin("req-2"), "req-2", node("1"))
-    assert read_source_states(own_database, past, 5) == {}
+    assert read_source_states(store_database, past, 5) == {}
 
 
 def test_the_end_of_a_run_without_nodes_is_kept(begin: Begin, past: RunStore) -> None:

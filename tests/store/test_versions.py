@@ -29,8 +29,8 @@ Documents = dict[str, Json]
 
 
 @pytest.fixture
-def store(own_url: str) -> Iterator[VersionStore]:
-    with closing(VersionStore(lambda: open_store(own_url), 4, SystemClock())) as found:
+def store(store_url: str) -> Iterator[VersionStore]:
+    with closing(VersionStore(lambda: open_store(store_url), 4, SystemClock())) as found:
         yield found
 
 
@@ -120,10 +120,10 @@ def test_any_text_of_a_user_can_be_kept(store: VersionStore) -> None:
     assert store.get_content(KEY, 1) == {"\0\ud800": "\ud800"}
 
 
-def test_many_at_once_lose_nothing(own_url: str) -> None:
+def test_many_at_once_lose_nothing(store_url: str) -> None:
     """Threads of a run on their own documents with contents in common, and several masters on one document."""
     places = [dataclasses.replace(PLACE, levels=(("nodes", str(node)),)) for node in range(8)]
-    masters = [VersionStore(lambda: open_store(own_url), 100, SystemClock()) for _ in range(2)]
+    masters = [VersionStore(lambda: open_store(store_url), 100, SystemClock()) for _ in range(2)]
 
     def work(number: int) -> None:
         store = masters[number % 2]

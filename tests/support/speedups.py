@@ -64,7 +64,7 @@ def replay_migrations(upgrade: Callable[..., None]) -> Callable[..., None]:
     @functools.wraps(upgrade)
     def wrapper(connection: sqlalchemy.Connection, tables: bootstrap.TableSet, *args: Any) -> None:
         driver: Any = connection.connection.driver_connection
-        if connection.dialect.name != "sqlite" or sqlalchemy.inspect(connection).has_table(tables.version_table):
+        if connection.dialect.name != "sqlite" or sqlalchemy.inspect(connection).get_table_names():
             upgrade(connection, tables, *args)
         elif tables in recordings:
             for statement in recordings[tables]:

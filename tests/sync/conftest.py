@@ -8,10 +8,10 @@ import pytest
 
 from tests.configdb.legacy import legacy_url
 from tests.nailgun.conftest import create_small_nailgun
-from tests.store.conftest import clock, own_url
+from tests.store.conftest import clock, store_url
 from tests.support.nailgun import Nailgun, serve_with_login
 
-__all__ = ["clock", "legacy_url", "own_url"]
+__all__ = ["clock", "legacy_url", "store_url"]
 
 
 @pytest.fixture

@@ -341,11 +341,11 @@ class TestStages:
 
 
 class TestPastRuns:
-    def test_on_either_database(self, product: Product, sync: Sync, own_url: str) -> None:
-        assert sync("--database", own_url).code == ExitCode.OK
-        listed = product("history", "list", "--database", own_url, "--format", "json").json["entries"]
+    def test_on_either_database(self, product: Product, sync: Sync, store_url: str) -> None:
+        assert sync("--database", store_url).code == ExitCode.OK
+        listed = product("history", "list", "--database", store_url, "--format", "json").json["entries"]
         assert [run["outcome"] for run in listed] == ["OK"]
-        assert "all in sync" in product("history", "show", "last", "--database", own_url).out
+        assert "all in sync" in product("history", "show", "last", "--database", store_url).out
 
     def test_are_listed_and_shown(self, product: Product, sync: Sync, trees: Path) -> None:
         assert sync().code == ExitCode.OK

@@ -28,7 +28,7 @@ from tests.watch.conftest import by_hand
 
 
 @contextmanager
-def own_database(product: Product) -> Iterator[Database]:
+def store_database(product: Product) -> Iterator[Database]:
     with closing(open_store(f"sqlite:///{product.state / 'configdb-sync.sqlite'}")) as database:
         yield database
 
@@ -154,7 +154,7 @@ def running(database: Database) -> Iterator[None]:
 
 def test_an_environment_with_a_run_at_work_is_left_alone(synced: Product, trees: Path) -> None:
     by_hand(trees)
-    with own_database(synced) as database, running(database):
+    with store_database(synced) as database, running(database):
         (found,) = look(synced, trees, code=ExitCode.OK)
         assert (found["outcome"], found["findings"]) == ("SKIPPED", [])
         assert "left alone, nothing to report (run req-at-work is at work)" in synced("watch", "--last").out
@@ -180,7 +180,7 @@ def test_a_run_that_began_meanwhile_is_not_taken_for_drift(
 
 
 def test_never_two_at_once(synced: Product, trees: Path) -> None:
-    with own_database(synced) as database:
+    with store_database(synced) as database:
         lease = Lease(database, LEASE_NAME, "req-other", "elsewhere", SystemClock())
         lease.acquire(0)
         done = synced("watch", "--from", trees)
