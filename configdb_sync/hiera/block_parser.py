@@ -1,14 +1,16 @@
-"""Top-level keys with their value, JSON, digest and type marks, made once per distinct block of text."""
+"""Parse YAML blocks into top-level key entries (value, JSON text, digest and type marks), with caching."""
 
 from __future__ import annotations
 
 import hashlib
 import json
 import threading
-from collections import OrderedDict
 from collections.abc import Hashable, Mapping
 from dataclasses import dataclass, field
+from operator import itemgetter
 from typing import Generic, TypeVar
+
+from cachetools import LRUCache
 
 from configdb_sync.common.jsonvalues import Json, dumps, dumps_canonical
 from configdb_sync.hiera.builder import Anchor, Value, parse_yaml
@@ -25,52 +27,60 @@ from configdb_sync.hiera.type_marks import KeyCollisionError, key_to_json, to_js
 T = TypeVar("T")
 
 _MIN_SPLIT_CHARS = 6000
-"""A piece of at least so many characters is cut further; parsing a smaller one is faster than cutting it."""
+"""Chunks of at least this size are split further. Parsing a smaller chunk is faster than splitting it."""
 
 _MAX_SPLIT_DEPTH = 4
 
 MAX_JSON_BYTES = 1 << 26
-"""Longest JSON text of one document, in bytes; only aliases and escapes could make one."""
+"""Maximum size of a document as JSON. Only aliases and escapes can inflate a file this much."""
 
 
 class BlockCache(Generic[T]):
-    """Remembers values by key as long as the sum of their costs stays within ``budget``. Safe for threads.
+    """A thread-safe LRU cache that limits the total cost of its values to ``max_cost``."""
 
-    The least recently used go first.
-    """
-
-    def __init__(self, budget: int) -> None:
-        self.cost = 0
-        self._budget = budget
-        self._held: OrderedDict[Hashable, tuple[T, int]] = OrderedDict()
+    def __init__(self, max_cost: int) -> None:
+        self._cache: LRUCache[Hashable, tuple[T, int]] = LRUCache(max_cost, getsizeof=itemgetter(1))
         self._lock = threading.Lock()
 
+    @property
+    def cost(self) -> float:
+        """The total cost of the cached values."""
+        return self._cache.currsize
+
+    @property
+    def max_cost(self) -> float:
+        """The limit on ``cost``."""
+        return self._cache.maxsize
+
     def get(self, key: Hashable) -> T | None:
-        """Return the value remembered for ``key``, or None."""
+        """Return the cached value, or None."""
         with self._lock:
-            found = self._held.get(key)
-            if found is None:
+            try:
+                return self._cache[key][0]
+            except KeyError:
                 return None
-            self._held.move_to_end(key)
-            return found[0]
 
     def put(self, key: Hashable, value: T, cost: int) -> None:
-        """Remember ``value``, then forget what is over the budget, ``value`` itself if need be."""
+        """Cache ``value``, unless its cost alone exceeds the limit."""
         with self._lock:
-            self.cost += cost - self._held.pop(key, (None, 0))[1]
-            self._held[key] = value, cost
-            while self.cost > self._budget:
-                self.cost -= self._held.popitem(last=False)[1][1]
+            if cost <= self._cache.maxsize:
+                self._cache[key] = value, cost
 
-    def grow(self, budget: int) -> None:
-        """Raise the budget to ``budget`` if it is lower."""
+    def grow(self, max_cost: int) -> None:
+        """Raise the limit to ``max_cost`` if it is lower, keeping the cached values."""
         with self._lock:
-            self._budget = max(self._budget, budget)
+            if max_cost > self._cache.maxsize:
+                # An LRUCache cannot be resized. popitem() preserves the eviction order.
+                old_cache, self._cache = self._cache, LRUCache(max_cost, getsizeof=itemgetter(1))
+                self._cache.update(old_cache.popitem() for _ in range(len(old_cache)))
 
 
 @dataclass(frozen=True, slots=True)
 class KeyEntry:
-    """One top-level key. ``member`` is ``"key":value`` in JSON, ``marks`` None or ``{"key": KIND, "value": MARKS}``."""
+    """A parsed top-level key.
+
+    ``member`` is the JSON text ``"key":value``. ``marks`` is None or ``{"key": KIND, "value": MARKS}``.
+    """
 
     key: str
     value: Json
@@ -80,15 +90,16 @@ class KeyEntry:
 
     @classmethod
     def from_value(cls, key: str, value: Json, marks: Json = None) -> KeyEntry:
-        """Return the entry of a JSON value."""
+        """Build the entry for a JSON value."""
         return _build_part(key, value).to_entry(marks)
 
 
 @dataclass(frozen=True, slots=True)
 class Block:
-    """The keys of one piece of a file, the repeated keys (lines count from the piece's first), and its anchors.
+    """One parsed chunk of a file.
 
-    ``anchors`` are those that it defines for the pieces after it, ``uses`` those that it uses from pieces before it.
+    Line numbers in ``duplicates`` are relative to the chunk. ``anchors`` are the anchors that it defines, and
+    ``external_anchors`` are those that it uses from earlier chunks.
     """
 
     entries: tuple[KeyEntry, ...]
@@ -98,13 +109,13 @@ class Block:
 
     @property
     def cost(self) -> int:
-        """Characters of JSON held."""
+        """The number of JSON characters in the block."""
         return sum(len(entry.member) for entry in self.entries)
 
 
 @dataclass(frozen=True, slots=True)
 class _Part:
-    """A key's value (or an item, key None) within a block, with both JSON texts for joining."""
+    """A mapping entry or list item (``key`` is None), with its JSON text in file order and in canonical form."""
 
     key: str | None
     value: Json
@@ -118,26 +129,26 @@ class _Part:
 
 def _build_part(key: str | None, value: Json) -> _Part:
     text = dumps(value)
-    plain = dumps_canonical(value) if isinstance(value, dict | list) else text
-    return _Part(key, value, text, text if plain == text else plain)
+    canonical = dumps_canonical(value) if isinstance(value, dict | list) else text
+    return _Part(key, value, text, text if canonical == text else canonical)
 
 
 class _CannotSplitError(Exception):
-    """A piece has another meaning alone than within the whole, or is of a kind that isn't joined."""
+    """A chunk cannot be parsed separately from the text around it."""
 
 
 class BlockParser:
-    """Parses blocks and remembers their parts: of a block with one new leaf only the part around it is parsed."""
+    """Parses blocks and caches their parts, so that a changed leaf only costs parsing the part around it."""
 
-    def __init__(self, plain: ScalarCache, budget: int) -> None:
-        self.scalar_cache = plain
-        self.part_cache: BlockCache[tuple[_Part, ...]] = BlockCache(budget)
+    def __init__(self, scalar_cache: ScalarCache, cache_size: int) -> None:
+        self.scalar_cache = scalar_cache
+        self.part_cache: BlockCache[tuple[_Part, ...]] = BlockCache(cache_size)
 
     def parse(self, text: str, anchors: Mapping[str, Anchor] | None = None) -> Block:
-        """Return the block for a text whose root is a mapping; cut into parts where it is large.
+        """Parse a text whose root is a mapping, splitting it into parts if it is large.
 
-        ``anchors`` are those of the pieces before it. Raises ``UnreadableDocumentError``: for a piece of a file this
-        only says that the file must be read as a whole.
+        ``anchors`` are the anchors of earlier chunks. Raises ``UnreadableDocumentError``. For a chunk of a file, that
+        only means that the caller must parse the entire file instead.
         """
         if len(text) >= _MIN_SPLIT_CHARS:
             try:
@@ -147,32 +158,32 @@ class BlockParser:
         return self.parse_unsplit(text, anchors)
 
     def parse_unsplit(self, text: str, anchors: Mapping[str, Anchor] | None = None) -> Block:
-        """Return the block for a text whose root is a mapping (or that holds no value at all), parsed in one piece."""
-        built = parse_yaml(text, self.scalar_cache, anchors)
-        if built.is_empty:
+        """Parse a text whose root is a mapping, or that is empty, in a single pass."""
+        parsed = parse_yaml(text, self.scalar_cache, anchors)
+        if parsed.is_empty:
             return Block(())
-        if not isinstance(built.value, dict):
-            kind = "a list" if isinstance(built.value, list) else "a single value"
-            raise build_document_error(
-                f"it is {kind}, not a mapping of keys to values", line=_find_first_content_line(text)
-            )
+        if not isinstance(parsed.value, dict):
+            kind = "a list" if isinstance(parsed.value, list) else "a single value"
+            raise build_document_error(f"the document is {kind}, not a mapping", line=_find_first_content_line(text))
         try:
-            entries = _build_entries(built.value, has_ruby_types=built.has_ruby_types)
+            entries = _build_entries(parsed.value, has_ruby_types=parsed.has_ruby_types)
         except KeyCollisionError as error:
-            for repeat in find_duplicate_keys(text, self.scalar_cache):
-                if repeat.is_collision:
-                    raise _build_collision_error(repeat) from None
+            for duplicate in find_duplicate_keys(text, self.scalar_cache):
+                if duplicate.is_collision:
+                    raise _build_collision_error(duplicate) from None
             raise build_document_error(
-                f"JSON has one key {escape_and_truncate(str(error))} for two that Ruby tells apart"
+                f"two keys of different types both become {escape_and_truncate(str(error))} in JSON"
             ) from None
-        repeats = tuple(find_duplicate_keys(text, self.scalar_cache)) if built.has_duplicates else ()
-        return Block(entries, repeats, built.anchors, built.external_anchors)
+        duplicates = tuple(find_duplicate_keys(text, self.scalar_cache)) if parsed.has_duplicates else ()
+        return Block(entries, duplicates, parsed.anchors, parsed.external_anchors)
 
-    def _parse_split(self, text: str, cuts: int) -> tuple[_Part, ...]:
-        body = split_body(text) if cuts else None
+    def _parse_split(self, text: str, max_depth: int) -> tuple[_Part, ...]:
+        body = split_body(text) if max_depth else None
         if body is None or len(body.chunks) < 2:
             raise _CannotSplitError
-        parts = [part for piece in body.chunks for part in self._get_parts(piece, cuts - 1, is_mapping=body.is_mapping)]
+        parts = [
+            part for chunk in body.chunks for part in self._get_parts(chunk, max_depth - 1, is_mapping=body.is_mapping)
+        ]
         key = self.scalar_cache.resolve(body.key)
         if not isinstance(key, str):
             raise _CannotSplitError
@@ -183,82 +194,81 @@ class BlockParser:
                 raise _CannotSplitError
             text = "{" + ",".join([f"{json.dumps(part.key)}:{part.text}" for part in parts]) + "}"
             parts.sort(key=lambda part: part.key or "")
-            plain = "{" + ",".join([f"{json.dumps(part.key)}:{part.canonical}" for part in parts]) + "}"
+            canonical = "{" + ",".join([f"{json.dumps(part.key)}:{part.canonical}" for part in parts]) + "}"
         else:
             value = [part.value for part in parts]
             text = "[" + ",".join([part.text for part in parts]) + "]"
-            plain = "[" + ",".join([part.canonical for part in parts]) + "]"
-        return (_Part(key, value, text, text if plain == text else plain),)
+            canonical = "[" + ",".join([part.canonical for part in parts]) + "]"
+        return (_Part(key, value, text, text if canonical == text else canonical),)
 
-    def _get_parts(self, text: str, cuts: int, *, is_mapping: bool) -> tuple[_Part, ...]:
-        found = self.part_cache.get(text)
-        if found is None:
-            found = self._parse_parts(text, cuts)
-            cost = len(text) + sum(len(part.text) + len(part.canonical) for part in found)
-            self.part_cache.put(text, found, cost)
-        if any((part.key is not None) is not is_mapping for part in found):
+    def _get_parts(self, text: str, max_depth: int, *, is_mapping: bool) -> tuple[_Part, ...]:
+        parts = self.part_cache.get(text)
+        if parts is None:
+            parts = self._parse_parts(text, max_depth)
+            cost = len(text) + sum(len(part.text) + len(part.canonical) for part in parts)
+            self.part_cache.put(text, parts, cost)
+        if any((part.key is not None) is not is_mapping for part in parts):
             raise _CannotSplitError
-        return found
+        return parts
 
-    def _parse_parts(self, text: str, cuts: int) -> tuple[_Part, ...]:
+    def _parse_parts(self, text: str, max_depth: int) -> tuple[_Part, ...]:
         if len(text) >= _MIN_SPLIT_CHARS:
             try:
-                return self._parse_split(text, cuts)
+                return self._parse_split(text, max_depth)
             except (_CannotSplitError, UnreadableDocumentError):
                 pass
-        built = parse_yaml(text, self.scalar_cache)
-        if built.has_ruby_types or built.has_duplicates or built.is_empty or built.anchors:
+        parsed = parse_yaml(text, self.scalar_cache)
+        if parsed.has_ruby_types or parsed.has_duplicates or parsed.is_empty or parsed.anchors:
             raise _CannotSplitError
-        if isinstance(built.value, dict):
-            return tuple(_build_part(key, value) for key, value in built.value.items())
-        if isinstance(built.value, list):
-            return tuple(_build_part(None, value) for value in built.value)
+        if isinstance(parsed.value, dict):
+            return tuple(_build_part(key, value) for key, value in parsed.value.items())
+        if isinstance(parsed.value, list):
+            return tuple(_build_part(None, value) for value in parsed.value)
         raise _CannotSplitError
 
 
-def format_duplicate_warning(repeat: DuplicateKey) -> str:
-    """Return the warning about a key that stands twice in its mapping."""
-    name = format_error_path((*repeat.second.path, repeat.second.text))
-    return f"key {name} stands twice, in lines {repeat.first.line} and {repeat.second.line}; the last one counts"
+def format_duplicate_warning(duplicate: DuplicateKey) -> str:
+    """Return the warning for a duplicate key."""
+    name = format_error_path((*duplicate.second.path, duplicate.second.text))
+    return f"duplicate key {name} on lines {duplicate.first.line} and {duplicate.second.line}; the last wins"
 
 
-def hash_anchor(anchored: Anchor) -> str:
-    """Return a digest of what an anchor stands for, types included.
-
-    Raises ``UnreadableDocumentError`` if JSON can't tell its keys apart.
-    """
+def hash_anchor(anchor: Anchor) -> str:
+    """Return a digest of an anchor's value and types. Raises ``UnreadableDocumentError`` if its keys collide in JSON."""
     try:
-        found = to_json(anchored.value) if anchored.has_ruby_types else (anchored.value, None)
+        value_and_marks = to_json(anchor.value) if anchor.has_ruby_types else (anchor.value, None)
     except KeyCollisionError:
-        raise build_document_error("an anchor stands for two keys that JSON can't tell apart") from None
-    return hashlib.sha256(dumps_canonical(list(found)).encode("ascii")).hexdigest()
+        raise build_document_error("an anchor has two keys that are the same in JSON") from None
+    return hashlib.sha256(dumps_canonical(list(value_and_marks)).encode("ascii")).hexdigest()
 
 
 def _build_entries(values: Mapping[str, Value], *, has_ruby_types: bool) -> tuple[KeyEntry, ...]:
     entries: dict[str, KeyEntry] = {}
     length = 0
     for key, value in values.items():
-        name, child, marks = key, value, None
+        name, json_value, marks = key, value, None
         if has_ruby_types:
             name, kind = key_to_json(key)
             if name in entries:
                 raise KeyCollisionError(name)
-            child, below = to_json(value)
-            marks = {step: mark for step, mark in (("key", kind), ("value", below)) if mark is not None} or None
-        part = _build_part(name, child)
+            json_value, value_marks = to_json(value)
+            marks = {
+                part_name: mark for part_name, mark in (("key", kind), ("value", value_marks)) if mark is not None
+            } or None
+        part = _build_part(name, json_value)
         length += len(part.text)
         if length > MAX_JSON_BYTES:
-            raise build_document_error(f"its data takes more than {MAX_JSON_BYTES} bytes as JSON")
+            raise build_document_error(f"the document is larger than {MAX_JSON_BYTES} bytes as JSON")
         entries[name] = part.to_entry(marks)
     return tuple(entries.values())
 
 
-def _build_collision_error(repeat: DuplicateKey) -> UnreadableDocumentError:
+def _build_collision_error(duplicate: DuplicateKey) -> UnreadableDocumentError:
     return build_document_error(
-        f"the key {escape_and_truncate(repeat.second.text)} also stands in line {repeat.first.line} as a key of another type; "
-        "JSON has one for both",
-        line=repeat.second.line,
-        path=repeat.second.path,
+        f"the key {escape_and_truncate(duplicate.second.text)} also appears on line {duplicate.first.line} with a "
+        "different type, and JSON cannot distinguish the two",
+        line=duplicate.second.line,
+        path=duplicate.second.path,
     )
 
 

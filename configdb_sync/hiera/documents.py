@@ -1,7 +1,6 @@
-"""The nodes' documents: read as Ruby reads them, held as ConfigDB holds them, written so that Ruby reads back the same.
+"""Read Hiera files as Ruby does, into the JSON form that ConfigDB stores (U11, U18, U19).
 
-``Reader`` is made once per run and remembers the blocks it has parsed; ``HieraDocument`` is one file's content.
-Requirements U11, U18, U19.
+A run creates one ``HieraReader``, which caches parsed blocks. A ``HieraDocument`` is the content of one file.
 """
 
 from __future__ import annotations
@@ -14,7 +13,6 @@ from functools import cache
 from typing import TypeAlias
 
 from configdb_sync.common.jsonvalues import Json, combine_digests, join_members
-from configdb_sync.hiera import writer
 from configdb_sync.hiera.block_parser import (
     MAX_JSON_BYTES,
     Block,
@@ -29,65 +27,50 @@ from configdb_sync.hiera.errors import UnreadableDocumentError
 from configdb_sync.hiera.events import DuplicateKey, KeyPosition, ScalarCache
 from configdb_sync.hiera.file_text import FileText, FileTextParser
 from configdb_sync.hiera.splitter import add_symlink_hint, decode, split_document
-from configdb_sync.hiera.writer import OriginalText, Rewrite
 
 _CACHE_CHARS = 4 << 20
-"""Characters of text and JSON of remembered blocks; grows to four times the largest document."""
+"""Initial size of each cache, in characters of YAML and JSON. The caches grow with the largest document."""
 
 _EntriesAndWarnings: TypeAlias = tuple[dict[str, KeyEntry], list[str]]
-"""A file's entries by key, in file order, and the warnings about it."""
+"""A file's entries by key, in file order, and its warnings."""
 
 
 class HieraDocument:
-    """One file's content, immutable. Its values are shared with other documents, so don't change them either."""
+    """The immutable content of one file. Its values are shared with other documents and must not be modified."""
 
-    __slots__ = ("_digest", "_entries", "_reader", "raw", "values", "warnings")
+    __slots__ = ("_digest", "_entries", "raw", "reader", "values", "warnings")
 
     def __init__(self, raw: bytes, entries: dict[str, KeyEntry], warnings: Iterable[str], reader: HieraReader) -> None:
         self.raw = raw
         self.values: Mapping[str, Json] = {key: entry.value for key, entry in entries.items()}
         self.warnings = tuple(warnings)
         self._entries = entries
-        self._reader = reader
+        self.reader = reader
         self._digest: str | None = None
 
     @property
     def key_digests(self) -> Mapping[str, str]:
-        """``jsonvalues.value_digest`` of each top-level key's value."""
+        """The ``jsonvalues.value_digest`` of each top-level key's value."""
         return {key: entry.digest for key, entry in self._entries.items()}
 
     @property
     def digest(self) -> str:
-        """``jsonvalues.document_digest`` of the values."""
+        """The ``jsonvalues.document_digest`` of the values."""
         if self._digest is None:
             self._digest = combine_digests((key, entry.digest) for key, entry in self._entries.items())
         return self._digest
 
     def to_json_bytes(self) -> bytes:
-        """Return ``values`` as compact ASCII JSON in file order, what ``jsonvalues.dumps`` gives."""
+        """Return ``values`` as compact ASCII JSON in file order, like ``jsonvalues.dumps``."""
         return join_members(entry.member for entry in self._entries.values()).encode("ascii")
 
     def get_type_marks(self) -> Mapping[str, Json]:
-        """Return ``{"key": KIND, "value": MARKS}`` (see ``marks``) of each top-level key that holds what JSON lacks."""
+        """Return ``{"key": KIND, "value": MARKS}`` for each top-level key with Ruby-only types (see ``type_marks``)."""
         return {key: entry.marks for key, entry in self._entries.items() if entry.marks is not None}
-
-    def rewrite(
-        self,
-        target: Mapping[str, Json],
-        original_texts: Mapping[str, OriginalText] | None = None,
-        marks: Mapping[str, Json] | None = None,
-    ) -> Rewrite:
-        """Return the file's new content that holds ``target``, and the node's own texts of what was replaced.
-
-        ``kept`` is what the last rewriting of this file returned (none: the file is as the node wrote it), ``marks``
-        the type marks by top-level key for what the node's own text doesn't tell. See ``rewriting`` for the rules.
-        Raises ``DocumentError`` where Ruby wouldn't read ``target`` from any text that could be written.
-        """
-        return writer.rewrite_document(self._reader, self, target, original_texts or {}, marks or {})
 
 
 class HieraReader:
-    """Reads documents and remembers their blocks, within bounds. A run has one; threads may share it."""
+    """Parses documents, with bounded caches of their blocks. Thread-safe."""
 
     def __init__(self) -> None:
         self._scalar_cache = ScalarCache()
@@ -97,48 +80,45 @@ class HieraReader:
         self._lock = threading.Lock()
 
     def read(self, raw: bytes) -> HieraDocument:
-        """Return the document of a file's bytes.
-
-        Raises ``DocumentError`` with the reason and the line; the caller adds node and file (``located``).
-        """
-        # One at a time: nothing here waits, and threads that began together would each parse the same blocks.
+        """Parse the bytes of a file. Raises ``DocumentError``, to which the caller adds the node and file name."""
+        # Parsing is CPU-bound, and concurrent threads would all parse the same uncached blocks.
         with self._lock:
             return HieraDocument(raw, *self._parse(decode(raw)), self)
 
     def _parse(self, text: str) -> _EntriesAndWarnings:
         self._block_cache.grow(4 * len(text))
         self._parser.part_cache.grow(6 * len(text))
-        pieces = split_document(text)
-        found = self._parse_chunks(text, pieces) if pieces is not None else None
-        return self._parse_unsplit(text) if found is None else found
+        chunks = split_document(text)
+        parsed = self._parse_chunks(text, chunks) if chunks is not None else None
+        return self._parse_unsplit(text) if parsed is None else parsed
 
     def parse_file_text(self, raw: bytes) -> FileText | None:
-        """Return a file's text by top-level keys, None for one that can only be written as a whole."""
+        """Split a file's text by top-level key. Returns None if the file can only be rewritten entirely."""
         return self._text_parser.parse(raw)
 
-    def _parse_chunks(self, text: str, pieces: list[str]) -> _EntriesAndWarnings | None:
-        """Return what the pieces of ``text`` hold together, a later key over an earlier one.
+    def _parse_chunks(self, text: str, chunks: list[str]) -> _EntriesAndWarnings | None:
+        """Parse and combine the chunks of ``text``. A later key replaces an earlier one.
 
-        None where only the whole text tells: a piece that doesn't parse alone, keys that JSON can't tell apart, a
-        document that is too long.
+        Returns None if the entire text must be parsed instead: when a chunk does not parse separately, when keys
+        collide in JSON, or when the document is too large.
         """
 
         @cache
-        def line_ends() -> list[int]:
-            return [found.start() for found in re.finditer("\n", text)]
+        def find_line_ends() -> list[int]:
+            return [match.start() for match in re.finditer("\n", text)]
 
-        def lines_before(offset: int) -> int:
-            return bisect_left(line_ends(), offset)
+        def count_lines_before(offset: int) -> int:
+            return bisect_left(find_line_ends(), offset)
 
         entries: dict[str, KeyEntry] = {}
         anchors: dict[str, Anchor] = {}
-        homes: dict[str, tuple[int, Block]] = {}
-        repeats: list[DuplicateKey] = []
+        origins: dict[str, tuple[int, Block]] = {}
+        duplicates: list[DuplicateKey] = []
         length = 0
-        offset = len(text) - sum(map(len, pieces))
-        for piece in pieces:
+        offset = len(text) - sum(map(len, chunks))
+        for chunk in chunks:
             try:
-                block = self._parse_chunk(piece, anchors)
+                block = self._parse_chunk(chunk, anchors)
             except UnreadableDocumentError:
                 return None
             length += block.cost
@@ -147,41 +127,42 @@ class HieraReader:
             for entry in block.entries:
                 key = entry.key
                 if key in entries:
-                    before, home = homes[key]
+                    earlier_offset, earlier_block = origins[key]
                     if (
-                        not _has_single_key(home)
+                        not _has_single_key(earlier_block)
                         or not _has_single_key(block)
                         or _get_key_kind(entries[key]) != _get_key_kind(entry)
                     ):
                         return None
-                    repeats.append(
-                        DuplicateKey(*(KeyPosition((), key, lines_before(at) + 1) for at in (before, offset)))
+                    first, second = (
+                        KeyPosition((), key, count_lines_before(start) + 1) for start in (earlier_offset, offset)
                     )
+                    duplicates.append(DuplicateKey(first, second))
                 entries[key] = entry
-                homes[key] = offset, block
+                origins[key] = offset, block
             anchors.update(block.anchors)
             if block.duplicates:
-                repeats.extend(repeat.shift(lines_before(offset)) for repeat in block.duplicates)
-            offset += len(piece)
-        return entries, [format_duplicate_warning(repeat) for repeat in repeats]
+                duplicates.extend(duplicate.shift(count_lines_before(offset)) for duplicate in block.duplicates)
+            offset += len(chunk)
+        return entries, [format_duplicate_warning(duplicate) for duplicate in duplicates]
 
-    def _parse_chunk(self, piece: str, anchors: Mapping[str, Anchor]) -> Block:
-        """Return the block of a piece of a file; ``anchors`` are those of the pieces before it."""
-        block = self._block_cache.get(piece)
+    def _parse_chunk(self, chunk: str, anchors: Mapping[str, Anchor]) -> Block:
+        """Parse one chunk of a file, given the anchors of the earlier chunks."""
+        block = self._block_cache.get(chunk)
         if block is not None and block.external_anchors and block.external_anchors <= anchors.keys():
-            # Its meaning depends on other pieces: it is remembered once for each meaning of their anchors.
-            key = (piece, *((name, hash_anchor(anchors[name])) for name in sorted(block.external_anchors)))
+            # The result depends on other chunks, so the cache key includes the values of their anchors.
+            key = (chunk, *((name, hash_anchor(anchors[name])) for name in sorted(block.external_anchors)))
             block = self._block_cache.get(key)
             if block is None:
-                block = self._parser.parse(piece, anchors)
-                self._block_cache.put(key, block, len(piece) + block.cost)
+                block = self._parser.parse(chunk, anchors)
+                self._block_cache.put(key, block, len(chunk) + block.cost)
         if block is None or block.external_anchors - anchors.keys():
-            block = self._parser.parse(piece, anchors)
-            self._block_cache.put(piece, block, len(piece) + block.cost)
+            block = self._parser.parse(chunk, anchors)
+            self._block_cache.put(chunk, block, len(chunk) + block.cost)
         return block
 
     def _parse_unsplit(self, text: str) -> _EntriesAndWarnings:
-        key = ("whole", text)
+        key = ("unsplit", text)
         block = self._block_cache.get(key)
         if block is None:
             try:
@@ -189,13 +170,12 @@ class HieraReader:
             except UnreadableDocumentError as error:
                 raise add_symlink_hint(error, text) from None
             self._block_cache.put(key, block, len(text) + block.cost)
-        return {entry.key: entry for entry in block.entries}, [
-            format_duplicate_warning(repeat) for repeat in block.duplicates
-        ]
+        warnings = [format_duplicate_warning(duplicate) for duplicate in block.duplicates]
+        return {entry.key: entry for entry in block.entries}, warnings
 
 
 def _has_single_key(block: Block) -> bool:
-    """Return whether a block holds one key once, so that its first line is the key's."""
+    """Return whether a block has exactly one key, which is then on its first line."""
     return len(block.entries) == 1 and not block.duplicates
 
 
@@ -203,16 +183,8 @@ def _get_key_kind(entry: KeyEntry) -> Json:
     return (entry.marks or {}).get("key")
 
 
-def render_new_file(target: Mapping[str, Json], marks: Mapping[str, Json] | None = None) -> bytes:
-    """Return a new file's content that holds ``target``; at least ``--- {}`` and a line end.
-
-    Raises ``DocumentError`` where Ruby wouldn't read ``target`` from any text that could be written.
-    """
-    return writer.render_file(HieraReader(), target, marks or {})
-
-
 def wrap_values(values: Mapping[str, Json]) -> HieraDocument:
-    """Return the document of JSON values that no file holds: no types that JSON lacks, not for rewriting."""
+    """Wrap JSON values that do not come from a file. The document has no type marks and cannot be rewritten."""
     return HieraDocument(
         b"", {key: KeyEntry.from_value(key, value) for key, value in values.items()}, (), HieraReader()
     )

@@ -1,19 +1,16 @@
-"""New content for a file: only what must change does, and all of it can be taken back to the byte (U10, U18).
+"""Rewrite a Hiera file with minimal changes that can be reverted byte for byte (U10, U18).
 
-Rules:
-
-* The file *as the node wrote it* is the file with every kept text put back. What is written differs from it in those
-  top-level keys that get another value, in keys that it doesn't have (they are appended), and in keys with an
-  alias into one of these, which are written out. Their own texts are ``kept``; "" stands for a key that wasn't there.
-* Where that can't be done key by key (a root in flow style, ``? `` keys, a key that stands twice, merge keys at the
-  top, a key that is taken out), the whole of the node's text is kept under the key ``""`` (``WHOLE``), alone. A
-  top-level key that is itself empty is never kept any other way, so the two can't be confused.
-* A kept text belongs to its key and to what was written then: it counts as long as just that text stands there,
-  wherever the key is by now and whatever the node did to others. Else the node wrote the key again (or the file, for a
-  whole text), and what stands there now is its own.
-* Types that JSON lacks come from the node's own text at the same place, then from the file's present text, then from
-  the given marks; the rule is in ``marks``.
-* The new content is read again and must hold the target, type for type.
+* The *original* is the file as the node wrote it: the current file with every saved original text restored. The new
+  content differs from it only in top-level keys whose value changes, in new keys (which are appended), and in keys
+  with an alias to a changed key (which are expanded). The original text of each is saved; "" marks a new key.
+* Some files cannot be edited key by key: those with a flow-style root, ``? `` keys, a duplicate key, top-level merge
+  keys or a removed key. Their entire text is then saved under ``ENTIRE_FILE``, and nothing else is saved. The same
+  happens if the empty string is a changed top-level key, so the two uses cannot be confused.
+* A saved text is valid as long as the file still contains its exact replacement, even if the key has moved or other
+  keys have changed. Otherwise the node has rewritten the key (or file), and the current text is the new original.
+* Ruby-only types are taken from the original, then from the current file, then from the marks that the caller passes.
+  See ``type_marks``.
+* The new content is parsed again and must match the target, including its types.
 """
 
 from __future__ import annotations
@@ -21,27 +18,24 @@ from __future__ import annotations
 import hashlib
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
-from typing import TYPE_CHECKING
 
-from configdb_sync.common.jsonvalues import Json, is_json_equal
+from configdb_sync.common.jsonvalues import ABSENT, Json, is_json_equal
 from configdb_sync.errors import DocumentError
+from configdb_sync.hiera.documents import HieraDocument, HieraReader
 from configdb_sync.hiera.dumper import YamlStyle, check_serializable, dump_block
 from configdb_sync.hiera.errors import build_document_error
 from configdb_sync.hiera.file_text import FileText
 from configdb_sync.hiera.type_marks import restore_key_type, restore_types, to_json
 
-if TYPE_CHECKING:
-    from configdb_sync.hiera.documents import HieraDocument, HieraReader
-
 ENTIRE_FILE = ""
-"""The key of ``Rewrite.kept`` under which a file's whole text stands."""
+"""The key in ``Rewrite.original_texts`` for the text of an entire file."""
 
 
 @dataclass(frozen=True)
 class OriginalText:
-    """The node's own text of what a write replaced ("" for a key that wasn't there).
+    """The node's text that a write replaced, or "" if the key did not exist.
 
-    ``written`` are the sha256 (hex) of the texts that we wrote in its place: one, or two while a write is unconfirmed.
+    ``replacement_digests`` has the hex SHA-256 of the replacement text. It has two while a write is unconfirmed.
     """
 
     text: str = field(repr=False)
@@ -49,23 +43,23 @@ class OriginalText:
 
     @classmethod
     def from_replacement(cls, text: str, replacement: str) -> OriginalText:
-        """Return the node's ``text``, in whose place ``written`` is written."""
+        """Record that ``text`` is being replaced by ``replacement``."""
         return cls(text, (_hash_text(replacement),))
 
     def is_replaced_by(self, text: str) -> bool:
-        """Return whether ``text``, which stands in its place now, is one that we wrote there."""
+        """Return whether ``text`` is one of the recorded replacements."""
         return _hash_text(text) in self.replacement_digests
 
 
 def merge_original_texts(
     earlier: Mapping[str, OriginalText], later: Mapping[str, OriginalText]
 ) -> dict[str, OriginalText]:
-    """Return the texts kept for a file that may be in either of two states; ``other`` is the later one."""
-    both = {
+    """Combine the original texts of a file that may be in either of two states."""
+    combined = {
         key: replace(later[key], replacement_digests=earlier[key].replacement_digests + later[key].replacement_digests)
         for key in earlier.keys() & later
     }
-    return {**earlier, **later, **both}
+    return {**earlier, **later, **combined}
 
 
 def _hash_text(text: str) -> str:
@@ -74,81 +68,86 @@ def _hash_text(text: str) -> str:
 
 @dataclass(frozen=True)
 class Rewrite:
-    """A file's new content and the node's own texts of what it replaced: by top-level key, or all under ``WHOLE``."""
+    """A file's new content, and the original texts that it replaced, by top-level key or under ``ENTIRE_FILE``."""
 
     raw: bytes = field(repr=False)
     original_texts: Mapping[str, OriginalText] = field(repr=False)
 
 
-def render_file(reader: HieraReader, target: Mapping[str, Json], marks: Mapping[str, Json]) -> bytes:
-    """Return the bytes of a new file. Raises ``DocumentError``."""
+def render_new_file(target: Mapping[str, Json], marks: Mapping[str, Json] | None = None) -> bytes:
+    """Return the content of a new file. Raises ``DocumentError`` if ``target`` cannot be written as YAML for Ruby."""
     check_serializable(dict(target))
-    return _render_entire_file(_KeyRenderer(reader, target, None, (marks,)), YamlStyle())
+    return _render_entire_file(_KeyRenderer(HieraReader(), target, None, (marks or {},)), YamlStyle())
 
 
 def rewrite_document(
-    reader: HieraReader,
     current: HieraDocument,
     target: Mapping[str, Json],
-    original_texts: Mapping[str, OriginalText],
-    marks: Mapping[str, Json],
+    original_texts: Mapping[str, OriginalText] | None = None,
+    marks: Mapping[str, Json] | None = None,
 ) -> Rewrite:
-    """Return the new content of a file and what is kept of it. Raises ``DocumentError``."""
-    known = current.values
-    check_serializable({key: value for key, value in target.items() if key not in known or known[key] is not value})
-    own = _restore_original(reader, current, original_texts)
-    if _has_values(own, target):
-        return Rewrite(own.raw, {})
-    task = _KeyRenderer(reader, target, own, (current.get_type_marks(), marks))
-    file = reader.parse_file_text(own.raw)
-    found = None if file is None else _rewrite_by_key(task, own, file)
-    whole = own.raw.decode("utf-8")
-    if found is not None and ENTIRE_FILE not in found.original_texts:
-        texts = {key: one.text for key, one in found.original_texts.items()}
-        if _restore_texts(reader.parse_file_text(found.raw), texts) == whole:
-            return found
-    if found is None:
-        raw = _render_entire_file(task, YamlStyle() if file is None else replace(file.style, newline="\n"))
+    """Rewrite a file so that it contains ``target``.
+
+    ``original_texts`` comes from the previous rewrite of the file, if any. ``marks`` has fallback type marks by
+    top-level key. Raises ``DocumentError`` if ``target`` cannot be written as YAML for Ruby.
+    """
+    reader = current.reader
+    check_serializable({key: value for key, value in target.items() if current.values.get(key, ABSENT) is not value})
+    original = _restore_original(reader, current, original_texts or {})
+    if _has_values(original, target):
+        return Rewrite(original.raw, {})
+    renderer = _KeyRenderer(reader, target, original, (current.get_type_marks(), marks or {}))
+    file = reader.parse_file_text(original.raw)
+    rewrite = None if file is None else _rewrite_by_key(renderer, original, file)
+    original_text = original.raw.decode("utf-8")
+    if rewrite is not None and ENTIRE_FILE not in rewrite.original_texts:
+        texts = {key: saved.text for key, saved in rewrite.original_texts.items()}
+        if _restore_texts(reader.parse_file_text(rewrite.raw), texts) == original_text:
+            return rewrite
+    if rewrite is None:
+        raw = _render_entire_file(renderer, YamlStyle() if file is None else replace(file.style, newline="\n"))
     else:
-        raw = found.raw
-    return Rewrite(raw, {ENTIRE_FILE: OriginalText.from_replacement(whole, raw.decode("utf-8"))})
+        raw = rewrite.raw
+    return Rewrite(raw, {ENTIRE_FILE: OriginalText.from_replacement(original_text, raw.decode("utf-8"))})
 
 
-def _restore_original(reader: HieraReader, present: HieraDocument, kept: Mapping[str, OriginalText]) -> HieraDocument:
-    """Return the document as the node wrote it: the present one, with what we know that we replaced put back."""
-    if ENTIRE_FILE in kept and kept[ENTIRE_FILE].is_replaced_by(present.raw.decode("utf-8")):
-        whole = _try_read(reader, kept[ENTIRE_FILE].text)
-        if whole is not None:
-            return whole
-    file = reader.parse_file_text(present.raw)
+def _restore_original(
+    reader: HieraReader, current: HieraDocument, original_texts: Mapping[str, OriginalText]
+) -> HieraDocument:
+    """Return the document as the node wrote it, by reverting the replacements that are still in the file."""
+    if ENTIRE_FILE in original_texts and original_texts[ENTIRE_FILE].is_replaced_by(current.raw.decode("utf-8")):
+        document = _try_read(reader, original_texts[ENTIRE_FILE].text)
+        if document is not None:
+            return document
+    file = reader.parse_file_text(current.raw)
     if file is None:
-        return present
-    ours = {
-        place.key: kept[place.key].text
-        for place in file.sections
-        if place.key and place.key in kept and kept[place.key].is_replaced_by(place.text)
+        return current
+    texts = {
+        section.key: original_texts[section.key].text
+        for section in file.sections
+        if section.key and section.key in original_texts and original_texts[section.key].is_replaced_by(section.text)
     }
-    own = _try_read(reader, _restore_texts(file, ours))
-    if own is not None:
-        return own
-    # One of them means nothing any more, such as an alias to what the node took out.
-    fitting: dict[str, str] = {}
-    for key, text in ours.items():
-        found = _try_read(reader, _restore_texts(file, {**fitting, key: text}))
-        if found is not None:
-            own, fitting = found, {**fitting, key: text}
-    return own or present
+    original = _try_read(reader, _restore_texts(file, texts))
+    if original is not None:
+        return original
+    # Some saved text is no longer valid, such as an alias to an anchor that the node has removed. Restore the others.
+    valid_texts: dict[str, str] = {}
+    for key, text in texts.items():
+        candidate = _try_read(reader, _restore_texts(file, {**valid_texts, key: text}))
+        if candidate is not None:
+            original, valid_texts = candidate, {**valid_texts, key: text}
+    return original or current
 
 
-def _restore_texts(file: FileText | None, kept: Mapping[str, str]) -> str | None:
-    """Return a file's text with the kept texts of single keys put back, None where its keys can't be told apart."""
+def _restore_texts(file: FileText | None, texts: Mapping[str, str]) -> str | None:
+    """Return a file's text with the given key texts restored, or None if a key is missing or duplicated."""
     if file is None:
         return None
-    places = {key: file.find_key(key) for key in kept}
-    if any(len(indexes) != 1 for indexes in places.values()):
+    indexes_by_key = {key: file.find_key(key) for key in texts}
+    if any(len(indexes) != 1 for indexes in indexes_by_key.values()):
         return None
-    file = file.replace_sections({places[key][0]: text for key, text in kept.items() if text})
-    for index in sorted((places[key][0] for key, text in kept.items() if not text), reverse=True):
+    file = file.replace_sections({indexes_by_key[key][0]: text for key, text in texts.items() if text})
+    for index in sorted((indexes_by_key[key][0] for key, text in texts.items() if not text), reverse=True):
         file = file.remove_section(index)
     return file.render()
 
@@ -162,7 +161,7 @@ def _try_read(reader: HieraReader, text: str | None) -> HieraDocument | None:
 
 @dataclass(frozen=True, slots=True)
 class _KeyRenderer:
-    """What a file is to hold. ``typing`` gives its types: the first that has a key, unless the node's own has it."""
+    """Renders the keys of ``target``, with types from ``original`` or else from the first matching fallback marks."""
 
     reader: HieraReader
     target: Mapping[str, Json]
@@ -171,91 +170,98 @@ class _KeyRenderer:
 
     def get_marks(self, key: str) -> Mapping[str, Json]:
         if self.original is not None and key in self.original.values:
-            found = self.original.get_type_marks().get(key)
+            key_marks = self.original.get_type_marks().get(key)
         else:
-            found = next((marks[key] for marks in self.fallback_marks if key in marks), None)
-        return found if isinstance(found, Mapping) else {}
+            key_marks = next((marks[key] for marks in self.fallback_marks if key in marks), None)
+        return key_marks if isinstance(key_marks, Mapping) else {}
 
     def render(self, key: str, style: YamlStyle, column: int = 0) -> str:
-        """Return the lines of a top-level key, the last line end left out."""
+        """Return the lines of a top-level key, without the final newline."""
         marks = self.get_marks(key)
         return dump_block(
             restore_key_type(key, marks.get("key")), restore_types(self.target[key], marks.get("value")), style, column
         )
 
-    def matches_target(self, found: HieraDocument, before: Mapping[str, Json], written: set[str]) -> bool:
-        """Return whether a document holds the target: written keys with the types meant, others with those before."""
-        if not _has_values(found, self.target):
+    def matches_target(self, document: HieraDocument, old_marks: Mapping[str, Json], written_keys: set[str]) -> bool:
+        """Return whether a document equals the target, with the intended types for written keys and old types
+        otherwise.
+        """
+        if not _has_values(document, self.target):
             return False
-        marks = found.get_type_marks()
+        marks = document.get_type_marks()
         return all(
-            (marks.get(key) or {}) == (self._compute_expected_marks(key) if key in written else before.get(key) or {})
+            (marks.get(key) or {})
+            == (self._compute_expected_marks(key) if key in written_keys else old_marks.get(key) or {})
             for key in self.target
         )
 
     def _compute_expected_marks(self, key: str) -> Json:
         marks = self.get_marks(key)
         name = restore_key_type(key, marks.get("key"))
-        below = to_json(restore_types(self.target[key], marks.get("value")))[1]
-        found = {} if isinstance(name, str) else {"key": name.kind}
-        return found if below is None else {**found, "value": below}
+        value_marks = to_json(restore_types(self.target[key], marks.get("value")))[1]
+        key_marks = {} if isinstance(name, str) else {"key": name.kind}
+        return key_marks if value_marks is None else {**key_marks, "value": value_marks}
 
 
 def _has_values(document: HieraDocument, target: Mapping[str, Json]) -> bool:
     return is_json_equal(dict(document.values), dict(target))
 
 
-def _render_entire_file(task: _KeyRenderer, style: YamlStyle) -> bytes:
-    """Return the bytes of a file that holds the target and nothing else. Raises ``DocumentError``."""
-    blocks = [task.render(key, style) for key in task.target]
+def _render_entire_file(renderer: _KeyRenderer, style: YamlStyle) -> bytes:
+    """Render a file that contains only the target. Raises ``DocumentError``."""
+    blocks = [renderer.render(key, style) for key in renderer.target]
     text = "\n".join(["---", *blocks, ""]) if blocks else "--- {}\n"
     raw = text.encode("utf-8")
-    if not task.matches_target(task.reader.read(raw), {}, set(task.target)):
-        raise build_document_error("Ruby would read other data from the text that would be written")
+    if not renderer.matches_target(renderer.reader.read(raw), {}, set(renderer.target)):
+        raise build_document_error("the data cannot be written as YAML that Ruby reads back unchanged")
     return raw
 
 
-def _rewrite_by_key(task: _KeyRenderer, own: HieraDocument, file: FileText) -> Rewrite | None:
-    """Return the file with single keys exchanged, None where that doesn't give the target."""
-    changed = {
-        key for key in task.target if key not in own.values or not is_json_equal(own.values[key], task.target[key])
+def _rewrite_by_key(renderer: _KeyRenderer, original: HieraDocument, file: FileText) -> Rewrite | None:
+    """Replace individual keys in the file. Returns None if that does not produce the target."""
+    changed_keys = {
+        key
+        for key in renderer.target
+        if key not in original.values or not is_json_equal(original.values[key], renderer.target[key])
     }
-    places = {index for index, place in enumerate(file.sections) if place.key in changed}
-    gone = {
-        index for index, place in enumerate(file.sections) if place.key is not None and place.key not in task.target
+    changed_indexes = {index for index, section in enumerate(file.sections) if section.key in changed_keys}
+    removed_indexes = {
+        index
+        for index, section in enumerate(file.sections)
+        if section.key is not None and section.key not in renderer.target
     }
     texts: dict[int, str] = {}
-    kept: dict[str, OriginalText] = {}
-    for index in sorted(places | _find_dependents(file, places | gone)):
+    original_texts: dict[str, OriginalText] = {}
+    for index in sorted(changed_indexes | _find_dependents(file, changed_indexes | removed_indexes)):
         key = file.sections[index].key
         if key is None or len(file.find_key(key)) > 1:
             return None
-        texts[index] = task.render(key, file.style, file.column)
-        kept[key] = OriginalText.from_replacement(file.sections[index].text, texts[index])
-    result = file.replace_sections(texts)
-    for index in sorted(gone, reverse=True):
-        result = result.remove_section(index)
-    for key in task.target:
-        if key in changed and not file.find_key(key):
-            text = task.render(key, file.style, file.column)
-            kept[key] = OriginalText.from_replacement("", text)
-            result = result.append_section(key, text)
-    found = _try_read(task.reader, result.render()) if result.sections else None
-    return (
-        Rewrite(found.raw, kept)
-        if found is not None and task.matches_target(found, own.get_type_marks(), set(kept))
-        else None
-    )
+        texts[index] = renderer.render(key, file.style, file.column)
+        original_texts[key] = OriginalText.from_replacement(file.sections[index].text, texts[index])
+    new_file = file.replace_sections(texts)
+    for index in sorted(removed_indexes, reverse=True):
+        new_file = new_file.remove_section(index)
+    for key in renderer.target:
+        if key in changed_keys and not file.find_key(key):
+            text = renderer.render(key, file.style, file.column)
+            original_texts[key] = OriginalText.from_replacement("", text)
+            new_file = new_file.append_section(key, text)
+    document = _try_read(renderer.reader, new_file.render()) if new_file.sections else None
+    if document is None or not renderer.matches_target(document, original.get_type_marks(), set(original_texts)):
+        return None
+    return Rewrite(document.raw, original_texts)
 
 
-def _find_dependents(file: FileText, changed: set[int]) -> set[int]:
-    """Return the places that have an alias into a changed one, and into these, and so on."""
-    found: set[int] = set()
+def _find_dependents(file: FileText, changed_indexes: set[int]) -> set[int]:
+    """Return the indexes of the sections that depend on a changed section through aliases, directly or indirectly."""
+    dependents: set[int] = set()
     while True:
-        touched = changed | found
-        more = {
-            index for index, place in enumerate(file.sections) if index not in touched and place.dependencies & touched
+        affected_indexes = changed_indexes | dependents
+        new_dependents = {
+            index
+            for index, section in enumerate(file.sections)
+            if index not in affected_indexes and section.dependencies & affected_indexes
         }
-        if not more:
-            return found
-        found |= more
+        if not new_dependents:
+            return dependents
+        dependents |= new_dependents

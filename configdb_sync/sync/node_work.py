@@ -9,8 +9,8 @@ from typing import Protocol
 
 from configdb_sync.common.jsonvalues import EMPTY_DIGEST, Json, dumps
 from configdb_sync.configdb.client import ConfigDBClient
-from configdb_sync.hiera.documents import HieraDocument, render_new_file
-from configdb_sync.hiera.writer import Rewrite, merge_original_texts
+from configdb_sync.hiera.documents import HieraDocument
+from configdb_sync.hiera.writer import Rewrite, merge_original_texts, render_new_file, rewrite_document
 from configdb_sync.nailgun.roster import Roster
 from configdb_sync.nodes.node_files import NodeFile, Nodes, NodeSnapshot
 from configdb_sync.overrides.rendering import Rendering
@@ -181,7 +181,7 @@ def _render_file(document: DocumentWork) -> Rewrite | None:
     if decision.write is FileAction.REPLACE and document.document is not None:
         kept = {} if document.record is None else document.record.original_texts
         marks = {} if document.record is None else document.record.marks
-        return document.document.rewrite(decision.target, kept, {**marks, **document.inherited_marks})
+        return rewrite_document(document.document, decision.target, kept, {**marks, **document.inherited_marks})
     return None
 
 

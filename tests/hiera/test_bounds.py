@@ -13,9 +13,10 @@ from hypothesis import strategies as st
 from configdb_sync.common.jsonvalues import Json, dumps, hash_document, is_json_equal, loads
 from configdb_sync.errors import DocumentError
 from configdb_sync.hiera.block_parser import BlockCache
-from configdb_sync.hiera.documents import HieraReader, render_new_file
+from configdb_sync.hiera.documents import HieraReader
 from configdb_sync.hiera.events import ScalarCache
 from configdb_sync.hiera.splitter import MAX_DOCUMENT_BYTES, split_body, split_document
+from configdb_sync.hiera.writer import render_new_file, rewrite_document
 from tests.hiera.ruby_oracle import read_or_error
 from tests.hiera.yaml_generation import generate_yaml_document
 from tests.support import fixtures
@@ -102,7 +103,7 @@ def _sound(raw: bytes, reader: HieraReader) -> None:
     assert found.to_json_bytes() == dumps(found.values).encode()
     assert is_json_equal(loads(found.to_json_bytes()), dict(found.values))
     assert found.digest == hash_document(found.values)
-    assert found.rewrite(found.values).raw == raw
+    assert rewrite_document(found, found.values).raw == raw
 
 
 ALPHABET = "ab01 \n\n:-?[]{},#&*!|>'\"%@`\\\t\r~<=._\u00e9\u2028\ufeff\0"
@@ -167,10 +168,10 @@ def test_any_json_is_written_and_read_or_refused(one: dict[str, Json], other: di
     assert is_json_equal(dict(document.values), one)
     if _refused(other):
         return
-    result = document.rewrite(other)
+    result = rewrite_document(document, other)
     again = HieraReader().read(result.raw)
     assert is_json_equal(dict(again.values), other)
-    assert again.rewrite(one, result.original_texts).raw == raw
+    assert rewrite_document(again, one, result.original_texts).raw == raw
 
 
 @pytest.mark.long
@@ -237,9 +238,9 @@ def test_a_reader_s_memory_stays_bounded(tmp_path: Path) -> None:
     reader = HieraReader()
     for number in range(300):
         reader.read(f"a: {'x' * 30_000}{number}\nb:\n  c: {'y' * 30_000}{number}\n".encode())
-    assert reader._block_cache.cost <= reader._block_cache._budget
-    assert reader._parser.part_cache.cost <= reader._parser.part_cache._budget
-    assert reader._block_cache._budget < 5_000_000
+    assert reader._block_cache.cost <= reader._block_cache.max_cost
+    assert reader._parser.part_cache.cost <= reader._parser.part_cache.max_cost
+    assert reader._block_cache.max_cost < 5_000_000
 
 
 def test_known_plain_scalars_stay_bounded() -> None:

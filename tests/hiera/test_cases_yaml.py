@@ -9,8 +9,9 @@ import pytest
 
 from configdb_sync.common.jsonvalues import dumps, is_json_equal
 from configdb_sync.errors import DocumentError
-from configdb_sync.hiera.documents import HieraReader, render_new_file
+from configdb_sync.hiera.documents import HieraReader
 from configdb_sync.hiera.errors import UnreadableDocumentError
+from configdb_sync.hiera.writer import render_new_file, rewrite_document
 from tests.hiera.ruby_oracle import RubyOracle, encode_ruby_value
 
 
@@ -54,7 +55,7 @@ def test_y04_symbols_stay_symbols_and_strings_with_a_colon_strings(ruby: RubyOra
         ":hierarchy": {"key": "symbol", "value": {"each": "symbol"}},
     }
     target = {**document.values, ":merge_behavior": ":native", ":hierarchy": [":a", ":b c"], "plain": ":99"}
-    answer = ruby.read_one(document.rewrite(target).raw)
+    answer = ruby.read_one(rewrite_document(document, target).raw)
     assert answer["h"] == [
         [{"y": "merge_behavior"}, {"y": "native"}],
         [{"y": "hierarchy"}, {"a": [{"y": "a"}, {"y": "b c"}]}],
@@ -97,7 +98,7 @@ def test_y07_types_follow_psych_and_unchanged_text_stays() -> None:
     raw = b"mode: 0644\nid: 0899\nstrategy: off\nn: y\nk: 1\n"
     document = HieraReader().read(raw)
     assert is_json_equal(dict(document.values), {"mode": 420, "id": "0899", "strategy": False, "n": "y", "k": 1})
-    assert document.rewrite({**document.values, "k": 2}).raw == raw.replace(b"k: 1", b"k: 2")
+    assert rewrite_document(document, {**document.values, "k": 2}).raw == raw.replace(b"k: 1", b"k: 2")
 
 
 def test_y09_a_repeated_key_is_reported_with_both_lines(ruby: RubyOracle) -> None:
@@ -142,7 +143,7 @@ def test_y14_integer_keys_get_their_type_back(ruby: RubyOracle) -> None:
     document = HieraReader().read(raw)
     assert document.values == {"vlans": {"1": "a", "2": {"x": 1}}, "mixed": {"1": "a", "b": "c"}, "5": "top"}
     target = {"vlans": {"3": "new", "1": "b", "07": "s"}, "mixed": {"1": 0, "7": 1}, "5": "other"}
-    assert ruby.read_one(document.rewrite(target).raw)["h"] == [
+    assert ruby.read_one(rewrite_document(document, target).raw)["h"] == [
         [{"s": "vlans"}, {"h": [[{"i": "3"}, {"s": "new"}], [{"i": "1"}, {"s": "b"}], [{"s": "07"}, {"s": "s"}]]}],
         [{"s": "mixed"}, {"h": [[{"i": "1"}, {"i": "0"}], [{"s": "7"}, {"i": "1"}]]}],
         [{"i": "5"}, {"s": "other"}],
@@ -155,10 +156,10 @@ def test_y14_integer_keys_get_their_type_back(ruby: RubyOracle) -> None:
 def test_y17_a_file_without_data_reads_as_no_keys_and_keeps_its_comments(text: str) -> None:
     document = HieraReader().read(text.encode())
     assert (document.values, document.to_json_bytes(), document.warnings) == ({}, b"{}", ())
-    result = document.rewrite({"b": 1})
+    result = rewrite_document(document, {"b": 1})
     assert read(result.raw.decode().removeprefix("\ufeff")) == {"b": 1}
     assert ("# x" in text) == ("# x" in result.raw.decode())
-    assert HieraReader().read(result.raw).rewrite({}, result.original_texts).raw == text.encode()
+    assert rewrite_document(HieraReader().read(result.raw), {}, result.original_texts).raw == text.encode()
 
 
 def test_y17_several_documents_are_refused() -> None:
@@ -192,8 +193,8 @@ def test_y19_tabs_line_ends_and_encodings(ruby: RubyOracle) -> None:
     crlf = b"a: 1\r\nb:\r\n  c: x\r\n"
     document = HieraReader().read(crlf)
     assert document.values == {"a": 1, "b": {"c": "x"}}
-    assert document.rewrite(document.values).raw == crlf
-    assert document.rewrite({**document.values, "a": {"x": 1}}).raw == b"a:\r\n  x: 1\r\nb:\r\n  c: x\r\n"
+    assert rewrite_document(document, document.values).raw == crlf
+    assert rewrite_document(document, {**document.values, "a": {"x": 1}}).raw == b"a:\r\n  x: 1\r\nb:\r\n  c: x\r\n"
     assert read("a: 1\rb: 2\r") == {"a": 1, "b": 2}
     error = refused("a: 1\nb: ü\n".encode("latin-1"))
     assert (error.line, "offset 8" in error.message) == (2, True)
@@ -244,7 +245,7 @@ def test_dates_and_times_travel_as_iso_text_and_come_back(ruby: RubyOracle) -> N
         "l": ["2017-01-01T10:00:00.5Z", "2017-1-1T1:00:00Z"],
         "2016-02-03": 1,
     }
-    assert ruby.read_one(document.rewrite(target).raw)["h"] == [
+    assert ruby.read_one(rewrite_document(document, target).raw)["h"] == [
         [{"s": "d"}, {"d": "2017-01-01"}],
         [{"s": "t"}, {"s": "2016-01-01"}],
         [{"s": "l"}, {"a": [{"t": ["2966529601/2", 0, True]}, {"s": "2017-1-1T1:00:00Z"}]}],

@@ -10,7 +10,8 @@ import pytest
 
 from configdb_sync.common.jsonvalues import dumps, hash_document, is_json_equal
 from configdb_sync.errors import DocumentError
-from configdb_sync.hiera.documents import HieraReader, render_new_file
+from configdb_sync.hiera.documents import HieraReader
+from configdb_sync.hiera.writer import render_new_file, rewrite_document
 from tests.hiera.ruby_oracle import RubyOracle, encode_document, encode_ruby_value, read_or_error
 from tests.hiera.yaml_generation import generate_json_document, generate_yaml_document
 from tests.support import fixtures
@@ -109,11 +110,11 @@ def _rewritten_as_meant(ruby: RubyOracle, seed: int, count: int) -> int:
                 target.pop(key, None)
             else:
                 target[key] = value
-        result = found.rewrite(target)
+        result = rewrite_document(found, target)
         again = reader.read(result.raw)
         assert is_json_equal(dict(again.values), target), source
-        assert again.rewrite(target, result.original_texts) == result, source
-        back = again.rewrite(found.values, result.original_texts)
+        assert rewrite_document(again, target, result.original_texts) == result, source
+        back = rewrite_document(again, found.values, result.original_texts)
         assert (back.raw, dict(back.original_texts)) == (source.encode(), {}), source
         written.append((source, result.raw, encode_document(again)))
     for (source, raw, meant), answer in zip(written, ruby.read([raw for _, raw, _ in written]), strict=True):
@@ -155,13 +156,13 @@ def _each_key_rewritten(ruby: RubyOracle, path: Path) -> int:
     results = []
     for index, (key, value) in enumerate(found.values.items()):
         new = {"was": value, "list": ["10,20", {":sym": 1.0}], "0:0": None}
-        result = found.rewrite({**found.values, key: new})
+        result = rewrite_document(found, {**found.values, key: new})
         results.append(
             (result, [*parts[:index], [encode_ruby_value(key), encode_ruby_value(new)], *parts[index + 1 :]])
         )
     for (result, pairs), answer in zip(results, ruby.read([result.raw for result, _ in results]), strict=True):
         assert answer["ok"] == {"h": pairs}, path
-        back = reader.read(result.raw).rewrite(found.values, result.original_texts)
+        back = rewrite_document(reader.read(result.raw), found.values, result.original_texts)
         assert (back.raw, back.original_texts) == (raw, {}), path
     return len(results)
 

@@ -12,10 +12,17 @@ import pytest
 
 from configdb_sync.common.jsonvalues import is_json_equal
 from configdb_sync.errors import DocumentError
-from configdb_sync.hiera.documents import HieraReader, render_new_file
+from configdb_sync.hiera.documents import HieraReader
 from configdb_sync.hiera.dumper import YamlStyle, dump_block
 from configdb_sync.hiera.file_text import FileText
-from configdb_sync.hiera.writer import ENTIRE_FILE, OriginalText, Rewrite, merge_original_texts
+from configdb_sync.hiera.writer import (
+    ENTIRE_FILE,
+    OriginalText,
+    Rewrite,
+    merge_original_texts,
+    render_new_file,
+    rewrite_document,
+)
 from tests.hiera.ruby_oracle import read_or_error
 from tests.hiera.yaml_generation import generate_yaml_document
 
@@ -47,20 +54,20 @@ def written(
     reader = HieraReader()
     document = reader.read(raw)
     target = {key: value for key, value in {**document.values, **changes}.items() if value is not ...}
-    result = document.rewrite(target, kept, **options)
+    result = rewrite_document(document, target, kept, **options)
     again = reader.read(result.raw)
     assert is_json_equal(dict(again.values), target)
-    assert again.rewrite(target, result.original_texts) == result
+    assert rewrite_document(again, target, result.original_texts) == result
     if kept is None:
-        assert again.rewrite(document.values, result.original_texts) == Rewrite(raw, {})
+        assert rewrite_document(again, document.values, result.original_texts) == Rewrite(raw, {})
     return result
 
 
 def test_an_unchanged_target_is_the_file_itself() -> None:
     document = HieraReader().read(FILE)
-    assert document.rewrite(dict(document.values)) == Rewrite(FILE, {})
+    assert rewrite_document(document, dict(document.values)) == Rewrite(FILE, {})
     backwards = dict(reversed(list(document.values.items())))
-    assert document.rewrite(backwards) == Rewrite(FILE, {})
+    assert rewrite_document(document, backwards) == Rewrite(FILE, {})
 
 
 def test_every_other_byte_stays() -> None:
@@ -80,10 +87,8 @@ def test_comments_between_keys_stay_and_those_within_come_back() -> None:
 def test_new_keys_go_to_the_end_and_away_again() -> None:
     result = written(FILE, {"new": 1, "other": {"x": 2}})
     assert (result.raw, texts(result)) == (FILE + b"new: 1\nother:\n    x: 2\n", {"new": "", "other": ""})
-    less = (
-        HieraReader()
-        .read(result.raw)
-        .rewrite({**HieraReader().read(FILE).values, "other": {"x": 2}}, result.original_texts)
+    less = rewrite_document(
+        HieraReader().read(result.raw), {**HieraReader().read(FILE).values, "other": {"x": 2}}, result.original_texts
     )
     assert (less.raw, texts(less)) == (FILE + b"other:\n    x: 2\n", {"other": ""})
 
@@ -116,9 +121,9 @@ def test_goes_back_to_the_byte_from_any_end_of_a_file(raw: bytes) -> None:
     written(raw, {"a": {"x": 1}, "n": 1})
     one = written(raw, {"a": [1], "n": 1})
     values = HieraReader().read(raw).values
-    two = HieraReader().read(one.raw).rewrite({**values, "n": 1}, one.original_texts)
+    two = rewrite_document(HieraReader().read(one.raw), {**values, "n": 1}, one.original_texts)
     assert is_json_equal(dict(HieraReader().read(two.raw).values), {**values, "n": 1})
-    assert HieraReader().read(two.raw).rewrite(values, two.original_texts) == Rewrite(raw, {})
+    assert rewrite_document(HieraReader().read(two.raw), values, two.original_texts) == Rewrite(raw, {})
 
 
 @pytest.mark.parametrize("end", [b"", b"  ", b"\n", b"\n\n    \n", b"\n\n    "])
@@ -130,9 +135,11 @@ def test_what_follows_a_block_scalar_does_not_change_where_its_key_ends(end: byt
     one = written(raw, {"a": ["p"]})
     more = newline + b"fresh: 1" + newline
     target = {**reader.read(raw + more).values, "a": ["p"]}
-    lost = reader.read(one.raw + more).rewrite({**target, "fresh": 2}, one.original_texts)
-    back = reader.read(one.raw + more).rewrite(
-        reader.read(raw + more).values, merge_original_texts(one.original_texts, lost.original_texts)
+    lost = rewrite_document(reader.read(one.raw + more), {**target, "fresh": 2}, one.original_texts)
+    back = rewrite_document(
+        reader.read(one.raw + more),
+        reader.read(raw + more).values,
+        merge_original_texts(one.original_texts, lost.original_texts),
     )
     assert back == Rewrite(raw + more, {})
 
@@ -174,9 +181,11 @@ def test_a_file_whose_keys_cannot_be_told_apart_is_kept_whole(raw: bytes) -> Non
     result = written(raw, {"a": [1]})
     assert texts(result) in ({"": raw.decode()}, {"a": ""})
     again = HieraReader().read(result.raw)
-    two = again.rewrite({**again.values, "c": 2}, result.original_texts)
+    two = rewrite_document(again, {**again.values, "c": 2}, result.original_texts)
     assert texts(two) == {**texts(result), **({} if "" in result.original_texts else {"c": ""})}
-    assert HieraReader().read(two.raw).rewrite(HieraReader().read(raw).values, two.original_texts) == Rewrite(raw, {})
+    assert rewrite_document(HieraReader().read(two.raw), HieraReader().read(raw).values, two.original_texts) == Rewrite(
+        raw, {}
+    )
 
 
 def test_a_key_that_is_taken_out_keeps_its_place_by_the_whole_text() -> None:
@@ -196,13 +205,13 @@ def test_an_empty_key_is_never_taken_for_the_whole_file() -> None:
 
 def test_a_second_override_keeps_the_node_s_own_text() -> None:
     one = written(FILE, {"a": 2})
-    two = (
-        HieraReader().read(one.raw).rewrite({**HieraReader().read(one.raw).values, "a": 3, "c": 1}, one.original_texts)
+    two = rewrite_document(
+        HieraReader().read(one.raw), {**HieraReader().read(one.raw).values, "a": 3, "c": 1}, one.original_texts
     )
     assert texts(two) == {"a": "a: 1  # one", "c": 'c: "text"'}
     assert two.raw == FILE.replace(b"a: 1  # one", b"a: 3").replace(b'c: "text"', b"c: 1")
     target = {**HieraReader().read(two.raw).values, "a": 1}
-    three = HieraReader().read(two.raw).rewrite(target, two.original_texts)
+    three = rewrite_document(HieraReader().read(two.raw), target, two.original_texts)
     assert (three.raw, texts(three)) == (FILE.replace(b'c: "text"', b"c: 1"), {"c": 'c: "text"'})
 
 
@@ -211,9 +220,9 @@ def test_what_the_node_wrote_again_is_its_own_to_the_byte() -> None:
     again = one.raw.replace(b"a: 2", b"a: {z: 5} # again").replace(b"new: 4", b"new: 4 # mine")
     document = HieraReader().read(again)
     own = {**document.values, "c": "text"}
-    two = document.rewrite({**own, "a": 6, "c": 4}, one.original_texts)
+    two = rewrite_document(document, {**own, "a": 6, "c": 4}, one.original_texts)
     assert texts(two) == {"a": "a: {z: 5} # again", "c": 'c: "text"'}
-    three = HieraReader().read(two.raw).rewrite(own, two.original_texts)
+    three = rewrite_document(HieraReader().read(two.raw), own, two.original_texts)
     assert three == Rewrite(again.replace(b"c: 3", b'c: "text"'), {})
 
 
@@ -223,8 +232,10 @@ def test_a_file_that_the_node_wrote_again_is_its_own_to_the_byte() -> None:
         assert texts(one) == {"": first.decode()}
         for again in (b"a: 1 # again\nb: 2\n", b"{a: 1, b: 2, c: 3}\n", one.raw + b"# again\n"):
             document = HieraReader().read(again)
-            two = document.rewrite({**document.values, "b": 5}, one.original_texts)
-            assert HieraReader().read(two.raw).rewrite(document.values, two.original_texts) == Rewrite(again, {})
+            two = rewrite_document(document, {**document.values, "b": 5}, one.original_texts)
+            assert rewrite_document(HieraReader().read(two.raw), document.values, two.original_texts) == Rewrite(
+                again, {}
+            )
 
 
 def test_kept_texts_of_before_and_after_a_write_fit_either() -> None:
@@ -235,12 +246,10 @@ def test_kept_texts_of_before_and_after_a_write_fit_either() -> None:
         first = written(FILE, one)
         for two in changes:
             target = {key: value for key, value in {**values, **two}.items() if value is not ...}
-            second = HieraReader().read(first.raw).rewrite(target, first.original_texts)
+            second = rewrite_document(HieraReader().read(first.raw), target, first.original_texts)
             for raw in (first.raw, second.raw):
-                back = (
-                    HieraReader()
-                    .read(raw)
-                    .rewrite(values, merge_original_texts(first.original_texts, second.original_texts))
+                back = rewrite_document(
+                    HieraReader().read(raw), values, merge_original_texts(first.original_texts, second.original_texts)
                 )
                 assert back == Rewrite(FILE, {}), (one, two)
 
@@ -252,7 +261,7 @@ def test_kept_texts_that_do_not_fit_cost_no_value(kept: dict[str, str]) -> None:
     document = HieraReader().read(FILE)
     target = {**document.values, "b": 1}
     shown = tuple(hashlib.sha256(text).hexdigest() for text in (FILE, b"a: 1  # one"))
-    result = document.rewrite(target, {key: OriginalText(text, shown) for key, text in kept.items()})
+    result = rewrite_document(document, target, {key: OriginalText(text, shown) for key, text in kept.items()})
     assert is_json_equal(dict(HieraReader().read(result.raw).values), target)
 
 
@@ -261,8 +270,8 @@ def test_types_come_from_the_node_s_own_text_while_an_override_hides_it() -> Non
     one = written(raw, {"s": "plain", "m": {"1": "x"}, ":k": 2})
     assert one.raw == b's: "plain"\nt: 2016-01-01\nm:\n  1: "x"\n:k: 2\n'
     reader = HieraReader()
-    two = reader.read(one.raw).rewrite(
-        {"s": ":other", "t": "x", "m": {"1": ":b", "2": ":c"}, ":k": 3}, one.original_texts
+    two = rewrite_document(
+        reader.read(one.raw), {"s": ":other", "t": "x", "m": {"1": ":b", "2": ":c"}, ":k": 3}, one.original_texts
     )
     assert two.raw == b's: :other\nt: "x"\nm:\n  1: :b\n  2: ":c"\n:k: 3\n'
 
@@ -286,7 +295,9 @@ def test_created_files_hold_at_least_an_empty_mapping() -> None:
 def test_very_long_keys_are_written_so_that_they_are_read() -> None:
     values = {"k" * 2000: {"é" * 1200: [{"x" * 1030: "y"}]}, "a": 1}
     assert HieraReader().read(render_new_file(values)).values == values
-    assert HieraReader().read(render_new_file({"a": 1})).rewrite(values).original_texts[""].text == "---\na: 1\n"
+    assert (
+        rewrite_document(HieraReader().read(render_new_file({"a": 1})), values).original_texts[""].text == "---\na: 1\n"
+    )
 
 
 @pytest.mark.parametrize(
@@ -305,7 +316,7 @@ def test_very_long_keys_are_written_so_that_they_are_read() -> None:
 )
 def test_what_cannot_be_carried_is_refused_before_anything_is_written(value: Any, reason: str) -> None:
     with pytest.raises(DocumentError, match=reason):
-        HieraReader().read(FILE).rewrite({"a": [value]})
+        rewrite_document(HieraReader().read(FILE), {"a": [value]})
     with pytest.raises(DocumentError, match=reason):
         render_new_file({"a": {"b": value}})
 
@@ -338,7 +349,7 @@ def _life_of_a_file(seed: int, steps: int) -> None:
         else:
             own, raw = _edited(draw, reader, own, raw, kept)
         target = {**reader.read(own).values, **overrides}
-        result = reader.read(raw).rewrite(target, kept)
+        result = rewrite_document(reader.read(raw), target, kept)
         assert is_json_equal(dict(reader.read(result.raw).values), target), (seed, own)
         lost = draw.random() < 0.1
         kept = (
@@ -347,7 +358,7 @@ def _life_of_a_file(seed: int, steps: int) -> None:
             else dict(result.original_texts)
         )
         raw = raw if lost else result.raw
-    back = reader.read(raw).rewrite(reader.read(own).values, kept)
+    back = rewrite_document(reader.read(raw), reader.read(own).values, kept)
     assert back.raw == own, (seed, own)
 
 
