@@ -1,1 +1,1 @@
-"""Hiera's files: documents as Ruby reads them, and which data source a file is. It uses no network and no database."""
+"""Read, write and query Hiera data the way Ruby does. This package uses no network and no database."""

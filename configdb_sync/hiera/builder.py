@@ -1,7 +1,7 @@
-"""Builds from libyaml's events the values that Ruby would have.
+"""Build the values that Ruby would load from libyaml's events.
 
-Both Psych and PyYAML use libyaml, so the syntax is the same to the byte; what scalars, tags, merge keys,
-aliases and duplicate keys mean is Psych's (``docs/decisions/own-yaml-builder.md``).
+Psych and PyYAML both use libyaml, so they accept the same syntax. The meaning of scalars, tags, merge keys, aliases
+and duplicate keys follows Psych (``docs/decisions/own-yaml-builder.md``).
 """
 
 from __future__ import annotations
@@ -35,10 +35,10 @@ from configdb_sync.hiera.events import (
 from configdb_sync.hiera.scalars import MERGE, RubyScalar, ScalarError
 
 Value: TypeAlias = Any
-"""A value of Ruby's: JSON's kinds, with ``Special`` as scalars and keys too. Shared by aliases, never changed."""
+"""A JSON value that may also have ``RubyScalar`` values and keys. Aliases share values, so never modify one."""
 
 MAX_ALIAS_EXPANSION_CHARS = 1 << 21
-"""Characters that all aliases of one text may stand for; more is refused as an alias bomb."""
+"""Limit on the total size of the expanded aliases in one text, to reject alias bombs."""
 
 _STR_ONLY = frozenset({str})
 _UNKNOWN = object()
@@ -46,7 +46,7 @@ _UNKNOWN = object()
 
 @dataclass(frozen=True, slots=True)
 class Anchor:
-    """An anchor's value, its size in characters when written out, its height, and whether it holds a ``Special``."""
+    """An anchored value, with its expanded size in characters and its nesting depth (``height``)."""
 
     value: Value
     size: int
@@ -56,10 +56,10 @@ class Anchor:
 
 @dataclass(frozen=True, slots=True)
 class ParsedYaml:
-    """One text's value.
+    """The result of parsing one text.
 
-    ``empty``: no value at all. ``special``: it holds a ``Special``. ``repeats``: a mapping names a key twice.
-    ``anchors``: those that the text defines, as they are at its end. ``uses``: those that it uses from elsewhere.
+    ``anchors`` has the last definition of each anchor in the text. ``external_anchors`` names the anchors that the text
+    uses without defining them.
     """
 
     value: Value
@@ -71,10 +71,10 @@ class ParsedYaml:
 
 
 def parse_yaml(text: str, scalar_cache: ScalarCache, anchors: Mapping[str, Anchor] | None = None) -> ParsedYaml:
-    """Return the value of a text of one document (without a BOM). ``anchors`` are those that stand before the text.
+    """Parse a single YAML document without a BOM. ``anchors`` are the anchors defined before the text.
 
-    Raises ``UnreadableDocumentError`` for what libyaml or Ruby refuses, for several documents, for tags and scalars
-    that JSON can't carry, for aliases into themselves, and for nesting or expansion beyond the bounds.
+    Raises ``UnreadableDocumentError`` for input that libyaml or Ruby rejects, multiple documents, tags and scalars that
+    JSON cannot represent, recursive aliases, and excessive nesting or alias expansion.
     """
     builder = _ValueBuilder(text, scalar_cache, anchors or {})
     try:
@@ -84,29 +84,29 @@ def parse_yaml(text: str, scalar_cache: ScalarCache, anchors: Mapping[str, Ancho
 
 
 def convert_yaml_error(error: YAMLError, text: str) -> UnreadableDocumentError:
-    """Return the error for what libyaml refuses in ``text``; libyaml's messages quote no content."""
+    """Convert a PyYAML error. libyaml's messages never quote the content, so they are safe to show."""
     if isinstance(error, MarkedYAMLError):
         mark = error.problem_mark or error.context_mark
         reason = ", ".join(str(part) for part in (error.context, error.problem) if part)
-        return build_document_error(reason or "not YAML", line=mark.line + 1 if mark else None)
+        return build_document_error(reason or "invalid YAML", line=mark.line + 1 if mark else None)
     if isinstance(error, ReaderError):
-        before = text.encode("utf-8", "replace")[: max(int(error.position), 0)]
-        return build_document_error(str(error.reason), line=before.count(b"\n") + 1)
-    return build_document_error("not YAML")
+        preceding_bytes = text.encode("utf-8", "replace")[: max(int(error.position), 0)]
+        return build_document_error(str(error.reason), line=preceding_bytes.count(b"\n") + 1)
+    return build_document_error("invalid YAML")
 
 
 class _ValueBuilder:
-    """Collects each container's children in one flat list and makes the container when it ends."""
+    """Collects the children of each container in a flat list, and builds the container at its end event."""
 
-    def __init__(self, text: str, plain: ScalarCache, anchors: Mapping[str, Anchor]) -> None:
+    def __init__(self, text: str, scalar_cache: ScalarCache, anchors: Mapping[str, Anchor]) -> None:
         self.next_event: Callable[[], Any] = CParser(text).get_event
         self.text = text
-        self.scalar_cache = plain
+        self.scalar_cache = scalar_cache
         self.children: list[Value] = []
-        # For each open container: its parent's children, its start event, the expansion and the depth found before.
+        # For each open container: the parent's children, the start event, and the previous expansion and max_depth.
         self.stack: list[tuple[list[Value], Any, int, int]] = []
         self.earlier_anchors = anchors
-        # An anchor whose container is still open stands for that container's start event.
+        # While its container is open, an anchor maps to the container's start event.
         self.anchors: dict[str, Any] = {}
         self.external_anchors: set[str] = set()
         self.expansion = 0
@@ -115,21 +115,26 @@ class _ValueBuilder:
         self.has_duplicates = False
 
     def build(self) -> ParsedYaml:
-        self.next_event()  # The stream's start; what it holds is settled by the next one.
+        self.next_event()  # Skip the stream start event.
         if type(self.next_event()) is STREAM_END:
             return ParsedYaml(None, is_empty=True)
-        first = self.next_event()
-        self._consume_events(first)
+        first_event = self.next_event()
+        self._consume_events(first_event)
         event = self.next_event()
         if type(event) is not STREAM_END:
             raise build_document_error(
-                "a second document begins; only one can be a node's settings", line=event.start_mark.line + 1
+                "found a second YAML document, but a Hiera file must have only one", line=event.start_mark.line + 1
             )
         value = MERGE.text if self.children[0] is MERGE else self.children[0]
-        empty = isinstance(first, SCALAR) and first.implicit[0] and first.tag is None and not first.value
+        is_empty = (
+            isinstance(first_event, SCALAR)
+            and first_event.implicit[0]
+            and first_event.tag is None
+            and not first_event.value
+        )
         return ParsedYaml(
             value,
-            empty and value is None,
+            is_empty and value is None,
             self.has_ruby_types,
             self.has_duplicates,
             self.anchors,
@@ -137,9 +142,9 @@ class _ValueBuilder:
         )
 
     def _consume_events(self, event: Any) -> None:
-        # The hot loop: known plain scalars and quoted ones are resolved right here.
+        # This is the hot loop, so quoted and cached plain scalars are resolved inline.
         next_event = self.next_event
-        known = self.scalar_cache.values
+        cached_scalars = self.scalar_cache.values
         while True:
             kind = type(event)
             if kind is SCALAR:
@@ -149,7 +154,7 @@ class _ValueBuilder:
                     if text != "<<" and "\0" not in text:
                         value = text
                 elif event.tag is None:
-                    value = known.get(event.value, _UNKNOWN)
+                    value = cached_scalars.get(event.value, _UNKNOWN)
                 if value is _UNKNOWN:
                     value = self._resolve_scalar(event)
                 if event.anchor is not None:
@@ -179,7 +184,7 @@ class _ValueBuilder:
         return build_document_error(reason, line=event.start_mark.line + 1, path=self._get_current_path())
 
     def _build_tag_error(self, event: Any) -> UnreadableDocumentError:
-        return self._build_error(event, f"the tag {escape_and_truncate(event.tag)} stands for what JSON can't carry")
+        return self._build_error(event, f"the tag {escape_and_truncate(event.tag)} cannot be represented in JSON")
 
     def _resolve_scalar(self, event: Any) -> Value:
         try:
@@ -193,8 +198,8 @@ class _ValueBuilder:
         return value
 
     def _start_container(self, event: Any) -> None:
-        allowed = MAPPING_TAGS if type(event) is MAPPING else SEQUENCE_TAGS
-        if event.tag not in allowed:
+        allowed_tags = MAPPING_TAGS if type(event) is MAPPING else SEQUENCE_TAGS
+        if event.tag not in allowed_tags:
             raise self._build_tag_error(event)
         depth = len(self.stack) + 1
         if depth > MAX_DEPTH:
@@ -210,13 +215,13 @@ class _ValueBuilder:
     def _end_container(self, event: Any) -> None:
         start = self.stack[-1][1]
         value = self._build_mapping(start) if type(start) is MAPPING else self._build_sequence()
-        parent, _, expansion, deepest = self.stack.pop()
+        parent, _, expansion, outer_max_depth = self.stack.pop()
         name = start.anchor
         if name is not None:
             size = event.end_mark.index - start.start_mark.index + self.expansion - expansion
             if self.anchors[name] is start:
                 self.anchors[name] = Anchor(value, size, self.max_depth - len(self.stack), self.has_ruby_types)
-            self.max_depth = max(deepest, self.max_depth)
+            self.max_depth = max(outer_max_depth, self.max_depth)
         self.children = parent
         parent.append(value)
 
@@ -225,25 +230,25 @@ class _ValueBuilder:
         self.anchors[event.anchor] = Anchor(value, size, 0, self.has_ruby_types)
 
     def _expand_alias(self, event: Any) -> None:
-        found = self.anchors.get(event.anchor)
-        if found is None:
-            found = self.earlier_anchors.get(event.anchor)
-            if found is None:
-                raise self._build_error(event, "an alias to an anchor that isn't there")
+        anchor = self.anchors.get(event.anchor)
+        if anchor is None:
+            anchor = self.earlier_anchors.get(event.anchor)
+            if anchor is None:
+                raise self._build_error(event, "the alias refers to an undefined anchor")
             self.external_anchors.add(event.anchor)
-            self.has_ruby_types = self.has_ruby_types or found.has_ruby_types
-        if not isinstance(found, Anchor):
-            raise self._build_error(event, "an alias into itself")
-        self.expansion += found.size + 1
+            self.has_ruby_types = self.has_ruby_types or anchor.has_ruby_types
+        if not isinstance(anchor, Anchor):
+            raise self._build_error(event, "the alias is recursive")
+        self.expansion += anchor.size + 1
         if self.expansion > MAX_ALIAS_EXPANSION_CHARS:
-            raise self._build_error(event, f"its aliases stand for more than {MAX_ALIAS_EXPANSION_CHARS} characters")
-        depth = len(self.stack) + found.height
+            raise self._build_error(event, f"aliases expand to more than {MAX_ALIAS_EXPANSION_CHARS} characters")
+        depth = len(self.stack) + anchor.height
         if depth > MAX_DEPTH:
             raise self._build_error(event, f"nested more than {MAX_DEPTH} levels deep")
         self.max_depth = max(self.max_depth, depth)
-        value = found.value
+        value = anchor.value
         if isinstance(value, list) and self._is_merge_value():
-            # Ruby merges a sequence that is written there, not one that an alias stands for.
+            # Ruby merges only a literal sequence, not an aliased one.
             self.children[-1] = MERGE.text
         self.children.append(value)
 
@@ -283,7 +288,7 @@ class _ValueBuilder:
             ) from None
 
     def _apply_merge_keys(self, keys: list[Value], values: list[Value]) -> dict[Any, Value]:
-        # In Ruby whatever stands later wins, a merge like a plain key; what can't be merged is a plain key ``<<``.
+        # In Ruby, later entries win, whether merged or plain. A value that cannot be merged stays under the key "<<".
         mapping: dict[Any, Value] = {}
         seen: set[Value] = set()
         for key, value in zip(keys, values, strict=True):

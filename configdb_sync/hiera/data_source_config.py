@@ -1,6 +1,6 @@
-"""Which data sources there are: the defaults of each layout, changed by the setting ``data_sources`` (U7, F4).
+"""The list of data sources: each layout's defaults, modified by the ``data_sources`` setting (U7, F4).
 
-The default hierarchies are those of the ``hiera.yaml`` of Fuel 9.0 to 11.
+The defaults follow the ``hiera.yaml`` of Fuel 9.0 to 11.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from configdb_sync.hiera.data_sources import DataSource, find_name_problem, find
 from configdb_sync.hiera.layouts import Layout
 
 
-def _build_defaults(*base: str) -> tuple[DataSource, ...]:
+def _build_defaults(*base_names: str) -> tuple[DataSource, ...]:
     entries: tuple[str | tuple[str, str], ...] = (
         "plugins/*",
         ("override/node", "override/node/%{fqdn}"),
@@ -34,7 +34,7 @@ def _build_defaults(*base: str) -> tuple[DataSource, ...]:
         "nodes",
         "old_admin_user",
         "globals",
-        *base,
+        *base_names,
     )
     return tuple(DataSource(*entry) if isinstance(entry, tuple) else DataSource(entry, entry) for entry in entries)
 
@@ -45,8 +45,8 @@ DEFAULT_DATA_SOURCES: Mapping[Layout, tuple[DataSource, ...]] = {
 }
 """The data sources of each layout, in Hiera's order.
 
-Two are the source document's (``docs/decisions/which-files-are-data-sources.md``): ``override/configuration``, a directory
-on nodes, and ``override/hostname`` for ``override/<hostname>.yaml``.
+Two of them come from the ConfigDB design rather than from ``hiera.yaml``: ``override/configuration``, which is a
+directory on nodes, and ``override/hostname``. See ``docs/decisions/which-files-are-data-sources.md``.
 """
 
 _SYNTAX_HINT = 'an entry is a name, "name=path", {"name": ..., "path": ...}, a family "directory/*", or "-name"'
@@ -54,7 +54,7 @@ _DEFAULT_NAMES = frozenset(source.name for sources in DEFAULT_DATA_SOURCES.value
 
 
 PLUGIN_ENTRIES_KEY = ("configdb-sync", "metadata", "data_sources")
-"""The key of a base file under which the plugin's settings list further data sources (U7)."""
+"""The key in a base file under which the plugin's settings list additional data sources (U7)."""
 
 
 def list_data_sources(layout: Layout, facts: Mapping[str, Json], entries: Sequence[Json]) -> tuple[DataSource, ...]:
@@ -67,18 +67,18 @@ def list_data_sources(layout: Layout, facts: Mapping[str, Json], entries: Sequen
         plugin_entries = plugin_entries.get(key, []) if isinstance(plugin_entries, Mapping) else []
     if not isinstance(plugin_entries, list):
         raise SettingsError(
-            f"{'.'.join(PLUGIN_ENTRIES_KEY)} is {type(plugin_entries).__name__}, not a list",
+            f"{'.'.join(PLUGIN_ENTRIES_KEY)} must be a list, not {type(plugin_entries).__name__}",
             hint="correct the plugin's settings",
         )
     return parse_entries(entries, parse_entries(plugin_entries, DEFAULT_DATA_SOURCES[layout]))
 
 
 def parse_entries(entries: Sequence[Json], base: Sequence[DataSource]) -> tuple[DataSource, ...]:
-    """Return the data sources of ``base`` with the entries applied in order.
+    """Apply ``entries``, in order, to the data sources of ``base``.
 
-    A name alone is its own path. An existing name keeps its place and gets the new path. ``-name`` removes one; it may
-    name a default data source of the other layout, as one setting serves both. Raises ``SettingsError`` that names the
-    entry if it is malformed, gives a name two paths or a path two names, or has a name that ConfigDB can't have.
+    A bare name is also the path. An existing name keeps its position and gets the new path. ``-name`` removes a data
+    source, and may name a default of the other layout because one setting serves both. Raises ``SettingsError`` if an
+    entry is malformed, duplicates a name or path, or has a name that ConfigDB does not allow.
     """
     check_entries(entries)
     sources = {source.name: source for source in base}
@@ -86,7 +86,7 @@ def parse_entries(entries: Sequence[Json], base: Sequence[DataSource]) -> tuple[
         name = _parse_removal(entry)
         if name is not None:
             if name not in sources and name not in _DEFAULT_NAMES:
-                raise _build_entry_error(entry, f"there is no data source {name!r} to take out")
+                raise _build_entry_error(entry, f"there is no data source {name!r} to remove")
             sources.pop(name, None)
             continue
         source = _parse_entry(entry)
@@ -96,16 +96,16 @@ def parse_entries(entries: Sequence[Json], base: Sequence[DataSource]) -> tuple[
 
 
 def check_entries(entries: Sequence[Json]) -> None:
-    """Raise ``SettingsError`` for entries that are wrong whatever data sources they are applied to."""
+    """Raise ``SettingsError`` for entries that are invalid regardless of the data sources they are applied to."""
     if isinstance(entries, (str, Mapping)):
-        raise SettingsError(f"data_sources is no list: {_format_entry(entries)}", hint=_SYNTAX_HINT)
-    given: dict[str, str] = {}
+        raise SettingsError(f"data_sources must be a list, not {_format_entry(entries)}", hint=_SYNTAX_HINT)
+    paths_by_name: dict[str, str] = {}
     for entry in entries:
         if _parse_removal(entry) is None:
             source = _parse_entry(entry)
-            if given.setdefault(source.name, source.path) != source.path:
+            if paths_by_name.setdefault(source.name, source.path) != source.path:
                 raise _build_entry_error(
-                    entry, f"{source.name} has the path {given[source.name]} by an entry before it"
+                    entry, f"an earlier entry gives {source.name} the path {paths_by_name[source.name]}"
                 )
 
 
@@ -122,12 +122,12 @@ def _parse_entry(entry: Json) -> DataSource:
     source = DataSource(name, path)
     if source.is_family:
         if name != path:
-            raise _build_entry_error(entry, "a family is named by its path, and its members by theirs")
+            raise _build_entry_error(entry, "a family cannot have a name that differs from its path")
         return source
     if "%{" in name:
         raise _build_entry_error(entry, "a path with placeholders needs a name: name=path")
     if name.startswith("-") or "*" in name:
-        raise _build_entry_error(entry, "a name neither begins with - nor holds a *")
+        raise _build_entry_error(entry, "a name must not start with - or contain *")
     problem = find_name_problem(name)
     if problem:
         raise _build_entry_error(entry, f"the name {problem}")
@@ -142,17 +142,17 @@ def _split_entry(entry: Json) -> tuple[str, str]:
         name, path = entry["name"], entry.get("path", entry["name"])
         if isinstance(name, str) and isinstance(path, str):
             return name, path
-    raise _build_entry_error(entry, "it has none of the forms")
+    raise _build_entry_error(entry, "the format is not recognized")
 
 
 def _check_unique_path(entry: Json, source: DataSource, sources: Mapping[str, DataSource]) -> None:
     for other in sources.values():
         if other is not source and str(other.template) == str(source.template):
-            raise _build_entry_error(entry, f"{other.name} has the same path; take it out with -{other.name}")
+            raise _build_entry_error(entry, f"{other.name} has the same path; remove it with -{other.name}")
 
 
-def _build_entry_error(entry: Json, why: str) -> SettingsError:
-    return SettingsError(f"data_sources has a bad entry {_format_entry(entry)}: {why}", hint=_SYNTAX_HINT)
+def _build_entry_error(entry: Json, reason: str) -> SettingsError:
+    return SettingsError(f"invalid data_sources entry {_format_entry(entry)}: {reason}", hint=_SYNTAX_HINT)
 
 
 def _format_entry(entry: Json) -> str:

@@ -1,4 +1,4 @@
-"""Data sources: their names and paths, and which file each is on one node (U7): one to one, and reversible."""
+"""Data source names and paths, and their one-to-one mapping to the files of a node (U7)."""
 
 from __future__ import annotations
 
@@ -18,11 +18,12 @@ _MOVE_ACTION = "action/move"
 
 @dataclass(frozen=True)
 class DataSource:
-    """One data source, or a family of them.
+    """A data source, or a family of data sources.
 
-    ``path`` is below ``/etc/hiera``, without ``.yaml``, with placeholders (``override/node/%{fqdn}``). A
-    family has the same name and path, ``plugins/*``: every file right in that directory is a data source whose
-    name is its path.
+    ``path`` is relative to ``/etc/hiera``, omits ``.yaml`` and may have placeholders (``override/node/%{fqdn}``). A
+    family
+    such as ``plugins/*`` has the same name and path. Each file directly in its directory is a data source that is named
+    after its path.
     """
 
     name: str
@@ -30,7 +31,7 @@ class DataSource:
 
     @property
     def is_family(self) -> bool:
-        """Whether it stands for every file of a directory."""
+        """Whether this matches every file in a directory."""
         return self.path == "*" or self.path.endswith("/*")
 
     @property
@@ -40,39 +41,39 @@ class DataSource:
 
     @property
     def template(self) -> PathTemplate:
-        """The parts of ``path``. Raises ValueError as ``path_template.parse`` does."""
+        """The parsed ``path``. Raises ``ValueError`` if it is malformed."""
         return path_template.parse(self.path)
 
 
 def find_name_problem(name: str) -> str | None:
-    """Return why ConfigDB, the tenant API or our records can't have a data source of that name, or None.
+    """Return the reason why ``name`` is not a valid data source name, or None.
 
-    ConfigDB's URLs would take a name of digits for an id; the tenant API's would take one that ends in
-    ``action/move`` for a move (T1).
+    In URLs, ConfigDB would treat a numeric name as an ID, and the tenant API would treat a name that ends in
+    ``action/move`` as a move request (T1).
     """
     return _pick_first_problem(
-        (_has_invalid_segment(name.split("/")), "is empty, or has an empty or dotted step"),
+        (_has_invalid_segment(name.split("/")), "is empty or has an empty, '.' or '..' segment"),
         (len(name) > MAX_NAME_LENGTH, f"is longer than {MAX_NAME_LENGTH} characters"),
-        (_has_invalid_characters(name), "holds control characters or a backslash"),
-        (_is_integer(name), "reads as a number, which ConfigDB takes for an id"),
+        (_has_invalid_characters(name), "contains control characters or a backslash"),
+        (_is_integer(name), "is a number, which ConfigDB would treat as an ID"),
         (
             name == _MOVE_ACTION or name.endswith("/" + _MOVE_ACTION),
-            f"ends in {_MOVE_ACTION}, which is a call of the tenant API",
+            f"ends in {_MOVE_ACTION}, which is reserved by the tenant API",
         ),
-        (name == RECORDS_DATA_SOURCE, "is the name of the product's own records"),
+        (name == RECORDS_DATA_SOURCE, "is reserved for sync records"),
     )
 
 
 def find_path_problem(path: str) -> str | None:
-    """Return why ``path`` can't be the path of a data source, family or not; None if it can."""
-    family = DataSource(path, path).is_family
-    steps = path.split("/")[:-1] if family else path.split("/")
+    """Return the reason why ``path`` is not a valid path for a data source or family, or None."""
+    is_family = DataSource(path, path).is_family
+    segments = path.split("/")[:-1] if is_family else path.split("/")
     problem = _pick_first_problem(
-        (_has_invalid_segment(steps), "is no path below /etc/hiera"),
-        (_has_invalid_characters(path), "holds control characters or a backslash"),
-        (any("*" in step for step in steps), "has a * in another place than at the end, after a directory"),
-        (path.endswith(SUFFIX), f"ends in {SUFFIX}, which is added to it"),
-        (family and "%{" in path, "is a family with a placeholder; families are plain directories"),
+        (_has_invalid_segment(segments), "must be a relative path inside /etc/hiera"),
+        (_has_invalid_characters(path), "contains control characters or a backslash"),
+        (any("*" in segment for segment in segments), "may contain * only as its last segment"),
+        (path.endswith(SUFFIX), f"must not end in {SUFFIX}, which is added automatically"),
+        (is_family and "%{" in path, "of a family must not contain placeholders"),
     )
     if problem is None:
         try:
@@ -82,12 +83,12 @@ def find_path_problem(path: str) -> str | None:
     return problem
 
 
-def _pick_first_problem(*problems: tuple[bool, str]) -> str | None:
-    return next((text for there, text in problems if there), None)
+def _pick_first_problem(*checks: tuple[bool, str]) -> str | None:
+    return next((problem for has_problem, problem in checks if has_problem), None)
 
 
-def _has_invalid_segment(steps: Sequence[str]) -> bool:
-    return any(step in {"", ".", ".."} for step in steps)
+def _has_invalid_segment(segments: Sequence[str]) -> bool:
+    return any(segment in {"", ".", ".."} for segment in segments)
 
 
 def _has_invalid_characters(text: str) -> bool:
@@ -104,12 +105,15 @@ def _is_integer(name: str) -> bool:
 
 @dataclass(frozen=True)
 class NodeMap:
-    """The data sources of one node and their files, by paths below ``/etc/hiera`` with ``.yaml``.
+    """The mapping between one node's data sources and its files. Paths are relative to ``/etc/hiera``.
 
-    ``sources``: name to path, for every declared data source that has a path on this node (the file itself may be
-    missing) and for every member of a family that was seen. ``undeclared``: files of no data source. ``faults``: files
-    in a family's directory that can't be data sources, by path. ``notes``: by name, why a declared data source has no path
-    on this node. ``families``: the directories of the families. ``declared``: all declared names.
+    Attributes:
+        sources: Paths by name, for the declared data sources (even if the file is missing) and existing family members.
+        undeclared: The files that belong to no data source.
+        errors: Errors by path, for files in a family's directory that cannot be data sources.
+        notes: By name, the reason why a declared data source has no path on this node.
+        families: The directories of the families.
+        declared: The names of all declared data sources.
     """
 
     sources: Mapping[str, str]
@@ -125,9 +129,9 @@ class NodeMap:
         return {path: name for name, path in self.sources.items()}
 
     def get_path(self, name: str) -> str | None:
-        """Return the path of a data source's file on this node, None if it has none.
+        """Return the path of a data source's file on this node, or None.
 
-        A family's member that isn't on this node has a path too: an override of it creates the file.
+        A family member has a path even if the node lacks the file, because an override creates it.
         """
         if name in self.sources:
             return self.sources[name]
@@ -135,7 +139,7 @@ class NodeMap:
         return path if self.get_data_source(path) == name else None
 
     def get_data_source(self, path: str) -> str | None:
-        """Return the name of a file's data source on this node, whether the file exists or not; None if it has none."""
+        """Return the data source for a path on this node, or None. The file need not exist."""
         if path in self.files:
             return self.files[path]
         name = path.removesuffix(SUFFIX)
@@ -145,46 +149,47 @@ class NodeMap:
 
 
 def map_node(sources: Sequence[DataSource], facts: Mapping[str, Json], files: Collection[str]) -> NodeMap:
-    """Return the map of a node with these facts and files.
+    """Map data sources to the files of a node.
 
-    If two declared data sources have the same path on this node, the more literal one gets the file: the one with fewer
-    placeholders, then with more literal text, then the one declared first. Every declared one comes before a family.
+    If two declared data sources expand to the same path, the more specific one gets the file: fewer placeholders win,
+    then
+    more literal text, then the earlier declaration. A declared data source always wins over a family.
     """
-    owners: dict[str, str] = {}
+    names_by_path: dict[str, str] = {}
     notes: dict[str, str] = {}
-    singles = [source for source in sources if not source.is_family]
-    for source in sorted(singles, key=_rank_by_specificity):
+    named_sources = [source for source in sources if not source.is_family]
+    for source in sorted(named_sources, key=_rank_by_specificity):
         try:
             path = path_template.expand(source.template, facts) + SUFFIX
         except ValueError as error:
             notes[source.name] = str(error)
             continue
-        if path in owners:
-            notes[source.name] = f"its file {path} is that of {owners[path]} on this node"
+        if path in names_by_path:
+            notes[source.name] = f"its file {path} already belongs to {names_by_path[path]} on this node"
         else:
-            owners[path] = source.name
-    declared = frozenset(source.name for source in singles)
+            names_by_path[path] = source.name
+    declared_names = frozenset(source.name for source in named_sources)
     families = frozenset(source.directory for source in sources if source.is_family)
     undeclared: list[str] = []
-    faults: dict[str, NodeFileError] = {}
-    for path in sorted(set(files) - owners.keys()):
+    errors: dict[str, NodeFileError] = {}
+    for path in sorted(set(files) - names_by_path.keys()):
         name = path.removesuffix(SUFFIX)
         if not _is_family_member(path, families):
             undeclared.append(path)
             continue
-        problem = _find_member_problem(name, declared)
+        problem = _find_member_problem(name, declared_names)
         if problem:
-            faults[path] = NodeFileError(f"can't be a data source: the name {problem}", file=path)
+            errors[path] = NodeFileError(f"cannot be a data source: the name {problem}", file=path)
         else:
-            owners[path] = name
-    found = {name: path for path, name in owners.items()}
+            names_by_path[path] = name
+    paths_by_name = {name: path for path, name in names_by_path.items()}
     return NodeMap(
-        sources={name: found[name] for name in _sort_by_declaration(sources, found)},
+        sources={name: paths_by_name[name] for name in _sort_by_declaration(sources, paths_by_name)},
         undeclared=tuple(undeclared),
-        errors=faults,
+        errors=errors,
         notes=notes,
         families=families,
-        declared=declared,
+        declared=declared_names,
     )
 
 
@@ -195,26 +200,26 @@ def _rank_by_specificity(source: DataSource) -> tuple[int, int]:
 
 def _is_family_member(path: str, families: frozenset[str]) -> bool:
     directory, _, file = path.rpartition("/")
-    # A hidden file is an editor's or a copy's: it is reported as undeclared.
+    # Hidden files are left by editors and copy tools, so they are reported as undeclared.
     return directory in families and file.endswith(SUFFIX) and file != SUFFIX and not file.startswith(".")
 
 
-def _find_member_problem(name: str, declared: frozenset[str]) -> str | None:
-    if name in declared:
-        return "is that of a data source with another file"
+def _find_member_problem(name: str, declared_names: frozenset[str]) -> str | None:
+    if name in declared_names:
+        return "already belongs to a data source with a different file"
     return find_name_problem(name)
 
 
-def _sort_by_declaration(sources: Sequence[DataSource], found: Mapping[str, str]) -> list[str]:
-    """Return the names in ``found`` in the order of declaration, a family's members by name in its place."""
+def _sort_by_declaration(sources: Sequence[DataSource], paths_by_name: Mapping[str, str]) -> list[str]:
+    """Return the names in order of declaration. The members of a family take its position, sorted by name."""
     members: dict[str, list[str]] = {}
-    singles = {source.name for source in sources if not source.is_family}
-    for name in sorted(found.keys() - singles):
+    declared_names = {source.name for source in sources if not source.is_family}
+    for name in sorted(paths_by_name.keys() - declared_names):
         members.setdefault(name.rpartition("/")[0], []).append(name)
     order: list[str] = []
     for source in sources:
         if source.is_family:
             order += members.pop(source.directory, [])
-        elif source.name in found:
+        elif source.name in paths_by_name:
             order.append(source.name)
     return order

@@ -1,8 +1,8 @@
-"""Writes values as YAML text that every Psych reads back as exactly these values.
+"""Serialize values as YAML that every version of Psych reads back unchanged.
 
-Strings are double-quoted on one line, whatever they hold; everything else is plain. Tests with Ruby show that no other
-style keeps every type and text (Y03, Y04, Y12). Unprintable characters are escaped: raw U+2028 and U+0085 would fold
-to a space.
+Strings are always double-quoted on one line, and other scalars are plain. Tests against Ruby show that no other style
+preserves every type and string (Y03, Y04, Y12). Unprintable characters are escaped, because a raw U+2028 or U+0085
+would be folded into a space.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ _ESCAPES = {"\\": "\\\\", '"': '\\"', "\n": "\\n", "\t": "\\t", "\r": "\\r"}
 
 @dataclass(frozen=True, slots=True)
 class YamlStyle:
-    """How a file indents: columns per mapping level, and a list's dash relative to its key; its line end."""
+    """A file's formatting: the indent per mapping level, the offset of a list's dash from its key, and the newline."""
 
     indent: int = 2
     dash_offset: int = 0
@@ -34,12 +34,12 @@ class YamlStyle:
 
 
 def dump_block(key: str | RubyScalar, value: Value, style: YamlStyle, column: int = 0) -> str:
-    """Return one key with its value as lines from ``column`` on, the last line end left out."""
+    """Return the YAML lines of a key and its value, indented to ``column``, without the final newline."""
     return style.newline.join(" " * column + line for line in _iter_pair_lines(key, value, style))
 
 
 def check_serializable(value: Json) -> None:
-    """Raise ``DocumentError`` unless YAML and JSON can both carry ``value``; names the place, never the value."""
+    """Raise ``DocumentError`` unless both YAML and JSON can represent ``value``. The error omits the value."""
     _check_value(value, [])
 
 
@@ -65,8 +65,8 @@ def _iter_pair_lines(key: str | RubyScalar, value: Value, style: YamlStyle) -> I
         name = ""
     if isinstance(value, dict) and value:
         yield f"{name}:"
-        for child, below in value.items():
-            for line in _iter_pair_lines(child, below, style):
+        for child_key, child_value in value.items():
+            for line in _iter_pair_lines(child_key, child_value, style):
                 yield " " * style.indent + line
     elif isinstance(value, list) and value:
         yield f"{name}:"
@@ -78,10 +78,10 @@ def _iter_pair_lines(key: str | RubyScalar, value: Value, style: YamlStyle) -> I
 
 def _iter_list_lines(items: list[Value], style: YamlStyle) -> Iterator[str]:
     for item in items:
-        lead = "- "
+        prefix = "- "
         for line in _iter_item_lines(item, style):
-            yield lead + line
-            lead = "  "
+            yield prefix + line
+            prefix = "  "
 
 
 def _iter_item_lines(item: Value, style: YamlStyle) -> Iterator[str]:
@@ -106,7 +106,7 @@ def _dump_key(key: str | RubyScalar) -> str:
     if isinstance(key, RubyScalar):
         return _dump_ruby_scalar(key)
     if key == "<<":
-        return '!!str "<<"'  # Quoted alone Ruby still takes it for a merge key.
+        return '!!str "<<"'  # Without the tag, Ruby treats even the quoted string as a merge key.
     if _PLAIN_KEY.fullmatch(key) and resolve(key) == key:
         return key
     return _quote(key)
@@ -121,7 +121,7 @@ def _dump_ruby_scalar(value: RubyScalar) -> str:
 def _dump_float(value: float) -> str:
     text = repr(value)
     mantissa, exponent, power = text.partition("e")
-    # Ruby takes 1e+16 for a string: a float needs its dot.
+    # Ruby reads 1e+16 as a string; a float needs a decimal point.
     return text if not exponent or "." in mantissa else f"{mantissa}.0e{power}"
 
 
@@ -132,9 +132,9 @@ def _quote(text: str) -> str:
 
 
 def _escape(character: str) -> str:
-    known = _ESCAPES.get(character)
-    if known:
-        return known
+    escape_sequence = _ESCAPES.get(character)
+    if escape_sequence:
+        return escape_sequence
     if character.isprintable():
         return character
     code = ord(character)
@@ -149,7 +149,7 @@ def _check_value(value: Json, path: list[object]) -> None:
     if isinstance(value, dict):
         for key, child in value.items():
             if not isinstance(key, str):
-                raise build_document_error("a key that JSON doesn't have", path=[*path, key])
+                raise build_document_error("the key is not a string", path=[*path, key])
             _check_text(key, path)
             path.append(key)
             _check_value(child, path)
@@ -168,21 +168,21 @@ def _check_scalar(value: Json, path: list[object]) -> None:
         _check_text(value, path)
     elif isinstance(value, float):
         if not math.isfinite(value):
-            raise build_document_error("the value is no number that JSON can carry", path=path)
+            raise build_document_error("the value is infinite or NaN, which JSON cannot represent", path=path)
     elif isinstance(value, int) and not isinstance(value, bool):
         try:
             check_integer(value)
         except ScalarError as error:
             raise build_document_error(f"the value {error}", path=path) from None
     elif value is not None and not isinstance(value, bool):
-        raise build_document_error("the value is of a kind that JSON doesn't have", path=path)
+        raise build_document_error("the value has a type that JSON cannot represent", path=path)
 
 
 def _check_text(text: str, path: list[object]) -> None:
     if "\0" in text:
-        raise build_document_error("the value or key holds the character NUL", path=path)
+        raise build_document_error("the value or key contains a NUL character", path=path)
     if not text.isascii():
         try:
             text.encode("utf-8")
         except UnicodeEncodeError:
-            raise build_document_error("the value or key holds half of a surrogate pair", path=path) from None
+            raise build_document_error("the value or key contains an unpaired surrogate", path=path) from None

@@ -1,4 +1,4 @@
-"""The error for an unreadable document: it names the line, the key's path and the reason, never a value (U19, U12)."""
+"""Errors for unreadable documents. They give the line, key path and reason, but never a value (U19, U12)."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from configdb_sync.errors import DocumentError
 
 @dataclass(eq=False)
 class UnreadableDocumentError(DocumentError):
-    """A document that can't be read. ``line`` counts from 1; None if no single line is wrong."""
+    """A document cannot be parsed. ``line`` is 1-based, or None if the problem is not on a specific line."""
 
     line: int | None = None
     reason: str = ""
@@ -19,18 +19,20 @@ class UnreadableDocumentError(DocumentError):
 def build_document_error(
     reason: str, *, line: int | None = None, path: Iterable[object] = (), hint: str | None = None
 ) -> UnreadableDocumentError:
-    """Return the error for ``reason`` at a line (from 1) and below the keys of ``path``."""
-    name = format_error_path(path)
-    full = f"{reason}, at key {name}" if name else reason
-    return UnreadableDocumentError(full if line is None else f"line {line}: {full}", hint=hint, line=line, reason=full)
+    """Build an error for a problem at the given line and key path."""
+    key = format_error_path(path)
+    message = f"{reason}, at key {key}" if key else reason
+    return UnreadableDocumentError(
+        message if line is None else f"line {line}: {message}", hint=hint, line=line, reason=message
+    )
 
 
 def format_error_path(path: Iterable[object]) -> str:
-    """Return keys and list indexes as one short printable text, ``nodes.0.fqdn``."""
-    return escape_and_truncate(".".join(str(step) for step in path), 200)
+    """Format keys and list indexes as a short printable string, such as ``nodes.0.fqdn``."""
+    return escape_and_truncate(".".join(str(segment) for segment in path), 200)
 
 
 def escape_and_truncate(text: str, limit: int = 80) -> str:
-    """Return ``text`` on one line, escaped where it can't be shown and cut at ``limit`` characters."""
-    shown = text if text.isprintable() else text.encode("unicode_escape", "replace").decode("ascii")
-    return shown if len(shown) <= limit else shown[: limit - 3] + "..."
+    """Escape the unprintable characters in ``text`` and truncate it to ``limit`` characters."""
+    escaped_text = text if text.isprintable() else text.encode("unicode_escape", "replace").decode("ascii")
+    return escaped_text if len(escaped_text) <= limit else escaped_text[: limit - 3] + "..."

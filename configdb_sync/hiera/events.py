@@ -1,7 +1,4 @@
-"""libyaml's events, which Psych builds on too: the parser, what one scalar means, and the lines of keys.
-
-Scalars that are quoted, plain or tagged mean what they mean to Psych's visitor.
-"""
+"""Helpers for libyaml events: parsing, resolving scalars as Psych does, and locating keys."""
 
 from __future__ import annotations
 
@@ -15,7 +12,7 @@ from yaml.events import ScalarEvent
 
 from configdb_sync.hiera.scalars import MERGE, RubyScalar, Scalar, ScalarError, resolve, to_float
 
-# Any: PyYAML's stubs call every mark and anchor optional, which they are not where they are used here.
+# Typed as Any because PyYAML's stubs make every mark and anchor optional, although they are always set here.
 SCALAR: Any = events.ScalarEvent
 ALIAS: Any = events.AliasEvent
 MAPPING: Any = events.MappingStartEvent
@@ -27,7 +24,7 @@ STREAM_END: Any = events.StreamEndEvent
 
 
 def iter_events(text: str) -> Iterator[Any]:
-    """Yield the events of a text (without a BOM), ``STREAM_END`` left out. Raises ``yaml.YAMLError``."""
+    """Yield the events of a text without a BOM, except ``STREAM_END``. Raises ``yaml.YAMLError``."""
     next_event = CParser(text).get_event
     while type(event := next_event()) is not STREAM_END:
         yield event
@@ -37,7 +34,7 @@ _CORE_TAG_PREFIX = "tag:yaml.org,2002:"
 _STRING_TAGS = frozenset({_CORE_TAG_PREFIX + "str", "!str"})
 _FLOAT_TAGS = frozenset({_CORE_TAG_PREFIX + "float", "!float"})
 _SYMBOL_TAGS = frozenset({"!ruby/sym", "!ruby/symbol"})
-# Psych ignores these tags and goes by the scalar itself.
+# Psych ignores these tags and resolves the scalar by its text.
 _IGNORED_TAGS = frozenset(
     {"!", *(_CORE_TAG_PREFIX + name for name in ("int", "bool", "null", "timestamp", "merge", "value"))}
 )
@@ -50,23 +47,26 @@ _MAX_CACHED_SCALARS = 20_000
 
 
 class TagError(ScalarError):
-    """A tag for values that JSON can't carry."""
+    """A tag denotes a type that JSON cannot represent."""
 
 
 class ScalarCache:
-    """Remembers what plain scalars mean: every file has the same few thousand. Threads may share it."""
+    """A thread-safe cache of resolved plain scalars. Most files share the same few thousand.
+
+    The builder reads ``values`` once per scalar, so it is a plain dict that is cleared when full.
+    """
 
     def __init__(self) -> None:
         self.values: dict[str, Scalar] = {}
 
     def resolve(self, text: str) -> Scalar:
-        """Return what Ruby reads for a plain scalar; raises ``ScalarError`` as ``scalars.resolve`` does."""
-        # None is a value too, and another thread may empty the dictionary at any time.
+        """Return Ruby's value for a plain scalar. Raises ``ScalarError``."""
+        # Look up only once, since another thread may clear the dict. None is a valid value, so MERGE marks a miss.
         value = self.values.get(text, MERGE)
         if value is not MERGE:
             return value
         value = resolve(text)
-        # Specials stay out: the builder relies on JSON having every scalar in ``known``.
+        # The builder assumes that every cached value is a JSON scalar.
         if len(text) <= _MAX_CACHED_LENGTH and not isinstance(value, RubyScalar):
             if len(self.values) >= _MAX_CACHED_SCALARS:
                 self.values.clear()
@@ -74,17 +74,17 @@ class ScalarCache:
         return value
 
 
-def resolve_scalar_event(event: ScalarEvent, plain: ScalarCache) -> Scalar:
-    """Return the value of one scalar event; raises ``ScalarError`` (``TagError`` for its tag)."""
+def resolve_scalar_event(event: ScalarEvent, scalar_cache: ScalarCache) -> Scalar:
+    """Return the value of a scalar event. Raises ``ScalarError``, or ``TagError`` for an unsupported tag."""
     text: str = event.value
     tag: str | None = event.tag
     if tag in _STRING_TAGS:
         return _reject_nul(text)
     if event.implicit[1]:
-        # A quoted ``<<`` is a merge key too; only the tag of strings makes it a string.
+        # A quoted "<<" is still a merge key, unless it is tagged as a string.
         return MERGE if text == MERGE.text else _reject_nul(text)
     if tag is None or tag in _IGNORED_TAGS:
-        return _reject_nul(plain.resolve(text))
+        return _reject_nul(scalar_cache.resolve(text))
     if tag in _SYMBOL_TAGS:
         return _reject_nul(RubyScalar("symbol", ":" + text))
     if tag in _FLOAT_TAGS:
@@ -93,23 +93,23 @@ def resolve_scalar_event(event: ScalarEvent, plain: ScalarCache) -> Scalar:
 
 
 def _reject_nul(value: Scalar) -> Scalar:
-    """Return ``value``; ``ScalarError`` if it holds NUL, which no database and no XML carries."""
+    """Return ``value``, or raise ``ScalarError`` if it contains NUL, which databases and XML cannot store."""
     text = value.text if isinstance(value, RubyScalar) else value
     if isinstance(text, str) and "\0" in text:
-        raise ScalarError("holds the character NUL")
+        raise ScalarError("contains a NUL character")
     return value
 
 
 def convert_key(value: object) -> str | RubyScalar:
-    """Return a mapping's key as it is held: a string, or a ``Special`` for integers, Symbols, dates and times.
+    """Convert a mapping key to a string, or to a ``RubyScalar`` for an integer, Symbol, date or time.
 
-    Raises ``ScalarError`` for keys that JSON can't carry: true, false, null, floats and collections.
+    Raises ``ScalarError`` for keys that JSON cannot represent: booleans, null, floats and collections.
     """
     if isinstance(value, str | RubyScalar):
         return value
     if isinstance(value, int) and not isinstance(value, bool):
         return RubyScalar("integer", str(value))
-    raise ScalarError("has a key that is neither a string nor an integer, Symbol, date or time")
+    raise ScalarError("has a key that is not a string, integer, Symbol, date or time")
 
 
 _COMPLEX = object()
@@ -117,7 +117,7 @@ _COMPLEX = object()
 
 @dataclass(frozen=True, slots=True)
 class KeyPosition:
-    """A key, the keys and indexes above it, and its line (from 1). ``refused``: JSON can't carry it."""
+    """A key with its parent path and 1-based line. ``is_unsupported`` means that JSON cannot represent the key."""
 
     path: tuple[object, ...]
     key: str | RubyScalar
@@ -126,24 +126,24 @@ class KeyPosition:
 
     @property
     def text(self) -> str:
-        """The key as JSON has it."""
+        """The key's JSON form."""
         return str(self.key)
 
 
 @dataclass(frozen=True, slots=True)
 class DuplicateKey:
-    """A key that one mapping names twice, as JSON sees keys."""
+    """Two keys of one mapping that have the same JSON form."""
 
     first: KeyPosition
     second: KeyPosition
 
     def shift(self, lines: int) -> DuplicateKey:
-        """Return the same as seen from a text that begins so many lines earlier."""
-        return DuplicateKey(*(replace(place, line=place.line + lines) for place in (self.first, self.second)))
+        """Return a copy with ``lines`` added to both line numbers."""
+        return DuplicateKey(*(replace(position, line=position.line + lines) for position in (self.first, self.second)))
 
     @property
     def is_collision(self) -> bool:
-        """Whether Ruby tells the two apart (``1`` and ``"1"``)."""
+        """Whether the keys are different in Ruby, like ``1`` and ``"1"``."""
         return self.first.key != self.second.key
 
 
@@ -156,53 +156,53 @@ class _OpenContainer:
     seen: dict[str, KeyPosition] = field(default_factory=dict)
 
 
-def iter_keys(text: str, plain: ScalarCache) -> Iterator[KeyPosition]:
-    """Return every key of every mapping of a text that libyaml can parse, in file order; merge keys left out."""
-    return (place for _, place in _walk_keys(text, plain))
+def iter_keys(text: str, scalar_cache: ScalarCache) -> Iterator[KeyPosition]:
+    """Iterate over all mapping keys of a valid YAML text in file order, except merge keys."""
+    return (position for _, position in _walk_keys(text, scalar_cache))
 
 
-def find_duplicate_keys(text: str, plain: ScalarCache) -> Iterator[DuplicateKey]:
-    """Yield every key that stands a second time in its mapping, as JSON sees keys, with the place before it."""
-    for level, place in _walk_keys(text, plain):
-        first = level.seen.get(place.text)
-        level.seen[place.text] = place
-        if first is not None and not place.is_unsupported:
-            yield DuplicateKey(first, place)
+def find_duplicate_keys(text: str, scalar_cache: ScalarCache) -> Iterator[DuplicateKey]:
+    """Yield each key whose JSON form already appeared in the same mapping, with the previous occurrence."""
+    for container, position in _walk_keys(text, scalar_cache):
+        previous = container.seen.get(position.text)
+        container.seen[position.text] = position
+        if previous is not None and not position.is_unsupported:
+            yield DuplicateKey(previous, position)
 
 
-def _walk_keys(text: str, plain: ScalarCache) -> Iterator[tuple[_OpenContainer, KeyPosition]]:
+def _walk_keys(text: str, scalar_cache: ScalarCache) -> Iterator[tuple[_OpenContainer, KeyPosition]]:
     anchors: dict[str, Any] = {}
-    levels = [_OpenContainer(is_mapping=False, path=())]
+    containers = [_OpenContainer(is_mapping=False, path=())]
     for event in iter_events(text):
         kind = type(event)
         if kind is MAPPING_END or kind is SEQUENCE_END:
-            levels.pop()
+            containers.pop()
             continue
         if kind not in {SCALAR, ALIAS, MAPPING, SEQUENCE}:
             continue
-        level = levels[-1]
-        value = _resolve_event(event, plain, anchors)
-        step: object = level.count
-        if level.is_mapping:
-            if level.count % 2 == 0:
-                place = _locate_key(level, value, event.start_mark.line + 1)
-                level.current_key = place.text if place else "<<"
-                if place:
-                    yield level, place
-            step = level.current_key
-        level.count += 1
+        container = containers[-1]
+        value = _resolve_event(event, scalar_cache, anchors)
+        segment: object = container.count
+        if container.is_mapping:
+            if container.count % 2 == 0:
+                position = _locate_key(container, value, event.start_mark.line + 1)
+                container.current_key = position.text if position else "<<"
+                if position:
+                    yield container, position
+            segment = container.current_key
+        container.count += 1
         if kind is MAPPING or kind is SEQUENCE:
-            path = (*level.path, step) if len(levels) > 1 else ()
-            levels.append(_OpenContainer(is_mapping=kind is MAPPING, path=path))
+            path = (*container.path, segment) if len(containers) > 1 else ()
+            containers.append(_OpenContainer(is_mapping=kind is MAPPING, path=path))
 
 
-def _resolve_event(event: Any, plain: ScalarCache, anchors: dict[str, Any]) -> Any:
+def _resolve_event(event: Any, scalar_cache: ScalarCache, anchors: dict[str, Any]) -> Any:
     if isinstance(event, ALIAS):
         return anchors.get(event.anchor, _COMPLEX)
     value: Any = _COMPLEX
     if isinstance(event, SCALAR):
         try:
-            value = resolve_scalar_event(event, plain)
+            value = resolve_scalar_event(event, scalar_cache)
         except ScalarError:
             value = _COMPLEX
     if event.anchor is not None:
@@ -210,10 +210,10 @@ def _resolve_event(event: Any, plain: ScalarCache, anchors: dict[str, Any]) -> A
     return value
 
 
-def _locate_key(level: _OpenContainer, value: Any, line: int) -> KeyPosition | None:
+def _locate_key(container: _OpenContainer, value: Any, line: int) -> KeyPosition | None:
     if value is MERGE:
         return None
     try:
-        return KeyPosition(level.path, convert_key(value), line)
+        return KeyPosition(container.path, convert_key(value), line)
     except ScalarError:
-        return KeyPosition(level.path, "?", line, is_unsupported=True)
+        return KeyPosition(container.path, "?", line, is_unsupported=True)

@@ -1,6 +1,6 @@
-"""A file as text around its top-level keys, so that single keys can be exchanged and taken back to the byte.
+"""Split a file's text by top-level key, so that single keys can be replaced and restored byte for byte.
 
-Where a key begins and ends is found by libyaml's marks, together with the file's indentation and its anchors.
+The key boundaries, indentation and anchors come from libyaml's marks.
 """
 
 from __future__ import annotations
@@ -32,11 +32,13 @@ from configdb_sync.hiera.splitter import BOM, split_document
 
 @dataclass(frozen=True, slots=True)
 class KeyText:
-    """One top-level key in a file.
+    """The section of a file that belongs to one top-level key.
 
-    ``text`` goes from its line's start to its last character, ``gap`` from there (its line end) to the next key.
-    ``key`` is the key as JSON has it, None for a merge key. ``uses``: the places (by index) whose anchors it has
-    aliases to.
+    ``key`` is the key's JSON form, or None for a merge key. ``text`` runs from the start of the key's line to the end
+    of
+    its value's last line. ``gap`` runs from that newline to the next key. ``dependencies`` has the indexes of the
+    sections
+    whose anchors this one uses.
     """
 
     key: str | None
@@ -47,7 +49,7 @@ class KeyText:
 
 @dataclass(frozen=True, slots=True)
 class FileText:
-    """``head``, the places and ``tail`` (from ``...`` on) make the file's text; keys stand at ``column``."""
+    """A file as ``head``, ``sections`` and ``tail`` (from a ``...`` marker on). Keys are indented to ``column``."""
 
     head: str
     sections: tuple[KeyText, ...]
@@ -57,27 +59,29 @@ class FileText:
 
     def render(self) -> str:
         """Return the file's text."""
-        return self.head + "".join(place.text + place.gap for place in self.sections) + self.tail
+        return self.head + "".join(section.text + section.gap for section in self.sections) + self.tail
 
     def find_key(self, key: str) -> list[int]:
-        """Return where ``key`` stands: nowhere, at one place, or at several (the last counts)."""
-        return [index for index, place in enumerate(self.sections) if place.key == key]
+        """Return the indexes of the sections for ``key``. If there are several, the last one wins."""
+        return [index for index, section in enumerate(self.sections) if section.key == key]
 
     def replace_sections(self, texts: dict[int, str]) -> FileText:
-        """Return the file with other texts at some places."""
-        places = [replace(place, text=texts.get(index, place.text)) for index, place in enumerate(self.sections)]
-        return replace(self, sections=tuple(places))
+        """Return a copy with the texts of some sections replaced, by index."""
+        sections = [
+            replace(section, text=texts.get(index, section.text)) for index, section in enumerate(self.sections)
+        ]
+        return replace(self, sections=tuple(sections))
 
     def append_section(self, key: str, text: str) -> FileText:
-        """Return the file with one more key at its end. A file that lacks the last line end goes on lacking it."""
-        before = self.sections[-1].gap if self.sections else self.head
+        """Return a copy with a key appended. A file without a final newline stays without one."""
+        last_gap = self.sections[-1].gap if self.sections else self.head
         newline = self.style.newline
-        if before.endswith("\n") or not (before or self.sections):
-            return _replace_ending(self, before, KeyText(key, text, newline))
-        return _replace_ending(self, before + newline, KeyText(key, text, ""))
+        if last_gap.endswith("\n") or not (last_gap or self.sections):
+            return _replace_ending(self, last_gap, KeyText(key, text, newline))
+        return _replace_ending(self, last_gap + newline, KeyText(key, text, ""))
 
     def remove_section(self, index: int) -> FileText:
-        """Return the file without one place: undoes ``appended`` to the byte; comments after the place stay."""
+        """Return a copy without a section, keeping the comments after it. This exactly reverts ``append_section``."""
         end = self.sections[index - 1].gap if index else self.head
         gap = self.sections[index].gap
         if gap:
@@ -88,7 +92,7 @@ class FileText:
 
 
 def _replace_ending(file: FileText, end: str, *following: KeyText) -> FileText:
-    """Return the file with another text after its last place (or as its head), then the places ``following``."""
+    """Return a copy with ``end`` as its last gap (or as its head, if it has no keys) and ``following`` appended."""
     if not file.sections:
         return replace(file, head=end, sections=following)
     *others, last = file.sections
@@ -100,71 +104,76 @@ _REST_OF_LINE = re.compile(r"[ \t]*(?:#[^\n]*)?\r?(?=\n|\Z)")
 
 
 class FileTextParser:
-    """Finds the keys in files' texts, and remembers what it has found in each piece. Safe to share by threads."""
+    """Locates the top-level keys in files, and caches the result for each chunk. Thread-safe."""
 
-    def __init__(self, plain: ScalarCache, budget: int) -> None:
-        self._scalar_cache = plain
-        self._scan_cache: BlockCache[_ChunkScan] = BlockCache(budget)
+    def __init__(self, scalar_cache: ScalarCache, cache_size: int) -> None:
+        self._scalar_cache = scalar_cache
+        self._scan_cache: BlockCache[_ChunkScan] = BlockCache(cache_size)
 
     def parse(self, raw: bytes) -> FileText | None:
-        """Return the text of a file that reads as a mapping or as no keys.
+        """Split a file that contains a mapping or is empty.
 
-        None if some key doesn't have lines of its own: a root in flow style, ``? `` keys, several keys on a line, line
-        ends that only YAML knows. Such a file can only be written as a whole.
+        Returns None unless each key has separate lines. This excludes a flow-style root, ``? `` keys, several keys on
+        one
+        line, and YAML's unusual line breaks. Such a file can only be rewritten entirely.
         """
         text = raw.decode("utf-8")
         head = BOM if text.startswith(BOM) else ""
         text = text.removeprefix(BOM)
         if "\r" in text.replace("\r\n", ""):
             return None
-        pieces = split_document(text)
-        for cut in ([text[: len(text) - sum(map(len, pieces))], *pieces], ["", text]) if pieces else (["", text],):
+        candidates = [["", text]]
+        if chunks := split_document(text):
+            candidates.insert(0, [text[: len(text) - sum(map(len, chunks))], *chunks])
+        for candidate in candidates:
             try:
-                return self._parse_chunks(head, cut)
+                return self._parse_chunks(head, candidate)
             except (YAMLError, ScalarError, _UnsupportedLayoutError):
                 continue
         return None
 
-    def _parse_chunks(self, head: str, cut: list[str]) -> FileText:
-        """Return the text that the pieces of ``cut`` make together, the first of which is no key's."""
-        head += cut[0]
+    def _parse_chunks(self, head: str, chunks: list[str]) -> FileText:
+        """Build a ``FileText`` from chunks, the first of which is the text before any key."""
+        head += chunks[0]
         tail = ""
-        places: list[KeyText] = []
-        owners: dict[str, int] = {}
-        column = step = dash = None
-        for piece in cut[1:]:
-            scan = self._scan(piece)
-            starts = [*(found.start for found in scan.spans), scan.tail]
-            if tail or (column is not None and scan.column != column) or (places and starts[0]):
+        sections: list[KeyText] = []
+        indexes_by_anchor: dict[str, int] = {}
+        column = indent = dash_offset = None
+        for chunk in chunks[1:]:
+            scan = self._scan(chunk)
+            starts = [*(span.start for span in scan.spans), scan.tail]
+            if tail or (column is not None and scan.column != column) or (sections and starts[0]):
                 raise _UnsupportedLayoutError
             column = scan.column
-            step = step or scan.indent
-            dash = scan.dash_offset if dash is None else dash
-            head += piece[: starts[0]]
-            tail = piece[scan.tail :]
-            for found, stop in zip(scan.spans, starts[1:], strict=True):
-                end = _find_span_end(piece, found, stop)
-                uses = frozenset(owners[name] for name in found.external_anchors if name in owners)
-                owners.update(dict.fromkeys(found.anchors, len(places)))
-                places.append(KeyText(found.key, piece[found.start : end], piece[end:stop], uses))
-        newline = "\r\n" if any("\r\n" in piece for piece in cut) else "\n"
-        return FileText(head, tuple(places), tail, column or 0, YamlStyle(step or 2, dash or 0, newline))
+            indent = indent or scan.indent
+            dash_offset = scan.dash_offset if dash_offset is None else dash_offset
+            head += chunk[: starts[0]]
+            tail = chunk[scan.tail :]
+            for span, stop in zip(scan.spans, starts[1:], strict=True):
+                end = _find_span_end(chunk, span, stop)
+                dependencies = frozenset(
+                    indexes_by_anchor[name] for name in span.external_anchors if name in indexes_by_anchor
+                )
+                indexes_by_anchor.update(dict.fromkeys(span.anchors, len(sections)))
+                sections.append(KeyText(span.key, chunk[span.start : end], chunk[end:stop], dependencies))
+        newline = "\r\n" if any("\r\n" in chunk for chunk in chunks) else "\n"
+        return FileText(head, tuple(sections), tail, column or 0, YamlStyle(indent or 2, dash_offset or 0, newline))
 
-    def _scan(self, piece: str) -> _ChunkScan:
-        scan = self._scan_cache.get(piece)
+    def _scan(self, chunk: str) -> _ChunkScan:
+        scan = self._scan_cache.get(chunk)
         if scan is None:
-            scan = _Scanner(piece, self._scalar_cache).scan()
-            self._scan_cache.put(piece, scan, len(piece))
+            scan = _Scanner(chunk, self._scalar_cache).scan()
+            self._scan_cache.put(chunk, scan, len(chunk))
         return scan
 
 
 class _UnsupportedLayoutError(Exception):
-    """A key doesn't have lines of its own."""
+    """A key does not have separate lines."""
 
 
 @dataclass(slots=True)
 class _KeySpan:
-    """One key in a piece of a file; ``uses`` are aliases to anchors from before it, ``defines`` its own anchors."""
+    """The offsets of one key in a chunk, with the earlier anchors that it uses and the anchors that it defines."""
 
     key: str | None
     start: int
@@ -182,15 +191,16 @@ class _ChunkScan:
     tail: int
 
 
-def _find_span_end(text: str, found: _KeySpan, stop: int) -> int:
-    """Return where the last line of a key ends, comments on it included, its line end not.
+def _find_span_end(text: str, span: _KeySpan, stop: int) -> int:
+    """Return the offset of the end of a key's last line, after any comment and before the newline.
 
-    Blank lines at the end of a block scalar belong to the text after it, though they may be part of its value: the text
-    around a key must not change where the key ends, or its kept text wouldn't fit any more.
+    Blank lines at the end of a block scalar go to the following gap, even if they are part of the value. The end of a
+    key
+    must not depend on the text around it, or its saved original text would no longer match.
     """
-    end = found.end
-    if end > found.start and text[end - 1] == "\n":
-        # A block scalar's mark stands after its last line end.
+    end = span.end
+    if end > span.start and text[end - 1] == "\n":
+        # The end mark of a block scalar is after its final newline.
         end -= 2 if text.endswith("\r\n", 0, end) else 1
     else:
         rest = _REST_OF_LINE.match(text, end)
@@ -198,22 +208,22 @@ def _find_span_end(text: str, found: _KeySpan, stop: int) -> int:
             raise _UnsupportedLayoutError
         end = rest.end() - (1 if text.endswith("\r", 0, rest.end()) else 0)
     if text[end - 1] in _BLANK:
-        content = found.start + len(text[found.start : end].rstrip(_BLANK))
-        line_end = text.find("\n", content, end)
+        content_end = span.start + len(text[span.start : end].rstrip(_BLANK))
+        line_end = text.find("\n", content_end, end)
         if line_end >= 0:
-            end = line_end - (1 if text[content:line_end].endswith("\r") else 0)
-    if not found.start < end <= stop or (end < stop and text[end] not in "\r\n"):
+            end = line_end - (1 if text[content_end:line_end].endswith("\r") else 0)
+    if not span.start < end <= stop or (end < stop and text[end] not in "\r\n"):
         raise _UnsupportedLayoutError
     return end
 
 
 class _Scanner:
-    def __init__(self, text: str, plain: ScalarCache) -> None:
+    def __init__(self, text: str, scalar_cache: ScalarCache) -> None:
         self.text = text
-        self.scalar_cache = plain
+        self.scalar_cache = scalar_cache
         self.spans: list[_KeySpan] = []
         self.anchored_keys: dict[str, Any] = {}
-        # Of each open container whether it is in flow style, and the column of its keys if it is a mapping that tells.
+        # For each open container: whether it is in flow style, and the column of its keys, if known.
         self.stack: list[tuple[bool, int | None]] = []
         self.root_node_count = 0
         self.column: int | None = None
@@ -236,7 +246,7 @@ class _Scanner:
             self._handle_node(event)
             self.stack.append((bool(event.flow_style), self._measure_indentation(event)))
         elif kind is MAPPING_END or kind is SEQUENCE_END:
-            # The end of a block collection is marked where the next token stands, too late.
+            # The end mark of a block collection is at the next token, which is too late.
             if self.stack.pop()[0] and self.spans:
                 self.spans[-1].end = event.end_mark.index
         elif kind is DOCUMENT_END and event.explicit:
@@ -253,34 +263,34 @@ class _Scanner:
             raise _UnsupportedLayoutError
         if event.anchor is None or not self.spans:
             return
-        found = self.spans[-1]
+        span = self.spans[-1]
         if type(event) is not ALIAS:
-            found.anchors.add(event.anchor)
-        elif event.anchor not in found.anchors:
-            found.external_anchors.add(event.anchor)
+            span.anchors.add(event.anchor)
+        elif event.anchor not in span.anchors:
+            span.external_anchors.add(event.anchor)
 
     def _measure_indentation(self, event: Any) -> int | None:
-        """Note how a block collection is indented below its key; return the column of a mapping's own keys."""
+        """Record a block collection's indentation relative to its parent. For a mapping, return its keys' column."""
         if event.flow_style or event.anchor is not None or event.tag is not None:
-            return None  # Marked where its anchor or tag stands, not where its content does.
+            return None  # The start mark is at the anchor or tag, not at the content.
         column: int = event.start_mark.column
-        above = self.stack[-1][1] if self.stack else None
+        parent_column = self.stack[-1][1] if self.stack else None
         if type(event) is MAPPING:
-            if above is not None and self.indent is None and column > above:
-                self.indent = column - above
+            if parent_column is not None and self.indent is None and column > parent_column:
+                self.indent = column - parent_column
             return column
-        if above is not None and self.dash_offset is None:
-            self.dash_offset = max(column - above, 0)
+        if parent_column is not None and self.dash_offset is None:
+            self.dash_offset = max(column - parent_column, 0)
         return None
 
     def _start_span(self, event: Any) -> None:
         start = event.start_mark.index
-        line = self.text.rfind("\n", 0, start) + 1
-        column = start - line
-        if self.text[line:start].strip(" ") or (self.column is not None and column != self.column):
+        line_start = self.text.rfind("\n", 0, start) + 1
+        column = start - line_start
+        if self.text[line_start:start].strip(" ") or (self.column is not None and column != self.column):
             raise _UnsupportedLayoutError
         self.column = column
-        self.spans.append(_KeySpan(self._resolve_key(event), line, line))
+        self.spans.append(_KeySpan(self._resolve_key(event), line_start, line_start))
 
     def _resolve_key(self, event: Any) -> str | None:
         if type(event) is ALIAS:

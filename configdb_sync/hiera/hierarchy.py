@@ -1,4 +1,4 @@
-"""A node's hierarchy: which files Hiera reads, and in which order, by its ``hiera.yaml`` (U24). Pure."""
+"""Parse a node's ``hiera.yaml`` into the ordered list of files that Hiera reads (U24)."""
 
 from __future__ import annotations
 
@@ -20,26 +20,31 @@ _INVALID_PATH = re.compile(r"^/|//|/$|^$")
 
 @dataclass(frozen=True)
 class Hierarchy:
-    """``levels``: paths below ``/etc/hiera`` without ``.yaml``, with interpolations, the one asked first coming first.
+    """A Hiera hierarchy.
 
-    ``notes``: parts of the ``hiera.yaml`` that a lookup does not follow, each in a sentence.
+    ``levels`` are path templates relative to ``/etc/hiera`` without ``.yaml``, highest priority first. ``notes``
+    describe
+    the parts of ``hiera.yaml`` that lookups ignore.
     """
 
     levels: tuple[str, ...]
     notes: tuple[str, ...] = ()
 
     def resolve_paths(self, scope: Mapping[str, Json]) -> list[str]:
-        """Return the paths on a node whose variables are ``scope``; a level that comes to no path is left out, as
-        Hiera does: ``class/%{calling_class}`` without a class. An unknown variable is an empty text."""
-        found: list[str] = []
+        """Interpolate the levels with a node's variables.
+
+        As in Hiera, an unknown variable is empty, and a level that yields no valid path is skipped. An example is
+        ``class/%{calling_class}`` without a class.
+        """
+        paths: list[str] = []
         for level in self.levels:
             try:
                 path, _ = interpolate(level, scope)
             except HieraLookupError:
                 continue
-            if isinstance(path, str) and not _INVALID_PATH.search(path) and path not in found:
-                found.append(path)
-        return found
+            if isinstance(path, str) and not _INVALID_PATH.search(path) and path not in paths:
+                paths.append(path)
+        return paths
 
 
 def to_json(hierarchy: Hierarchy) -> dict[str, Json]:
@@ -49,77 +54,79 @@ def to_json(hierarchy: Hierarchy) -> dict[str, Json]:
 
 
 def from_json(value: Json) -> Hierarchy | None:
-    """Return what ``to_json`` made the value of; None if it isn't that."""
+    """Convert the output of ``to_json`` back to a hierarchy. Returns None if the value is malformed."""
     if not isinstance(value, dict):
         return None
     levels, notes = value.get("levels"), value.get("notes", [])
     if not isinstance(levels, list) or not isinstance(notes, list):
         return None
-    texts = [one for one in (*levels, *notes) if isinstance(one, str)]
+    texts = [text for text in (*levels, *notes) if isinstance(text, str)]
     if not levels or len(texts) < len(levels) + len(notes):
         return None
     return Hierarchy(tuple(texts[: len(levels)]), tuple(texts[len(levels) :]))
 
 
 def parse(raw: bytes) -> Hierarchy:
-    """Return the hierarchy of a ``hiera.yaml``. Raises ``DocumentError`` if it isn't one or reads no settings files."""
+    """Parse a ``hiera.yaml``. Raises ``DocumentError`` if it is invalid or reads no files in ``/etc/hiera``."""
     values = HieraReader().read(raw).values
-    whole = {key.removeprefix(":"): value for key, value in values.items()}
-    levels = whole.get("hierarchy", [] if whole.get("version") == 5 else ["common"])
+    config = {key.removeprefix(":"): value for key, value in values.items()}
+    levels = config.get("hierarchy", [] if config.get("version") == 5 else ["common"])
     if isinstance(levels, str):
         levels = [levels]
     if not isinstance(levels, list):
-        raise DocumentError("is no hiera.yaml: hierarchy is no list")
-    found = _parse_version5(whole, levels) if whole.get("version") == 5 else _parse_version3(whole, levels)
-    if not found.levels:
-        raise DocumentError(f"reads no files of {HIERA_DATADIR}")
-    return found
+        raise DocumentError("invalid hiera.yaml: hierarchy must be a list")
+    hierarchy = _parse_version5(config, levels) if config.get("version") == 5 else _parse_version3(config, levels)
+    if not hierarchy.levels:
+        raise DocumentError(f"the hierarchy reads no files in {HIERA_DATADIR}")
+    return hierarchy
 
 
-def _parse_version3(whole: Mapping[str, Json], levels: list[Json]) -> Hierarchy:
-    backends = whole.get("backends", ["yaml"])
+def _parse_version3(config: Mapping[str, Json], levels: list[Json]) -> Hierarchy:
+    backends = config.get("backends", ["yaml"])
     backends = backends if isinstance(backends, list) else [backends]
-    notes = [f"the backend {name} is not followed" for name in backends if name not in _BACKENDS]
+    notes = [f"the backend {name} is ignored" for name in backends if name not in _BACKENDS]
     if not _BACKENDS.intersection(name for name in backends if isinstance(name, str)):
-        raise DocumentError("reads no files: yaml is not among its backends")
-    settings = whole.get("yaml")
+        raise DocumentError("the hierarchy reads no files because yaml is not one of its backends")
+    settings = config.get("yaml")
     directory = settings.get(":datadir", settings.get("datadir")) if isinstance(settings, dict) else None
     if isinstance(directory, str) and "yaml" in backends and directory.rstrip("/") != HIERA_DATADIR:
-        raise DocumentError(f"reads files of {directory}, not of {HIERA_DATADIR}")
+        raise DocumentError(f"the hierarchy reads files in {directory} instead of {HIERA_DATADIR}")
     texts = [level for level in levels if isinstance(level, str)]
     if len(texts) < len(levels):
-        notes.append("levels that are not text are left out")
+        notes.append("levels that are not strings are ignored")
     return Hierarchy(tuple(texts), tuple(notes))
 
 
-def _parse_version5(whole: Mapping[str, Json], levels: list[Json]) -> Hierarchy:
-    defaults = whole.get("defaults")
-    found: list[str] = []
+def _parse_version5(config: Mapping[str, Json], levels: list[Json]) -> Hierarchy:
+    defaults = config.get("defaults")
+    paths: list[str] = []
     notes: list[str] = []
     for number, level in enumerate(levels, 1):
         if not isinstance(level, dict):
-            raise DocumentError(f"is no hiera.yaml: entry {number} of the hierarchy is no mapping")
+            raise DocumentError(f"invalid hiera.yaml: hierarchy entry {number} must be a mapping")
         entry = {**(defaults if isinstance(defaults, dict) else {}), **level}
         name = level.get("name", number)
-        other = any(key in level for key in ("lookup_key", "data_dig", "hiera3_backend"))
-        texts = None if other else _list_locations(level)
+        uses_custom_backend = any(key in level for key in ("lookup_key", "data_dig", "hiera3_backend"))
+        locations = None if uses_custom_backend else _list_locations(level)
         function = entry.get("data_hash", "yaml_data")
         directory = entry.get("datadir")
-        if function not in _FUNCTIONS or texts is None:
-            notes.append(f"the entry {name} is not followed: it reads something other than named YAML files")
+        if function not in _FUNCTIONS or locations is None:
+            notes.append(f"the entry {name} is ignored because it does not read YAML files by name")
         elif function == "yaml_data" and (not isinstance(directory, str) or directory.rstrip("/") != HIERA_DATADIR):
-            notes.append(f"the entry {name} is not followed: it reads files of {directory}, not of {HIERA_DATADIR}")
+            notes.append(
+                f"the entry {name} is ignored because it reads files in {directory} instead of {HIERA_DATADIR}"
+            )
         else:
-            found += texts
-    return Hierarchy(tuple(found), tuple(notes))
+            paths += locations
+    return Hierarchy(tuple(paths), tuple(notes))
 
 
 def _list_locations(level: Mapping[str, Json]) -> list[str] | None:
     for key in _LOCATION_KEYS:
         if key in level:
             value = level[key]
-            texts = value if isinstance(value, list) else [value]
-            if not all(isinstance(text, str) for text in texts):
+            locations = value if isinstance(value, list) else [value]
+            if not all(isinstance(location, str) for location in locations):
                 return None
-            return [text.removesuffix(".yaml") if key.startswith("path") else text for text in texts]
+            return [location.removesuffix(".yaml") if key.startswith("path") else location for location in locations]
     return None

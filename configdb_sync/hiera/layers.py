@@ -1,4 +1,4 @@
-"""In which order Puppet on a node reads its data sources: documents become layers of its hierarchy (U24). Pure."""
+"""Arrange a node's documents as layers, in the order in which Puppet reads them (U24)."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ _CALLER_VARIABLES = {
     "class/*": "calling_class",
     "module/*": "calling_module",
 }
-"""Families of which Hiera reads a single file: the one of the class or module that asks."""
+"""Families from which Hiera reads only the file of the calling class or module."""
 
 
 def is_caller_specific(data_source: str) -> bool:
@@ -37,7 +37,7 @@ def identify_node(documents: Mapping[str, Document]) -> tuple[Layout, NodeFacts]
 
 @dataclass(frozen=True)
 class SourceOrder:
-    """A node's data sources: ``hierarchy`` has those that Hiera reads, the first match first."""
+    """A node's data sources. ``hierarchy`` has those that Hiera reads, highest priority first."""
 
     facts: NodeFacts
     hierarchy: tuple[str, ...]
@@ -46,16 +46,16 @@ class SourceOrder:
 
 @dataclass(frozen=True)
 class PuppetCaller:
-    """Who looks a key up: the Puppet class and module, None if it is none in particular."""
+    """The Puppet class and module that perform a lookup, if any."""
 
     calling_class: str | None = None
     calling_module: str | None = None
 
     @property
     def variables(self) -> dict[str, str]:
-        """The variables of Hiera that name it."""
-        found = {"calling_class": self.calling_class, "calling_module": self.calling_module}
-        return {name: value for name, value in found.items() if value is not None}
+        """The caller as Hiera variables."""
+        variables = {"calling_class": self.calling_class, "calling_module": self.calling_module}
+        return {name: value for name, value in variables.items() if value is not None}
 
 
 NO_CALLER = PuppetCaller()
@@ -63,10 +63,13 @@ NO_CALLER = PuppetCaller()
 
 @dataclass(frozen=True)
 class NodeSettings:
-    """One node's layers, the one that Hiera asks first coming first, and what it knows of the node.
+    """The layers and variables of one node.
 
-    ``node``: the value of its level. ``layers``: by data source's name, those that have any data. ``unread``: those
-    that no level of the hierarchy reads. ``notes``: what is not followed of the node's own hierarchy.
+    Attributes:
+        node: The node's value of the node level in ConfigDB.
+        layers: The non-empty data sources that Hiera reads, highest priority first.
+        unused_layers: The non-empty data sources that are not in the hierarchy.
+        notes: The parts of the node's ``hiera.yaml`` that lookups ignore.
     """
 
     node: str
@@ -78,7 +81,7 @@ class NodeSettings:
 
     @property
     def all_layers(self) -> tuple[Layer, ...]:
-        """The layers, and behind them those that Hiera does not read."""
+        """The layers, followed by those that Hiera does not read."""
         return (*self.layers, *self.unused_layers)
 
     @property
@@ -87,15 +90,16 @@ class NodeSettings:
         return {layer.name: layer.document for layer in self.all_layers}
 
     def select_key(self, key: str) -> dict[str, Document]:
-        """Return the effective data of one top-level key alone, by data source."""
+        """Return ``documents`` reduced to a single top-level key."""
         return {layer.name: {key: layer.document[key]} for layer in self.all_layers if key in layer.document}
 
 
 @dataclass(frozen=True)
 class LayerBuilder:
-    """How documents become layers: data sources beside the default ones, who asks, and the hierarchy.
+    """Builds a node's layers from its documents.
 
-    ``hierarchy``: one that holds for all nodes, whatever their own is. None: each node's own, else the default order.
+    ``data_sources`` modifies the default data sources. ``hierarchy`` applies to all nodes if it is set. Otherwise each
+    node's hierarchy is used if it is known, or else the default order.
     """
 
     data_sources: Sequence[Json] = ()
@@ -105,23 +109,25 @@ class LayerBuilder:
     def build(
         self, node: str, levels: LevelPath, documents: Mapping[str, Document], node_hierarchy: Hierarchy | None = None
     ) -> NodeSettings:
-        """Return a node's layers from its effective data by data source; ``own`` is its hierarchy, if known. Pure.
+        """Build a node's layers from its effective data by data source.
 
-        Raises ``NodeError`` if the data has no base file that tells who the node is.
+        Raises ``NodeError`` if no base document identifies the node.
         """
-        there = {name: document for name, document in documents.items() if document}
-        order = self.order_sources(there, node_hierarchy)
-        layers = tuple(Layer(name, there[name]) for name in order.hierarchy)
-        unread = tuple(Layer(name, there[name]) for name in sorted(there.keys() - set(order.hierarchy)))
+        nonempty_documents = {name: document for name, document in documents.items() if document}
+        order = self.order_sources(nonempty_documents, node_hierarchy)
+        layers = tuple(Layer(name, nonempty_documents[name]) for name in order.hierarchy)
+        unused_layers = tuple(
+            Layer(name, nonempty_documents[name]) for name in sorted(nonempty_documents.keys() - set(order.hierarchy))
+        )
         notes = node_hierarchy.notes if node_hierarchy is not None and self.hierarchy is None else ()
         return NodeSettings(
-            node, levels, layers, {**_build_fact_variables(order.facts), **self.caller.variables}, unread, notes
+            node, levels, layers, {**_build_fact_variables(order.facts), **self.caller.variables}, unused_layers, notes
         )
 
     def order_sources(self, documents: Mapping[str, Document], node_hierarchy: Hierarchy | None = None) -> SourceOrder:
         """Return the order in which a node reads the data sources of ``documents``, including the empty ones.
 
-        ``own`` is the node's hierarchy, if known. Raises ``NodeError`` if the base documents do not identify a node.
+        Raises ``NodeError`` if no base document identifies the node.
         """
         layout, facts = identify_node(documents)
         sources = list_data_sources(layout, facts.scope, self.data_sources)
@@ -141,31 +147,29 @@ class LayerBuilder:
     def build_from_files(
         self, node: str, files: Mapping[str, Document], node_hierarchy: Hierarchy | None = None
     ) -> NodeSettings:
-        """Return a node's layers from its files by path below ``/etc/hiera``; ``own`` is its hierarchy, if known. Pure.
-
-        Raises ``NodeError``.
-        """
+        """Build a node's layers from its files, keyed by path relative to ``/etc/hiera``. Raises ``NodeError``."""
         layout = detect_layout(files)
         facts = extract_facts(layout, {path: files[path] for path in layout.base_files if path in files})
-        found = map_node(list_data_sources(layout, facts.scope, self.data_sources), facts.scope, files)
-        documents = {found.files[path]: files[path] for path in files if path in found.files}
+        node_map = map_node(list_data_sources(layout, facts.scope, self.data_sources), facts.scope, files)
+        documents = {node_map.files[path]: files[path] for path in files if path in node_map.files}
         return self.build(node, (), documents, node_hierarchy)
 
-    def _iter_default_order(self, sources: Sequence[DataSource], found: NodeMap) -> Iterator[str]:
+    def _iter_default_order(self, sources: Sequence[DataSource], node_map: NodeMap) -> Iterator[str]:
         for source in sources:
             if not source.is_family:
                 yield source.name
             elif source.path in _CALLER_VARIABLES:
-                asker = self.caller.variables.get(_CALLER_VARIABLES[source.path])
-                yield from [] if asker is None else [f"{source.directory}/{asker}"]
+                caller_name = self.caller.variables.get(_CALLER_VARIABLES[source.path])
+                if caller_name is not None:
+                    yield f"{source.directory}/{caller_name}"
             else:
-                yield from sorted(name for name in found.sources if name.rpartition("/")[0] == source.directory)
+                yield from sorted(name for name in node_map.sources if name.rpartition("/")[0] == source.directory)
 
 
 def _build_fact_variables(node: NodeFacts) -> dict[str, Json]:
-    """Return the facts of Facter that the base files tell."""
-    known = {"fqdn": node.fqdn, "hostname": node.hostname}
+    """Return the Facter facts that can be derived from the base files."""
+    facts = {"fqdn": node.fqdn, "hostname": node.hostname}
     if node.fqdn is not None:
-        known["domain"] = node.fqdn.partition(".")[2]
-    plain = {name: value for name, value in known.items() if value is not None}
-    return {**plain, "facts": plain}
+        facts["domain"] = node.fqdn.partition(".")[2]
+    variables = {name: value for name, value in facts.items() if value is not None}
+    return {**variables, "facts": variables}

@@ -1,8 +1,8 @@
-"""Looking a key up as Hiera does: layers in order, merge behaviours, dotted keys, interpolation (U24). Pure.
+"""Hiera lookups: layer order, merge strategies, dotted keys and interpolation (U24).
 
-The rules are those of Puppet's ``lookup`` function, which for a single value are Hiera 3's too: the root key is looked
-up and merged first, the rest of a dotted key then leads into the result. ``deep`` is what ``hiera_hash`` gives with
-``merge_behavior: deeper``, as Fuel's ``hiera.yaml`` has it.
+The rules are those of Puppet's ``lookup`` function, which match Hiera 3 for a single value. The root key is looked up
+and merged first, and the rest of a dotted key then selects from the result. ``deep`` corresponds to ``hiera_hash``
+with ``merge_behavior: deeper``, which Fuel's ``hiera.yaml`` sets.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from configdb_sync.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent
 from configdb_sync.hiera.keys import split_key
 
 LookupKey: TypeAlias = "tuple[str | int, ...]"
-"""A dotted key in segments; the first one is text, a later integer stands for the item of a list."""
+"""The segments of a dotted key. The first is a string; a later integer is a list index."""
 
 _INDEX = re.compile(r"[+-]?[0-9]{1,9}", re.ASCII)
 _EXPRESSION = re.compile(r"%\{([^}]*)\}")
@@ -27,7 +27,7 @@ _MAX_INTERPOLATION_DEPTH = 50
 
 
 class MergeStrategy(Enum):
-    """A merge behaviour, by Puppet's name."""
+    """A merge strategy, named as in Puppet."""
 
     FIRST = "first"
     UNIQUE = "unique"
@@ -36,12 +36,12 @@ class MergeStrategy(Enum):
 
 
 class HieraLookupError(ValueError):
-    """Hiera would fail: values that can't be merged, a key that isn't well formed, interpolation without an end."""
+    """Hiera would fail this lookup because of unmergeable values, a malformed key or recursive interpolation."""
 
 
 @dataclass(frozen=True)
 class Layer:
-    """One document of the hierarchy; ``name`` is what an error calls it."""
+    """One document of the hierarchy. ``name`` identifies it in error messages."""
 
     name: str
     document: Document = field(repr=False)
@@ -49,9 +49,12 @@ class Layer:
 
 @dataclass(frozen=True)
 class HieraResult:
-    """What a lookup gives. ``layers``: places in the sequence of layers that hold the root key, in Hiera's order;
-    with ``Merge.FIRST`` only the first of them gave the value. ``unknown``: variables that were interpolated as
-    an empty text because nothing is known of them."""
+    """The result of a lookup.
+
+    ``layers`` has the indexes of all layers that contain the root key, even with ``MergeStrategy.FIRST``, where only
+    the
+    first supplies the value. ``unknown_variables`` were not in the scope, and were interpolated as empty strings.
+    """
 
     exists: bool
     value: Json = field(repr=False)
@@ -60,7 +63,7 @@ class HieraResult:
 
 
 def parse_key(text: str) -> LookupKey:
-    """Return the segments of a dotted key; quotes hold dots together (``"a.b".c``). Raises ``HieraLookupError``."""
+    """Split a dotted key into segments. Quotes protect dots, as in ``"a.b".c``. Raises ``HieraLookupError``."""
     try:
         (root, _), *segments = split_key(text)
     except ValueError as error:
@@ -74,17 +77,17 @@ def lookup(
     merge: MergeStrategy = MergeStrategy.FIRST,
     scope: Mapping[str, Json] | None = None,
 ) -> HieraResult:
-    """Return what Hiera answers for ``key`` from layers in its order, the one asked first coming first.
+    """Look up ``key`` in ``layers``, which are ordered highest priority first.
 
-    ``scope``: the variables that interpolation knows, without ``::``. Raises ``HieraLookupError``.
+    ``scope`` has the variables for interpolation, without the ``::`` prefix. Raises ``HieraLookupError``.
     """
     return _LookupContext(layers, scope or {}).look_up(key, merge)
 
 
 def interpolate(value: Json, scope: Mapping[str, Json]) -> tuple[Json, frozenset[str]]:
-    """Return a value with the variables of ``scope`` put in, and the names of variables that it lacks.
+    """Interpolate the variables of ``scope`` into ``value``. Returns the result and the names of unknown variables.
 
-    Raises ``HieraLookupError``, also where the value asks for another key.
+    Raises ``HieraLookupError`` if an expression is invalid.
     """
     context = _LookupContext((), scope)
     return context.interpolate(value), context.unknown_variables
@@ -99,19 +102,19 @@ class _LookupContext:
 
     @property
     def unknown_variables(self) -> frozenset[str]:
-        """The variables that were asked for and that the scope lacks."""
+        """The variables that were referenced but are not in the scope."""
         return frozenset(self._unknown_variables)
 
     def look_up(self, key: LookupKey, merge: MergeStrategy) -> HieraResult:
         root = str(key[0])
-        places = [place for place, layer in enumerate(self._layers) if root in layer.document]
-        if not places:
+        indexes = [index for index, layer in enumerate(self._layers) if root in layer.document]
+        if not indexes:
             return HieraResult(False, None, ())
-        taken = places[:1] if merge is MergeStrategy.FIRST else places
-        values = [(self._layers[place].name, self.interpolate(self._layers[place].document[root])) for place in taken]
+        layers = [self._layers[index] for index in (indexes[:1] if merge is MergeStrategy.FIRST else indexes)]
+        values = [(layer.name, self.interpolate(layer.document[root])) for layer in layers]
         value = _dig(key[1:], _merge_values(root, values, merge, single_layer=len(self._layers) == 1))
-        found = value is not ABSENT
-        return HieraResult(found, value if found else None, tuple(places), self.unknown_variables)
+        exists = value is not ABSENT
+        return HieraResult(exists, value if exists else None, tuple(indexes), self.unknown_variables)
 
     def interpolate(self, value: Json) -> Json:
         if isinstance(value, str):
@@ -126,30 +129,30 @@ class _LookupContext:
         value = self.interpolate(key)
         return value if isinstance(value, str) else _to_string(value)
 
-    def _interpolate_string(self, subject: str) -> Json:
+    def _interpolate_string(self, text: str) -> Json:
         if self._depth > _MAX_INTERPOLATION_DEPTH:
-            raise HieraLookupError(f"the interpolation of {_EXPRESSION.findall(subject)[:1]} has no end")
+            raise HieraLookupError(f"the interpolation of {_EXPRESSION.findall(text)[:1]} is recursive")
         self._depth += 1
         try:
-            return self._substitute(subject)
+            return self._substitute(text)
         finally:
             self._depth -= 1
 
-    def _substitute(self, subject: str) -> Json:
+    def _substitute(self, text: str) -> Json:
         parts, end = [], 0
-        for match in _EXPRESSION.finditer(subject):
+        for match in _EXPRESSION.finditer(text):
             expression = match[1].strip()
             value: Json = ""
             if expression not in _EMPTY_EXPRESSIONS:
                 method = _METHOD.fullmatch(expression)
                 if method and method[1] == "alias":
-                    if match[0] != subject:
-                        raise HieraLookupError(f"alias({method[2] or method[3]}) must be the whole text of its value")
+                    if match[0] != text:
+                        raise HieraLookupError(f"alias({method[2] or method[3]}) must be the entire value")
                     return self._look_up_reference(method[2] or method[3])
                 value = self._evaluate(expression, method)
-            parts += [subject[end : match.start()], _to_string(value)]
+            parts += [text[end : match.start()], _to_string(value)]
             end = match.end()
-        return "".join(parts) + subject[end:]
+        return "".join(parts) + text[end:]
 
     def _evaluate(self, expression: str, method: re.Match[str] | None) -> Json:
         if method is None:
@@ -161,7 +164,7 @@ class _LookupContext:
             return self.interpolate(self._get_variable(argument))
         if method[1] in {"hiera", "lookup"}:
             return self._look_up_reference(argument)
-        raise HieraLookupError(f"{method[1]}() is no interpolation function of Hiera")
+        raise HieraLookupError(f"{method[1]}() is not a Hiera interpolation function")
 
     def _look_up_reference(self, key: str) -> Json:
         return self.look_up(parse_key(key), MergeStrategy.FIRST).value
@@ -177,7 +180,7 @@ class _LookupContext:
 
 
 def _dig(key: LookupKey, value: Json) -> JsonOrAbsent:
-    """Return the value that the segments lead to, or ``ABSENT``."""
+    """Return the nested value at ``key``, or ``ABSENT``."""
     for segment in key:
         if value is None:
             return ABSENT
@@ -185,7 +188,7 @@ def _dig(key: LookupKey, value: Json) -> JsonOrAbsent:
             if not 0 <= segment < len(value):
                 return ABSENT
         elif not isinstance(value, dict):
-            raise HieraLookupError(f"the segment {segment!r} of the key leads into a value that is no mapping")
+            raise HieraLookupError(f"cannot look up {segment!r} in a value that is not a mapping")
         elif segment not in value:
             return ABSENT
         value = value[segment]
@@ -203,21 +206,23 @@ def _to_string(value: Json) -> str:
 def _merge_values(root: str, values: Sequence[tuple[str, Json]], merge: MergeStrategy, *, single_layer: bool) -> Json:
     if merge is MergeStrategy.FIRST:
         return values[0][1]
-    behaviour = _MERGE_FUNCTIONS[merge]
-    name, first = values[0]
+    merge_function = _MERGE_FUNCTIONS[merge]
+    name, first_value = values[0]
     if merge is MergeStrategy.UNIQUE:
-        # Puppet drops repeated items of a list that nothing is merged with only in a hierarchy of one file.
-        whole: Json = _flatten(_union(first) if single_layer and isinstance(first, list) else first)
+        # Puppet deduplicates an unmerged list only if the hierarchy has a single file.
+        merged_value: Json = _flatten(
+            _union(first_value) if single_layer and isinstance(first_value, list) else first_value
+        )
     else:
-        whole = first
-    for other_name, other in values[1:]:
-        for where, value in ((name, whole), (other_name, other)):
+        merged_value = first_value
+    for other_name, other_value in values[1:]:
+        for layer_name, value in ((name, merged_value), (other_name, other_value)):
             if merge is MergeStrategy.HASH and not isinstance(value, dict):
-                raise HieraLookupError(f"{root} in {where} is no mapping, so it can't be merged by hash")
+                raise HieraLookupError(f"{root} in {layer_name} is not a mapping, which a hash merge requires")
             if merge is MergeStrategy.UNIQUE and isinstance(value, dict | None):
-                raise HieraLookupError(f"{root} in {where} is no list or single value, so it can't be merged by unique")
-        whole, name = behaviour(whole, other), other_name
-    return whole
+                raise HieraLookupError(f"{root} in {layer_name} is not a list or scalar, which a unique merge requires")
+        merged_value, name = merge_function(merged_value, other_value), other_name
+    return merged_value
 
 
 def _flatten(value: Json) -> list[Json]:
@@ -227,11 +232,11 @@ def _flatten(value: Json) -> list[Json]:
 
 
 def _union(*lists: list[Json]) -> list[Json]:
-    found: dict[str, Json] = {}
-    for one in lists:
-        for item in one:
-            found.setdefault(dumps_canonical(item), item)
-    return list(found.values())
+    unique_items: dict[str, Json] = {}
+    for items in lists:
+        for item in items:
+            unique_items.setdefault(dumps_canonical(item), item)
+    return list(unique_items.values())
 
 
 def _merge_unique(upper: Json, lower: Json) -> Json:
@@ -243,8 +248,10 @@ def _merge_hash(upper: Json, lower: Json) -> Json:
 
 
 def deep_merge(upper: Json, lower: Json) -> Json:
-    """Return ``upper`` laid over ``lower`` as the library deep_merge does, with its peculiarities: lists are joined
-    without repetition, also one that only ``upper`` has, and an empty mapping replaces nothing."""
+    """Merge ``upper`` over ``lower`` like Ruby's deep_merge gem, including its quirks.
+
+    Lists are joined without duplicates, even a list that only ``upper`` has, and an empty mapping replaces nothing.
+    """
     if upper is None:
         return lower
     if lower is None or lower is False:
@@ -254,16 +261,18 @@ def deep_merge(upper: Json, lower: Json) -> Json:
             return lower
         keys = iter(upper)
         if isinstance(lower, dict):
-            whole = dict(lower)
+            merged_value = dict(lower)
         else:
-            # The first key finds a value that is no mapping and is replaced with all others, which are then merged
-            # into themselves.
-            whole = dict(upper)
+            # The gem replaces the non-mapping with all of upper at the first key, then merges the other keys into
+            # themselves.
+            merged_value = dict(upper)
             next(keys)
         for key in keys:
-            beneath = whole.get(key)
-            whole[key] = deep_merge(upper[key], upper[key] if beneath is None or beneath is False else beneath)
-        return whole
+            lower_value = merged_value.get(key)
+            merged_value[key] = deep_merge(
+                upper[key], upper[key] if lower_value is None or lower_value is False else lower_value
+            )
+        return merged_value
     if isinstance(upper, list) and isinstance(lower, list):
         return _union(lower, upper)
     return upper

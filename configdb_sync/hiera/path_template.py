@@ -1,8 +1,8 @@
-"""Paths with Hiera's placeholders, such as ``override/node/%{::fqdn}``, and the path that a node's facts make of one.
+"""Path templates with Hiera placeholders, such as ``override/node/%{::fqdn}``.
 
-Supported are variables: ``%{fqdn}``, ``%{::fqdn}`` and dotted paths into facts (``%{network_metadata.vips.0}``).
-Hiera's functions (``%{hiera('x')}``) are refused when a path is declared. Where Hiera takes an unknown
-variable for an empty text, there is no path here: half of a path is the name of another file.
+Variables are supported: ``%{fqdn}``, ``%{::fqdn}`` and dotted paths such as ``%{network_metadata.vips.0}``. Functions
+such as ``%{hiera('x')}`` are rejected. Unlike in Hiera, an unknown variable is an error, because a partial path would
+name a different file.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ _CONTROL_CATEGORIES = frozenset({"Cc", "Cs", "Zl", "Zp"})
 
 @dataclass(frozen=True)
 class PathTemplate:
-    """A path in parts: literal texts at even places, names of facts at odd ones."""
+    """A parsed path, with literal text at even indexes and fact names at odd ones."""
 
     parts: tuple[str, ...]
 
@@ -37,37 +37,37 @@ class PathTemplate:
         return sum(map(len, self.parts[::2]))
 
     def __str__(self) -> str:
-        return "".join(f"%{{{part}}}" if place % 2 else part for place, part in enumerate(self.parts))
+        return "".join(f"%{{{part}}}" if index % 2 else part for index, part in enumerate(self.parts))
 
 
 @lru_cache(maxsize=1024)
 def parse(text: str) -> PathTemplate:
-    """Return the parts of a path. Raises ValueError that names the wrong placeholder and the reason."""
+    """Parse a path. Raises ``ValueError`` for an invalid placeholder."""
     parts = _PLACEHOLDER.split(text)
     for name in parts[1::2]:
         if not _VARIABLE.fullmatch(name):
-            raise ValueError(f"%{{{name}}} is no variable; Hiera's functions can't be used here")
+            raise ValueError(f"contains %{{{name}}}, which is not a variable; Hiera functions are not supported here")
     if any("%{" in literal for literal in parts[::2]):
-        raise ValueError("a placeholder isn't closed")
+        raise ValueError("has an unclosed placeholder")
     return PathTemplate(tuple(parts))
 
 
 def expand(template: PathTemplate, facts: Mapping[str, Json]) -> str:
-    """Return the path for a node with these facts. Raises ValueError with the reason if there is none.
+    """Return the path for a node with the given facts.
 
-    The text of the error names the fact, never its value: a fact may be a password.
+    Raises ``ValueError`` if a fact is missing or unusable. The message omits the fact's value, which may be a password.
     """
     parts = list(template.parts)
-    for place in range(1, len(parts), 2):
-        parts[place] = _format_fact(parts[place], facts)
+    for index in range(1, len(parts), 2):
+        parts[index] = _format_fact(parts[index], facts)
     path = "".join(parts)
-    if any(step in {"", ".", ".."} for step in path.split("/")):
+    if any(segment in {"", ".", ".."} for segment in path.split("/")):
         raise ValueError(f"{template} would leave its directory on this node")
     return path
 
 
 def has_control_characters(text: str) -> bool:
-    """Return whether ``text`` holds control characters, line ends or surrogates."""
+    """Return whether ``text`` contains control characters, line breaks or surrogates."""
     return any(unicodedata.category(char) in _CONTROL_CATEGORIES for char in text)
 
 
@@ -80,9 +80,9 @@ def _format_fact(name: str, facts: Mapping[str, Json]) -> str:
     elif isinstance(value, int):
         value = str(value)
     if not isinstance(value, str):
-        raise ValueError(f"the fact {name} is no text or integer")
+        raise ValueError(f"the fact {name} is not a string or integer")
     if not value or value in {".", ".."} or "/" in value or "\\" in value or has_control_characters(value):
-        raise ValueError(f"the fact {name} can't be part of a file's name")
+        raise ValueError(f"the fact {name} cannot be used in a file name")
     return value
 
 
@@ -90,11 +90,11 @@ def _look_up_fact(name: str, facts: Mapping[str, Json]) -> Json:
     if name in facts:
         return facts[name]
     value: Json = facts
-    for step in name.split("."):
+    for segment in name.split("."):
         if isinstance(value, Mapping):
-            value = value.get(step)
-        elif isinstance(value, list) and step.isascii() and step.isdigit() and len(step) < 10:
-            value = value[int(step)] if int(step) < len(value) else None
+            value = value.get(segment)
+        elif isinstance(value, list) and segment.isascii() and segment.isdigit() and len(segment) < 10:
+            value = value[int(segment)] if int(segment) < len(value) else None
         else:
             return None
     return value

@@ -1,6 +1,6 @@
-"""What a plain scalar means to Ruby: the rules of Psych 4's scalar scanner, checked against Ruby itself.
+"""Resolve plain scalars by the rules of Psych 4's scalar scanner. The tests compare the results with Ruby's.
 
-Where PyYAML reads otherwise (``1,000``, ``1:30``, ``:name``, ``2016-1-1``, ``=``), Ruby's reading holds (U11).
+Where PyYAML differs (``1,000``, ``1:30``, ``:name``, ``2016-1-1``, ``=``), this module follows Ruby (U11).
 """
 
 from __future__ import annotations
@@ -18,10 +18,11 @@ RubyKind: TypeAlias = Literal["symbol", "integer", "date", "time", "merge"]
 
 @dataclass(frozen=True, slots=True)
 class RubyScalar:
-    """A Symbol, date or time anywhere, or an integer as a mapping's key.
+    """A Ruby value that JSON lacks: a Symbol, a date, a time, or an integer used as a mapping key.
 
-    ``text`` is its JSON form: ``:name``, ``7``, ``2016-01-31``, ``2016-01-31T10:00:00.5Z`` (``Z`` is UTC, ``+02:00``
-    a fixed offset, nothing the node's own zone). Equal specials are equal keys for Ruby.
+    ``text`` is the JSON form: ``:name``, ``7``, ``2016-01-31`` or ``2016-01-31T10:00:00.5Z``. A time without ``Z`` or
+    an
+    offset is in the node's time zone. Two instances are equal if Ruby treats them as the same key.
     """
 
     kind: RubyKind
@@ -32,20 +33,20 @@ class RubyScalar:
 
 
 class ScalarError(ValueError):
-    """A scalar that Ruby can't read, or that JSON can't carry; the text says why, without the scalar."""
+    """Ruby cannot read a scalar, or JSON cannot represent it. The message does not include the scalar."""
 
 
 MERGE = RubyScalar("merge", "<<")
-"""``<<`` until its place decides whether it is a merge key or the string ``<<``."""
+"""The scalar ``<<``, until its position determines whether it is a merge key or a string."""
 
 
 Number = TypeVar("Number", int, float)
 Scalar: TypeAlias = bool | int | float | str | RubyScalar | None
 
 MAX_DIGITS = 4300
-"""Longest integer that Python converts from and to text by default; Ruby and JSON have no limit."""
+"""Python's default limit for converting integers to and from strings. Ruby and JSON have none."""
 
-_MAX_FLOAT_LENGTH = 60  # Beyond, Ruby drops digits in ways of its own.
+_MAX_FLOAT_LENGTH = 60  # Ruby discards digits of longer floats in a nonstandard manner.
 _INTEGER_LIMIT = 10**MAX_DIGITS
 
 _BASE60 = re.compile(r"[-+]?[0-9][0-9_]*(?::[0-5]?[0-9]){1,2}")
@@ -60,7 +61,7 @@ _LEADING_FLOAT = re.compile(r"[-+]?[0-9]+(?:_[0-9]+)*(?:\.[0-9]+(?:_[0-9]+)*)?")
 _TEXT_FLOAT = re.compile(r"[-+]?[0-9]+(?:_[0-9]+)*[eE][-+]?[0-9]+")
 _FRACTION_DOT = re.compile(r"[,_]|\.(?=[eE]|$)")
 
-# Ruby folds case by Unicode's rules and takes ^ and $ at each line of a scalar that spans several.
+# Ruby uses Unicode case folding, and its ^ and $ match at every line of a multiline scalar.
 _NOT_A_KEYWORD = re.compile(r"^[^ytonf~]", re.MULTILINE | re.IGNORECASE)
 _NULL = re.compile(r"^null$", re.MULTILINE | re.IGNORECASE)
 _TRUE = re.compile(r"^(?:yes|true|on)$", re.MULTILINE | re.IGNORECASE)
@@ -69,9 +70,9 @@ _MAX_KEYWORD_LENGTH = 5
 
 
 def resolve(text: str) -> Scalar:
-    """Return what Ruby reads for a plain scalar.
+    """Return Ruby's value for a plain scalar.
 
-    Raises ``ScalarError`` for NaN, infinities, numbers too long to convert and what Ruby itself stumbles over.
+    Raises ``ScalarError`` for NaN, infinities, numbers that are too long, and scalars on which Ruby itself fails.
     """
     if not text:
         return None
@@ -83,20 +84,20 @@ def resolve(text: str) -> Scalar:
 
 
 def to_float(text: str) -> float:
-    """Return what Ruby reads for a scalar tagged ``!!float``; ``ScalarError`` if it isn't one."""
+    """Return Ruby's value for a scalar tagged ``!!float``. Raises ``ScalarError`` if it is not a number."""
     value = resolve(text)
     if isinstance(value, str) and _TEXT_FLOAT.fullmatch(value):
         return _parse_finite_float(value)
     if isinstance(value, bool) or not isinstance(value, int | float):
-        raise ScalarError("is tagged a float and isn't one")
+        raise ScalarError("is tagged as a float but is not a number")
     try:
         return float(value)
     except OverflowError as error:
-        raise ScalarError("is a number that JSON can't carry") from error
+        raise ScalarError("is a number that JSON cannot represent") from error
 
 
 def check_integer(value: int) -> int:
-    """Return ``value``; ``ScalarError`` if it has more than ``MAX_DIGITS`` digits."""
+    """Return ``value``, or raise ``ScalarError`` if it has more than ``MAX_DIGITS`` digits."""
     if not -_INTEGER_LIMIT < value < _INTEGER_LIMIT:
         raise ScalarError(f"is an integer of more than {MAX_DIGITS} digits")
     return value
@@ -132,17 +133,17 @@ def _resolve_number(text: str) -> Scalar:
     if _FLOAT.fullmatch(text):
         return _parse_finite_float(_FRACTION_DOT.sub("", text))
     if text.lower() in {".inf", "+.inf", "-.inf", ".nan"}:
-        raise ScalarError("is a number that JSON can't carry (infinity or NaN)")
-    found = _INTEGER.fullmatch(text)
-    return _parse_integer(text, found.lastgroup or "ten") if found else text
+        raise ScalarError("is a number that JSON cannot represent (infinity or NaN)")
+    match = _INTEGER.fullmatch(text)
+    return _parse_integer(text, match.lastgroup or "ten") if match else text
 
 
 def _resolve_symbol(text: str) -> Scalar:
     if len(text) == 1:
         return text
-    quoted = _SYMBOL_QUOTED.match(text)
-    if quoted:
-        return RubyScalar("symbol", ":" + quoted[2].removeprefix(":"))
+    match = _SYMBOL_QUOTED.match(text)
+    if match:
+        return RubyScalar("symbol", ":" + match[2].removeprefix(":"))
     return RubyScalar("symbol", text)
 
 
@@ -159,12 +160,12 @@ def _parse_integer(text: str, base: str) -> int:
     except ScalarError:
         raise
     except ValueError as error:
-        raise ScalarError("is a number without digits, which Ruby can't read") from error
+        raise ScalarError("is a number without digits, which Ruby cannot read") from error
 
 
 def _check_float_length(text: str) -> str:
     if len(text) > _MAX_FLOAT_LENGTH:
-        raise ScalarError("is a number with more digits than a float holds")
+        raise ScalarError("has too many digits for a float")
     return text
 
 
@@ -173,17 +174,17 @@ def _parse_finite_float(text: str) -> float:
     try:
         value = float(text)
     except ValueError as error:
-        raise ScalarError("is a number without digits, which Ruby can't read") from error
+        raise ScalarError("is a number without digits, which Ruby cannot read") from error
     if not math.isfinite(value):
-        raise ScalarError("is a number that JSON can't carry (infinity or NaN)")
+        raise ScalarError("is a number that JSON cannot represent (infinity or NaN)")
     return value
 
 
-def _parse_base60(text: str, kind: Callable[[str | int], Number], leading: re.Pattern[str]) -> Number:
-    total = kind(0)
-    for place, part in enumerate(text.split(":")):
-        found = leading.match(part)
-        total += kind(found[0].replace("_", "")) * 60 ** abs(place - 2) if found else kind(0)
+def _parse_base60(text: str, number_type: Callable[[str | int], Number], prefix_pattern: re.Pattern[str]) -> Number:
+    total = number_type(0)
+    for index, part in enumerate(text.split(":")):
+        match = prefix_pattern.match(part)
+        total += number_type(match[0].replace("_", "")) * 60 ** abs(index - 2) if match else number_type(0)
     return total
 
 
@@ -205,51 +206,51 @@ _DAY_SECONDS = 86400
 
 
 def parse_date(text: str) -> RubyScalar | None:
-    """Return the date for a text of the form ``DATE``, or None where the calendar has no such day.
+    """Parse a text that matches ``DATE``. Returns None if the day does not exist.
 
-    Ruby's calendar is the Julian one before October 1582, so 1500-02-29 is a day and 1582-10-10 is not.
+    Ruby uses the Julian calendar before October 1582, so 1500-02-29 exists and 1582-10-10 does not.
     """
     year, month, day = (int(part) for part in text.split("-"))
     if not 1 <= month <= len(_DAYS_IN_MONTH) or day < 1:
         return None
     if _GREGORIAN_GAP[0] <= (year, month, day) < _GREGORIAN_GAP[1]:
         return None
-    julian = (year, month, day) < _GREGORIAN_GAP[0]
-    leap = year % 4 == 0 and (julian or year % 100 != 0 or year % 400 == 0)
-    if day > _DAYS_IN_MONTH[month - 1] + (leap and month == 2):
+    is_julian = (year, month, day) < _GREGORIAN_GAP[0]
+    is_leap_year = year % 4 == 0 and (is_julian or year % 100 != 0 or year % 400 == 0)
+    if day > _DAYS_IN_MONTH[month - 1] + (is_leap_year and month == 2):
         return None
     return RubyScalar("date", f"{year:04}-{month:02}-{day:02}")
 
 
 def parse_time(text: str) -> RubyScalar | None:
-    """Return the time for a text of the form ``TIME``, or None where Ruby takes it for a string.
+    """Parse a text that matches ``TIME``. Returns None if Ruby treats it as a string.
 
-    Ruby lets the 31st of a short month, hour 24 and second 60 run over into what follows. Raises ``ScalarError`` for
-    such a 31st with an offset, and for a time outside of the years 1 to 9999, which has no such ISO text.
+    Ruby rolls over the 31st of a short month, hour 24 and second 60. Raises ``ScalarError`` for such a 31st with a UTC
+    offset, and for a time outside the years 1 to 9999, which has no ISO form.
     """
-    found = _TIME_FIELDS.fullmatch(text)
-    if found is None:
+    match = _TIME_FIELDS.fullmatch(text)
+    if match is None:
         return None
-    offset = _normalize_offset(found["zone"])
-    parts = [int(found[name]) for name in _TIME_PARTS]
-    moment = _build_datetime(*parts)
-    if offset is None or moment is None:
+    offset = _normalize_offset(match["zone"])
+    parts = [int(match[name]) for name in _TIME_PARTS]
+    timestamp = _build_datetime(*parts)
+    if offset is None or timestamp is None:
         return None
     if offset not in {"", "Z"} and parts[2] > monthrange(parts[0], parts[1])[1]:
-        # Ruby's sum of such a day and an offset is weeks off.
-        raise ScalarError("is a day that its month doesn't have")
-    fraction = (found["fraction"] or "").rstrip("0")
-    return RubyScalar("time", moment.isoformat() + (f".{fraction}" if fraction else "") + offset)
+        # Ruby's result for such a day with an offset is wrong by weeks.
+        raise ScalarError("is a day that does not exist in its month")
+    fraction = (match["fraction"] or "").rstrip("0")
+    return RubyScalar("time", timestamp.isoformat() + (f".{fraction}" if fraction else "") + offset)
 
 
 def _normalize_offset(zone: str) -> str | None:
     if zone in {"", "Z"}:
         return zone
-    found = _ZONE.fullmatch(zone)
-    if found is None:
+    match = _ZONE.fullmatch(zone)
+    if match is None:
         return None
-    seconds = int(found[1]) * 3600
-    minutes = int(found[2] or 0) * 60
+    seconds = int(match[1]) * 3600
+    minutes = int(match[2] or 0) * 60
     seconds += -minutes if seconds < 0 else minutes
     if abs(seconds) >= _DAY_SECONDS:
         return None
@@ -264,7 +265,7 @@ def _build_datetime(*parts: int) -> datetime | None:
     if hour == 24 and (minute or second):
         return None
     try:
-        first = datetime(year, month, 1)  # noqa: DTZ001 - fields only; the zone is a text of its own
-        return first + timedelta(days=day - 1, hours=hour, minutes=minute, seconds=second)
+        month_start = datetime(year, month, 1)  # noqa: DTZ001 - the caller appends the offset
+        return month_start + timedelta(days=day - 1, hours=hour, minutes=minute, seconds=second)
     except (ValueError, OverflowError):
-        raise ScalarError("is a time outside of the years 1 to 9999") from None
+        raise ScalarError("is a time outside the years 1 to 9999") from None

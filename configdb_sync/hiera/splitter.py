@@ -1,9 +1,8 @@
-"""A file's bytes as text, and the text cut into pieces that have the same meaning alone; nothing is parsed here.
+"""Decode a file and split its text into chunks that can be parsed separately.
 
-A *border* is a line that starts, at exactly the column of its siblings, with a plain key of simple characters (or,
-within a list, with ``- ``). A caller that parses the pieces must fall back to the whole text wherever a piece doesn't
-parse alone: that is how an open quote or flow collection shows. The reasons are in
-``docs/decisions/parsing-by-blocks.md``.
+A *boundary* is a line that starts with a simple plain key, or with ``- `` in a list, in the same column as its
+siblings. Nothing is parsed here, so a boundary may lie inside a quoted string or flow collection. The chunk then fails
+to parse, and the caller must fall back to the entire text. See ``docs/decisions/parsing-by-blocks.md``.
 """
 
 from __future__ import annotations
@@ -16,7 +15,7 @@ from itertools import pairwise
 from configdb_sync.hiera.errors import UnreadableDocumentError, build_document_error
 
 MAX_DOCUMENT_BYTES = 1 << 24
-"""Largest file that is read; ``astute.yaml`` of an environment of a thousand nodes has 2.3 MB."""
+"""Maximum file size. For comparison, ``astute.yaml`` has 2.3 MB in an environment of 1,000 nodes."""
 
 BOM = "\ufeff"
 
@@ -24,27 +23,27 @@ _PATH = re.compile(r"[A-Za-z0-9_.@+-]*(?:/[A-Za-z0-9_.@+-]+)+|[A-Za-z0-9_@+-][A-
 
 
 def decode(raw: bytes) -> str:
-    """Return the text without its byte order mark. Raises ``DocumentError`` that names the wrong byte."""
+    """Decode UTF-8 and strip the byte order mark. Raises ``DocumentError`` for invalid or oversized input."""
     if len(raw) > MAX_DOCUMENT_BYTES:
-        raise build_document_error(f"it has {len(raw)} bytes; at most {MAX_DOCUMENT_BYTES} are read")
+        raise build_document_error(f"the file has {len(raw)} bytes, but the limit is {MAX_DOCUMENT_BYTES}")
     try:
         text = raw.decode("utf-8")
     except UnicodeDecodeError as error:
         raise build_document_error(
             f"the byte at offset {error.start} is not UTF-8",
             line=raw.count(b"\n", 0, error.start) + 1,
-            hint="Ruby reads settings as UTF-8",
+            hint="save the file as UTF-8",
         ) from None
     text = text.removeprefix(BOM)
     if text.startswith(BOM):
-        raise build_document_error("it begins with two byte order marks", line=1)
+        raise build_document_error("the file starts with two byte order marks", line=1)
     return text
 
 
 def add_symlink_hint(error: UnreadableDocumentError, text: str) -> UnreadableDocumentError:
-    """Return ``error``, with a hint if the text is a path as a flattened symbolic link holds it."""
+    """Add a hint to ``error`` if the text looks like the target of a symbolic link, and return the error."""
     if error.hint is None and len(text) < 4096 and _PATH.fullmatch(text):
-        error.hint = "it holds just a path: a symbolic link that was copied as a regular file?"
+        error.hint = "the file contains only a path; it may be a symbolic link that was copied as a regular file"
     return error
 
 
@@ -58,15 +57,15 @@ _FIRST_ITEM = re.compile(_ITEM)
 _BODY_START = re.compile(_BLANK)
 _PARENT_KEY = re.compile(r"[ ]*([A-Za-z0-9_][A-Za-z0-9_./@+-]*):[ ]*\n")
 
-# Line ends of YAML 1.1 that the patterns don't know, and characters that end a text early or not at all.
+# YAML 1.1 line breaks that the patterns do not handle, and characters that libyaml treats specially.
 _UNSUPPORTED_ASCII = ("\r", "\0")
 _UNSUPPORTED_UNICODE = ("\x85", "\u2028", "\u2029", "\ufeff")
-_UNSUPPORTED_LINE_START = r"(?P<odd>---|\.\.\.|[%?])"
+_UNSUPPORTED_LINE_START = r"(?P<unsupported>---|\.\.\.|[%?])"
 
 
 @dataclass(frozen=True, slots=True)
 class BlockBody:
-    """The pieces of the mapping or list below one key."""
+    """The chunks of the mapping or list under one key."""
 
     key: str
     is_mapping: bool
@@ -74,9 +73,11 @@ class BlockBody:
 
 
 def split_document(text: str) -> list[str] | None:
-    """Return the top-level pieces of a whole text, its header (comments, one bare ``---``) left out.
+    """Split a document into top-level chunks, omitting its header (comments and one bare ``---``).
 
-    None where it can't be cut: no plain key to begin with, odd line ends, document or directive markers, ``?`` keys.
+    Returns None if the text does not start with a plain key, or has unusual line breaks, document markers, directives
+    or
+    ``?`` keys.
     """
     if any(character in text for character in _UNSUPPORTED_ASCII):
         return None
@@ -91,27 +92,29 @@ def split_document(text: str) -> list[str] | None:
 
 
 def split_body(text: str) -> BlockBody | None:
-    """Return the pieces below the one key that a piece begins with, or None where it can't be cut further."""
-    opener = _PARENT_KEY.match(text)
-    if opener is None:
+    """Split the value of a chunk's first key into chunks. Returns None if it cannot be split."""
+    parent_key = _PARENT_KEY.match(text)
+    if parent_key is None:
         return None
-    column = opener.start(1)
-    found = _BODY_START.match(text, opener.end())
-    first = found.end() if found else opener.end()
-    inner = _measure_indent(text, first)
-    if _FIRST_ITEM.match(text, first + inner) and inner >= column:
-        mapping = False
-    elif _FIRST_KEY.match(text, first + inner) and inner > column:
-        mapping = True
+    column = parent_key.start(1)
+    match = _BODY_START.match(text, parent_key.end())
+    content_start = match.end() if match else parent_key.end()
+    child_column = _measure_indent(text, content_start)
+    if _FIRST_ITEM.match(text, content_start + child_column) and child_column >= column:
+        is_mapping = False
+    elif _FIRST_KEY.match(text, content_start + child_column) and child_column > column:
+        is_mapping = True
     else:
         return None
-    pieces = _split_at_boundaries(text, opener.end(), first, _compile_boundary(inner, is_mapping=mapping))
-    return None if pieces is None else BlockBody(opener[1], mapping, pieces)
+    chunks = _split_at_boundaries(
+        text, parent_key.end(), content_start, _compile_boundary(child_column, is_mapping=is_mapping)
+    )
+    return None if chunks is None else BlockBody(parent_key[1], is_mapping, chunks)
 
 
 def _measure_indent(text: str, start: int) -> int:
-    found = _INDENT.match(text, start)
-    return found.end() - start if found else 0
+    match = _INDENT.match(text, start)
+    return match.end() - start if match else 0
 
 
 @lru_cache(maxsize=64)
@@ -123,15 +126,15 @@ def _compile_top_level_boundary(column: int) -> re.Pattern[str]:
 
 @lru_cache(maxsize=256)
 def _compile_boundary(column: int, *, is_mapping: bool) -> re.Pattern[str]:
-    return re.compile(f"\n{' ' * column}(?:{_KEY if is_mapping else _ITEM}|(?P<odd>\\?))")
+    return re.compile(f"\n{' ' * column}(?:{_KEY if is_mapping else _ITEM}|(?P<unsupported>\\?))")
 
 
-def _split_at_boundaries(text: str, start: int, first: int, border: re.Pattern[str]) -> list[str] | None:
-    """Return the text from ``start`` on, cut at the borders after ``first``, its first content; None if one is odd."""
-    cuts = [start]
-    for found in border.finditer(text, first):
-        if found.lastgroup:
+def _split_at_boundaries(text: str, start: int, content_start: int, boundary: re.Pattern[str]) -> list[str] | None:
+    """Split ``text[start:]`` at each boundary after ``content_start``. Returns None if one is unsupported."""
+    offsets = [start]
+    for match in boundary.finditer(text, content_start):
+        if match.lastgroup:
             return None
-        cuts.append(found.start() + 1)
-    cuts.append(len(text))
-    return [text[begin:end] for begin, end in pairwise(cuts)]
+        offsets.append(match.start() + 1)
+    offsets.append(len(text))
+    return [text[begin:end] for begin, end in pairwise(offsets)]

@@ -1,17 +1,16 @@
-"""Ruby's values as JSON, and back (U19).
+"""Convert Ruby values to JSON and back (U19).
 
-JSON has no Symbols, integer keys, dates and times (``docs/decisions/json-form.md``). They travel as text
-(``Special.text``), and *type marks*, which are JSON too, say where they stood:
+JSON has no Symbols, integer keys, dates or times (``docs/decisions/json-form.md``). They are stored as strings
+(``RubyScalar.text``), and separate *type marks* record their positions:
 
-* ``"symbol"``, ``"date"``, ``"time"``: the value is one;
-* ``{"keys": KIND}`` or ``{"keys": {key: KIND}}``: a mapping all of whose keys are of that kind, or those named
-  (``"integer"`` too); ``"values": {key: MARKS}`` beside it: what stands below these keys;
-* ``{"each": MARKS}`` or ``{"items": {"0": MARKS}}``: a list all of whose items are alike, or those at the indexes.
+* ``"symbol"``, ``"date"`` or ``"time"``: the value has that type.
+* ``{"keys": KIND}`` or ``{"keys": {key: KIND}}``: all keys of a mapping, or the named keys, have that type, which may
+  also be ``"integer"``. A ``"values": {key: MARKS}`` entry has the marks of the mapping's values.
+* ``{"each": MARKS}`` or ``{"items": {"0": MARKS}}``: the marks of all items of a list, or of the items at some indexes.
 
-The way back is one rule: **a text at a marked place gets its type if that type's text is the very same text**
-(``:x`` is a Symbol's, ``07`` is no integer's, ``2016-1-1`` no date's); any other stays what it is. So a new
-value of an override takes the type that the node has at that place, and what is then read from the file is again the
-text that ConfigDB holds. New keys and items take the type that all of their siblings share.
+A marked string gets its type back only if it is that type's canonical text: ``:x`` becomes a Symbol, but ``07`` and
+``2016-1-1`` stay strings. An override therefore takes the type that the node has at that position, and reading the
+file again yields exactly the string in ConfigDB. New keys and items take the type that all their siblings share.
 """
 
 from __future__ import annotations
@@ -25,7 +24,7 @@ from configdb_sync.hiera.builder import Value
 from configdb_sync.hiera.scalars import MAX_DIGITS, RubyScalar, ScalarError, resolve
 
 Marks: TypeAlias = Any
-"""None (nothing that JSON lacks), one of the kinds, or a dict as described above."""
+"""None if the value has only JSON types; otherwise a kind or a dict, as described above."""
 
 _INTEGER = re.compile(rf"0|-?[1-9][0-9]{{0,{MAX_DIGITS - 1}}}")
 
@@ -35,7 +34,7 @@ class KeyCollisionError(ValueError):
 
 
 def to_json(value: Value) -> tuple[Json, Marks]:
-    """Return the JSON form of what Ruby holds and its marks. Raises ``CollisionError``."""
+    """Return the JSON form of a Ruby value, and its marks. Raises ``KeyCollisionError``."""
     if isinstance(value, RubyScalar):
         return value.text, value.kind
     if isinstance(value, dict):
@@ -52,18 +51,15 @@ def key_to_json(key: str | RubyScalar) -> tuple[str, str | None]:
 
 
 def restore_types(value: Json, marks: Marks) -> Value:
-    """Return ``value`` with the types that ``marks`` give, by the rule above; marks that don't fit are passed over.
-
-    Raises ``CollisionError`` never: texts of different keys differ, so their keys do.
-    """
+    """Apply ``marks`` to a JSON value, ignoring marks that do not fit it."""
     if isinstance(marks, str):
         return _restore_scalar(value, marks) if isinstance(value, str) else value
     if not isinstance(marks, Mapping):
         return value
     if isinstance(value, dict):
-        keys, below = marks.get("keys"), _as_mapping(marks.get("values"))
+        key_kinds, value_marks = marks.get("keys"), _as_mapping(marks.get("values"))
         return {
-            restore_key_type(key, _get_key_kind(keys, key)): restore_types(child, below.get(key))
+            restore_key_type(key, _get_key_kind(key_kinds, key)): restore_types(child, value_marks.get(key))
             for key, child in value.items()
         }
     if isinstance(value, list):
@@ -75,17 +71,17 @@ def restore_types(value: Json, marks: Marks) -> Value:
 
 
 def restore_key_type(key: str, kind: object) -> str | RubyScalar:
-    """Return a mapping's key with the type ``kind`` gives it, if it is that type's text."""
-    found = _restore_scalar(key, kind) if isinstance(kind, str) else key
-    return found if isinstance(found, RubyScalar) else key
+    """Convert a mapping key to the type ``kind``, if it is that type's canonical text."""
+    scalar = _restore_scalar(key, kind) if isinstance(kind, str) else key
+    return scalar if isinstance(scalar, RubyScalar) else key
 
 
-def _as_mapping(found: object) -> Mapping[str, Marks]:
-    return found if isinstance(found, Mapping) else {}
+def _as_mapping(marks: object) -> Mapping[str, Marks]:
+    return marks if isinstance(marks, Mapping) else {}
 
 
-def _get_key_kind(keys: object, key: str) -> object:
-    return keys.get(key) if isinstance(keys, Mapping) else keys
+def _get_key_kind(key_kinds: object, key: str) -> object:
+    return key_kinds.get(key) if isinstance(key_kinds, Mapping) else key_kinds
 
 
 def _restore_scalar(text: str, kind: str) -> str | RubyScalar:
@@ -95,34 +91,34 @@ def _restore_scalar(text: str, kind: str) -> str | RubyScalar:
         return RubyScalar("integer", text)
     if kind in {"date", "time"}:
         try:
-            found = resolve(text)
+            scalar = resolve(text)
         except ScalarError:
             return text
-        if isinstance(found, RubyScalar) and (found.kind, found.text) == (kind, text):
-            return found
+        if isinstance(scalar, RubyScalar) and (scalar.kind, scalar.text) == (kind, text):
+            return scalar
     return text
 
 
 def _mapping_to_json(value: dict[Any, Value]) -> tuple[Json, Marks]:
-    result: dict[str, Json] = {}
-    kinds: dict[str, str] = {}
-    below: dict[str, Marks] = {}
+    mapping: dict[str, Json] = {}
+    key_kinds: dict[str, str] = {}
+    value_marks: dict[str, Marks] = {}
     for key, child in value.items():
         text, kind = key_to_json(key)
-        if text in result:
+        if text in mapping:
             raise KeyCollisionError(text)
-        result[text], marks = to_json(child)
+        mapping[text], marks = to_json(child)
         if kind is not None:
-            kinds[text] = kind
+            key_kinds[text] = kind
         if marks is not None:
-            below[text] = marks
-    found: dict[str, Marks] = {}
-    if kinds:
-        alike = len(kinds) == len(result) and len(set(kinds.values())) == 1
-        found["keys"] = next(iter(kinds.values())) if alike else kinds
-    if below:
-        found["values"] = below
-    return result, found or None
+            value_marks[text] = marks
+    mapping_marks: dict[str, Marks] = {}
+    if key_kinds:
+        is_uniform = len(key_kinds) == len(mapping) and len(set(key_kinds.values())) == 1
+        mapping_marks["keys"] = next(iter(key_kinds.values())) if is_uniform else key_kinds
+    if value_marks:
+        mapping_marks["values"] = value_marks
+    return mapping, mapping_marks or None
 
 
 def _combine_item_marks(items: list[Marks]) -> Marks:

@@ -1,4 +1,4 @@
-"""What the tests of documents share: one Ruby for all of them."""
+"""Fixtures for the Hiera tests."""
 
 from __future__ import annotations
 

@@ -1,20 +1,20 @@
-# Which data sources Hiera 3 reads for each hiera.yaml.
+# Print the data sources that Hiera 3 reads for each hiera.yaml.
 #
-# In: a JSON list of {"config": path, "scope": {...}} on standard input. Out: a JSON list of lists of names.
+# Reads a JSON list of {"config": path, "scope": {...}} from stdin, and writes a JSON list of lists of names.
 require 'json'
 require 'hiera'
 
-module Silent
-  def self.warn(_text); end
+module NullLogger
+  def self.warn(_message); end
 
-  def self.debug(_text); end
+  def self.debug(_message); end
 end
 
-answers = JSON.parse($stdin.read).map do |one|
-  hiera = Hiera.new(:config => one['config'])
-  Hiera.instance_variable_set(:@logger, Silent)
-  found = []
-  Hiera::Backend.datasources(one['scope']) { |source| found << source }
-  hiera && found
+results = JSON.parse($stdin.read).map do |test_case|
+  Hiera.new(:config => test_case['config']) # Loads the global configuration.
+  Hiera.instance_variable_set(:@logger, NullLogger)
+  sources = []
+  Hiera::Backend.datasources(test_case['scope']) { |source| sources << source }
+  sources
 end
-puts JSON.generate(answers)
+puts JSON.generate(results)

@@ -1,4 +1,4 @@
-"""One long-lived Ruby that says what Psych reads, and our own reading told in the same words."""
+"""A long-lived Ruby process that parses YAML with Psych, and encoders that put our values in its output format."""
 
 from __future__ import annotations
 
@@ -28,36 +28,36 @@ _BATCH_SIZE = 40
 
 
 class RubyOracle:
-    """Asks one Ruby process."""
+    """A client for ``ruby_oracle.rb``."""
 
     def __init__(self, process: subprocess.Popen[str]) -> None:
         self._process = process
 
     def read(self, texts: Sequence[bytes]) -> list[Any]:
-        """Return for each text ``{"ok": told}`` or ``{"error": class}``."""
-        answers: list[Any] = []
+        """Return ``{"ok": encoded value}`` or ``{"error": class name}`` for each text."""
+        results: list[Any] = []
         for start in range(0, len(texts), _BATCH_SIZE):
-            asked = [base64.b64encode(text).decode("ascii") for text in texts[start : start + _BATCH_SIZE]]
+            batch = [base64.b64encode(text).decode("ascii") for text in texts[start : start + _BATCH_SIZE]]
             assert self._process.stdin is not None
             assert self._process.stdout is not None
-            self._process.stdin.write(json.dumps(asked) + "\n")
+            self._process.stdin.write(json.dumps(batch) + "\n")
             self._process.stdin.flush()
-            answers += json.loads(self._process.stdout.readline())
-        return answers
+            results += json.loads(self._process.stdout.readline())
+        return results
 
     def read_one(self, text: bytes) -> Any:
-        """Return what Ruby reads from one text; fails if it can't."""
-        (answer,) = self.read([text])
-        return answer["ok"]
+        """Return Ruby's encoded value for one text, which must be valid."""
+        (ruby_result,) = self.read([text])
+        return ruby_result["ok"]
 
 
 @contextmanager
 def start_ruby_oracle() -> Iterator[RubyOracle]:
-    """Give a running oracle; skips where there is no Ruby."""
+    """Start the oracle, or skip the test if Ruby is not installed."""
     ruby = shutil.which("ruby")
     if ruby is None:
         pytest.skip("Ruby is not installed: no ruby on PATH")
-    # The node's own zone is that of Ruby; UTC, so that times without a zone can be compared.
+    # Ruby reads a time without a zone as local time, so run it in UTC.
     command = [ruby, "-W0", str(_SCRIPT)]
     with subprocess.Popen(
         command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, env={**os.environ, "TZ": "UTC"}
@@ -68,7 +68,7 @@ def start_ruby_oracle() -> Iterator[RubyOracle]:
 
 
 def read_or_error(reader: HieraReader, raw: bytes) -> HieraDocument | DocumentError:
-    """Return what our reader makes of a file: the document, or the error that refuses it."""
+    """Return the parsed document, or the error if the reader rejects it."""
     try:
         return reader.read(raw)
     except DocumentError as error:
@@ -76,26 +76,26 @@ def read_or_error(reader: HieraReader, raw: bytes) -> HieraDocument | DocumentEr
 
 
 def encode_document(document: HieraDocument) -> Any:
-    """Return a document as the oracle tells it."""
+    """Encode a document in the oracle's format."""
     return encode_typed_values(document.values, document.get_type_marks())
 
 
 def encode_typed_values(values: Mapping[str, Json], marks: Mapping[str, Json]) -> Any:
-    """Return values with their type marks as the oracle tells them."""
+    """Encode values with their type marks in the oracle's format."""
     pairs = []
     for key, value in values.items():
-        found = marks.get(key, {})
+        key_marks = marks.get(key, {})
         pairs.append(
             [
-                encode_ruby_value(restore_key_type(key, found.get("key"))),
-                encode_ruby_value(restore_types(value, found.get("value"))),
+                encode_ruby_value(restore_key_type(key, key_marks.get("key"))),
+                encode_ruby_value(restore_types(value, key_marks.get("value"))),
             ]
         )
     return {"h": pairs}
 
 
 def encode_ruby_value(value: Any) -> Any:
-    """Return a value, ``Special`` included, as the oracle tells it."""
+    """Encode a value, which may contain ``RubyScalar`` instances, in the oracle's format."""
     if value is None or isinstance(value, bool):
         return value
     if isinstance(value, int):
@@ -119,15 +119,15 @@ def _encode_ruby_scalar(value: RubyScalar) -> Any:
         return {"i": value.text}
     if value.kind == "date":
         return {"d": value.text}
-    text, utc = value.text, value.text.endswith("Z")
+    text, is_utc = value.text, value.text.endswith("Z")
     text = text.removesuffix("Z")
     offset = timedelta()
-    if not utc and text[-6] in "+-":
+    if not is_utc and text[-6] in "+-":
         sign = -1 if text[-6] == "-" else 1
         offset = sign * timedelta(hours=int(text[-5:-3]), minutes=int(text[-2:]))
         text = text[:-6]
     text, _, fraction = text.partition(".")
-    moment = datetime.fromisoformat(text).replace(tzinfo=UTC) - offset
-    seconds = (moment - datetime(1970, 1, 1, tzinfo=UTC)) // timedelta(seconds=1)
+    timestamp = datetime.fromisoformat(text).replace(tzinfo=UTC) - offset
+    seconds = (timestamp - datetime(1970, 1, 1, tzinfo=UTC)) // timedelta(seconds=1)
     instant = Fraction(seconds) + (Fraction(int(fraction), 10 ** len(fraction)) if fraction else 0)
-    return {"t": [f"{instant.numerator}/{instant.denominator}", offset // timedelta(seconds=1), utc]}
+    return {"t": [f"{instant.numerator}/{instant.denominator}", offset // timedelta(seconds=1), is_utc]}

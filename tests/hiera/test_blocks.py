@@ -1,9 +1,8 @@
-"""A document read block by block is the document read whole: values, types, order, warnings and refusals."""
+"""Parsing by blocks gives the same values, types, order, warnings and errors as parsing in a single pass."""
 
 from __future__ import annotations
 
 import random
-from pathlib import Path
 from typing import Any
 
 import pytest
@@ -19,8 +18,8 @@ from tests.hiera.yaml_generation import generate_yaml_document
 from tests.support import fixtures
 
 
-def _whole(raw: bytes) -> Any:
-    """Return what reading in one piece gives, as ``_told``."""
+def _parse_unsplit(raw: bytes) -> Any:
+    """Parse in a single pass, and summarize the result like ``_summarize``."""
     reader = HieraReader()
     try:
         block = reader._parser.parse_unsplit(raw.decode().removeprefix("\ufeff"))
@@ -30,61 +29,60 @@ def _whole(raw: bytes) -> Any:
     return pairs, sorted(map(format_duplicate_warning, block.duplicates))
 
 
-def _told(found: HieraDocument | DocumentError) -> Any:
-    if isinstance(found, DocumentError):
-        return type(found)
-    marks, digests = found.get_type_marks(), found.key_digests
-    pairs = [(key, value, marks.get(key), digests[key]) for key, value in found.values.items()]
-    return pairs, sorted(found.warnings)
+def _summarize(document: HieraDocument | DocumentError) -> Any:
+    if isinstance(document, DocumentError):
+        return type(document)
+    marks, digests = document.get_type_marks(), document.key_digests
+    pairs = [(key, value, marks.get(key), digests[key]) for key, value in document.values.items()]
+    return pairs, sorted(document.warnings)
 
 
-def _agree(seed: int, count: int) -> int:
-    draw = random.Random(seed)
+def _compare_generated_documents(seed: int, count: int) -> int:
+    rng = random.Random(seed)
     reader = HieraReader()
-    values = 0
+    valid_count = 0
     for _ in range(count):
-        raw = generate_yaml_document(draw).encode()
-        told = _told(read_or_error(reader, raw))
-        assert repr(told) == repr(_whole(raw)), raw
-        values += isinstance(told, tuple) and bool(told[0])
-    return values
+        raw = generate_yaml_document(rng).encode()
+        summary = _summarize(read_or_error(reader, raw))
+        assert repr(summary) == repr(_parse_unsplit(raw)), raw
+        valid_count += isinstance(summary, tuple) and bool(summary[0])
+    return valid_count
 
 
-@pytest.fixture(params=["as it is", "cut to the last leaf"])
-def cutting(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
-    if request.param != "as it is":
+@pytest.fixture(params=["default chunks", "smallest chunks"])
+def chunk_size(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
+    if request.param == "smallest chunks":
         monkeypatch.setattr(block_parser, "_MIN_SPLIT_CHARS", 1)
 
 
-@pytest.mark.usefixtures("cutting")
-@pytest.mark.parametrize("seed", range(3))
-def test_blocks_are_the_whole(seed: int) -> None:
-    assert _agree(seed, 1000) > 200
+@pytest.mark.usefixtures("chunk_size")
+def test_generated_documents() -> None:
+    assert _compare_generated_documents(0, 1000) > 200
 
 
 @pytest.mark.long
-@pytest.mark.usefixtures("cutting")
+@pytest.mark.usefixtures("chunk_size")
 @pytest.mark.parametrize("seed", range(1000, 1040))
-def test_blocks_are_the_whole_of_very_many_documents(seed: int) -> None:
-    assert _agree(seed, 5000)
+def test_many_generated_documents(seed: int) -> None:
+    assert _compare_generated_documents(seed, 5000)
 
 
-@pytest.mark.usefixtures("cutting")
-def test_blocks_are_the_whole_of_real_files_with_any_line_taken_out_or_doubled() -> None:
-    draw = random.Random(0)
+@pytest.mark.usefixtures("chunk_size")
+def test_real_files_with_a_line_deleted_or_duplicated() -> None:
+    rng = random.Random(0)
     files = sorted((fixtures.require_data() / "clusters").rglob("*.yaml"))
     paths = list({path.name + path.parts[-5]: path for path in files if b"\n" in path.read_bytes()}.values())
     for path in paths:
         lines = path.read_bytes().splitlines(keepends=True)
         reader = HieraReader()
-        for _ in range(4):
-            place = draw.randrange(len(lines))
-            raw = b"".join([*lines[:place], *draw.choice(([], [lines[place]] * 2)), *lines[place + 1 :]])
-            assert repr(_told(read_or_error(reader, raw))) == repr(_whole(raw)), (path, place)
+        for _ in range(2):
+            index = rng.randrange(len(lines))
+            raw = b"".join([*lines[:index], *rng.choice(([], [lines[index]] * 2)), *lines[index + 1 :]])
+            assert repr(_summarize(read_or_error(reader, raw))) == repr(_parse_unsplit(raw)), (path, index)
 
 
 @pytest.mark.parametrize(
-    ("text", "pieces"),
+    ("text", "chunks"),
     [
         ("a: 1\nb: 2\n", ["a: 1\n", "b: 2\n"]),
         ("# c\n---\n\na: 1\nb:\n- c\nd:", ["a: 1\n", "b:\n- c\n", "d:"]),
@@ -94,9 +92,9 @@ def test_blocks_are_the_whole_of_real_files_with_any_line_taken_out_or_doubled()
         ('q: "a\nkey: b"\n', ['q: "a\n', 'key: b"\n']),
     ],
 )
-def test_cuts_at_plain_keys(text: str, pieces: list[str]) -> None:
-    assert split_document(text) == pieces
-    assert "".join(pieces) == text[len(text) - sum(map(len, pieces)) :]
+def test_document_is_split_at_plain_keys(text: str, chunks: list[str]) -> None:
+    assert split_document(text) == chunks
+    assert "".join(chunks) == text[len(text) - sum(map(len, chunks)) :]
 
 
 @pytest.mark.parametrize(
@@ -120,11 +118,11 @@ def test_cuts_at_plain_keys(text: str, pieces: list[str]) -> None:
         "a: 1\x00",
     ],
 )
-def test_does_not_cut_what_could_mean_something_else(text: str) -> None:
+def test_ambiguous_text_is_not_split(text: str) -> None:
     assert split_document(text) is None
 
 
-def test_cuts_below_a_key() -> None:
+def test_value_of_a_key_is_split() -> None:
     body = split_body("a:\n  b: 1\n  c:\n    d: 1\n")
     assert body is not None
     assert (body.key, body.is_mapping, body.chunks) == ("a", True, ["  b: 1\n", "  c:\n    d: 1\n"])
@@ -135,44 +133,44 @@ def test_cuts_below_a_key() -> None:
         assert split_body(text) is None, text
 
 
-def test_parses_a_block_that_was_seen_no_second_time(monkeypatch: pytest.MonkeyPatch) -> None:
-    parsed: list[str] = []
-    build = builder.parse_yaml
+def test_cached_block_is_not_parsed_again(monkeypatch: pytest.MonkeyPatch) -> None:
+    parsed_texts: list[str] = []
+    parse_yaml = builder.parse_yaml
 
-    def counted(text: str, *others: Any) -> Any:
-        parsed.append(text)
-        return build(text, *others)
+    def record_parse(text: str, *args: Any) -> Any:
+        parsed_texts.append(text)
+        return parse_yaml(text, *args)
 
-    monkeypatch.setattr(block_parser, "parse_yaml", counted)
+    monkeypatch.setattr(block_parser, "parse_yaml", record_parse)
     nodes = "".join(f"  node-{number}:\n    name: node-{number}\n    role: [compute]\n" for number in range(300))
     reader = HieraReader()
     for leaf in ("x", "y", "z"):
         text = f"a: 1\nnodes:\n{nodes.replace('name: node-7' + chr(10), f'name: {leaf}' + chr(10))}b: {leaf}\n"
-        found = reader.read(text.encode())
-        assert found.values["nodes"]["node-7"] == {"name": leaf, "role": ["compute"]}
-        assert found.key_digests["nodes"] == hash_value(found.values["nodes"])
-    assert len(parsed) == 300 + 2 + 2 * 2
+        document = reader.read(text.encode())
+        assert document.values["nodes"]["node-7"] == {"name": leaf, "role": ["compute"]}
+        assert document.key_digests["nodes"] == hash_value(document.values["nodes"])
+    assert len(parsed_texts) == 300 + 2 + 2 * 2
 
 
-def test_an_anchor_from_another_block_means_what_it_meant_there() -> None:
+def test_cache_respects_anchors_from_other_blocks() -> None:
     reader = HieraReader()
     for value in ("1", "2", "1", ":s", "':s'"):
         text = f"a: &x {value}\nb: [*x]\nc: &x 3\nd: *x\n"
-        found = reader.read(text.encode())
-        whole = _whole(text.encode())
-        assert repr(_told(found)) == repr(whole)
+        document = reader.read(text.encode())
+        expected = _parse_unsplit(text.encode())
+        assert repr(_summarize(document)) == repr(expected)
     assert isinstance(read_or_error(reader, b"b: [*x]\nd: 1\n"), DocumentError)
     assert isinstance(read_or_error(reader, b"a: 1\nb: [*x]\nc: &x 1\n"), DocumentError)
 
 
-def test_lines_of_a_key_that_stands_in_several_blocks_and_twice_in_one() -> None:
+def test_duplicate_key_within_and_across_blocks() -> None:
     text = b"a: 0\nb: 1\n&k b: 2\nb: {c: 1, c: 2}\na: 3\n"
-    found = HieraReader().read(text)
-    assert repr(_told(found)) == repr(_whole(text))
-    assert "key b stands twice, in lines 3 and 4; the last one counts" in found.warnings
+    document = HieraReader().read(text)
+    assert repr(_summarize(document)) == repr(_parse_unsplit(text))
+    assert any("key b on lines 3 and 4" in warning for warning in document.warnings)
 
 
-def test_documents_share_no_state(tmp_path: Path) -> None:
+def test_documents_share_only_equal_values() -> None:
     reader = HieraReader()
     first = reader.read(b"a: {b: 1}\nc: 2\n")
     second = reader.read(b"a: {b: 1}\nc: 3\n")

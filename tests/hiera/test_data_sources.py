@@ -1,4 +1,4 @@
-"""Data sources and files, one to one and back (U7)."""
+"""The one-to-one mapping between data sources and files (U7)."""
 
 from collections.abc import Mapping
 
@@ -13,12 +13,12 @@ from configdb_sync.hiera.data_sources import DataSource, NodeMap, find_name_prob
 from configdb_sync.hiera.layouts import Layout
 
 FACTS = {"uid": "46", "fqdn": "node-1.example.com", "hostname": "node-1", "deployment_id": 16}
-NINE = DEFAULT_DATA_SOURCES[Layout.FUEL9]
+FUEL9_SOURCES = DEFAULT_DATA_SOURCES[Layout.FUEL9]
 
 
 def test_real_files_get_the_names_of_their_data_sources() -> None:
-    found = map_node(
-        NINE,
+    node_map = map_node(
+        FUEL9_SOURCES,
         FACTS,
         [
             "astute.yaml",
@@ -31,25 +31,25 @@ def test_real_files_get_the_names_of_their_data_sources() -> None:
             "override/class/apache.yaml",
         ],
     )
-    assert found.get_data_source("override/node/node-1.example.com.yaml") == "override/node"
-    assert found.get_data_source("override/configuration/node-1.example.com.yaml") == "override/configuration/node"
-    assert found.get_data_source("override/node-1.yaml") == "override/hostname"
-    assert found.get_data_source("plugins/ldap.yaml") == "plugins/ldap"
-    assert found.get_path("override/class/apache") == "override/class/apache.yaml"
-    assert (found.undeclared, found.errors, found.notes) == ((), {}, {})
+    assert node_map.get_data_source("override/node/node-1.example.com.yaml") == "override/node"
+    assert node_map.get_data_source("override/configuration/node-1.example.com.yaml") == "override/configuration/node"
+    assert node_map.get_data_source("override/node-1.yaml") == "override/hostname"
+    assert node_map.get_data_source("plugins/ldap.yaml") == "plugins/ldap"
+    assert node_map.get_path("override/class/apache") == "override/class/apache.yaml"
+    assert (node_map.undeclared, node_map.errors, node_map.notes) == ((), {}, {})
 
 
-def test_a_declared_file_that_the_node_lacks_has_its_path_all_the_same() -> None:
-    found = map_node(NINE, FACTS, ["astute.yaml"])
-    assert found.get_path("deleted_nodes") == "deleted_nodes.yaml"
-    assert found.get_path("override/configuration") == "override/configuration.yaml"
+def test_declared_data_source_has_a_path_without_its_file() -> None:
+    node_map = map_node(FUEL9_SOURCES, FACTS, ["astute.yaml"])
+    assert node_map.get_path("deleted_nodes") == "deleted_nodes.yaml"
+    assert node_map.get_path("override/configuration") == "override/configuration.yaml"
 
 
 def test_a_family_member_that_the_node_lacks_can_be_created() -> None:
-    found = map_node(NINE, FACTS, [])
-    assert found.get_path("plugins/ldap") == "plugins/ldap.yaml"
-    assert found.get_data_source("plugins/ldap.yaml") == "plugins/ldap"
-    assert "plugins/ldap" not in found.sources
+    node_map = map_node(FUEL9_SOURCES, FACTS, [])
+    assert node_map.get_path("plugins/ldap") == "plugins/ldap.yaml"
+    assert node_map.get_data_source("plugins/ldap.yaml") == "plugins/ldap"
+    assert "plugins/ldap" not in node_map.sources
     for name in (
         "plugins/a/b",
         "plugins/.hidden",
@@ -60,12 +60,12 @@ def test_a_family_member_that_the_node_lacks_can_be_created() -> None:
         "plugins/a\\b",
         "x",
     ):
-        assert found.get_path(name) is None, name
+        assert node_map.get_path(name) is None, name
 
 
-def test_what_no_data_source_declares_is_reported() -> None:
-    found = map_node(
-        NINE,
+def test_undeclared_files_are_reported() -> None:
+    node_map = map_node(
+        FUEL9_SOURCES,
         FACTS,
         [
             "extra.yaml",
@@ -75,61 +75,61 @@ def test_what_no_data_source_declares_is_reported() -> None:
             "plugins/.yaml",
         ],
     )
-    assert found.undeclared == (
+    assert node_map.undeclared == (
         "extra.yaml",
         "override/node/node-2.example.com.yaml",
         "plugins/.ldap.yaml",
         "plugins/.yaml",
         "plugins/deep/x.yaml",
     )
-    assert found.get_data_source("extra.yaml") is None
+    assert node_map.get_data_source("extra.yaml") is None
 
 
-def test_an_unknown_placeholder_means_no_file_with_a_note() -> None:
-    found = map_node(NINE, {"uid": "46"}, ["override/node/x.yaml"])
-    assert found.get_path("override/node") is None
-    assert found.notes["override/node"] == "the node has no fact fqdn"
-    assert found.undeclared == ("override/node/x.yaml",)
+def test_missing_fact_gives_a_note_and_no_path() -> None:
+    node_map = map_node(FUEL9_SOURCES, {"uid": "46"}, ["override/node/x.yaml"])
+    assert node_map.get_path("override/node") is None
+    assert node_map.notes["override/node"] == "the node has no fact fqdn"
+    assert node_map.undeclared == ("override/node/x.yaml",)
 
 
 @pytest.mark.parametrize("fqdn", ["../../../etc/shadow", "..", "a/b", "x\ny", "", "\0"])
 def test_a_hostile_fact_gives_no_file(fqdn: str) -> None:
-    found = map_node(NINE, {**FACTS, "fqdn": fqdn}, [])
-    assert found.get_path("override/node") is None
-    assert "override/node" in found.notes
+    node_map = map_node(FUEL9_SOURCES, {**FACTS, "fqdn": fqdn}, [])
+    assert node_map.get_path("override/node") is None
+    assert "override/node" in node_map.notes
 
 
-def test_the_most_literal_of_two_has_the_file() -> None:
+def test_most_specific_data_source_gets_the_file() -> None:
     sources = parse_entries(
         ["a=override/%{hostname}", "b=override/no%{rest}", "c=override/%{x}%{y}", "d=override/node-1"], []
     )
     facts = {**FACTS, "rest": "de-1", "x": "node", "y": "-1"}
     for winner in "dbac":
-        found = map_node(sources, facts, ["override/node-1.yaml"])
-        assert found.files == {"override/node-1.yaml": winner}
-        assert set(found.notes) == {source.name for source in sources} - {winner}
-        assert f"is that of {winner} on this node" in next(
-            iter(found.notes.values()), f"is that of {winner} on this node"
-        )
+        node_map = map_node(sources, facts, ["override/node-1.yaml"])
+        assert node_map.files == {"override/node-1.yaml": winner}
+        assert set(node_map.notes) == {source.name for source in sources} - {winner}
+        assert all(f"belongs to {winner}" in note for note in node_map.notes.values())
         sources = tuple(source for source in sources if source.name != winner)
 
 
-def test_a_declared_data_source_goes_before_a_family() -> None:
-    found = map_node(parse_entries(["ldap=plugins/ldap"], NINE), FACTS, ["plugins/ldap.yaml", "plugins/lma.yaml"])
-    assert found.get_data_source("plugins/ldap.yaml") == "ldap"
-    assert found.get_data_source("plugins/lma.yaml") == "plugins/lma"
-    assert found.get_path("plugins/ldap") is None
-
-
-def test_a_family_member_whose_name_is_taken_is_a_fault() -> None:
-    found = map_node(parse_entries(["override/*"], NINE), FACTS, ["override/node.yaml", "override/more.yaml"])
-    assert found.get_data_source("override/more.yaml") == "override/more"
-    assert found.get_data_source("override/node.yaml") is None
-    assert found.get_path("override/node") == "override/node/node-1.example.com.yaml"
-    assert str(found.errors["override/node.yaml"]) == (
-        "file override/node.yaml: can't be a data source: the name is that of a data source with another file"
+def test_declared_data_source_wins_over_a_family() -> None:
+    node_map = map_node(
+        parse_entries(["ldap=plugins/ldap"], FUEL9_SOURCES), FACTS, ["plugins/ldap.yaml", "plugins/lma.yaml"]
     )
-    assert found.undeclared == ()
+    assert node_map.get_data_source("plugins/ldap.yaml") == "ldap"
+    assert node_map.get_data_source("plugins/lma.yaml") == "plugins/lma"
+    assert node_map.get_path("plugins/ldap") is None
+
+
+def test_family_member_with_a_declared_name_is_an_error() -> None:
+    node_map = map_node(
+        parse_entries(["override/*"], FUEL9_SOURCES), FACTS, ["override/node.yaml", "override/more.yaml"]
+    )
+    assert node_map.get_data_source("override/more.yaml") == "override/more"
+    assert node_map.get_data_source("override/node.yaml") is None
+    assert node_map.get_path("override/node") == "override/node/node-1.example.com.yaml"
+    assert "already belongs to a data source" in node_map.errors["override/node.yaml"].message
+    assert node_map.undeclared == ()
 
 
 @pytest.mark.parametrize(
@@ -142,22 +142,22 @@ def test_a_family_member_whose_name_is_taken_is_a_fault() -> None:
         "records.yaml",
     ],
 )
-def test_a_name_that_configdb_cant_take_is_a_fault(path: str) -> None:
-    found = map_node(parse_entries(["*", "x/action/*"], NINE), FACTS, [path])
-    assert path in found.errors
-    assert path not in found.files
-    assert found.get_data_source(path) is None
+def test_invalid_member_name_is_an_error(path: str) -> None:
+    node_map = map_node(parse_entries(["*", "x/action/*"], FUEL9_SOURCES), FACTS, [path])
+    assert path in node_map.errors
+    assert path not in node_map.files
+    assert node_map.get_data_source(path) is None
 
 
-def test_a_name_of_128_characters_is_taken() -> None:
+def test_name_of_128_characters_is_accepted() -> None:
     path = "plugins/" + "é" * 120 + ".yaml"
-    assert map_node(NINE, FACTS, [path]).get_data_source(path) == path.removesuffix(".yaml")
+    assert map_node(FUEL9_SOURCES, FACTS, [path]).get_data_source(path) == path.removesuffix(".yaml")
 
 
-def test_the_order_is_hieras() -> None:
-    found = map_node(NINE, FACTS, ["plugins/b.yaml", "plugins/a.yaml", "astute.yaml", "class/x.yaml"])
-    assert list(found.sources)[:3] == ["plugins/a", "plugins/b", "override/node"]
-    assert list(found.sources)[-1] == "astute"
+def test_sources_are_in_hiera_order() -> None:
+    node_map = map_node(FUEL9_SOURCES, FACTS, ["plugins/b.yaml", "plugins/a.yaml", "astute.yaml", "class/x.yaml"])
+    assert list(node_map.sources)[:3] == ["plugins/a", "plugins/b", "override/node"]
+    assert list(node_map.sources)[-1] == "astute"
 
 
 WORDS = st.sampled_from(
@@ -193,7 +193,7 @@ ENTRIES = st.lists(
 )
 
 
-def declared(entries: list[str]) -> tuple[DataSource, ...]:
+def parse_valid_entries(entries: list[str]) -> tuple[DataSource, ...]:
     sources: tuple[DataSource, ...] = ()
     for entry in entries:
         try:
@@ -203,12 +203,12 @@ def declared(entries: list[str]) -> tuple[DataSource, ...]:
     return sources
 
 
-def check_reversible(found: NodeMap) -> None:
-    assert len(set(found.sources.values())) == len(found.sources)
-    for name, path in found.sources.items():
+def check_reversible(node_map: NodeMap) -> None:
+    assert len(set(node_map.sources.values())) == len(node_map.sources)
+    for name, path in node_map.sources.items():
         assert find_name_problem(name) is None
-        assert found.get_path(name) == path
-        assert found.get_data_source(path) == name
+        assert node_map.get_path(name) == path
+        assert node_map.get_data_source(path) == name
         assert not path.startswith("/")
         assert ".." not in path.split("/")
 
@@ -225,21 +225,19 @@ def check_reversible(found: NodeMap) -> None:
     ),
     st.lists(PATHS.map(lambda path: path + ".yaml") | st.text(max_size=8), max_size=12),
 )
-def test_the_map_is_one_to_one_and_reversible_for_anything(
-    entries: list[str], facts: Mapping[str, Json], files: list[str]
-) -> None:
-    sources = declared(entries)
-    found = map_node(sources, facts, files)
-    check_reversible(found)
-    placed = [path for path in files if path in found.files]
-    assert set(placed) | set(found.undeclared) | set(found.errors) == set(files)
-    assert not set(placed) & set(found.undeclared)
-    assert not set(found.errors) & (set(found.undeclared) | set(placed))
-    singles = {source.name for source in sources if not source.is_family}
-    assert singles == (found.sources.keys() & singles) | found.notes.keys()
-    for path in found.undeclared + tuple(found.errors):
-        assert found.get_data_source(path) is None
+def test_map_is_always_one_to_one(entries: list[str], facts: Mapping[str, Json], files: list[str]) -> None:
+    sources = parse_valid_entries(entries)
+    node_map = map_node(sources, facts, files)
+    check_reversible(node_map)
+    mapped_paths = [path for path in files if path in node_map.files]
+    assert set(mapped_paths) | set(node_map.undeclared) | set(node_map.errors) == set(files)
+    assert not set(mapped_paths) & set(node_map.undeclared)
+    assert not set(node_map.errors) & (set(node_map.undeclared) | set(mapped_paths))
+    declared_names = {source.name for source in sources if not source.is_family}
+    assert declared_names == (node_map.sources.keys() & declared_names) | node_map.notes.keys()
+    for path in node_map.undeclared + tuple(node_map.errors):
+        assert node_map.get_data_source(path) is None
     for path in files:
         name = path.removesuffix(".yaml")
-        where = found.get_path(name)
-        assert where is None or found.get_data_source(where) == name
+        mapped_path = node_map.get_path(name)
+        assert mapped_path is None or node_map.get_data_source(mapped_path) == name

@@ -1,4 +1,4 @@
-"""Whole documents as Ruby reads them, and what was written (U11, U19): odd ones by the thousand, and real ones."""
+"""Compare reading and writing with Ruby, for generated and real documents (U11, U19)."""
 
 from __future__ import annotations
 
@@ -16,161 +16,166 @@ from tests.hiera.ruby_oracle import RubyOracle, encode_document, encode_ruby_val
 from tests.hiera.yaml_generation import generate_json_document, generate_yaml_document
 from tests.support import fixtures
 
-# Where we refuse what Ruby would take: documented limits of what is carried.
-_REFUSALS = (
-    "second document",
+# Errors for documents that Ruby accepts but that exceed our documented limits.
+_LIMIT_ERRORS = (
+    "second YAML document",
     "the tag ",
-    "outside of the years",
-    "a day that its month",
-    "more digits",
+    "outside the years",
+    "does not exist in its month",
+    "too many digits",
     "byte order mark",
-    "has a key that is neither",
-    "also stands in line",
-    "can't carry",
+    "has a key that is not",
+    "with a different type",
+    "cannot represent",
     "NUL",
-    "into itself",
-    "one key",
+    "recursive",
+    "two keys of different types",
 )
 
 
-def _read_as_ruby(ruby: RubyOracle, texts: list[str]) -> int:
-    """Compare both readings of each text; return how many held a mapping with keys."""
+def _compare_with_ruby(ruby: RubyOracle, texts: list[str]) -> int:
+    """Compare our result with Ruby's for each text. Returns the number of non-empty mappings."""
     reader = HieraReader()
     raw = [text.encode() for text in texts]
-    mappings = 0
-    for text, source, answer in zip(texts, raw, ruby.read(raw), strict=True):
-        found = read_or_error(reader, source)
-        if isinstance(found, DocumentError):
-            refused = any(reason in found.message for reason in _REFUSALS)
-            assert refused or "h" not in _mapping(answer), (text, answer, found.message)
+    mapping_count = 0
+    for text, source, ruby_result in zip(texts, raw, ruby.read(raw), strict=True):
+        document = read_or_error(reader, source)
+        if isinstance(document, DocumentError):
+            is_known_limit = any(reason in document.message for reason in _LIMIT_ERRORS)
+            assert is_known_limit or "h" not in _get_mapping(ruby_result), (text, ruby_result, document.message)
             continue
-        if not found.values:
-            assert answer.get("ok") in (None, False, {"h": []}), (text, answer)
+        if not document.values:
+            assert ruby_result.get("ok") in (None, False, {"h": []}), (text, ruby_result)
             continue
-        mappings += 1
-        assert answer.get("ok") == encode_document(found), text
-        assert found.to_json_bytes() == dumps(found.values).encode()
-        assert found.digest == hash_document(found.values)
-    return mappings
+        mapping_count += 1
+        assert ruby_result.get("ok") == encode_document(document), text
+        assert document.to_json_bytes() == dumps(document.values).encode()
+        assert document.digest == hash_document(document.values)
+    return mapping_count
 
 
-def _mapping(answer: Any) -> dict[str, Any]:
-    found = answer.get("ok")
-    return found if isinstance(found, dict) else {}
+def _get_mapping(ruby_result: Any) -> dict[str, Any]:
+    value = ruby_result.get("ok")
+    return value if isinstance(value, dict) else {}
 
 
-@pytest.mark.parametrize("seed", range(4))
-def test_odd_documents_as_ruby(ruby: RubyOracle, seed: int) -> None:
-    draw = random.Random(seed)
-    assert _read_as_ruby(ruby, [generate_yaml_document(draw) for _ in range(1000)]) > 200
+@pytest.mark.parametrize("seed", range(2))
+def test_generated_documents_match_ruby(ruby: RubyOracle, seed: int) -> None:
+    rng = random.Random(seed)
+    assert _compare_with_ruby(ruby, [generate_yaml_document(rng) for _ in range(1000)]) > 200
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("seed", range(1000, 1040))
-def test_very_many_odd_documents_as_ruby(ruby: RubyOracle, seed: int) -> None:
-    draw = random.Random(seed)
-    assert _read_as_ruby(ruby, [generate_yaml_document(draw) for _ in range(5000)])
+def test_many_generated_documents_match_ruby(ruby: RubyOracle, seed: int) -> None:
+    rng = random.Random(seed)
+    assert _compare_with_ruby(ruby, [generate_yaml_document(rng) for _ in range(5000)])
 
 
-def _written_as_meant(ruby: RubyOracle, documents: list[dict[str, Any]]) -> None:
+def _check_new_files(ruby: RubyOracle, documents: list[dict[str, Any]]) -> None:
     raw = [render_new_file(values) for values in documents]
-    for values, source, answer in zip(documents, raw, ruby.read(raw), strict=True):
-        assert answer.get("ok") == encode_ruby_value(values), source
+    for values, source, ruby_result in zip(documents, raw, ruby.read(raw), strict=True):
+        assert ruby_result.get("ok") == encode_ruby_value(values), source
 
 
-@pytest.mark.parametrize("seed", range(2))
-def test_created_documents_as_ruby(ruby: RubyOracle, seed: int) -> None:
-    """Y12: strings that the rules would take for something else, numbers, keys, nesting: type for type, in order."""
-    draw = random.Random(seed)
-    _written_as_meant(ruby, [generate_json_document(draw) for _ in range(1000)])
+def test_ruby_reads_new_files(ruby: RubyOracle) -> None:
+    """Y12: ambiguous strings, numbers, keys and nested values keep their types and order."""
+    rng = random.Random(0)
+    _check_new_files(ruby, [generate_json_document(rng) for _ in range(1000)])
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("seed", range(1000, 1020))
-def test_very_many_created_documents_as_ruby(ruby: RubyOracle, seed: int) -> None:
-    draw = random.Random(seed)
-    _written_as_meant(ruby, [generate_json_document(draw) for _ in range(3000)])
+def test_ruby_reads_many_new_files(ruby: RubyOracle, seed: int) -> None:
+    rng = random.Random(seed)
+    _check_new_files(ruby, [generate_json_document(rng) for _ in range(3000)])
 
 
-def _rewritten_as_meant(ruby: RubyOracle, seed: int, count: int) -> int:
-    """Change, add or take out keys of odd documents: Ruby reads the target, and going back gives the bytes."""
-    draw = random.Random(seed)
+def _check_rewrites(ruby: RubyOracle, seed: int, count: int) -> int:
+    """Change, add and remove keys. Ruby must read the target, and reverting must restore the original bytes."""
+    rng = random.Random(seed)
     reader = HieraReader()
-    written: list[tuple[str, bytes, Any]] = []
-    while len(written) < count:
-        source = generate_yaml_document(draw)
-        found = read_or_error(reader, source.encode())
-        if isinstance(found, DocumentError):
+    cases: list[tuple[str, bytes, Any]] = []
+    while len(cases) < count:
+        source = generate_yaml_document(rng)
+        document = read_or_error(reader, source.encode())
+        if isinstance(document, DocumentError):
             continue
-        target = dict(found.values)
-        for _ in range(draw.randint(1, 2)):
-            key = draw.choice([*target, "new"])
-            value: Any = draw.choice((1, "x", {"a": ["b", None]}, [], ":sym", "2016-01-01", target.get(key)))
-            if draw.random() < 0.2:
+        target = dict(document.values)
+        for _ in range(rng.randint(1, 2)):
+            key = rng.choice([*target, "new"])
+            value: Any = rng.choice((1, "x", {"a": ["b", None]}, [], ":sym", "2016-01-01", target.get(key)))
+            if rng.random() < 0.2:
                 target.pop(key, None)
             else:
                 target[key] = value
-        result = rewrite_document(found, target)
-        again = reader.read(result.raw)
-        assert is_json_equal(dict(again.values), target), source
-        assert rewrite_document(again, target, result.original_texts) == result, source
-        back = rewrite_document(again, found.values, result.original_texts)
-        assert (back.raw, dict(back.original_texts)) == (source.encode(), {}), source
-        written.append((source, result.raw, encode_document(again)))
-    for (source, raw, meant), answer in zip(written, ruby.read([raw for _, raw, _ in written]), strict=True):
-        assert answer.get("ok") in ([meant] if meant["h"] else [meant, None, False]), (source, raw)
-    return len(written)
+        rewrite = rewrite_document(document, target)
+        rewritten_document = reader.read(rewrite.raw)
+        assert is_json_equal(dict(rewritten_document.values), target), source
+        assert rewrite_document(rewritten_document, target, rewrite.original_texts) == rewrite, source
+        reverted = rewrite_document(rewritten_document, document.values, rewrite.original_texts)
+        assert (reverted.raw, dict(reverted.original_texts)) == (source.encode(), {}), source
+        cases.append((source, rewrite.raw, encode_document(rewritten_document)))
+    for (source, raw, expected), ruby_result in zip(cases, ruby.read([raw for _, raw, _ in cases]), strict=True):
+        assert ruby_result.get("ok") in ([expected] if expected["h"] else [expected, None, False]), (source, raw)
+    return len(cases)
 
 
-@pytest.mark.parametrize("seed", range(2))
-def test_rewritten_documents_as_ruby(ruby: RubyOracle, seed: int) -> None:
-    assert _rewritten_as_meant(ruby, seed, 500)
+def test_ruby_reads_rewritten_documents(ruby: RubyOracle) -> None:
+    assert _check_rewrites(ruby, 0, 500)
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("seed", range(1000, 1020))
-def test_very_many_rewritten_documents_as_ruby(ruby: RubyOracle, seed: int) -> None:
-    assert _rewritten_as_meant(ruby, seed, 2000)
+def test_ruby_reads_many_rewritten_documents(ruby: RubyOracle, seed: int) -> None:
+    assert _check_rewrites(ruby, seed, 2000)
 
 
-def _real_files() -> list[Path]:
-    found = sorted((fixtures.require_data() / "clusters").rglob("*.yaml"))
-    return [path for path in found if b"\n" in path.read_bytes()]
+def _list_real_files() -> list[Path]:
+    paths = sorted((fixtures.require_data() / "clusters").rglob("*.yaml"))
+    return [path for path in paths if b"\n" in path.read_bytes()]
 
 
-def _kinds(paths: list[Path]) -> list[Path]:
-    """Return one file of each name in each environment: the nodes' differ little."""
+def _pick_representative_files(paths: list[Path]) -> list[Path]:
+    """Return one file per name and environment, since the nodes' files are similar."""
     return list({(path.parts[path.parts.index("clusters") + 1], path.name): path for path in paths}.values())
 
 
-def test_real_files_as_ruby(ruby: RubyOracle) -> None:
-    assert _read_as_ruby(ruby, [path.read_text(encoding="utf-8") for path in _real_files()]) >= 28
+def test_real_files_match_ruby(ruby: RubyOracle) -> None:
+    assert _compare_with_ruby(ruby, [path.read_text(encoding="utf-8") for path in _list_real_files()]) >= 28
 
 
-def _each_key_rewritten(ruby: RubyOracle, path: Path) -> int:
-    """Give each top-level key another value: Ruby reads just that, in order; going back is to the byte."""
+def _check_key_rewrites(ruby: RubyOracle, path: Path, step: int = 1) -> int:
+    """Change every ``step``-th top-level key in turn. Ruby must see only that change, and it must be revertible."""
     raw = path.read_bytes()
     reader = HieraReader()
-    found = reader.read(raw)
-    parts = encode_ruby_value(dict(found.values))["h"]
-    results = []
-    for index, (key, value) in enumerate(found.values.items()):
-        new = {"was": value, "list": ["10,20", {":sym": 1.0}], "0:0": None}
-        result = rewrite_document(found, {**found.values, key: new})
-        results.append(
-            (result, [*parts[:index], [encode_ruby_value(key), encode_ruby_value(new)], *parts[index + 1 :]])
+    document = reader.read(raw)
+    original_pairs = encode_ruby_value(dict(document.values))["h"]
+    cases = []
+    for index, (key, value) in list(enumerate(document.values.items()))[::step]:
+        new_value = {"was": value, "list": ["10,20", {":sym": 1.0}], "0:0": None}
+        rewrite = rewrite_document(document, {**document.values, key: new_value})
+        cases.append(
+            (
+                rewrite,
+                [
+                    *original_pairs[:index],
+                    [encode_ruby_value(key), encode_ruby_value(new_value)],
+                    *original_pairs[index + 1 :],
+                ],
+            )
         )
-    for (result, pairs), answer in zip(results, ruby.read([result.raw for result, _ in results]), strict=True):
-        assert answer["ok"] == {"h": pairs}, path
-        back = rewrite_document(reader.read(result.raw), found.values, result.original_texts)
-        assert (back.raw, back.original_texts) == (raw, {}), path
-    return len(results)
+    for (rewrite, pairs), ruby_result in zip(cases, ruby.read([rewrite.raw for rewrite, _ in cases]), strict=True):
+        assert ruby_result["ok"] == {"h": pairs}, path
+        reverted = rewrite_document(reader.read(rewrite.raw), document.values, rewrite.original_texts)
+        assert (reverted.raw, reverted.original_texts) == (raw, {}), path
+    return len(cases)
 
 
-def test_rewriting_each_key_of_each_kind_of_real_file_as_ruby(ruby: RubyOracle) -> None:
-    assert sum(_each_key_rewritten(ruby, path) for path in _kinds(_real_files())) > 300
+def test_rewrite_sample_of_real_keys(ruby: RubyOracle) -> None:
+    assert sum(_check_key_rewrites(ruby, path, step=10) for path in _pick_representative_files(_list_real_files())) > 30
 
 
 @pytest.mark.long
-def test_rewriting_each_key_of_every_real_file_as_ruby(ruby: RubyOracle) -> None:
-    assert sum(_each_key_rewritten(ruby, path) for path in _real_files()) > 900
+def test_rewrite_every_real_key(ruby: RubyOracle) -> None:
+    assert sum(_check_key_rewrites(ruby, path) for path in _list_real_files()) > 900

@@ -1,4 +1,4 @@
-"""Errors about documents are facts that the caller adds its own to, on one line, without content."""
+"""Document errors are printable, fit on one line, and accept the caller's context."""
 
 from __future__ import annotations
 
@@ -11,15 +11,13 @@ from tests.hiera.ruby_oracle import read_or_error
 def test_the_caller_adds_node_and_file() -> None:
     error = read_or_error(HieraReader(), b"a: 1\nb: !x y\n")
     assert isinstance(error, DocumentError)
-    located = error.with_context(node="7", file="globals.yaml")
-    assert str(located).startswith("node 7, file globals.yaml: line 2: the tag !x ")
-    assert (located.line, located.reason) == (2, error.reason)  # type: ignore[attr-defined]
+    error_with_context = error.with_context(node="7", file="globals.yaml")
+    assert str(error_with_context).startswith("node 7, file globals.yaml: line 2: the tag !x ")
+    assert (error_with_context.line, error_with_context.reason) == (2, error.reason)  # type: ignore[attr-defined]
 
 
 def test_names_are_short_and_printable() -> None:
     assert escape_and_truncate("a" * 100, 10) == "aaaaaaa..."
     assert escape_and_truncate("a\nb\x00\u2028") == "a\\nb\\x00\\u2028"
     assert format_error_path(["a", 0, "b"]) == "a.0.b"
-    assert (
-        str(build_document_error("reason", line=3, path=["k"], hint="mend it")) == "line 3: reason, at key k (mend it)"
-    )
+    assert str(build_document_error("reason", line=3, path=["k"], hint="fix it")) == "line 3: reason, at key k (fix it)"

@@ -1,4 +1,4 @@
-"""U24: the levels of a node's hiera.yaml are those that Hiera reads."""
+"""Parsing ``hiera.yaml`` gives the levels that Hiera reads (U24)."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from configdb_sync.errors import DocumentError
 from configdb_sync.hiera.hierarchy import parse
 from tests.hiera_backend.backend import require, run_ruby
 
-FUEL = """---
+FUEL_HIERA_YAML = """---
 :backends:
   - yaml
 :hierarchy:
@@ -32,33 +32,33 @@ FUEL = """---
 """
 
 
-def test_fuels_own_file() -> None:
-    hierarchy = parse(FUEL.encode())
+def test_fuel_hierarchy() -> None:
+    hierarchy = parse(FUEL_HIERA_YAML.encode())
     expected = ["plugins/ldap", "override/node/node-1.x", "override/plugins", "nodes", "globals", "astute"]
     assert hierarchy.resolve_paths({"fqdn": "node-1.x"}) == expected
     assert hierarchy.notes == ()
-    asked = hierarchy.resolve_paths({"fqdn": "n", "calling_class": "nova", "calling_module": "nova"})
-    assert asked[2:4] == ["override/class/nova", "override/module/nova"]
+    paths = hierarchy.resolve_paths({"fqdn": "n", "calling_class": "nova", "calling_module": "nova"})
+    assert paths[2:4] == ["override/class/nova", "override/module/nova"]
 
 
-def test_any_hierarchy_is_followed_as_hiera_3_does(tmp_path: Path) -> None:
+def test_generated_hierarchies_match_hiera_3(tmp_path: Path) -> None:
     require("ruby", "hiera")
-    pieces = ["a", "b/c", "%{fqdn}", "%{::fqdn}", "%{none}", "%{}", "/", "x%{none}", "%{facts.os}", ""]
+    fragments = ["a", "b/c", "%{fqdn}", "%{::fqdn}", "%{none}", "%{}", "/", "x%{none}", "%{facts.os}", ""]
     scope: dict[str, Any] = {"fqdn": "node-1.x", "facts": {"os": "debian"}}
-    # Hiera's own scope answers for ::name too, as Puppet's does.
-    asked, expected = [], []
+    # Puppet's scope also resolves "::name", so the oracle's scope gets that key too.
+    cases, expected = [], []
     for seed in range(300):
-        draw = random.Random(seed)
-        levels = ["".join(draw.choices(pieces, k=draw.randrange(1, 4))) for _ in range(draw.randrange(1, 6))]
-        whole: dict[str, Any] = {":backends": ["yaml"], ":hierarchy": levels, ":yaml": {":datadir": "/etc/hiera"}}
-        if draw.random() < 0.1:
-            whole[":hierarchy"] = levels[0]
+        rng = random.Random(seed)
+        levels = ["".join(rng.choices(fragments, k=rng.randrange(1, 4))) for _ in range(rng.randrange(1, 6))]
+        config: dict[str, Any] = {":backends": ["yaml"], ":hierarchy": levels, ":yaml": {":datadir": "/etc/hiera"}}
+        if rng.random() < 0.1:
+            config[":hierarchy"] = levels[0]
         path = tmp_path / f"{seed}.yaml"
-        path.write_text(yaml.safe_dump(whole))
-        asked.append({"config": str(path), "scope": scope | {"::fqdn": "node-1.x"}})
+        path.write_text(yaml.safe_dump(config))
+        cases.append({"config": str(path), "scope": scope | {"::fqdn": "node-1.x"}})
         expected.append(parse(path.read_bytes()).resolve_paths(scope))
-    found = run_ruby(Path(__file__).with_name("hierarchies.rb"), asked)
-    assert expected == [list(dict.fromkeys(one)) for one in found]
+    hiera_results = run_ruby(Path(__file__).with_name("hierarchies.rb"), cases)
+    assert expected == [list(dict.fromkeys(paths)) for paths in hiera_results]
 
 
 def test_version_5() -> None:
@@ -81,18 +81,18 @@ hierarchy:
 
 
 @pytest.mark.parametrize(
-    ("text", "part"),
+    ("text", "message"),
     [
         ("[]", "mapping"),
-        (":hierarchy: {}", "no list"),
-        (":backends: [json]\n:hierarchy: [a]", "yaml is not among"),
+        (":hierarchy: {}", "must be a list"),
+        (":backends: [json]\n:hierarchy: [a]", "yaml is not one of"),
         (":hierarchy: [a]\n:yaml:\n  :datadir: /srv/data", "/srv/data"),
         ("version: 5\nhierarchy: [a]", "entry 1"),
-        ("version: 5\nhierarchy: [{name: a, path: a.yaml, datadir: data}]", "no files of /etc/hiera"),
-        (":hierarchy: []", "no files of /etc/hiera"),
+        ("version: 5\nhierarchy: [{name: a, path: a.yaml, datadir: data}]", "no files in /etc/hiera"),
+        (":hierarchy: []", "no files in /etc/hiera"),
         ("a: [", "line"),
     ],
 )
-def test_what_is_no_hiera_yaml_is_refused(text: str, part: str) -> None:
-    with pytest.raises(DocumentError, match=part):
+def test_invalid_hiera_yaml_is_rejected(text: str, message: str) -> None:
+    with pytest.raises(DocumentError, match=message):
         parse(text.encode())

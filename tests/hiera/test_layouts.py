@@ -1,4 +1,4 @@
-"""The layout of a node, and who the node is, by its base files (U4, U7, F4)."""
+"""Detecting a node's layout and facts from its base files (U4, U7, F4)."""
 
 import pytest
 
@@ -18,7 +18,7 @@ from configdb_sync.hiera.layouts import Layout, detect_layout, extract_facts, wo
         (["astute.yaml", "node.yaml"], Layout.FUEL9),
     ],
 )
-def test_the_base_files_decide(paths: list[str], layout: Layout) -> None:
+def test_base_files_determine_the_layout(paths: list[str], layout: Layout) -> None:
     assert detect_layout(paths) is layout
 
 
@@ -31,19 +31,19 @@ def test_the_base_files_decide(paths: list[str], layout: Layout) -> None:
         (["node.yaml"], r"has node.yaml but no cluster\.yaml"),
     ],
 )
-def test_a_node_without_its_base_files_is_an_error_for_that_node(paths: list[str], message: str) -> None:
+def test_missing_base_files_raise_node_error(paths: list[str], message: str) -> None:
     with pytest.raises(NodeError, match=message):
         detect_layout(paths)
 
 
-def test_a_file_that_would_turn_the_layout_is_foreign() -> None:
+def test_would_change_layout() -> None:
     assert would_change_layout("astute.yaml", Layout.FUEL10)
     assert not would_change_layout("globals.yaml", Layout.FUEL10)
     assert not any(would_change_layout(path, Layout.FUEL9) for path in ("astute.yaml", "node.yaml", "cluster.yaml"))
 
 
 @pytest.mark.parametrize("layout", Layout)
-def test_the_default_data_sources_are_sound_and_cover_the_base_files(layout: Layout) -> None:
+def test_default_data_sources_are_valid_and_cover_the_base_files(layout: Layout) -> None:
     sources = DEFAULT_DATA_SOURCES[layout]
     names = [source.name for source in sources]
     assert len(set(names)) == len(names)
@@ -55,13 +55,13 @@ def test_the_default_data_sources_are_sound_and_cover_the_base_files(layout: Lay
     assert {path.removesuffix(".yaml") for path in layout.base_files} <= set(names)
 
 
-def test_the_defaults_of_both_layouts_differ_in_the_base_files_alone() -> None:
-    nine, ten = (set(DEFAULT_DATA_SOURCES[layout]) for layout in Layout)
-    assert {source.name for source in nine - ten} == {"astute"}
-    assert {source.name for source in ten - nine} == {"node", "cluster"}
+def test_layout_defaults_differ_only_in_base_files() -> None:
+    fuel9_sources, fuel10_sources = (set(DEFAULT_DATA_SOURCES[layout]) for layout in Layout)
+    assert {source.name for source in fuel9_sources - fuel10_sources} == {"astute"}
+    assert {source.name for source in fuel10_sources - fuel9_sources} == {"node", "cluster"}
 
 
-GOOD: dict[str, Json] = {
+VALID_FACTS: dict[str, Json] = {
     "deployment_id": 16,
     "uid": "46",
     "fqdn": "node-1.example.com",
@@ -69,8 +69,8 @@ GOOD: dict[str, Json] = {
 }
 
 
-def test_fuel_9_has_all_in_astute() -> None:
-    facts = extract_facts(Layout.FUEL9, {"astute.yaml": GOOD})
+def test_fuel_9_facts_come_from_astute_yaml() -> None:
+    facts = extract_facts(Layout.FUEL9, {"astute.yaml": VALID_FACTS})
     assert (facts.uid, facts.environment, facts.fqdn, facts.hostname) == (
         "46",
         16,
@@ -82,7 +82,7 @@ def test_fuel_9_has_all_in_astute() -> None:
     assert "password" not in repr(facts)
 
 
-def test_fuel_10_has_them_in_two_files_and_the_nodes_own_wins() -> None:
+def test_fuel_10_node_file_wins_over_cluster_file() -> None:
     facts = extract_facts(
         Layout.FUEL10,
         {
@@ -94,44 +94,44 @@ def test_fuel_10_has_them_in_two_files_and_the_nodes_own_wins() -> None:
     assert facts.scope["openstack_version"] == "newton-10.0"
 
 
-def test_numbers_may_be_written_as_text_and_the_other_way_round() -> None:
+def test_ids_may_be_strings_or_integers() -> None:
     facts = extract_facts(Layout.FUEL9, {"astute.yaml": {"deployment_id": "16", "uid": 46}})
     assert (facts.uid, facts.environment, facts.fqdn, facts.hostname) == ("46", 16, None, None)
     assert facts.scope["uid"] == "46"
 
 
-def test_a_hostname_of_its_own_goes_before_the_fqdns() -> None:
-    assert extract_facts(Layout.FUEL9, {"astute.yaml": {**GOOD, "hostname": "box"}}).hostname == "box"
+def test_hostname_fact_wins_over_fqdn() -> None:
+    assert extract_facts(Layout.FUEL9, {"astute.yaml": {**VALID_FACTS, "hostname": "box"}}).hostname == "box"
 
 
 @pytest.mark.parametrize(
     ("changes", "message"),
     [
-        ({"deployment_id": None}, "no fact deployment_id in astute.yaml"),
-        ({"deployment_id": True}, "deployment_id in astute.yaml is no text"),
-        ({"deployment_id": 0}, "no environment's number"),
-        ({"deployment_id": -3}, "no environment's number"),
-        ({"deployment_id": "16x"}, "no environment's number"),
-        ({"deployment_id": "\uff11\uff16"}, "no environment's number"),
-        ({"deployment_id": 16.0}, "is no text"),
-        ({"deployment_id": 10**400}, "no environment's number"),
-        ({"uid": None}, "no fact uid in astute.yaml"),
-        ({"uid": ["46"]}, "uid in astute.yaml is no text"),
-        ({"uid": ""}, "uid in astute.yaml is no text"),
-        ({"uid": "4/6"}, "can't be a node's id"),
-        ({"uid": "4\n6"}, "is no text"),
-        ({"uid": "4" * 129}, "can't be a node's id"),
-        ({"fqdn": 5.5}, "fqdn in astute.yaml is no text"),
-        ({"fqdn": {"a": "SECRET"}}, "fqdn in astute.yaml is no text"),
-        ({"hostname": []}, "hostname in astute.yaml is no text"),
+        ({"deployment_id": None}, "deployment_id is missing from astute.yaml"),
+        ({"deployment_id": True}, "deployment_id in astute.yaml is not a valid string"),
+        ({"deployment_id": 0}, "valid environment ID"),
+        ({"deployment_id": -3}, "valid environment ID"),
+        ({"deployment_id": "16x"}, "valid environment ID"),
+        ({"deployment_id": "\uff11\uff16"}, "valid environment ID"),
+        ({"deployment_id": 16.0}, "is not a valid string"),
+        ({"deployment_id": 10**400}, "valid environment ID"),
+        ({"uid": None}, "uid is missing from astute.yaml"),
+        ({"uid": ["46"]}, "uid in astute.yaml is not a valid string"),
+        ({"uid": ""}, "uid in astute.yaml is not a valid string"),
+        ({"uid": "4/6"}, "valid node ID"),
+        ({"uid": "4\n6"}, "is not a valid string"),
+        ({"uid": "4" * 129}, "valid node ID"),
+        ({"fqdn": 5.5}, "fqdn in astute.yaml is not a valid string"),
+        ({"fqdn": {"a": "SECRET"}}, "fqdn in astute.yaml is not a valid string"),
+        ({"hostname": []}, "hostname in astute.yaml is not a valid string"),
     ],
 )
-def test_missing_or_mistyped_facts_are_errors_that_show_no_value(changes: dict[str, Json], message: str) -> None:
-    with pytest.raises(NodeError, match=message) as caught:
-        extract_facts(Layout.FUEL9, {"astute.yaml": {**GOOD, **changes}})
-    assert "SECRET" not in str(caught.value)
+def test_invalid_fact_is_reported_without_its_value(changes: dict[str, Json], message: str) -> None:
+    with pytest.raises(NodeError, match=message) as excinfo:
+        extract_facts(Layout.FUEL9, {"astute.yaml": {**VALID_FACTS, **changes}})
+    assert "SECRET" not in str(excinfo.value)
 
 
-def test_a_base_document_that_is_missing_is_named() -> None:
-    with pytest.raises(NodeError, match=r"base file cluster\.yaml can't be used"):
-        extract_facts(Layout.FUEL10, {"node.yaml": GOOD})
+def test_missing_base_document_is_named() -> None:
+    with pytest.raises(NodeError, match=r"base file cluster\.yaml cannot be used"):
+        extract_facts(Layout.FUEL10, {"node.yaml": VALID_FACTS})

@@ -35,36 +35,36 @@ FACTS = {
         ("100%/x}", "100%/x}"),
     ],
 )
-def test_a_path_is_expanded_as_hiera_does(path: str, expected: str) -> None:
+def test_path_is_expanded_like_hiera(path: str, expected: str) -> None:
     assert expand(parse(path), FACTS) == expected
 
 
 @pytest.mark.parametrize(
-    ("path", "why"),
+    ("path", "reason"),
     [
         ("%{nothing}", "the node has no fact nothing"),
         ("%{network.ipv6}", "the node has no fact network.ipv6"),
         ("%{network.vips.9}", "the node has no fact network.vips.9"),
         ("%{network.vips.00000000000000000000000001}", "the node has no fact"),
         ("%{uid.x}", "the node has no fact uid.x"),
-        ("%{network}", "the fact network is no text or integer"),
-        ("%{ratio}", "the fact ratio is no text or integer"),
-        ("%{empty}", "the fact empty can't be part of a file's name"),
+        ("%{network}", "the fact network is not a string or integer"),
+        ("%{ratio}", "the fact ratio is not a string or integer"),
+        ("%{empty}", "the fact empty cannot be used"),
     ],
 )
-def test_an_unknown_or_unfit_fact_gives_no_path(path: str, why: str) -> None:
-    with pytest.raises(ValueError, match=re.escape(why)):
+def test_missing_or_unusable_fact_is_rejected(path: str, reason: str) -> None:
+    with pytest.raises(ValueError, match=re.escape(reason)):
         expand(parse(path), FACTS)
 
 
 @pytest.mark.parametrize("value", ["..", ".", "a/b", "../x", "a\nb", "a\0b", "\x7f", "a\\b", "\ud800", "a\u2028b", ""])
-def test_a_hostile_fact_never_becomes_a_path_nor_part_of_a_message(value: str) -> None:
-    with pytest.raises(ValueError, match="fact secret can't be part") as caught:
+def test_hostile_fact_is_rejected_without_its_value(value: str) -> None:
+    with pytest.raises(ValueError, match="fact secret cannot be used") as excinfo:
         expand(parse("override/%{secret}"), {"secret": value})
-    assert len(value) < 2 or value not in str(caught.value)
+    assert len(value) < 2 or value not in str(excinfo.value)
 
 
-def test_a_path_that_would_leave_its_directory_is_none() -> None:
+def test_path_that_leaves_its_directory_is_rejected() -> None:
     for path in ("../%{uid}", "%{uid}/../x", "%{uid}//x", "/%{uid}", "%{uid}/."):
         with pytest.raises(ValueError, match="would leave its directory"):
             expand(parse(path), FACTS)
@@ -73,7 +73,7 @@ def test_a_path_that_would_leave_its_directory_is_none() -> None:
 @pytest.mark.parametrize(
     "path", ["%{", "a/%{fqdn", "%{}", "%{hiera('x')}", "%{scope('y')}", "%{a b}", "%{a..b}", "%{%{uid}}"]
 )
-def test_what_is_no_variable_is_refused_when_declared(path: str) -> None:
+def test_invalid_placeholder_is_rejected(path: str) -> None:
     with pytest.raises(ValueError, match=r"placeholder|variable"):
         parse(path)
 
@@ -89,4 +89,4 @@ def test_any_text_is_a_template_or_a_value_error(text: str, facts: dict[str, obj
         path = expand(template, facts)
     except ValueError:
         return
-    assert all(step not in {"", ".", ".."} for step in path.split("/"))
+    assert all(segment not in {"", ".", ".."} for segment in path.split("/"))

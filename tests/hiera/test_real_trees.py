@@ -22,14 +22,14 @@ from tests.support.fixtures import require_data
 )
 def test_every_file_of_the_real_environments_has_its_data_source(env: int, layout: Layout, expected: set[str]) -> None:
     nodes = DirectoryNodes(require_data() / f"clusters/env-{env}", env=env)
-    seen: set[str] = set()
-    for found in nodes.read(nodes.list_ids()):
-        assert isinstance(found, NodeSnapshot)
-        assert detect_layout(found.files) is layout
-        documents = {path: yaml.load(found.files[path].content, yaml.CSafeLoader) for path in layout.base_files}
+    data_sources: set[str] = set()
+    for snapshot in nodes.read(nodes.list_ids()):
+        assert isinstance(snapshot, NodeSnapshot)
+        assert detect_layout(snapshot.files) is layout
+        documents = {path: yaml.load(snapshot.files[path].content, yaml.CSafeLoader) for path in layout.base_files}
         facts = extract_facts(layout, documents)
-        assert (facts.uid, facts.environment) == (found.node_id, env)
-        placed = map_node(DEFAULT_DATA_SOURCES[layout], facts.scope, found.files)
-        assert (placed.undeclared, placed.errors, placed.notes) == ((), {}, {})
-        seen |= {placed.files[path] for path in found.files}
-    assert seen == expected
+        assert (facts.uid, facts.environment) == (snapshot.node_id, env)
+        node_map = map_node(DEFAULT_DATA_SOURCES[layout], facts.scope, snapshot.files)
+        assert (node_map.undeclared, node_map.errors, node_map.notes) == ((), {}, {})
+        data_sources |= {node_map.files[path] for path in snapshot.files}
+    assert data_sources == expected

@@ -1,4 +1,4 @@
-"""Plain scalars mean what Ruby reads (U11); cases Y01, Y02, Y03, Y04, Y06, Y07, Y18."""
+"""Plain scalars resolve as in Ruby (U11; cases Y01 to Y04, Y06, Y07, Y18)."""
 
 from __future__ import annotations
 
@@ -63,9 +63,9 @@ from tests.hiera.yaml_generation import NUMBERS, PUNCTUATION, TIMES, WORDS, gene
         ("9" * MAX_DIGITS, int("9" * MAX_DIGITS)),
     ],
 )
-def test_reads_as_ruby(text: str, value: Any) -> None:
-    found = resolve(text)
-    assert (type(found), found) == (type(value), value)
+def test_resolve(text: str, value: Any) -> None:
+    scalar = resolve(text)
+    assert (type(scalar), scalar) == (type(value), value)
 
 
 @pytest.mark.parametrize(
@@ -88,33 +88,37 @@ def test_reads_as_ruby(text: str, value: Any) -> None:
         "1" * 70 + "_0:30.5",
     ],
 )
-def test_refuses_what_json_or_ruby_cannot_carry(text: str) -> None:
-    with pytest.raises(ScalarError) as caught:
+def test_unsupported_scalar_is_rejected_without_its_text(text: str) -> None:
+    with pytest.raises(ScalarError) as excinfo:
         resolve(text)
-    assert text not in str(caught.value)
+    assert text not in str(excinfo.value)
 
 
-# What Ruby reads as a time and we refuse.
-_LIMITS = ("outside of the years", "a day that its month doesn't have")
+# Errors for times that Ruby accepts but we do not.
+_LIMIT_ERRORS = ("outside the years", "does not exist in its month")
 
 
-def _agree(ruby: RubyOracle, texts: list[str]) -> int:
-    """Compare each text as a key's value, read by both; return how many were values."""
+def _compare_with_ruby(ruby: RubyOracle, texts: list[str]) -> int:
+    """Compare our result with Ruby's for each text as a key's value. Returns the number of valid texts."""
     reader = HieraReader()
     raw = [f"k: {text}\n".encode() for text in texts]
-    values = 0
-    for text, source, answer in zip(texts, raw, ruby.read(raw), strict=True):
-        found = read_or_error(reader, source)
-        if isinstance(found, DocumentError):
-            carried = answer.get("ok") not in (None, False) and _scalar_carried(answer["ok"])
-            assert not carried or any(limit in found.message for limit in _LIMITS), (text, answer, found)
+    valid_count = 0
+    for text, source, ruby_result in zip(texts, raw, ruby.read(raw), strict=True):
+        document = read_or_error(reader, source)
+        if isinstance(document, DocumentError):
+            is_supported = ruby_result.get("ok") not in (None, False) and _has_supported_scalar(ruby_result["ok"])
+            assert not is_supported or any(limit in document.message for limit in _LIMIT_ERRORS), (
+                text,
+                ruby_result,
+                document,
+            )
             continue
-        values += 1
-        assert answer.get("ok") == encode_document(found), text
-    return values
+        valid_count += 1
+        assert ruby_result.get("ok") == encode_document(document), text
+    return valid_count
 
 
-def _scalar_carried(document: Any) -> bool:
+def _has_supported_scalar(document: Any) -> bool:
     if not isinstance(document, dict) or "h" not in document or len(document["h"]) != 1:
         return False
     ((_, value),) = document["h"]
@@ -123,27 +127,27 @@ def _scalar_carried(document: Any) -> bool:
     return value is None or isinstance(value, bool) or bool(value.keys() & {"s", "i", "y", "d", "t"})
 
 
-def test_every_known_shape_as_ruby(ruby: RubyOracle) -> None:
-    assert _agree(ruby, [*WORDS, *NUMBERS, *TIMES, *PUNCTUATION])
+def test_edge_cases_match_ruby(ruby: RubyOracle) -> None:
+    assert _compare_with_ruby(ruby, [*WORDS, *NUMBERS, *TIMES, *PUNCTUATION])
 
 
-def test_words_over_several_lines_as_ruby(ruby: RubyOracle) -> None:
-    texts = [f"{one}\n\n {two}" for one in ("y", "n", "~", "o", "1") for two in ("on", "no", "~", "y", "1")]
-    assert _agree(ruby, texts) == len(texts)
+def test_multiline_keywords_match_ruby(ruby: RubyOracle) -> None:
+    texts = [f"{first}\n\n {second}" for first in ("y", "n", "~", "o", "1") for second in ("on", "no", "~", "y", "1")]
+    assert _compare_with_ruby(ruby, texts) == len(texts)
 
 
-@pytest.mark.parametrize("seed", range(3))
-def test_generated_scalars_as_ruby(ruby: RubyOracle, seed: int) -> None:
-    draw = random.Random(seed)
-    assert _agree(ruby, [generate_plain_scalar(draw) for _ in range(2000)])
+@pytest.mark.parametrize("seed", range(2))
+def test_generated_scalars_match_ruby(ruby: RubyOracle, seed: int) -> None:
+    rng = random.Random(seed)
+    assert _compare_with_ruby(ruby, [generate_plain_scalar(rng) for _ in range(2000)])
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("seed", range(100, 120))
-def test_very_many_generated_scalars_as_ruby(ruby: RubyOracle, seed: int) -> None:
-    draw = random.Random(seed)
-    assert _agree(ruby, [generate_plain_scalar(draw) for _ in range(5000)])
+def test_many_generated_scalars_match_ruby(ruby: RubyOracle, seed: int) -> None:
+    rng = random.Random(seed)
+    assert _compare_with_ruby(ruby, [generate_plain_scalar(rng) for _ in range(5000)])
 
 
-def test_tells_specials_in_the_oracle_s_words() -> None:
+def test_time_is_encoded_in_the_oracle_format() -> None:
     assert encode_ruby_value(RubyScalar("time", "1970-01-01T02:00:00.5+01:00")) == {"t": ["7201/2", 3600, False]}

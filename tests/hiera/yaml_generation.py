@@ -1,4 +1,4 @@
-"""Odd YAML from a seed: plain scalars near every rule, JSON values, documents in every style, and what spoils them."""
+"""Seeded generators of edge-case scalars, JSON values, and valid or corrupted YAML documents."""
 
 from __future__ import annotations
 
@@ -137,120 +137,120 @@ STRINGS = ("", " ", "a", "a b", " a", "a ", "\n", "a\n", "\ta", "\\", '"', "'", 
 UNUSUAL_CHARACTERS = "\x07\x1b\x7f\x85\xa0\u2028\u2029\ufeff\ufffe😀éжß漢\u0301\u200b"
 
 
-def generate_plain_scalar(draw: random.Random) -> str:
-    """Return a text that may stand as a plain scalar, likely near a rule."""
-    kind = draw.randrange(6)
+def generate_plain_scalar(rng: random.Random) -> str:
+    """Generate a candidate plain scalar, usually close to one of Psych's patterns."""
+    kind = rng.randrange(6)
     if kind == 0:
-        return draw.choice(WORDS)
+        return rng.choice(WORDS)
     if kind == 1:
-        return draw.choice(NUMBERS + TIMES + PUNCTUATION)
+        return rng.choice(NUMBERS + TIMES + PUNCTUATION)
     if kind == 2:
-        return _mutate(draw, draw.choice(NUMBERS + TIMES + PUNCTUATION + WORDS))
+        return _mutate(rng, rng.choice(NUMBERS + TIMES + PUNCTUATION + WORDS))
     if kind == 3:
-        return _generate_timestamp(draw)
+        return _generate_timestamp(rng)
     if kind == 4:
-        return _generate_float(draw)
-    return "".join(draw.choice(LETTERS) for _ in range(draw.randint(1, 12)))
+        return _generate_float(rng)
+    return "".join(rng.choice(LETTERS) for _ in range(rng.randint(1, 12)))
 
 
-def _generate_timestamp(draw: random.Random) -> str:
-    number = draw.randint
-    text = f"{number(0, 2500):04}-{number(0, 13)}-{number(0, 32)}"
-    if draw.random() < 0.3:
-        text = f"{number(1, 2500):04}-{number(1, 12):02}-{number(1, 31):02}"
-    if draw.random() < 0.3:
+def _generate_timestamp(rng: random.Random) -> str:
+    randint = rng.randint
+    text = f"{randint(0, 2500):04}-{randint(0, 13)}-{randint(0, 32)}"
+    if rng.random() < 0.3:
+        text = f"{randint(1, 2500):04}-{randint(1, 12):02}-{randint(1, 31):02}"
+    if rng.random() < 0.3:
         return text
-    text += draw.choice("Tt  ") + f"{number(0, 25)}:{number(0, 60):02}:{number(0, 61):02}"
-    text += draw.choice(("", "", ".5", ".123456789012", ".", ".500"))
-    return text + draw.choice(("", "", "Z", " Z", "+01:00", "-05", " +530", "-9:45", "+1:", " -0030", "+0530"))
+    text += rng.choice("Tt  ") + f"{randint(0, 25)}:{randint(0, 60):02}:{randint(0, 61):02}"
+    text += rng.choice(("", "", ".5", ".123456789012", ".", ".500"))
+    return text + rng.choice(("", "", "Z", " Z", "+01:00", "-05", " +530", "-9:45", "+1:", " -0030", "+0530"))
 
 
-def _generate_float(draw: random.Random) -> str:
-    digits = "".join(draw.choice("0123456789") for _ in range(draw.randint(0, 25)))
-    text = f"{draw.choice(('', '-', '+'))}{draw.randint(0, 99999)}.{digits}"
-    return text + draw.choice(("", "", f"e+{draw.randint(0, 320)}", f"e-{draw.randint(0, 330)}", "e5"))
+def _generate_float(rng: random.Random) -> str:
+    digits = "".join(rng.choice("0123456789") for _ in range(rng.randint(0, 25)))
+    text = f"{rng.choice(('', '-', '+'))}{rng.randint(0, 99999)}.{digits}"
+    return text + rng.choice(("", "", f"e+{rng.randint(0, 320)}", f"e-{rng.randint(0, 330)}", "e5"))
 
 
-def _mutate(draw: random.Random, text: str) -> str:
+def _mutate(rng: random.Random, text: str) -> str:
     letters = list(text)
-    for _ in range(draw.randint(1, 3)):
-        place = draw.randint(0, len(letters))
-        if letters and draw.random() < 0.4:
-            del letters[min(place, len(letters) - 1)]
+    for _ in range(rng.randint(1, 3)):
+        offset = rng.randint(0, len(letters))
+        if letters and rng.random() < 0.4:
+            del letters[min(offset, len(letters) - 1)]
         else:
-            letters.insert(place, draw.choice(LETTERS))
+            letters.insert(offset, rng.choice(LETTERS))
     return "".join(letters)
 
 
-def generate_string(draw: random.Random) -> str:
-    """Return a string of any kind: what the rules would take for something else, control characters, long ones."""
-    kind = draw.randrange(6)
+def generate_string(rng: random.Random) -> str:
+    """Generate a string, which may be ambiguous in YAML, long, or full of control characters."""
+    kind = rng.randrange(6)
     if kind == 0:
-        return draw.choice(STRINGS)
+        return rng.choice(STRINGS)
     if kind <= 2:
-        return generate_plain_scalar(draw)
+        return generate_plain_scalar(rng)
     if kind == 3:
-        return "".join(draw.choice(UNUSUAL_CHARACTERS + "ab \n\t\r") for _ in range(draw.randint(1, 10)))
+        return "".join(rng.choice(UNUSUAL_CHARACTERS + "ab \n\t\r") for _ in range(rng.randint(1, 10)))
     if kind == 4:
-        return draw.choice(("w" * 200, "words " * 40, "line\n" * 20, "/dev/vda", "10.20.0.2", "fa:16:3e:00:00:00"))
-    return "".join(chr(_generate_code_point(draw)) for _ in range(draw.randint(1, 8)))
+        return rng.choice(("w" * 200, "words " * 40, "line\n" * 20, "/dev/vda", "10.20.0.2", "fa:16:3e:00:00:00"))
+    return "".join(chr(_generate_code_point(rng)) for _ in range(rng.randint(1, 8)))
 
 
-def _generate_code_point(draw: random.Random) -> int:
+def _generate_code_point(rng: random.Random) -> int:
     while True:
-        code = draw.choice((draw.randint(1, 0x7F), draw.randint(1, 0x2FF), draw.randint(1, 0x10FFFF)))
+        code = rng.choice((rng.randint(1, 0x7F), rng.randint(1, 0x2FF), rng.randint(1, 0x10FFFF)))
         if not 0xD800 <= code <= 0xDFFF:
             return code
 
 
-def generate_json_value(draw: random.Random, depth: int = 3) -> Any:
-    """Return any JSON value."""
-    kind = draw.randrange(9 if depth else 7)
-    makers: tuple[Callable[[], Any], ...] = (
-        lambda: generate_string(draw),
-        lambda: generate_string(draw),
-        lambda: generate_plain_scalar(draw),
-        lambda: draw.choice((None, True, False)),
-        lambda: draw.choice((0, 1, -1, 2**63, -(2**64), draw.randint(-(10**6), 10**6), 10**40)),
-        lambda: draw.choice((0.0, -0.0, 1.5, 1e16, 1e-7, 1.7e308, 5e-324, draw.random(), draw.uniform(-1e20, 1e20))),
-        lambda: draw.choice(({}, [])),
-        lambda: {generate_string(draw): generate_json_value(draw, depth - 1) for _ in range(draw.randint(1, 4))},
-        lambda: [generate_json_value(draw, depth - 1) for _ in range(draw.randint(1, 4))],
+def generate_json_value(rng: random.Random, depth: int = 3) -> Any:
+    """Generate a JSON value."""
+    kind = rng.randrange(9 if depth else 7)
+    generators: tuple[Callable[[], Any], ...] = (
+        lambda: generate_string(rng),
+        lambda: generate_string(rng),
+        lambda: generate_plain_scalar(rng),
+        lambda: rng.choice((None, True, False)),
+        lambda: rng.choice((0, 1, -1, 2**63, -(2**64), rng.randint(-(10**6), 10**6), 10**40)),
+        lambda: rng.choice((0.0, -0.0, 1.5, 1e16, 1e-7, 1.7e308, 5e-324, rng.random(), rng.uniform(-1e20, 1e20))),
+        lambda: rng.choice(({}, [])),
+        lambda: {generate_string(rng): generate_json_value(rng, depth - 1) for _ in range(rng.randint(1, 4))},
+        lambda: [generate_json_value(rng, depth - 1) for _ in range(rng.randint(1, 4))],
     )
-    return makers[kind]()
+    return generators[kind]()
 
 
-def generate_json_document(draw: random.Random) -> dict[str, Any]:
-    """Return a JSON object as a data source may hold."""
-    return {generate_string(draw): generate_json_value(draw) for _ in range(draw.randint(0, 5))}
+def generate_json_document(rng: random.Random) -> dict[str, Any]:
+    """Generate a JSON object."""
+    return {generate_string(rng): generate_json_value(rng) for _ in range(rng.randint(0, 5))}
 
 
 class _DocumentRandom(random.Random):
-    """``oddness``: how likely a key or a value is of a kind that often spoils the document."""
+    """A random generator with ``edge_case_rate``, the probability of an unusual key or value."""
 
     edge_case_rate = 0.1
 
 
-def generate_yaml_document(seed: random.Random) -> str:
-    """Return a text near YAML: a document in one of its many styles, often spoiled."""
-    draw = _DocumentRandom(seed.getrandbits(64))
-    draw.edge_case_rate = draw.choice((0.02, 0.02, 0.1, 0.4))
-    column = draw.choice((0, 0, 0, 0, 2, 1))
-    lines = _generate_header(draw)
-    for _ in range(draw.randint(1, 5)):
-        lines += _generate_pair(draw, column, 3)
-    source = "\n".join(lines) + draw.choice(("\n", "\n", "\n", "", "\n\n", "\n...\n", "\n# end", "\n  # end\n"))
-    if draw.random() < 0.05:
+def generate_yaml_document(parent_rng: random.Random) -> str:
+    """Generate a YAML document in a random style. It is often invalid."""
+    rng = _DocumentRandom(parent_rng.getrandbits(64))
+    rng.edge_case_rate = rng.choice((0.02, 0.02, 0.1, 0.4))
+    column = rng.choice((0, 0, 0, 0, 2, 1))
+    lines = _generate_header(rng)
+    for _ in range(rng.randint(1, 5)):
+        lines += _generate_pair(rng, column, 3)
+    source = "\n".join(lines) + rng.choice(("\n", "\n", "\n", "", "\n\n", "\n...\n", "\n# end", "\n  # end\n"))
+    if rng.random() < 0.05:
         source = source.replace("\n", "\r\n")
-    for _ in range(draw.choice((0, 0, 0, 0, 1, 2))):
-        source = _corrupt(draw, source)
+    for _ in range(rng.choice((0, 0, 0, 0, 1, 2))):
+        source = _corrupt(rng, source)
     return source
 
 
-def _generate_header(draw: _DocumentRandom) -> list[str]:
-    if draw.random() > draw.edge_case_rate * 2:
-        return draw.choice(([], [], ["---"], ["# c", "---", ""]))
-    return draw.choice(
+def _generate_header(rng: _DocumentRandom) -> list[str]:
+    if rng.random() > rng.edge_case_rate * 2:
+        return rng.choice(([], [], ["---"], ["# c", "---", ""]))
+    return rng.choice(
         (
             ["---"],
             ["--- "],
@@ -268,9 +268,9 @@ def _generate_header(draw: _DocumentRandom) -> list[str]:
     )
 
 
-def _generate_key(draw: _DocumentRandom) -> str:
-    simple = ("a", "b", "c", "node-1", "a.b", "k_1", "x/y", "0", "1", "12", "on", "A", "d", "e", "f")
-    odd = (
+def _generate_key(rng: _DocumentRandom) -> str:
+    simple_keys = ("a", "b", "c", "node-1", "a.b", "k_1", "x/y", "0", "1", "12", "on", "A", "d", "e", "f")
+    unusual_keys = (
         '"q"',
         "'s'",
         ":sym",
@@ -289,12 +289,12 @@ def _generate_key(draw: _DocumentRandom) -> str:
         "[a]",
         "{a: 1}",
     )
-    return draw.choice(odd if draw.random() < draw.edge_case_rate else simple)
+    return rng.choice(unusual_keys if rng.random() < rng.edge_case_rate else simple_keys)
 
 
-def _generate_scalar(draw: _DocumentRandom, column: int) -> str:
-    inner = " " * (column + draw.choice((0, 1, 2)))
-    odd = (
+def _generate_scalar(rng: _DocumentRandom, column: int) -> str:
+    indent = " " * (column + rng.choice((0, 1, 2)))
+    unusual_scalars = (
         '"a"',
         "'b'",
         '"a\\nb"',
@@ -317,15 +317,15 @@ def _generate_scalar(draw: _DocumentRandom, column: int) -> str:
         "[]",
         "{}",
         "[a: 1]",
-        f'"a\n{inner}b: 1"',
-        f"'a\n\n{inner}b'",
-        f"a\n{inner} b",
-        f"[a,\n{inner}b: 1]",
-        f"{{a: 1,\n{inner}b: 2}}",
-        f"|\n{inner} x\n{inner} y",
-        f">-\n{inner} x\n\n{inner} y",
-        f"|+\n{inner} x\n",
-        f"|2\n{inner}   x",
+        f'"a\n{indent}b: 1"',
+        f"'a\n\n{indent}b'",
+        f"a\n{indent} b",
+        f"[a,\n{indent}b: 1]",
+        f"{{a: 1,\n{indent}b: 2}}",
+        f"|\n{indent} x\n{indent} y",
+        f">-\n{indent} x\n\n{indent} y",
+        f"|+\n{indent} x\n",
+        f"|2\n{indent}   x",
         "|",
         ">",
         "1 # c",
@@ -341,7 +341,7 @@ def _generate_scalar(draw: _DocumentRandom, column: int) -> str:
         "\ta",
         "a\t",
     )
-    tame = (
+    simple_scalars = (
         "a",
         "b c",
         '"d"',
@@ -358,52 +358,52 @@ def _generate_scalar(draw: _DocumentRandom, column: int) -> str:
         "[]",
         "{}",
     )
-    kind = draw.random()
-    if kind < draw.edge_case_rate:
-        return draw.choice((generate_plain_scalar(draw), *odd))
-    return draw.choice(odd[:16] + odd[24:] + ("&z 1", "*z") if kind > 0.8 else tame)
+    kind = rng.random()
+    if kind < rng.edge_case_rate:
+        return rng.choice((generate_plain_scalar(rng), *unusual_scalars))
+    return rng.choice(unusual_scalars[:16] + unusual_scalars[24:] + ("&z 1", "*z") if kind > 0.8 else simple_scalars)
 
 
-def _generate_pair(draw: _DocumentRandom, column: int, depth: int) -> list[str]:
-    lead = " " * column
-    key = _generate_key(draw)
-    kind = draw.random()
-    between = [] if draw.random() < 0.9 else [draw.choice(("", "# c", lead + "# c", "   # c", "\t"))]
+def _generate_pair(rng: _DocumentRandom, column: int, depth: int) -> list[str]:
+    indent = " " * column
+    key = _generate_key(rng)
+    kind = rng.random()
+    filler_lines = [] if rng.random() < 0.9 else [rng.choice(("", "# c", indent + "# c", "   # c", "\t"))]
     if depth and kind < 0.3:
-        inner = column + draw.choice((1, 2, 2, 2, 4))
-        children = [line for _ in range(draw.randint(1, 4)) for line in _generate_pair(draw, inner, depth - 1)]
-        anchor = draw.choice(("", "", "", "", " &x", " &y", " !!map", " # c"))
-        return [f"{lead}{key}:{anchor}", *between, *children]
+        child_column = column + rng.choice((1, 2, 2, 2, 4))
+        children = [line for _ in range(rng.randint(1, 4)) for line in _generate_pair(rng, child_column, depth - 1)]
+        anchor = rng.choice(("", "", "", "", " &x", " &y", " !!map", " # c"))
+        return [f"{indent}{key}:{anchor}", *filler_lines, *children]
     if depth and kind < 0.5:
-        inner = column + draw.choice((0, 0, 2))
-        items = [line for _ in range(draw.randint(1, 4)) for line in _generate_item(draw, inner, depth - 1)]
-        return [f"{lead}{key}:{draw.choice(('', '', '', ' &x'))}", *between, *items]
-    return [*between, *f"{lead}{key}: {_generate_scalar(draw, column)}".split("\n")]
+        child_column = column + rng.choice((0, 0, 2))
+        items = [line for _ in range(rng.randint(1, 4)) for line in _generate_item(rng, child_column, depth - 1)]
+        return [f"{indent}{key}:{rng.choice(('', '', '', ' &x'))}", *filler_lines, *items]
+    return [*filler_lines, *f"{indent}{key}: {_generate_scalar(rng, column)}".split("\n")]
 
 
-def _generate_item(draw: _DocumentRandom, column: int, depth: int) -> list[str]:
-    lead = " " * column
-    if depth and draw.random() < 0.4:
-        lines = [line for _ in range(draw.randint(1, 3)) for line in _generate_pair(draw, column + 2, depth - 1)]
-        lines[0] = lead + "- " + lines[0][column + 2 :]
+def _generate_item(rng: _DocumentRandom, column: int, depth: int) -> list[str]:
+    indent = " " * column
+    if depth and rng.random() < 0.4:
+        lines = [line for _ in range(rng.randint(1, 3)) for line in _generate_pair(rng, column + 2, depth - 1)]
+        lines[0] = indent + "- " + lines[0][column + 2 :]
         return lines
-    return f"{lead}- {_generate_scalar(draw, column)}".split("\n")
+    return f"{indent}- {_generate_scalar(rng, column)}".split("\n")
 
 
-def _corrupt(draw: _DocumentRandom, source: str) -> str:
-    place = draw.randint(0, len(source))
-    kind = draw.randrange(4)
+def _corrupt(rng: _DocumentRandom, source: str) -> str:
+    offset = rng.randint(0, len(source))
+    kind = rng.randrange(4)
     if kind == 0:
-        return source[:place] + source[place + draw.randint(1, 3) :]
+        return source[:offset] + source[offset + rng.randint(1, 3) :]
     if kind == 1:
         lines = source.split("\n")
-        line = draw.randrange(len(lines))
-        return "\n".join([*lines[:line], draw.choice(lines), *lines[line:]])
+        line = rng.randrange(len(lines))
+        return "\n".join([*lines[:line], rng.choice(lines), *lines[line:]])
     if kind == 2:
         lines = source.split("\n")
-        del lines[draw.randrange(len(lines))]
+        del lines[rng.randrange(len(lines))]
         return "\n".join(lines)
-    piece = draw.choice(
+    fragment = rng.choice(
         ('"', "'", "[", "{", "}", "]", ":", "\n", "\n\n", "- ", "? ", "#", "|", "&x ", "*x", "\r", "\t", "%")
     )
-    return source[:place] + piece + source[place:]
+    return source[:offset] + fragment + source[offset:]

@@ -64,7 +64,7 @@ def test_a_second_run_parses_nothing_and_says_the_same(product: Product, trees: 
     second = sync(product, trees)
     assert parsed == []
     assert [node["undeclared"] for node in second["nodes"]] == [[], [], ["extra.yaml"]]
-    assert "stands twice" in str(second["nodes"][2]["notes"])
+    assert "duplicate key" in str(second["nodes"][2]["notes"])
     assert [node["fqdn"] for node in second["nodes"]] == [f"node-{node}.example.com" for node in "123"]
     plan = product("plan", "--env", 5, "--from", trees, "--format", "json")
     assert parsed == []

@@ -1,4 +1,4 @@
-"""Every class of fault that people met with YAML between Ruby and Python (cases Y), each as Ruby has it."""
+"""Known YAML incompatibilities between Ruby and Python (cases Y01 to Y20). We follow Ruby in each."""
 
 from __future__ import annotations
 
@@ -19,34 +19,34 @@ def read(text: str) -> dict[str, Any]:
     return dict(HieraReader().read(text.encode()).values)
 
 
-def refused(text: str | bytes) -> UnreadableDocumentError:
-    with pytest.raises(UnreadableDocumentError) as caught:
+def read_error(text: str | bytes) -> UnreadableDocumentError:
+    with pytest.raises(UnreadableDocumentError) as excinfo:
         HieraReader().read(text.encode() if isinstance(text, str) else text)
-    return caught.value
+    return excinfo.value
 
 
-def as_ruby(ruby: RubyOracle, values: dict[str, Any]) -> bool:
+def round_trips_through_ruby(ruby: RubyOracle, values: dict[str, Any]) -> bool:
     return bool(ruby.read_one(render_new_file(values)) == encode_ruby_value(values))
 
 
-def test_y01_a_mac_address_of_digits_is_a_string_both_ways(ruby: RubyOracle) -> None:
-    found = read("mac: 52:54:00:12:34:56\n")
-    assert found == {"mac": "52:54:00:12:34:56"}
-    assert as_ruby(ruby, found)
+def test_y01_all_digit_mac_address_is_a_string(ruby: RubyOracle) -> None:
+    values = read("mac: 52:54:00:12:34:56\n")
+    assert values == {"mac": "52:54:00:12:34:56"}
+    assert round_trips_through_ruby(ruby, values)
 
 
-def test_y02_base_60_is_what_psych_gives() -> None:
+def test_y02_base_60_numbers_match_psych() -> None:
     text = "a: 1:30\nb: 49100:22\nc: 1:30.5\nd: 10:10:10:10:10:10:10:10\n"
     assert is_json_equal(read(text), {"a": 5400, "b": 176761320, "c": 5430.0, "d": "10:10:10:10:10:10:10:10"})
 
 
-def test_y03_commas_go_from_digits_and_such_a_string_is_quoted(ruby: RubyOracle) -> None:
+def test_y03_digits_with_commas_are_an_integer_unless_quoted(ruby: RubyOracle) -> None:
     assert is_json_equal(read("ports: 6800,8080\n"), {"ports": 68008080})
     assert render_new_file({"a": "1,000"}) == b'---\na: "1,000"\n'
-    assert as_ruby(ruby, {"a": "1,000"})
+    assert round_trips_through_ruby(ruby, {"a": "1,000"})
 
 
-def test_y04_symbols_stay_symbols_and_strings_with_a_colon_strings(ruby: RubyOracle) -> None:
+def test_y04_symbols_and_colon_strings_keep_their_types(ruby: RubyOracle) -> None:
     raw = b":merge_behavior: :deeper\n:hierarchy:\n  - :a\nplain: x\n"
     document = HieraReader().read(raw)
     assert document.values == {":merge_behavior": ":deeper", ":hierarchy": [":a"], "plain": "x"}
@@ -55,15 +55,15 @@ def test_y04_symbols_stay_symbols_and_strings_with_a_colon_strings(ruby: RubyOra
         ":hierarchy": {"key": "symbol", "value": {"each": "symbol"}},
     }
     target = {**document.values, ":merge_behavior": ":native", ":hierarchy": [":a", ":b c"], "plain": ":99"}
-    answer = ruby.read_one(rewrite_document(document, target).raw)
-    assert answer["h"] == [
+    ruby_value = ruby.read_one(rewrite_document(document, target).raw)
+    assert ruby_value["h"] == [
         [{"y": "merge_behavior"}, {"y": "native"}],
         [{"y": "hierarchy"}, {"a": [{"y": "a"}, {"y": "b c"}]}],
         [{"s": "plain"}, {"s": ":99"}],
     ]
 
 
-def test_y05_a_symbol_s_tag_is_read_and_every_other_refused_by_name_and_line() -> None:
+def test_y05_symbol_tags_are_accepted_and_other_tags_rejected() -> None:
     document = HieraReader().read(b"a: !ruby/sym b\nb: !ruby/symbol 'c d'\n")
     assert document.values == {"a": ":b", "b": ":c d"}
     for tag, value in (
@@ -75,11 +75,11 @@ def test_y05_a_symbol_s_tag_is_read_and_every_other_refused_by_name_and_line() -
         ("tag:yaml.org,2002:omap", "[a: 1]"),
         ("tag:yaml.org,2002:python/tuple", "[1]"),
     ):
-        error = refused(f"a: 1\nc: 2\nd: !<{tag}> {value}\n")
+        error = read_error(f"a: 1\nc: 2\nd: !<{tag}> {value}\n")
         assert (error.line, tag in error.message, "key d" in error.message) == (3, True, True)
 
 
-def test_y05_core_tags_mean_what_psych_makes_of_them(ruby: RubyOracle) -> None:
+def test_y05_core_tags_match_psych(ruby: RubyOracle) -> None:
     text = (
         b"a: !!str 1\nb: !!int '5'\nc: !!float 1\nd: ! \"12\"\ne: !!bool 'yes'\nf: !!null x\ng: !!map {a: !!seq [1]}\n"
     )
@@ -91,7 +91,7 @@ def test_y05_core_tags_mean_what_psych_makes_of_them(ruby: RubyOracle) -> None:
 
 def test_y06_a_bare_equals_sign_is_a_string(ruby: RubyOracle) -> None:
     assert read("op: =\n=: 1\n") == {"op": "=", "=": 1}
-    assert as_ruby(ruby, {"op": "=", "=": 1})
+    assert round_trips_through_ruby(ruby, {"op": "=", "=": 1})
 
 
 def test_y07_types_follow_psych_and_unchanged_text_stays() -> None:
@@ -101,44 +101,57 @@ def test_y07_types_follow_psych_and_unchanged_text_stays() -> None:
     assert rewrite_document(document, {**document.values, "k": 2}).raw == raw.replace(b"k: 1", b"k: 2")
 
 
-def test_y09_a_repeated_key_is_reported_with_both_lines(ruby: RubyOracle) -> None:
+def test_y09_duplicate_key_is_reported_with_both_lines(ruby: RubyOracle) -> None:
     text = "a: 1\n" + "".join(f"k{number}: x\n" for number in range(299)) + "a: 2\n"
     document = HieraReader().read(text.encode())
     assert document.values["a"] == 2
-    assert document.warnings == ("key a stands twice, in lines 1 and 301; the last one counts",)
+    (warning,) = document.warnings
+    assert "key a on lines 1 and 301" in warning
     assert ruby.read_one(text.encode()) == encode_ruby_value(dict(document.values))
     assert next(iter(document.values)) == "a"
 
 
-def test_y09_repeats_below_are_reported_too_and_merge_keys_are_none() -> None:
+def test_y09_nested_duplicates_are_reported_but_merged_keys_are_not() -> None:
     text = "b: &b {x: 1}\nc:\n  d: 1\n  e:\n    - f: 1\n      f: 2\n  d: 3\ng:\n  <<: *b\n  x: 2\n"
-    assert HieraReader().read(text.encode()).warnings == (
-        "key c.e.0.f stands twice, in lines 5 and 6; the last one counts",
-        "key c.d stands twice, in lines 3 and 7; the last one counts",
-    )
+    first_warning, second_warning = HieraReader().read(text.encode()).warnings
+    assert "key c.e.0.f on lines 5 and 6" in first_warning
+    assert "key c.d on lines 3 and 7" in second_warning
 
 
-def test_y12_strings_come_back_as_the_same_strings(ruby: RubyOracle) -> None:
-    odd = ["0,", ":1", "2016-3-1", "1:2:3.5", "😀", "a\x85b", "\u2028", "trailing ", "w" * 200, "word " * 200, "\n", ""]
-    assert as_ruby(ruby, {"list": odd, **{text: text for text in odd}})
+def test_y12_unusual_strings_round_trip(ruby: RubyOracle) -> None:
+    strings = [
+        "0,",
+        ":1",
+        "2016-3-1",
+        "1:2:3.5",
+        "😀",
+        "a\x85b",
+        "\u2028",
+        "trailing ",
+        "w" * 200,
+        "word " * 200,
+        "\n",
+        "",
+    ]
+    assert round_trips_through_ruby(ruby, {"list": strings, **{text: text for text in strings}})
 
 
-def test_y14_keys_that_json_has_one_of_are_refused() -> None:
-    error = refused('a: 1\nvlans: {1: a, "1": b}\n')
+def test_y14_keys_that_collide_in_json_are_rejected() -> None:
+    error = read_error('a: 1\nvlans: {1: a, "1": b}\n')
     assert (error.line, "line 2" in error.message, "1" in error.message) == (2, True, True)
-    error = refused('a: 1\nvlans:\n  1: a\n\n  "1": b\n')
-    assert (error.line, "stands in line 3" in error.message) == (5, True)
-    assert refused("1: a\n'1': b\n").line == 2
-    assert refused(":a: 1\n':a': 2\n").line == 2
+    error = read_error('a: 1\nvlans:\n  1: a\n\n  "1": b\n')
+    assert (error.line, "line 3" in error.message) == (5, True)
+    assert read_error("1: a\n'1': b\n").line == 2
+    assert read_error(":a: 1\n':a': 2\n").line == 2
 
 
 @pytest.mark.parametrize("key", ["true", "~", "1.5", "? [1, 2]\n ", "? {a: 1}\n ", "on"])
-def test_y14_keys_that_json_cannot_carry_are_refused(key: str) -> None:
-    error = refused(f"a: 1\nb:\n  c: 2\n  {key}: x\n")
+def test_y14_keys_that_json_cannot_represent_are_rejected(key: str) -> None:
+    error = read_error(f"a: 1\nb:\n  c: 2\n  {key}: x\n")
     assert (error.line, "key b" in error.message) == (4, True)
 
 
-def test_y14_integer_keys_get_their_type_back(ruby: RubyOracle) -> None:
+def test_y14_integer_keys_keep_their_type(ruby: RubyOracle) -> None:
     raw = b"vlans: {1: a, 2: {x: 1}}\nmixed: {1: a, b: c}\n5: top\n"
     document = HieraReader().read(raw)
     assert document.values == {"vlans": {"1": "a", "2": {"x": 1}}, "mixed": {"1": "a", "b": "c"}, "5": "top"}
@@ -153,42 +166,42 @@ def test_y14_integer_keys_get_their_type_back(ruby: RubyOracle) -> None:
 @pytest.mark.parametrize(
     "text", ["", "# x", "# x\n", "\n\n", "---", "--- ", "---\n# x\n", "---\n...\n", "\ufeff", "\ufeff# x\n"]
 )
-def test_y17_a_file_without_data_reads_as_no_keys_and_keeps_its_comments(text: str) -> None:
+def test_y17_empty_file_has_no_keys_and_keeps_its_comments(text: str) -> None:
     document = HieraReader().read(text.encode())
     assert (document.values, document.to_json_bytes(), document.warnings) == ({}, b"{}", ())
-    result = rewrite_document(document, {"b": 1})
-    assert read(result.raw.decode().removeprefix("\ufeff")) == {"b": 1}
-    assert ("# x" in text) == ("# x" in result.raw.decode())
-    assert rewrite_document(HieraReader().read(result.raw), {}, result.original_texts).raw == text.encode()
+    rewrite = rewrite_document(document, {"b": 1})
+    assert read(rewrite.raw.decode().removeprefix("\ufeff")) == {"b": 1}
+    assert ("# x" in text) == ("# x" in rewrite.raw.decode())
+    assert rewrite_document(HieraReader().read(rewrite.raw), {}, rewrite.original_texts).raw == text.encode()
 
 
-def test_y17_several_documents_are_refused() -> None:
-    error = refused("a: 1\n---\nb: 2\n")
-    assert (error.line, "second document" in error.message) == (2, True)
+def test_y17_multiple_documents_are_rejected() -> None:
+    error = read_error("a: 1\n---\nb: 2\n")
+    assert (error.line, "second YAML document" in error.message) == (2, True)
 
 
 @pytest.mark.parametrize(
     ("text", "kind"), [("- a\n", "a list"), ("a\n", "a single value"), ("--- ~\n", "a single value"), ("12", "single")]
 )
-def test_u19_a_document_that_is_no_mapping_is_refused(text: str, kind: str) -> None:
-    assert kind in refused("# c\n" + text).message
-    assert refused("# c\n" + text).line == 2
+def test_u19_non_mapping_document_is_rejected(text: str, kind: str) -> None:
+    assert kind in read_error("# c\n" + text).message
+    assert read_error("# c\n" + text).line == 2
 
 
 @pytest.mark.parametrize("path", ["../astute.yaml", "fuel/cluster/16/astute.yaml", "/etc/astute.yaml", "astute.yaml"])
-def test_a_flattened_link_is_hinted_at(path: str) -> None:
-    assert "symbolic link" in str(refused(path))
-    assert "symbolic link" not in str(refused("a b"))
-    assert "symbolic link" not in str(refused(path + "\n"))
+def test_flattened_symlink_gets_a_hint(path: str) -> None:
+    assert "symbolic link" in str(read_error(path))
+    assert "symbolic link" not in str(read_error("a b"))
+    assert "symbolic link" not in str(read_error(path + "\n"))
 
 
-def test_y18_numbers_that_json_lacks_are_refused_with_the_key() -> None:
-    error = refused("a:\n  b:\n    - 1\n    - ratio: .nan\n")
+def test_y18_nan_and_infinity_are_rejected() -> None:
+    error = read_error("a:\n  b:\n    - 1\n    - ratio: .nan\n")
     assert (error.line, "key a.b.1.ratio" in error.message) == (4, True)
-    assert refused("a: -.inf\n").line == 1
+    assert read_error("a: -.inf\n").line == 1
 
 
-def test_y19_tabs_line_ends_and_encodings(ruby: RubyOracle) -> None:
+def test_y19_tabs_newlines_and_encodings(ruby: RubyOracle) -> None:
     assert read("a:\t1\n") == {"a": 1}
     crlf = b"a: 1\r\nb:\r\n  c: x\r\n"
     document = HieraReader().read(crlf)
@@ -196,13 +209,13 @@ def test_y19_tabs_line_ends_and_encodings(ruby: RubyOracle) -> None:
     assert rewrite_document(document, document.values).raw == crlf
     assert rewrite_document(document, {**document.values, "a": {"x": 1}}).raw == b"a:\r\n  x: 1\r\nb:\r\n  c: x\r\n"
     assert read("a: 1\rb: 2\r") == {"a": 1, "b": 2}
-    error = refused("a: 1\nb: ü\n".encode("latin-1"))
+    error = read_error("a: 1\nb: ü\n".encode("latin-1"))
     assert (error.line, "offset 8" in error.message) == (2, True)
     assert "error" in ruby.read(["b: ü\n".encode("latin-1")])[0]
-    assert refused("a: 1\n".encode("utf-16")).line == 1
+    assert read_error("a: 1\n".encode("utf-16")).line == 1
 
 
-def test_y20_no_error_holds_a_value() -> None:
+def test_y20_errors_do_not_reveal_values() -> None:
     secret = "CANARY-7f3"
     for text in (
         f"password: !foo {secret}\n",
@@ -217,20 +230,20 @@ def test_y20_no_error_holds_a_value() -> None:
         f"a: |\n   {secret}\n  {secret}\n",
         f"a: {secret}: b\n",
     ):
-        error = refused(text)
+        error = read_error(text)
         assert secret not in f"{error!s} {error!r} {error.__cause__} {error.__context__}", text
 
 
-def test_t06_nul_is_refused() -> None:
-    error = refused('a: 1\nb:\n  - "x\\0y"\n')
+def test_t06_nul_is_rejected() -> None:
+    error = read_error('a: 1\nb:\n  - "x\\0y"\n')
     assert (error.line, "NUL" in error.message, "key b.0" in error.message) == (3, True, True)
-    assert refused("a: x\0y\n").line == 1
-    assert refused('"a\\0": 1\n').line == 1
+    assert read_error("a: x\0y\n").line == 1
+    assert read_error('"a\\0": 1\n').line == 1
     with pytest.raises(DocumentError, match="NUL"):
         render_new_file({"a": ["x\0"]})
 
 
-def test_dates_and_times_travel_as_iso_text_and_come_back(ruby: RubyOracle) -> None:
+def test_dates_and_times_round_trip_as_iso_strings(ruby: RubyOracle) -> None:
     raw = b"d: 2016-1-1\nt: 2016-01-01 10:00:00 +2\nl: [2016-01-01T10:00:00Z]\n2016-02-03: x\n"
     document = HieraReader().read(raw)
     assert document.values == {
@@ -253,28 +266,28 @@ def test_dates_and_times_travel_as_iso_text_and_come_back(ruby: RubyOracle) -> N
     ]
 
 
-def test_merge_keys_in_ruby_s_order(ruby: RubyOracle) -> None:
+def test_merge_keys_follow_ruby_precedence(ruby: RubyOracle) -> None:
     text = (
         "b: &b {x: 1, y: 2}\nc: &c {x: 3, z: 4}\na: {x: 9, <<: *b}\nd: {<<: *b, x: 9}\ne: {<<: [*b, *c], w: 0}\n"
         "f: {<<: 5}\ng: {'<<': {q: 1}}\nh: {!!str <<: {q: 1}}\ni: [<<]\nj: <<\nk: {<<: [1]}\nl: &l [*b]\nm: {<<: *l}\n"
     )
-    found = read(text)
-    assert ruby.read_one(text.encode()) == encode_ruby_value(found)
-    assert found["a"] == {"x": 1, "y": 2}
-    assert list(found["e"].items()) == [("x", 1), ("z", 4), ("y", 2), ("w", 0)]
-    assert as_ruby(ruby, found)
+    values = read(text)
+    assert ruby.read_one(text.encode()) == encode_ruby_value(values)
+    assert values["a"] == {"x": 1, "y": 2}
+    assert list(values["e"].items()) == [("x", 1), ("z", 4), ("y", 2), ("w", 0)]
+    assert round_trips_through_ruby(ruby, values)
 
 
-def test_large_integers_are_carried_as_far_as_python_writes_them(ruby: RubyOracle) -> None:
-    big = int("9" * 4300)
-    assert read(f"a: {big}\n") == {"a": big}
-    assert as_ruby(ruby, {"a": big, "b": -big})
-    assert refused("a: " + "9" * 4301).line == 1
+def test_integers_are_supported_up_to_the_digit_limit(ruby: RubyOracle) -> None:
+    largest = int("9" * 4300)
+    assert read(f"a: {largest}\n") == {"a": largest}
+    assert round_trips_through_ruby(ruby, {"a": largest, "b": -largest})
+    assert read_error("a: " + "9" * 4301).line == 1
     with pytest.raises(DocumentError, match="digits"):
         render_new_file({"a": 10**4300})
 
 
-def test_json_form_is_the_values_in_file_order() -> None:
+def test_json_form_keeps_file_order() -> None:
     document = HieraReader().read(b"b: 1\na: {z: [1.0, ~], y: \xc3\xa9}\n")
     assert document.to_json_bytes() == b'{"b":1,"a":{"z":[1.0,null],"y":"\\u00e9"}}' == dumps(document.values).encode()
     assert json.loads(document.to_json_bytes()) == document.values

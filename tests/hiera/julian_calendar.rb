@@ -1,5 +1,4 @@
-# Psych 5 reads dates by the Gregorian calendar alone. On the nodes, whose Psych is older, October 1582 lacks ten days and
-# 1500-02-29 is a day: here too, whichever Psych the tests run with.
+# Make Psych 5 parse dates like the older Psych on nodes, which uses the Julian calendar before October 1582.
 require 'date'
 require 'psych'
 

@@ -1,4 +1,4 @@
-"""The JSON form of what JSON lacks, and the way back (U19, decision "What JSON lacks")."""
+"""Converting Ruby-only types to JSON and back (U19)."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ TIME = RubyScalar("time", "2016-01-31T10:00:00.5+02:00")
 
 
 @pytest.mark.parametrize(
-    ("value", "form", "marks"),
+    ("value", "json_value", "marks"),
     [
         (1, 1, None),
         ("x", "x", None),
@@ -40,14 +40,14 @@ TIME = RubyScalar("time", "2016-01-31T10:00:00.5+02:00")
         ),
     ],
 )
-def test_tells_form_and_marks(value: Any, form: Any, marks: Any) -> None:
-    assert to_json(value) == (form, marks)
-    assert restore_types(form, marks) == value
+def test_json_form_and_marks(value: Any, json_value: Any, marks: Any) -> None:
+    assert to_json(value) == (json_value, marks)
+    assert restore_types(json_value, marks) == value
     assert json.loads(json.dumps(marks)) == marks
 
 
 @pytest.mark.parametrize(
-    ("kind", "text", "special"),
+    ("kind", "text", "is_canonical"),
     [
         ("symbol", ":a b", True),
         ("symbol", ":", True),
@@ -71,8 +71,8 @@ def test_tells_form_and_marks(value: Any, form: Any, marks: Any) -> None:
         ("unknown", "x", False),
     ],
 )
-def test_a_text_gets_its_type_if_it_is_that_type_s_own(kind: Any, text: str, special: bool) -> None:
-    expected: object = RubyScalar(kind, text) if special else text
+def test_only_canonical_text_gets_its_type(kind: Any, text: str, is_canonical: bool) -> None:
+    expected: object = RubyScalar(kind, text) if is_canonical else text
     assert restore_key_type(text, kind) == expected
     if kind != "integer":
         assert restore_types([text], {"each": kind}) == [expected]
@@ -93,12 +93,12 @@ def test_new_keys_and_items_take_the_type_that_all_siblings_share() -> None:
 
 
 @pytest.mark.parametrize("keys", [("1", RubyScalar("integer", "1")), (":s", SYMBOL), (DATE, "2016-01-31")])
-def test_two_keys_with_one_text_are_a_collision(keys: tuple[Any, Any]) -> None:
+def test_keys_with_the_same_json_form_collide(keys: tuple[Any, Any]) -> None:
     with pytest.raises(KeyCollisionError):
         to_json({"a": [dict.fromkeys(keys, 0)]})
 
 
-@given(st.recursive(st.none() | st.text(), lambda inner: st.lists(inner) | st.dictionaries(st.text(), inner)))
+@given(st.recursive(st.none() | st.text(), lambda children: st.lists(children) | st.dictionaries(st.text(), children)))
 def test_marks_that_do_not_fit_change_nothing(value: Any) -> None:
     for marks in (
         "symbol",
@@ -109,17 +109,17 @@ def test_marks_that_do_not_fit_change_nothing(value: Any) -> None:
         ["x"],
         {"keys": 1},
     ):
-        back, _ = to_json(restore_types(value, marks))
-        assert back == value
+        round_tripped, _ = to_json(restore_types(value, marks))
+        assert round_tripped == value
 
 
 TREES = st.recursive(
     st.sampled_from([SYMBOL, DATE, TIME]) | st.integers() | st.text() | st.none(),
-    lambda inner: (
-        st.lists(inner, max_size=4)
+    lambda children: (
+        st.lists(children, max_size=4)
         | st.dictionaries(
             st.text(alphabet="ab", min_size=1) | st.sampled_from([SYMBOL, RubyScalar("integer", "7")]),
-            inner,
+            children,
             max_size=4,
         )
     ),
@@ -127,6 +127,6 @@ TREES = st.recursive(
 
 
 @given(TREES)
-def test_every_tree_comes_back(tree: Any) -> None:
-    form, marks = to_json(tree)
-    assert restore_types(json.loads(json.dumps(form)), json.loads(json.dumps(marks))) == tree
+def test_every_tree_round_trips(tree: Any) -> None:
+    json_value, marks = to_json(tree)
+    assert restore_types(json.loads(json.dumps(json_value)), json.loads(json.dumps(marks))) == tree
