@@ -79,7 +79,7 @@ def find_path_problem(path: str) -> str | None:
         try:
             path_template.parse(path)
         except ValueError as error:
-            problem = str(error)
+            problem = f"is malformed: {error}"
     return problem
 
 

@@ -46,9 +46,9 @@ def parse(text: str) -> PathTemplate:
     parts = _PLACEHOLDER.split(text)
     for name in parts[1::2]:
         if not _VARIABLE.fullmatch(name):
-            raise ValueError(f"contains %{{{name}}}, which is not a variable; Hiera functions are not supported here")
+            raise ValueError(f"%{{{name}}} is not a variable; Hiera functions are not supported here")
     if any("%{" in literal for literal in parts[::2]):
-        raise ValueError("has an unclosed placeholder")
+        raise ValueError("a placeholder is not closed")
     return PathTemplate(tuple(parts))
 
 

@@ -89,7 +89,7 @@ def test_repeated_entry_is_ignored() -> None:
         ("a\x00b", "control characters"),
         ("a\\b", "backslash"),
         ("override/%{fqdn}", "a path with placeholders needs a name"),
-        ("x=override/%{fqdn", "unclosed placeholder"),
+        ("x=override/%{fqdn", "not closed"),
         ("x=%{hiera('y')}", "not a variable"),
         ("p=plugins/*", "family cannot have a name"),
         ("a*b", "only as its last segment"),

@@ -219,7 +219,7 @@ def test_what_is_not_followed_of_it_is_said(product: Product, trees: Path) -> No
     for more in ((), ("--from", trees)):
         done = product("lookup", "debug", "--env", 5, "--node", 2, *more)
         assert done.out == "true\n"
-        assert "hiera.yaml of node 2: the backend eyaml is not followed" in done.err
+        assert "hiera.yaml of node 2: the backend eyaml is ignored" in done.err
 
 
 @pytest.mark.parametrize(

@@ -38,9 +38,9 @@ def test_a_missing_directory_is_named(product: Product, tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("flag", "value", "said"),
     [
-        ("--data-sources", "more,**", "data_sources has a bad entry '**'"),
-        ("--data-sources", "a=x,a=y", "data_sources has a bad entry 'a=y'"),
-        ("--levels", "cluster=all,nodes=%{uid", "nodes=%{uid can't be read: a placeholder isn't closed"),
+        ("--data-sources", "more,**", "invalid data_sources entry '**'"),
+        ("--data-sources", "a=x,a=y", "invalid data_sources entry 'a=y'"),
+        ("--levels", "cluster=all,nodes=%{uid", "nodes=%{uid can't be read: a placeholder is not closed"),
     ],
 )
 def test_a_setting_that_no_node_can_have_is_said_once(
