@@ -1,9 +1,9 @@
-# The three tasks that Astute runs on the master. Why they are tied in like this: docs/decisions/tasks-in-the-graph.md.
-# No braces but {CLUSTER_ID} in `cmd`: with another one Nailgun leaves the whole text unexpanded.
-# Each name in a relation is a task's in every release: Nailgun can't draw a graph in which `requires` or `required_for`
-# names a task that isn't there. Only the cross relations take expressions.
+# Astute runs three tasks on the master. docs/decisions/tasks-in-the-graph.md explains their position in the graph.
+# `cmd` must contain no braces except {CLUSTER_ID}, or Nailgun expands nothing in it.
+# `requires` and `required_for` must name tasks that exist in every release, or Nailgun cannot draw the graph.
+# Only the cross relations accept regular expressions.
 
-# Before the deployment: what `hiera` and `globals` are about to read is the effective data already.
+# Before the deployment, so that `hiera` and `globals` read the effective data.
 - id: upload_data_to_configdb_pre
   type: shell
   version: 2.1.0
@@ -16,7 +16,7 @@
     retries: 2
     timeout: 1800
 
-# Between `globals` on every node and everything that is deployed.
+# After `globals` on every node, and before all other deployment tasks.
 - id: upload_data_to_configdb
   type: shell
   version: 2.1.0
@@ -25,7 +25,7 @@
   required_for: [deploy_end]
   cross-depends:
     - name: globals
-    # What writes the nodes' settings: the first one in Fuel 9, the others from Fuel 10 on.
+    # The tasks that write the nodes' settings: the first in Fuel 9, the others in Fuel 10 and later.
     - name: /^(upload_configuration|upload_node_configuration|copy_cluster_configuration)$/
   cross-depended-by:
     - name: logging
@@ -35,7 +35,7 @@
     retries: 2
     timeout: 1800
 
-# At the end: files that the deployment itself wrote.
+# At the end, for the files that the deployment wrote.
 - id: upload_data_to_configdb_post
   type: shell
   version: 2.1.0
@@ -48,8 +48,8 @@
     retries: 2
     timeout: 1800
 
-# On nodes, and off unless it is switched on: Hiera asks ConfigDB once `upload_data_to_configdb` is done; while a
-# deployment writes and uploads the nodes' settings, they read their files. docs/hiera.md.
+# The optional Hiera backend (docs/hiera.md). Nodes read their files while a deployment writes and uploads the
+# settings, and query ConfigDB once `upload_data_to_configdb` has finished.
 #
 # This task precedes `plugins_rsync`, which would otherwise get the previous deployment's plugins from ConfigDB.
 # changed() is also true for new, failed and forced nodes, whose history Nailgun ignores. So the node decides: only

@@ -1,8 +1,8 @@
-# What the environment's settings in the Fuel UI show. docs/plugin.md says what each does.
-# Nowhere in this file, nor in a value that its expressions let through, is there a brace: Fuel 9.0 would fail on it.
-# What has no meaning at the moment is hidden, and hidden fields are not checked.
-# Patterns begin with ^ and end in (?![\s\S]), "nothing follows": the browser checks them in JavaScript, Nailgun by a search
-# in Python. There $ lets a line break through, and \Z would be a letter in JavaScript.
+# The plugin's settings in the Fuel UI (docs/plugin.md).
+# Fuel 9.0 fails on braces, so neither this file nor any value that its patterns accept may contain one.
+# Fields that do not apply are hidden. Fuel does not validate hidden fields.
+# Patterns end in (?![\s\S]) because they run in both JavaScript and Python: in Python $ accepts a trailing newline, and
+# JavaScript has no \Z.
 attributes:
   metadata:
     group: other
@@ -10,27 +10,27 @@ attributes:
     weight: 90
     toggleable: true
     # Do not set `enabled` here: Nailgun would copy it over the real state in the deployment data.
-    # Data sources that add to the product's own list; one that begins with - takes one out.
+    # Additional data sources. A name that starts with - removes a default one.
     data_sources: []
-    # Paths on nodes where files may be written, in place of the product's own list; [] is that list.
+    # The paths on nodes where files may be written. An empty list selects the defaults.
     writable: []
-    # What a master always has.
+    # The same on every master.
     keystone_port: '5000'
     nailgun_port: '8443'
     interface: public
 
   configdb:
     type: radio
-    label: Where ConfigDB is
+    label: ConfigDB location
     weight: 10
     value: catalog
     values:
       - data: catalog
-        label: As Keystone's catalog says
-        description: The endpoint of type "config"; without one, /api/v1/config on this master.
+        label: From the Keystone catalog
+        description: The endpoint of type "config" or, if there is none, /api/v1/config on this master.
       - data: url
-        label: At an address
-        description: Give the address below.
+        label: At a URL
+        description: Enter the URL below.
       - data: embedded
         label: On this master, without a service
         description: A database in the plugin's state directory. Nothing else needs to be installed.
@@ -39,12 +39,12 @@ attributes:
         action: hide
   configdb_url:
     type: text
-    label: ConfigDB's address
+    label: ConfigDB URL
     weight: 20
     value: ''
     regex:
       source: '^https?://[^\s\x00-\x1f\x7f\x7b\x7d]+(?![\s\S])'
-      error: 'Give an address like https://configdb.example.com:8082'
+      error: 'Enter a URL such as https://configdb.example.com:8082'
     restrictions:
       - condition: "settings:configdb-sync.metadata.enabled != true"
         action: hide
@@ -53,13 +53,13 @@ attributes:
 
   auth_url:
     type: text
-    label: Keystone's address
-    description: Empty for this master's own Keystone.
+    label: Keystone URL
+    description: Leave it empty to use this master's Keystone.
     weight: 30
     value: ''
     regex:
       source: '^(https?://[^\s\x00-\x1f\x7f\x7b\x7d]+)?(?![\s\S])'
-      error: 'Give an address like http://10.20.0.2:5000, or nothing'
+      error: 'Enter a URL such as http://10.20.0.2:5000, or leave it empty'
     restrictions: *off
   username:
     type: text
@@ -69,19 +69,19 @@ attributes:
       login is in /etc/configdb-sync/settings.yaml.
     weight: 40
     value: ''
-    regex: &word {source: '^[^\s\x00-\x1f\x7f\x7b\x7d]*(?![\s\S])', error: No spaces and no braces}
+    regex: &word {source: '^[^\s\x00-\x1f\x7f\x7b\x7d]*(?![\s\S])', error: Spaces and braces are not allowed}
     restrictions: *off
   password:
     type: password
     label: Password
     description: >-
-      Fuel writes it in clear into a file on every node. Leave it empty and put it into
-      /etc/configdb-sync/settings.yaml on the master if that must not be.
+      Fuel writes it in plain text to a file on every node. To avoid that, leave it empty and set it in
+      /etc/configdb-sync/settings.yaml on the master.
     weight: 50
     value: ''
     regex: &text
       source: '^([^\s\x00-\x1f\x7f\x7b\x7d]([^\x00-\x1f\x7f\x7b\x7d]*[^\s\x00-\x1f\x7f\x7b\x7d])?)?(?![\s\S])'
-      error: No braces, and no blanks at the ends
+      error: Braces and leading or trailing spaces are not allowed
     restrictions: *off
   project:
     type: text
@@ -90,7 +90,7 @@ attributes:
     value: services
     regex:
       source: '^[^\s\x00-\x1f\x7f\x7b\x7d]([^\x00-\x1f\x7f\x7b\x7d]*[^\s\x00-\x1f\x7f\x7b\x7d])?(?![\s\S])'
-      error: 'Give a name without braces, and no blanks at its ends'
+      error: 'Enter a name without braces or leading or trailing spaces'
     restrictions: *off
   domain:
     type: text
@@ -103,7 +103,7 @@ attributes:
   region:
     type: text
     label: Region
-    description: Empty for any.
+    description: Leave it empty to accept any region.
     weight: 70
     value: ''
     regex: *word
@@ -116,13 +116,13 @@ attributes:
     restrictions: *off
   ca_file:
     type: text
-    label: Certificate authorities
-    description: A file on the master, for certificates of your own. Empty for the usual authorities.
+    label: CA bundle
+    description: A file on the master. Leave it empty to use the system's CA certificates.
     weight: 90
     value: ''
     regex:
       source: '^(/([^\x00-\x1f\x7f\x7b\x7d]*[^\s\x00-\x1f\x7f\x7b\x7d])?)?(?![\s\S])'
-      error: 'Give the path of a file on the master, or nothing'
+      error: 'Enter the absolute path of a file on the master, or leave it empty'
     restrictions:
       - condition: "settings:configdb-sync.metadata.enabled != true"
         action: hide
@@ -132,39 +132,39 @@ attributes:
   tenant:
     type: text
     label: Tenant
-    description: Owner of this environment's data, when it is first uploaded.
+    description: Becomes the owner of this environment's data on the first upload.
     weight: 100
     value: admin
     regex:
       source: '^[^\s/\x00-\x1f\x7f\x7b\x7d]([^/\x00-\x1f\x7f\x7b\x7d]*[^\s/\x00-\x1f\x7f\x7b\x7d])?(?![\s\S])'
-      error: 'Give a name without slashes and braces, and no blanks at its ends'
+      error: 'Enter a name without slashes, braces, or leading or trailing spaces'
     restrictions: *off
   parallel:
     type: text
-    label: Nodes worked on at once
+    label: Nodes processed in parallel
     weight: 110
     value: '4'
-    regex: {source: '^([1-9]|[1-5][0-9]|6[0-4])(?![\s\S])', error: Give a whole number from 1 to 64}
+    regex: {source: '^([1-9]|[1-5][0-9]|6[0-4])(?![\s\S])', error: Enter an integer from 1 to 64}
     restrictions: *off
   unsafe_share:
     type: text
-    label: Share of its keys that a file may lose in one run
-    description: What would take more is withheld until it is approved on the master.
+    label: Largest fraction of a file's keys that one sync may remove
+    description: Larger removals are withheld until you approve them on the master.
     weight: 120
     value: '0.5'
-    regex: {source: '^(0(\.[0-9]+)?|1(\.0+)?)(?![\s\S])', error: Give a number from 0 to 1}
+    regex: {source: '^(0(\.[0-9]+)?|1(\.0+)?)(?![\s\S])', error: Enter a number from 0 to 1}
     restrictions: *off
   page_url:
     type: text
     label: Status page
     description: >-
-      Where the status page is served for your browser, such as https://10.20.0.2:8083. The dashboard of this
-      environment then leads there. Empty for none.
+      The URL of the status page, such as https://10.20.0.2:8083. If it is set, the dashboard of this environment
+      links to it.
     weight: 125
     value: ''
     regex:
       source: '^(https?://[^\s\x00-\x1f\x7f\x7b\x7d]+)?(?![\s\S])'
-      error: 'Give an address like https://10.20.0.2:8083, or nothing'
+      error: 'Enter a URL such as https://10.20.0.2:8083, or leave it empty'
     restrictions: *off
   stop_deploying:
     type: checkbox
@@ -174,30 +174,30 @@ attributes:
     restrictions: *off
   stop_configdb:
     type: checkbox
-    label: Stop the deployment if ConfigDB is away or refuses the login
+    label: Stop the deployment if ConfigDB is unavailable or rejects the login
     weight: 140
     value: true
     restrictions: *off
   stop_ready:
     type: checkbox
-    label: Stop the deployment if a node that is deployed already fails
+    label: Stop the deployment if an already deployed node fails
     weight: 150
     value: false
     restrictions: *off
   stop_post:
     type: checkbox
-    label: Fail the deployment if the run at its end fails
+    label: Fail the deployment if the final sync fails
     weight: 160
     value: false
     restrictions: *off
 
   hiera_backend:
     type: checkbox
-    label: Hiera on the nodes asks ConfigDB
+    label: Use the ConfigDB Hiera backend on the nodes
     description: >-
-      Instead of reading the nodes' files alone. ConfigDB must be served to them. Before you switch the plugin off or
-      remove it: switch this off and deploy, or run "configdb-sync admin hiera-backend remove" on the master. Otherwise code
-      and password stay on the nodes.
+      Hiera queries ConfigDB, which the nodes must be able to reach. Before you disable the plugin or
+      remove it, clear this and deploy, or run "configdb-sync admin hiera-backend remove" on the master. Otherwise the
+      code and the password remain on the nodes.
     weight: 310
     value: false
     # Shown with the embedded ConfigDB too: a hidden checkbox keeps its value, and its task would fail.
@@ -205,7 +205,7 @@ attributes:
   hiera_username:
     type: text
     label: User for the nodes
-    description: Who may read from ConfigDB and no more. Empty for the user above.
+    description: A user with read-only access to ConfigDB. Leave it empty to use the user above.
     weight: 320
     value: ''
     regex: *word
@@ -219,7 +219,7 @@ attributes:
   hiera_password:
     type: password
     label: Password for the nodes
-    description: It lies in clear on every node.
+    description: It is stored in plain text on every node.
     weight: 330
     value: ''
     regex: *text

@@ -1,10 +1,10 @@
-# What Fuel knows of the plugin. Its version is the product's: a test compares them.
+# The version must equal that of the Python package.
 name: configdb-sync
 title: ConfigDB synchronization
 version: '0.1.0'
 description: >-
-  Uploads the settings of the environment's nodes to ConfigDB before they are deployed, and brings the overrides made
-  there back to the nodes.
+  Uploads the settings of the environment's nodes to ConfigDB before they are deployed, and writes the overrides
+  back to the nodes.
 fuel_version: ['9.0', '10.0', '11.0']
 licenses: [Apache License Version 2.0]
 authors: [The configdb-sync project]

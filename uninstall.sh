@@ -1,23 +1,23 @@
-# Run by rpm when the plugin is taken away, not when it is upgraded. The state directory and the settings stay.
+# Run by rpm when the plugin is removed, but not on an upgrade. Keeps the state directory and the settings.
 plugin=/var/www/nailgun/plugins/%{name}
-used=$(readlink /usr/bin/configdb-sync)
-# Another version that lies beside this one, the newest of them.
-other=$(ls -d /var/www/nailgun/plugins/configdb-sync-*/services/claim 2> /dev/null |
+active_command=$(readlink /usr/bin/configdb-sync)
+# The newest other installed version, if any.
+other_version=$(ls -d /var/www/nailgun/plugins/configdb-sync-*/services/claim 2> /dev/null |
     grep -vxF "$plugin/services/claim" | sort -V | tail -n 1)
-if [ -n "$other" ]; then
-    # It uses command, units and logrotate's file already, or takes them over now; services that run go on with it.
-    if [ "$used" = "$plugin/deployment_scripts/configdb-sync" ] || [ ! -e /usr/bin/configdb-sync ]; then
-        sh "$other"
+if [ -n "$other_version" ]; then
+    # That version takes over the command, the units and the logrotate file, unless it has them already.
+    if [ "$active_command" = "$plugin/deployment_scripts/configdb-sync" ] || [ ! -e /usr/bin/configdb-sync ]; then
+        sh "$other_version"
     fi
 else
-    # The links in the Fuel UI, where Nailgun can still be asked; nothing of this may stop the removal.
+    # Remove the dashboard links if Nailgun is reachable. A failure must not block the removal.
     for directory in /etc/fuel/cluster/*/ /var/lib/fuel/configs/*/; do
         environment=$(basename "$directory")
         case "$environment" in
             ''|*[!0-9]*) ;;
             *) timeout 30 "$plugin/deployment_scripts/configdb-sync" admin dashboard-link --remove --env "$environment" \
                 >/dev/null 2>&1
-                # What hangs for one environment does for all.
+                # After one timeout, the other environments would time out too.
                 [ $? != 124 ] || break ;;
         esac
     done
@@ -33,7 +33,7 @@ else
         systemctl daemon-reload || :
     fi
     rm -f /etc/logrotate.d/configdb-sync
-    if [ "$used" = "$plugin/deployment_scripts/configdb-sync" ]; then
+    if [ "$active_command" = "$plugin/deployment_scripts/configdb-sync" ]; then
         rm -f /usr/bin/configdb-sync
     fi
     for file in bash-completion/completions/configdb-sync man/man1/configdb-sync.1; do
@@ -42,6 +42,6 @@ else
         fi
     done
     rm -rf /var/cache/configdb-sync
-    echo "configdb-sync: the state in /var/lib/configdb-sync and the settings in /etc/configdb-sync stay, passwords in them;"
-    echo "configdb-sync: remove both by hand when nothing of it is needed any more."
+    echo "configdb-sync: /var/lib/configdb-sync and /etc/configdb-sync were kept, and contain passwords."
+    echo "configdb-sync: delete both when you no longer need them."
 fi

@@ -119,16 +119,16 @@ def test_puppet_reads_the_keys_of_the_override_files() -> None:
 def test_keys_in_documents_and_help_exist_and_are_read() -> None:
     existing = {key for path in (ASTUTE, GLOBALS) for key, _ in describe_shape(load_counterpart("node-2", path))}
     compute_keys = load_compute_lookups()
-    seen, wrong = set(), []
+    used_keys, problems = set(), []
     for location, line in read_lines(*USER_TEXTS):
         for key in (key for pattern in KEY_PATTERNS for key in re.findall(pattern, line)):
-            seen.add(key)
+            used_keys.add(key)
             is_controller = re.search(r"(--node |nodes=)1 ", line)
             read_keys = compute_keys | CONTROLLER_KEYS if is_controller else compute_keys
             if key not in existing or key.partition(".")[0] not in read_keys:
-                wrong.append(f"{location}: {key}")
-    assert wrong == []
-    assert seen >= {"debug", "rabbit.password", "nova.state_path", *CONTROLLER_KEYS}
+                problems.append(f"{location}: {key}")
+    assert problems == []
+    assert used_keys >= {"debug", "rabbit.password", "nova.state_path", *CONTROLLER_KEYS}
 
 
 def test_no_key_from_before_fuel_9_is_used() -> None:

@@ -222,8 +222,8 @@ def compare(master: Master, nodes: Sequence[JSONObject], overrides: Mapping[int,
         if "globals.yaml" not in files:
             problems.append(f"node {node['id']}: globals.yaml is missing")
         elif files["globals.yaml"].get(OVERRIDE_KEY) != overrides.get(node["id"]):
-            fault = "did not get" if node["id"] in overrides else "must not have"
-            problems.append(f"node {node['id']}: globals.yaml {fault} the override of {OVERRIDE_KEY}")
+            violation = "did not get" if node["id"] in overrides else "must not have"
+            problems.append(f"node {node['id']}: globals.yaml {violation} the override of {OVERRIDE_KEY}")
         for path, values in files.items():
             effective = master.read_effective_data(node, get_data_source(path, node["fqdn"]))
             if keys := find_differing_keys(values, effective):
@@ -271,7 +271,7 @@ def main(url: str, env: int | None, ssh: str | None, timeout: int, *, yes: bool)
     """
     address = urlsplit(url)
     if address.scheme != "https" or not address.hostname or address.username is not None:
-        raise click.BadParameter("give the master's HTTPS address, such as https://10.20.0.2:8443", param_hint="URL")
+        raise click.BadParameter("use the master's HTTPS address, such as https://10.20.0.2:8443", param_hint="URL")
     master = Master(shlex.split(ssh) if ssh else ["ssh", f"root@{address.hostname}"])
     nailgun = Nailgun(f"https://{address.netloc}", master.run("cat", CERTIFICATE))
     cluster = nailgun.get_environment(env)

@@ -1,6 +1,6 @@
-"""Makes ``.venv`` from the lock files; standard library only, since nothing else is there yet.
+"""Create ``.venv`` from the lock files. Uses only the standard library, since nothing else is installed yet.
 
-Usage: ``bootstrap.py [dev]``. Done once; later runs see by the stamps in ``.venv`` that nothing changed.
+Usage: ``bootstrap.py [dev]``. Stamp files in ``.venv`` make later calls return at once.
 """
 
 from __future__ import annotations
@@ -22,79 +22,79 @@ import debian
 ROOT = Path(__file__).resolve().parents[2]
 CACHE = ROOT / ".cache"
 VENV = ROOT / ".venv"
-# Made beside the old one, which serves until the new one is whole.
-NEW = CACHE / "venv.new"
-OLD = CACHE / "venv.old"
-# The second holds all of the first, in the same versions.
+# The old environment stays usable until the new one is complete.
+NEW_VENV = CACHE / "venv.new"
+OLD_VENV = CACHE / "venv.old"
+# The development lock file includes the other one, with the same versions.
 LOCKS = {"run": "requirements.txt", "dev": "requirements-dev.txt"}
 CERTIFICATES = Path("/etc/ssl/certs/ca-certificates.crt")
-"""The authorities that the pip of Debian's Python trusts; without this file it can't even be started."""
-# Settings of a person's pip that would put packages elsewhere than into the environment.
-MISLEADING = ("PIP_USER", "PIP_TARGET", "PIP_PREFIX", "PIP_ROOT", "PIP_REQUIRE_VIRTUALENV", "PIP_PYTHON")
+"""Debian's pip cannot start without this CA bundle."""
+# These settings would make pip install outside the virtual environment.
+IGNORED_PIP_VARIABLES = ("PIP_USER", "PIP_TARGET", "PIP_PREFIX", "PIP_ROOT", "PIP_REQUIRE_VIRTUALENV", "PIP_PYTHON")
 
 
 class BootstrapError(Exception):
-    """The environment can't be made; the text says what to do."""
+    """The virtual environment cannot be created."""
 
 
-def say(text: str) -> None:
+def log(text: str) -> None:
     print(text, file=sys.stderr, flush=True)
 
 
 def run(command: Sequence[str | Path], *, quiet: bool = False) -> bool:
-    """Run a command with its output on standard error; tell whether it succeeded."""
-    environ = {name: value for name, value in os.environ.items() if name not in MISLEADING}
+    """Run a command with its output on standard error, and return whether it succeeded."""
+    environ = {name: value for name, value in os.environ.items() if name not in IGNORED_PIP_VARIABLES}
     environ |= {"PIP_NO_INPUT": "1", "PIP_DISABLE_PIP_VERSION_CHECK": "1"}
     output = subprocess.DEVNULL if quiet else sys.stderr.fileno()
-    done = subprocess.run(list(map(str, command)), env=environ, cwd=ROOT, check=False, stdout=output, stderr=output)
-    return done.returncode == 0
+    process = subprocess.run(list(map(str, command)), env=environ, cwd=ROOT, check=False, stdout=output, stderr=output)
+    return process.returncode == 0
 
 
-def base_python() -> str:
-    """Return the interpreter itself, even if this script runs in an environment (perhaps the one it replaces)."""
+def get_base_python() -> str:
+    """Return the base interpreter. This script may be running in the virtual environment that it replaces."""
     return str(getattr(sys, "_base_executable", None) or sys.executable)
 
 
-def digest(*parts: str | Path) -> str:
-    whole = hashlib.sha256()
+def hash_inputs(*parts: str | Path) -> str:
+    hasher = hashlib.sha256()
     for part in parts:
-        whole.update(part.read_bytes() if isinstance(part, Path) else part.encode())
-        whole.update(b"\0")
-    return whole.hexdigest()
+        hasher.update(part.read_bytes() if isinstance(part, Path) else part.encode())
+        hasher.update(b"\0")
+    return hasher.hexdigest()
 
 
-def stamps(kind: str) -> dict[str, str]:
-    """Return what the environment must have been made from: interpreter and place, locks, the project's own file."""
+def compute_stamps(kind: str) -> dict[str, str]:
+    """Return the digests of an environment's inputs: interpreter and path, lock files, and ``pyproject.toml``."""
     kinds = ("run",) if kind == "run" else ("run", "dev")
     return {
-        "base": digest(os.path.realpath(base_python()), sys.version, str(ROOT)),
-        **{each: digest(ROOT / LOCKS[each]) for each in kinds},
-        "project": digest(ROOT / "pyproject.toml"),
+        "base": hash_inputs(os.path.realpath(get_base_python()), sys.version, str(ROOT)),
+        **{name: hash_inputs(ROOT / LOCKS[name]) for name in kinds},
+        "project": hash_inputs(ROOT / "pyproject.toml"),
     }
 
 
-def fresh(name: str, value: str) -> bool:
+def is_stamp_current(name: str, value: str) -> bool:
     try:
         return (VENV / f"stamp-{name}").read_text() == value
     except OSError:
         return False
 
 
-def write_stamps(directory: Path, wanted: Mapping[str, str]) -> None:
-    for name, value in wanted.items():
+def write_stamps(directory: Path, digests: Mapping[str, str]) -> None:
+    for name, value in digests.items():
         (directory / f"stamp-{name}").write_text(value)
 
 
-def python_of(directory: Path) -> Path:
+def get_python(directory: Path) -> Path:
     return directory / "bin/python"
 
 
-def usable() -> bool:
-    return python_of(VENV).exists() and run([python_of(VENV), "-c", ""], quiet=True)
+def is_usable() -> bool:
+    return get_python(VENV).exists() and run([get_python(VENV), "-c", ""], quiet=True)
 
 
-def up_to_date(kind: str) -> bool:
-    return all(fresh(name, value) for name, value in stamps(kind).items()) and usable()
+def is_up_to_date(kind: str) -> bool:
+    return all(is_stamp_current(name, value) for name, value in compute_stamps(kind).items()) and is_usable()
 
 
 def remove(directory: Path) -> None:
@@ -105,7 +105,7 @@ def remove(directory: Path) -> None:
 
 
 def require_writable() -> None:
-    """Raise BootstrapError if no file can be made in the project's directory, or in its cache."""
+    """Raise ``BootstrapError`` if the project directory or its cache is read-only."""
     for directory in (ROOT, CACHE) if CACHE.exists() else (ROOT,):
         try:
             tempfile.TemporaryFile(dir=directory).close()
@@ -113,26 +113,25 @@ def require_writable() -> None:
             if error.errno not in {errno.EROFS, errno.EACCES, errno.EPERM}:
                 raise
             raise BootstrapError(
-                f"{directory} can't be written to ({error.strerror}), and .venv and .cache are made in the project's "
-                f"directory. Copy it and run the script in the copy: cp -R {shlex.quote(str(ROOT))} ~/configdb-sync"
+                f"cannot create .venv and .cache in {directory}: {error.strerror}. "
+                f"Run the script in a writable copy: cp -R {shlex.quote(str(ROOT))} ~/configdb-sync"
             ) from None
 
 
 def require_certificates(base: str) -> None:
-    """See to it that the pip of Debian's Python can be started. Raises BootstrapError."""
+    """Install the CA bundle that Debian's pip needs, or raise ``BootstrapError``."""
     if CERTIFICATES.exists() or not debian.is_system_python(base):
         return
     if os.geteuid() == 0:
         debian.install(["ca-certificates"])
     if not CERTIFICATES.exists():
         raise BootstrapError(
-            f"pip can't tell whom it downloads from, since {CERTIFICATES} is missing; "
-            "install it (as root: apt-get install ca-certificates)"
+            f"pip needs {CERTIFICATES}, which is missing; install it as root: apt-get install ca-certificates"
         )
 
 
-def make_empty(base: str, directory: Path) -> None:
-    """Make an empty environment, by whichever way this machine allows. Raises BootstrapError."""
+def create_venv(base: str, directory: Path) -> None:
+    """Create an empty virtual environment, without pip if ensurepip is missing. Raises ``BootstrapError``."""
     remove(directory)
     venv = [base, "-m", "venv", "--prompt", VENV.name]
     if not run([base, "-c", "import ensurepip"], quiet=True) and debian.is_system_python(base) and os.geteuid() == 0:
@@ -140,80 +139,80 @@ def make_empty(base: str, directory: Path) -> None:
     if run([base, "-c", "import ensurepip"], quiet=True) and run([*venv, directory]):
         return
     if not run([*venv, "--without-pip", "--clear", directory]):
-        raise BootstrapError(f"{base} -m venv fails; install Python's venv module (Debian: python3-venv)")
+        raise BootstrapError(f"{base} -m venv failed; install Python's venv module (Debian: python3-venv)")
 
 
-def pip_command(base: str, directory: Path) -> list[str | Path]:
-    """Return the command that is pip for an environment: its own, the interpreter's, or Debian's wheel of it."""
-    python = python_of(directory)
+def find_pip(base: str, directory: Path) -> list[str | Path]:
+    """Return the pip command for a virtual environment. Falls back to the base Python's pip, then to Debian's wheel."""
+    python = get_python(directory)
     if run([python, "-m", "pip", "--version"], quiet=True):
         return [python, "-m", "pip"]
     if run([base, "-m", "pip", "--python", python, "--version"], quiet=True):
         return [base, "-m", "pip", "--python", python]
-    wheel = debian.pip_wheel(CACHE)
+    wheel = debian.find_pip_wheel(CACHE)
     if wheel is None:
         raise BootstrapError(
             f"no pip for {base}; install it or Python's ensurepip (Debian: apt-get install python3-venv)"
         )
     if not run([python, wheel / "pip", "install", "-qq", "--no-index", wheel]):
-        raise BootstrapError(f"{wheel} can't be installed")
+        raise BootstrapError(f"cannot install {wheel}")
     return [python, "-m", "pip"]
 
 
-def fill(directory: Path, kind: str, *, packages: bool) -> None:
-    """Install what the lock file names, and the project itself, into an environment. Raises BootstrapError."""
-    pip = [*pip_command(base_python(), directory), "install", "-qq"]
+def install_packages(directory: Path, kind: str, *, packages: bool) -> None:
+    """Install the locked packages and the project into a virtual environment. Raises ``BootstrapError``."""
+    pip = [*find_pip(get_base_python(), directory), "install", "-qq"]
     if packages:
-        say(f"installing what {LOCKS[kind]} names")
-        if not run([*pip, "--require-hashes", "--no-deps", f"--requirement={LOCKS[kind]}"]):
-            raise BootstrapError(
-                "pip could not install the packages; is there a network, or a package index set for pip?"
-            )
+        log(f"installing the packages in {LOCKS[kind]}")
+        # Compiling every module would double the time, and the tests import only a fraction of them.
+        options = ["--no-compile"] if kind == "dev" else []
+        if not run([*pip, *options, "--require-hashes", "--no-deps", f"--requirement={LOCKS[kind]}"]):
+            raise BootstrapError("pip could not install the packages; check the network and pip's index settings")
     if not run([*pip, "--no-deps", "--no-build-isolation", "--no-index", "--editable", ROOT]):
         raise BootstrapError("pip could not install the project itself")
 
 
-def put_in_place() -> None:
-    """Make the new environment ``.venv``. Its scripts name the directory in which they were made."""
-    made, place = bytes(NEW.relative_to(ROOT)), bytes(VENV.relative_to(ROOT))
-    for path in (NEW / "pyvenv.cfg", *(NEW / "bin").iterdir()):
-        if path.is_file() and not path.is_symlink() and made in (text := path.read_bytes()):
-            path.write_bytes(text.replace(made, place))
-    remove(OLD)
+def replace_venv() -> None:
+    """Replace ``.venv`` with the new environment, and correct the paths in its scripts."""
+    new_path, final_path = bytes(NEW_VENV.relative_to(ROOT)), bytes(VENV.relative_to(ROOT))
+    for path in (NEW_VENV / "pyvenv.cfg", *(NEW_VENV / "bin").iterdir()):
+        if path.is_file() and not path.is_symlink() and new_path in (text := path.read_bytes()):
+            path.write_bytes(text.replace(new_path, final_path))
+    remove(OLD_VENV)
     if VENV.is_symlink() or VENV.exists():
-        shutil.move(VENV, OLD)
-    shutil.move(NEW, VENV)
-    remove(OLD)
+        shutil.move(VENV, OLD_VENV)
+    shutil.move(NEW_VENV, VENV)
+    remove(OLD_VENV)
 
 
 def bootstrap(kind: str) -> None:
-    """Bring ``.venv`` up to date for ``run`` or ``dev``. Raises BootstrapError; ``.venv`` then is what it was."""
-    if up_to_date(kind):
+    """Bring ``.venv`` up to date for ``run`` or ``dev``. Raises ``BootstrapError``, leaving ``.venv`` unchanged."""
+    if is_up_to_date(kind):
         return
-    wanted = stamps(kind)
-    usable_here = fresh("base", wanted["base"]) and usable()
-    base = base_python()
+    digests = compute_stamps(kind)
+    is_reusable = is_stamp_current("base", digests["base"]) and is_usable()
+    base = get_base_python()
     require_certificates(base)
-    made = [each for each in LOCKS if each in wanted and (VENV / f"stamp-{each}").exists()]
-    if usable_here and all(fresh(each, wanted[each]) for each in made):
-        fill(VENV, kind, packages=not fresh(kind, wanted[kind]))
-        write_stamps(VENV, wanted)
+    installed_kinds = [name for name in LOCKS if name in digests and (VENV / f"stamp-{name}").exists()]
+    if is_reusable and all(is_stamp_current(name, digests[name]) for name in installed_kinds):
+        install_packages(VENV, kind, packages=not is_stamp_current(kind, digests[kind]))
+        write_stamps(VENV, digests)
         return
-    say(f"making .venv with {base} (Python {sys.version.split()[0]})")
-    make_empty(base, NEW)
-    fill(NEW, kind, packages=True)
-    write_stamps(NEW, wanted)
-    put_in_place()
+    log(f"creating .venv with {base} (Python {sys.version.split()[0]})")
+    create_venv(base, NEW_VENV)
+    install_packages(NEW_VENV, kind, packages=True)
+    write_stamps(NEW_VENV, digests)
+    replace_venv()
 
 
 def main() -> int:
     kind = sys.argv[1] if len(sys.argv) > 1 else "run"
     if kind not in LOCKS:
-        say(f"usage: {sys.argv[0]} [{'|'.join(LOCKS)}]")
+        log(f"usage: {sys.argv[0]} [{'|'.join(LOCKS)}]")
         return 2
     try:
-        # What only runs the product writes nothing here once .venv is made; tests and linters do.
-        if kind == "run" and up_to_date(kind):
+        # Running the command needs no write access once .venv exists, but the tests and linters do.
+        if kind == "run" and is_up_to_date(kind):
             return 0
         require_writable()
         CACHE.mkdir(exist_ok=True)
@@ -221,7 +220,7 @@ def main() -> int:
             fcntl.flock(lock, fcntl.LOCK_EX)
             bootstrap(kind)
     except (BootstrapError, OSError) as error:
-        say(f"bootstrap: {error}")
+        log(f"bootstrap: {error}")
         return 1
     return 0
 

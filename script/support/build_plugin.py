@@ -1,4 +1,4 @@
-"""Builds the Fuel plugin's RPM from a copy of what belongs in it, with the real fuel-plugin-builder, and checks it."""
+"""Build the plugin's RPM with fuel-plugin-builder from a staged copy of its files, and check the result."""
 
 from __future__ import annotations
 
@@ -24,15 +24,15 @@ FILES = (
     *("pre_build_hook", "pre_install.sh", "post_install.sh", "uninstall.sh"),
     *("requirements.txt", "LICENSE", "README.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md"),
 )
-# What the hook is made of.
+# The files that pre_build_hook needs.
 SUPPORT = Path("script/support")
 SUPPORT_FILES = (
-    *("plugin_runtime.py", "elf_versions.py", "pip_directory.py"),
+    *("plugin_runtime.py", "elf_versions.py", "pip_directory.py", "build_tools.py", "build_tools.txt"),
     *("cpython.py", "cpython.json", "conda_packages.py", "rattler_worker.py", "rattler.txt"),
-    *("bill.py", "bill.txt", "natives.json", "licences"),
+    *("bill.py", "natives.json", "licenses"),
 )
 IGNORED = shutil.ignore_patterns("__pycache__", "*.pyc", "*.egg-info")
-# Those that rpm 4.11 knows, of CentOS 7.
+# The features that CentOS 7's rpm 4.11 supports.
 RPM_FEATURES = {
     "rpmlib(CompressedFileNames)",
     "rpmlib(FileDigests)",
@@ -40,22 +40,22 @@ RPM_FEATURES = {
     "rpmlib(PartialHardlinkSets)",
     "rpmlib(PayloadIsXz)",
 }
-NEEDED = (
+REQUIRED_FILES = (
     *("metadata.yaml", "environment_config.yaml", "deployment_tasks.yaml", "repositories/ubuntu/Packages.gz"),
     *("deployment_scripts/upload_data_to_configdb", "deployment_scripts/configdb-sync"),
     *("deployment_scripts/hiera_backend", "deployment_scripts/puppet/configdb/lib/configdb_hiera.rb"),
     *("configdb_sync/cli/main.py", "vendor/common/click/__init__.py", "vendor/common/psycopg/__init__.py"),
-    *("bom.cdx.json", "licences"),
+    *("bom.cdx.json", "licenses"),
     *(f"share/{path}" for path in (man_page.MAN_PAGE_PATH, man_page.COMPLETION_PATH)),
 )
 
 
 class PackageError(Exception):
-    """The plugin can't be built, or what was built isn't right."""
+    """The RPM cannot be built or is invalid."""
 
 
 def stage(destination: Path) -> None:
-    """Copy what belongs in the plugin to ``destination``: no tests, nothing hidden, nothing that tools made."""
+    """Copy the plugin's files to ``destination``, without tests, hidden files and generated files."""
     for name in DIRECTORIES:
         shutil.copytree(ROOT / name, destination / name, symlinks=True, ignore=IGNORED)
     for name in FILES:
@@ -67,102 +67,99 @@ def stage(destination: Path) -> None:
     man_page.write(destination / "share")
     for path in (destination, *destination.rglob("*")):
         if not path.is_symlink():
-            # As everyone may read it and nobody but its owner write it, whatever this checkout's own modes are.
+            # The modes must not depend on the checkout's umask.
             mode = path.stat().st_mode
             path.chmod(0o755 if path.is_dir() or mode & 0o100 else 0o644)
 
 
 def run_fpb(action: str, directory: Path, **environ: str) -> None:
-    """Run the builder; what it says, and the hook with it, is shown if it fails. Raises ``PackageError``."""
+    """Run fuel-plugin-builder. Raises ``PackageError`` with the end of its output if it fails."""
     command = [sys.executable, str(Path(__file__).with_name("fpb.py")), f"--{action}", str(directory), "--debug"]
-    done = subprocess.run(
+    process = subprocess.run(
         command,
         env={"CONFIGDB_SYNC_CACHE": str(ROOT / ".cache"), **os.environ, "PYTHON": sys.executable} | environ,
         check=False,
         capture_output=True,
         text=True,
     )
-    if done.returncode:
-        said = [line for line in (done.stdout + done.stderr).splitlines() if "schema validation" not in line]
-        for line in said:
-            # The builder adds a traceback to the hook's message, which says all there is to say.
+    if process.returncode:
+        lines = [line for line in (process.stdout + process.stderr).splitlines() if "schema validation" not in line]
+        for line in lines:
+            # Drop the traceback that the builder adds to the hook's message.
             if message := line.partition(f" {plugin_runtime.ERROR_PREFIX}")[2]:
                 raise PackageError(message)
-        raise PackageError("\n".join(["fuel-plugin-builder failed:", *said[-25:]]))
+        raise PackageError("\n".join(["fuel-plugin-builder failed:", *lines[-25:]]))
 
 
 def build(output: Path) -> Path:
-    """Build and check the RPM; return its path below ``output``.
-
-    Raises ``PackageError``.
-    """
-    lacking = [program for program in PROGRAMS if shutil.which(program) is None]
-    if lacking:
-        raise PackageError(f"{', '.join(lacking)} can't be had here; install rpm, createrepo-c and dpkg-dev")
+    """Build and check the RPM, and return its path below ``output``. Raises ``PackageError``."""
+    missing_programs = [program for program in PROGRAMS if shutil.which(program) is None]
+    if missing_programs:
+        raise PackageError(f"cannot find {', '.join(missing_programs)}; install rpm, createrepo-c and dpkg-dev")
     with tempfile.TemporaryDirectory(prefix="configdb-sync-plugin-") as temporary:
-        # The hook's files too are everyone's to read.
+        # The files that the hook creates must be world-readable too.
         os.umask(0o022)
         directory = Path(temporary) / "plugin"
         stage(directory)
         run_fpb("build", directory)
-        found = list(directory.glob("configdb-sync-*.noarch.rpm"))
-        if len(found) != 1:
-            raise PackageError("fuel-plugin-builder made no RPM")
-        faults = list(faults_of(found[0]))
-        if faults:
-            raise PackageError("\n".join(["the RPM isn't right:", *faults]))
+        rpm_files = list(directory.glob("configdb-sync-*.noarch.rpm"))
+        if len(rpm_files) != 1:
+            raise PackageError("fuel-plugin-builder produced no RPM")
+        problems = list(check_rpm(rpm_files[0]))
+        if problems:
+            raise PackageError("\n".join(["the RPM is invalid:", *problems]))
         output.mkdir(parents=True, exist_ok=True)
-        return Path(shutil.copy2(found[0], output))
+        return Path(shutil.copy2(rpm_files[0], output))
 
 
-def query(rpm: Path, *what: str) -> list[str]:
-    """Ask rpm about a package file; return its lines."""
-    command = ["rpm", "-qp", "--nosignature", *what, str(rpm)]
+def query(rpm: Path, *options: str) -> list[str]:
+    """Return the output lines of an rpm query on a package file."""
+    command = ["rpm", "-qp", "--nosignature", *options, str(rpm)]
     return subprocess.run(command, check=True, capture_output=True, text=True).stdout.splitlines()
 
 
-def faults_of(rpm: Path) -> Iterator[str]:
-    """Yield what is wrong with the RPM."""
+def check_rpm(rpm: Path) -> Iterator[str]:
+    """Yield the problems of a built RPM."""
     files = query(rpm, "--list")
-    top = min(files, key=len, default="")
-    inside = {name.removeprefix(f"{top}/") for name in files}
-    yield from (f"{name} is missing" for name in NEEDED if name not in inside)
-    yield from (f"{name} doesn't belong in it" for name in sorted(inside) if unwanted(name))
-    yield from features(query(rpm, "--requires"))
+    root = min(files, key=len, default="")
+    paths = {name.removeprefix(f"{root}/") for name in files}
+    yield from (f"{name} is missing" for name in REQUIRED_FILES if name not in paths)
+    yield from (f"{name} must not be packaged" for name in sorted(paths) if is_excluded(name))
+    yield from check_requirements(query(rpm, "--requires"))
     compressor = query(rpm, "--queryformat", "%{PAYLOADCOMPRESSOR}")
     if compressor not in (["gzip"], ["xz"]):
         yield f"its payload is compressed by {compressor}, which CentOS 7's rpm can't read"
-    provided = [line for line in query(rpm, "--provides") if not line.startswith("configdb-sync-")]
-    yield from (f"it claims to provide {line}" for line in provided)
+    capabilities = [line for line in query(rpm, "--provides") if not line.startswith("configdb-sync-")]
+    yield from (f"it claims to provide {line}" for line in capabilities)
     modes = query(rpm, "--queryformat", "[%{FILEMODES:octal} %{FILENAMES}\n]")
-    yield from (f"it has the mode {line}" for line in modes if not open_to_read(int(line.split(" ")[0], 8)))
+    yield from (f"it has the mode {line}" for line in modes if not has_safe_mode(int(line.split(" ")[0], 8)))
     owners = set(query(rpm, "--queryformat", "[%{FILEUSERNAME}:%{FILEGROUPNAME}\n]"))
     if owners != {"root:root"}:
-        print(f"note: its files belong to {', '.join(owners)}; build as root to have them root's", file=sys.stderr)
+        print(f"warning: the packaged files belong to {', '.join(owners)}; build as root to fix this", file=sys.stderr)
 
 
-def features(required: Iterable[str]) -> Iterator[str]:
-    """Yield what the package requires that the master's rpm doesn't have."""
-    for line in required:
+def check_requirements(requirements: Iterable[str]) -> Iterator[str]:
+    """Yield a problem for each requirement that the master's rpm cannot satisfy."""
+    for line in requirements:
         name = line.split(" ")[0]
         if name not in RPM_FEATURES and name != "/bin/sh":
             yield f"it requires {line}"
 
 
-def open_to_read(mode: int) -> bool:
-    """Return whether all may read a file and its owner alone write it; of a link nothing is asked."""
+def has_safe_mode(mode: int) -> bool:
+    """Return whether a file is a link, or is world-readable and writable only by its owner."""
     return stat.S_ISLNK(mode) or (mode & 0o044 == 0o044 and not mode & 0o022)
 
 
-def unwanted(name: str) -> bool:
-    """Return whether a path in the plugin is one of tests, caches or version control."""
+def is_excluded(name: str) -> bool:
+    """Return whether a path belongs to tests, caches or version control."""
     parts = name.split("/")
     return parts[0] == "tests" or bool({"__pycache__", ".git", ".venv", ".cache", ".build"} & set(parts))
 
 
 def main() -> int:
     parser = argparse.ArgumentParser(prog="script/plugin", description=__doc__)
-    parser.add_argument("directory", nargs="?", type=Path, default=ROOT / "dist", help="where the RPM goes")
+    parser.add_argument("directory", nargs="?", type=Path, default=ROOT / "dist", help="the output directory")
     parser.add_argument("--check", action="store_true", help="only check the plugin's files")
     arguments = parser.parse_args()
     try:

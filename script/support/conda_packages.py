@@ -1,4 +1,4 @@
-"""Installs pinned conda-forge packages into a directory, without conda.
+"""Install pinned conda-forge packages into a directory, without conda.
 
 A lock file is JSON. You write its ``specs``, such as ``["python 3.13.*"]``; ``conda_packages.py LOCK_FILE...`` solves
 them for x86_64 and glibc 2.17 and writes its ``packages``. Installing reads no index and solves nothing.
@@ -66,7 +66,7 @@ def install_rattler(cache: Path) -> Path:
     """Install py-rattler below ``cache`` if it is missing, and return its directory. Raises ``CondaError``."""
     try:
         with _lock(cache / "rattler.lock"):
-            return pip_directory.obtain(WORKER_REQUIREMENTS, cache / "rattler")
+            return pip_directory.install(WORKER_REQUIREMENTS, cache / "rattler")
     except pip_directory.PipError as error:
         raise CondaError(str(error)) from None
 

@@ -55,7 +55,7 @@ def build(runtime: Path, cache: Path) -> list[dict[str, Any]]:
     shutil.copy2(source / "bin" / python, runtime / "bin")
     binaries = [runtime / "bin" / python, *runtime.rglob("*.so")]
     for binary in binaries:  # grows as libraries are added
-        for name in elf_versions.libraries(binary.read_bytes()):
+        for name in elf_versions.read_libraries(binary.read_bytes()):
             if (source / "lib" / name).exists() and not (runtime / "lib" / name).exists():
                 shutil.copy2(source / "lib" / name, runtime / "lib")
                 binaries.append(runtime / "lib" / name)

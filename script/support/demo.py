@@ -1,4 +1,4 @@
-"""The main job on a copy of a directory of node trees: plan, synchronise, override, take the override away."""
+"""Show a plan, a sync, an override and its removal on a temporary copy of some node directories."""
 
 from __future__ import annotations
 
@@ -36,8 +36,8 @@ EXAMPLE = ROOT / "examples/small-cloud"
 NODES = "nodes"
 HIERA_YAML = "hiera.yaml"
 WIDTH = 96
-# Keys that a reader understands best, if the node has them.
-WELL_KNOWN = ("debug", "verbose")
+# The demo overrides one of these keys if the node has it.
+PREFERRED_KEYS = ("debug", "verbose")
 
 # Fuel's files contain YAML aliases. The Ruby of its nodes accepts them; Ruby 3.1 and later must be asked to.
 ALIASES_FILE = "yaml_aliases.rb"
@@ -57,13 +57,13 @@ Fuel installs OpenStack clouds. It computes the settings of every server of a cl
 to YAML files in /etc/hiera on that node, where Puppet reads them. ConfigDB is a service that stores these settings and
 lets people override them. configdb-sync uploads the nodes' settings to ConfigDB and writes the overrides to the nodes.
 
-This demo works on a copy of {source}, which holds one directory for each node and stands for {count}.
+This demo works on a copy of {source}, which holds one directory for each node ({count}).
 ConfigDB runs inside the command, with its data in the same temporary directory.
 """
 
 
 class DemoError(Exception):
-    """The demonstration can't go on; the text says why."""
+    """The demo cannot continue."""
 
 
 @dataclass(frozen=True)
@@ -80,8 +80,8 @@ class Choice:
         return json.dumps(self.value)
 
 
-class Stage:
-    """The temporary directory, and the commands that run in it."""
+class Session:
+    """Runs and prints commands in a temporary directory."""
 
     def __init__(self, directory: Path, console: Console) -> None:
         self.nodes = directory / NODES
@@ -90,93 +90,97 @@ class Stage:
         settings = directory / "settings.yaml"
         settings.touch(mode=0o600)
         settings.write_text("{}\n", encoding="utf-8")
-        ours = {
+        overrides = {
             "CONFIGDB_SYNC_SETTINGS": str(settings),
             "CONFIGDB_SYNC_STATE": str(directory / "state"),
             "PATH": f"{Path(sys.executable).parent}{os.pathsep}{os.environ.get('PATH', os.defpath)}",
         }
-        kept = {name: value for name, value in os.environ.items() if not name.startswith(("CONFIGDB_SYNC_", "OS_"))}
-        self.environ: Mapping[str, str] = kept | ours
+        inherited = {
+            name: value for name, value in os.environ.items() if not name.startswith(("CONFIGDB_SYNC_", "OS_"))
+        }
+        self.environ: Mapping[str, str] = inherited | overrides
 
-    def say(self, text: str) -> None:
+    def explain(self, text: str) -> None:
         width = min(WIDTH, self._console.width)
         for paragraph in text.strip("\n").split("\n\n"):
             self._console.print(textwrap.fill(" ".join(paragraph.split()), width), highlight=False, markup=False)
             self._console.print()
 
-    def heading(self, text: str) -> None:
+    def print_heading(self, text: str) -> None:
         self._console.rule(Text(text, style="bold"), align="left", style="dim")
 
-    def command(self, *arguments: str) -> None:
-        """Show a command, run it with its output going where ours goes. Raises DemoError if it fails."""
+    def run_command(self, *arguments: str) -> None:
+        """Print a command and run it. Raises ``DemoError`` if it fails."""
         self._console.print(f"$ {shlex.join(arguments)}", style="bold", highlight=False, markup=False, soft_wrap=True)
         sys.stdout.flush()
-        done = subprocess.run(arguments, cwd=self._directory, env=self.environ, check=False)
-        if done.returncode:
-            raise DemoError(f"the command ended with exit code {done.returncode}")
+        process = subprocess.run(arguments, cwd=self._directory, env=self.environ, check=False)
+        if process.returncode:
+            raise DemoError(f"the command failed with exit code {process.returncode}")
         self._console.print()
 
-    def ask(self, *arguments: str) -> Any:
-        """Return what a command answers as JSON, without showing it."""
-        done = subprocess.run(
+    def query(self, *arguments: str) -> Any:
+        """Run a command silently and return its parsed JSON output."""
+        process = subprocess.run(
             arguments, cwd=self._directory, env=self.environ, check=False, stdout=subprocess.PIPE, text=True
         )
-        if done.returncode:
-            raise DemoError(f"{shlex.join(arguments)} ended with exit code {done.returncode}")
-        return json.loads(done.stdout)
+        if process.returncode:
+            raise DemoError(f"{shlex.join(arguments)} failed with exit code {process.returncode}")
+        return json.loads(process.stdout)
 
-    def shell_lines(self) -> list[str]:
-        """Return the commands after which a user's shell is where these commands ran."""
+    def build_shell_commands(self) -> list[str]:
+        """Return the shell commands that put a user into this session's directory and environment."""
         names = sorted(name for name in self.environ if name.startswith("CONFIGDB_SYNC_"))
         exports = [f"{name}={shlex.quote(self.environ[name])}" for name in names]
         path = f"PATH={shlex.quote(str(Path(sys.executable).parent))}:$PATH"
         return [f"cd {shlex.quote(str(self._directory))}", f"export {' '.join([*exports, path])}"]
 
-    def changes(self, before: Mapping[str, bytes]) -> None:
+    def print_changes(self, before: Mapping[str, bytes]) -> None:
         """Show the changed lines of the nodes' files since ``before``."""
-        now = snapshot(self.nodes)
-        changed = [name for name in sorted(before.keys() | now.keys()) if before.get(name) != now.get(name)]
-        for name in changed:
+        after = read_files(self.nodes)
+        changed_paths = [name for name in sorted(before.keys() | after.keys()) if before.get(name) != after.get(name)]
+        for name in changed_paths:
             self._console.print(f"{NODES}/{name}", style="bold", highlight=False, markup=False, soft_wrap=True)
-            for line in changed_lines(before.get(name, b""), now.get(name, b"")):
+            for line in diff_lines(before.get(name, b""), after.get(name, b"")):
                 style = "green" if line.startswith("+") else "red"
                 self._console.print(f"  {line}", style=style, highlight=False, markup=False, soft_wrap=True)
-        self._console.print(f"({len(now) - len(changed)} other files and links are unchanged.)\n", highlight=False)
+        self._console.print(
+            f"({len(after) - len(changed_paths)} other files and links are unchanged.)\n", highlight=False
+        )
 
 
-def snapshot(top: Path) -> dict[str, bytes]:
-    """Return the content of every file below ``top`` (the target of a link), by path."""
-    found = {}
-    for path in sorted(top.rglob("*")):
-        name = path.relative_to(top).as_posix()
+def read_files(root: Path) -> dict[str, bytes]:
+    """Return the content of every file and the target of every link below ``root``, by path."""
+    contents = {}
+    for path in sorted(root.rglob("*")):
+        name = path.relative_to(root).as_posix()
         if path.is_symlink():
-            found[name] = b"link to " + os.fsencode(path.readlink())
+            contents[name] = b"link to " + os.fsencode(path.readlink())
         elif path.is_file():
-            found[name] = path.read_bytes()
-    return found
+            contents[name] = path.read_bytes()
+    return contents
 
 
-def checksum(files: Mapping[str, bytes]) -> str:
-    whole = hashlib.sha256()
+def compute_checksum(files: Mapping[str, bytes]) -> str:
+    hasher = hashlib.sha256()
     for name, content in files.items():
-        whole.update(f"{name} {hashlib.sha256(content).hexdigest()}\n".encode())
-    return whole.hexdigest()
+        hasher.update(f"{name} {hashlib.sha256(content).hexdigest()}\n".encode())
+    return hasher.hexdigest()
 
 
-def changed_lines(before: bytes, after: bytes) -> Iterator[str]:
-    one, other = (text.decode(errors="replace").splitlines() for text in (before, after))
-    for line in difflib.unified_diff(one, other, lineterm="", n=0):
+def diff_lines(before: bytes, after: bytes) -> Iterator[str]:
+    old_lines, new_lines = (text.decode(errors="replace").splitlines() for text in (before, after))
+    for line in difflib.unified_diff(old_lines, new_lines, lineterm="", n=0):
         if line[:1] in {"+", "-"} and not line.startswith(("+++", "---")):
             yield f"{line[0]} {line[1:]}"
 
 
-def copy(source: Path, destination: Path) -> list[str]:
-    """Copy node trees, links as they are, and let us write them; return the nodes' ids."""
+def copy_nodes(source: Path, destination: Path) -> list[str]:
+    """Make a writable copy of the node directories, preserving links. Return the node IDs."""
     if not source.is_dir():
         raise DemoError(f"{source} is not a directory")
     directories = sorted(path for path in source.glob("node-*") if (path / "etc/hiera").is_dir())
     if not directories:
-        raise DemoError(f"{source} has no node-<id>/etc/hiera in it")
+        raise DemoError(f"{source} contains no node-<id>/etc/hiera")
     for directory in directories:
         shutil.copytree(directory, destination / directory.name, symlinks=True)
     for path in [destination, *destination.rglob("*")]:
@@ -187,9 +191,9 @@ def copy(source: Path, destination: Path) -> list[str]:
     )
 
 
-def read_node(stage: Stage, node_id: str) -> NodeSnapshot:
+def read_node(session: Session, node_id: str) -> NodeSnapshot:
     """Read a node's files as a run does, following absolute and flattened links. Raises ``NodeError``."""
-    (node,) = DirectoryNodes(stage.nodes, env=None).read([node_id])
+    (node,) = DirectoryNodes(session.nodes, env=None).read([node_id])
     if isinstance(node, NodeError):
         raise node
     return node
@@ -206,11 +210,11 @@ def read_facts(node: NodeSnapshot) -> NodeFacts:
         raise DemoError(f"node {node.node_id}: {error}") from error
 
 
-def choose(stage: Stage, environment: str, ids: list[str]) -> Choice:
-    """Pick a node (with others on both sides of it) and a setting of it that is no secret."""
-    node = ids[len(ids) // 2]
-    files = read_node(stage, node).files
-    # Hiera asks globals first: a key that it has is hidden in the base files.
+def choose_override(session: Session, environment: str, node_ids: list[str]) -> Choice:
+    """Choose a node in the middle of the list, and one of its boolean settings."""
+    node = node_ids[len(node_ids) // 2]
+    files = read_node(session, node).files
+    # Hiera reads globals first, so its keys hide those in the base files.
     paths = [path for path in ("globals.yaml", *detect_layout(files).base_files) if path in files]
     candidates = [
         (key, path.removesuffix(".yaml"), value)
@@ -218,30 +222,30 @@ def choose(stage: Stage, environment: str, ids: list[str]) -> Choice:
         for key, value in HieraReader().read(files[path].content).values.items()
         if isinstance(value, bool)
     ]
-    for key, data_source, value in sorted(candidates, key=lambda candidate: candidate[0] not in WELL_KNOWN):
-        if _read_from(stage, environment, node, key) == data_source:
+    for key, data_source, value in sorted(candidates, key=lambda candidate: candidate[0] not in PREFERRED_KEYS):
+        if _find_data_source(session, environment, node, key) == data_source:
             return Choice(environment, node, key, not value)
-    raise DemoError(f"node {node} has no setting that is true or false, which this demonstration would turn over")
+    raise DemoError(f"node {node} has no boolean setting for the demo to override")
 
 
-def _read_from(stage: Stage, environment: str, node: str, key: str) -> str:
-    where = ("--env", environment, "--node", node)
-    answer = stage.ask("configdb-sync", "lookup", key, *where, "--explain", "--format", "json")
-    return str(answer["data_source"])
+def _find_data_source(session: Session, environment: str, node: str, key: str) -> str:
+    scope = ("--env", environment, "--node", node)
+    explanation = session.query("configdb-sync", "lookup", key, *scope, "--explain", "--format", "json")
+    return str(explanation["data_source"])
 
 
-def show_answers(stage: Stage, choice: Choice) -> None:
-    """Show what Puppet reads by ``lookup``, and by Hiera itself where it is installed."""
-    stage.command(
+def show_lookup(session: Session, choice: Choice) -> None:
+    """Show the value that Puppet reads, using ``lookup`` and, if it is installed, Hiera."""
+    session.run_command(
         "configdb-sync", "lookup", choice.key, "--env", choice.environment, "--node", choice.node, "--explain"
     )
-    if shutil.which("hiera", path=stage.environ["PATH"]):
-        stage.say("Hiera, which Puppet asks, is installed here. It reads this from the node's current files:")
-        node = read_node(stage, choice.node)
+    if shutil.which("hiera", path=session.environ["PATH"]):
+        session.explain("Hiera itself reads the same value from the node's files:")
+        node = read_node(session, choice.node)
         facts = read_facts(node)
-        prepare_hiera(stage.nodes.parent, node, facts)
+        prepare_hiera(session.nodes.parent, node, facts)
         scope = [f"::fqdn={facts.fqdn}"] if facts.fqdn else []
-        stage.command("env", f"RUBYOPT=-r./{ALIASES_FILE}", "hiera", "--config", HIERA_YAML, choice.key, *scope)
+        session.run_command("env", f"RUBYOPT=-r./{ALIASES_FILE}", "hiera", "--config", HIERA_YAML, choice.key, *scope)
 
 
 def prepare_hiera(directory: Path, node: NodeSnapshot, facts: NodeFacts) -> None:
@@ -261,58 +265,60 @@ def prepare_hiera(directory: Path, node: NodeSnapshot, facts: NodeFacts) -> None
     (directory / ALIASES_FILE).write_text(ALIASES_SOURCE, encoding="utf-8")
 
 
-def run(stage: Stage, source: Path) -> None:
-    ids = copy(source, stage.nodes)
-    environment = str(read_facts(read_node(stage, ids[0])).environment)
-    where = ("--env", environment, "--from", NODES)
-    start = snapshot(stage.nodes)
-    shown = source.relative_to(ROOT) if source.is_relative_to(ROOT) else source
-    stage.say(INTRODUCTION.format(source=shown, count=f"its {len(ids)} nodes" if len(ids) > 1 else "its one node"))
+def run(session: Session, source: Path) -> None:
+    node_ids = copy_nodes(source, session.nodes)
+    environment = str(read_facts(read_node(session, node_ids[0])).environment)
+    options = ("--env", environment, "--from", NODES)
+    start = read_files(session.nodes)
+    source_name = source.relative_to(ROOT) if source.is_relative_to(ROOT) else source
+    session.explain(
+        INTRODUCTION.format(source=source_name, count=f"{len(node_ids)} nodes" if len(node_ids) > 1 else "1 node")
+    )
 
-    stage.heading("1. The plan")
-    stage.say(
+    session.print_heading("1. The plan")
+    session.explain(
         "A plan changes nothing. ConfigDB is still empty, so every file would be uploaded: each becomes a document, "
         'stored under its node and the name of the file (its "data source").'
     )
-    stage.command("configdb-sync", "plan", *where)
+    session.run_command("configdb-sync", "plan", *options)
 
-    stage.heading("2. The first run")
-    stage.say("This uploads every file. No file on a node changes, because nothing is overridden yet.")
-    stage.command("configdb-sync", "sync", *where)
+    session.print_heading("2. The first run")
+    session.explain("This uploads every file. No file on a node changes, because nothing is overridden yet.")
+    session.run_command("configdb-sync", "sync", *options)
 
-    choice = choose(stage, environment, ids)
+    choice = choose_override(session, environment, node_ids)
     scope = ("--env", environment, "--node", choice.node)
-    stage.heading("3. An override")
-    stage.say(
+    session.print_heading("3. An override")
+    session.explain(
         f"Now `{choice.key}` is set to {choice.text} for node {choice.node} only. "
         "ConfigDB keeps the value that the node uploaded, and stores the override beside it as a rule."
     )
-    stage.say("Before that, Puppet reads:")
-    show_answers(stage, choice)
-    stage.command("configdb-sync", "override", "set", f"{choice.key}={choice.text}", *scope)
+    session.explain("Before that, Puppet reads:")
+    show_lookup(session, choice)
+    session.run_command("configdb-sync", "override", "set", f"{choice.key}={choice.text}", *scope)
 
-    stage.heading("4. The second run writes it to the node")
-    stage.say("It writes only the files that hold the setting, and changes only this setting in them.")
-    stage.command("configdb-sync", "sync", *where)
-    stage.say("These lines changed in the files:")
-    stage.changes(start)
-    stage.say("Now Puppet reads the override:")
-    show_answers(stage, choice)
+    session.print_heading("4. The second run writes it to the node")
+    session.explain("It writes only the files that hold the setting, and changes only this setting in them.")
+    session.run_command("configdb-sync", "sync", *options)
+    session.explain("These lines changed in the files:")
+    session.print_changes(start)
+    session.explain("Now Puppet reads the override:")
+    show_lookup(session, choice)
 
-    stage.heading("5. The override is removed")
-    stage.command("configdb-sync", "override", "unset", choice.key, *scope)
-    stage.say("The third run restores the node's own value:")
-    stage.command("configdb-sync", "sync", *where)
+    session.print_heading("5. The override is removed")
+    session.run_command("configdb-sync", "override", "unset", choice.key, *scope)
+    session.explain("The third run restores the node's own value:")
+    session.run_command("configdb-sync", "sync", *options)
 
-    end = snapshot(stage.nodes)
-    stage.say(
-        f"Checksum of the {len(start)} files and links at the start: {checksum(start)[:16]}, "
-        f"and of the {len(end)} now: {checksum(end)[:16]}."
+    end = read_files(session.nodes)
+    session.explain(
+        f"Checksum of the {len(start)} files and links at the start: {compute_checksum(start)[:16]}, "
+        f"and of the {len(end)} now: {compute_checksum(end)[:16]}."
     )
     if end != start:
-        stage.changes(start)
+        session.print_changes(start)
         raise DemoError("the files differ from what they were at the start")
-    stage.say("All files are byte for byte the same as at the start.")
+    session.explain("All files are byte for byte the same as at the start.")
 
 
 def main() -> int:
@@ -320,16 +326,16 @@ def main() -> int:
     parser.add_argument(
         "directory", nargs="?", type=Path, default=EXAMPLE, help="node trees: DIRECTORY/node-<id>/etc/hiera/..."
     )
-    parser.add_argument("--keep", action="store_true", help="leave the copy, to try further commands on it")
+    parser.add_argument("--keep", action="store_true", help="keep the copy, so that you can try more commands")
     arguments = parser.parse_args()
     console = Console(highlight=False, width=None if sys.stdout.isatty() else WIDTH)
     temporary = Path(tempfile.mkdtemp(prefix="configdb-sync-demo-"))
     try:
-        stage = Stage(temporary, console)
-        run(stage, arguments.directory.resolve())
+        session = Session(temporary, console)
+        run(session, arguments.directory.resolve())
         if arguments.keep:
-            stage.say("The copy stays. To go on with it:")
-            for line in stage.shell_lines():
+            session.explain("The copy was kept. To continue with it, run:")
+            for line in session.build_shell_commands():
                 console.print(f"  {line}", markup=False, soft_wrap=True)
     except (DemoError, ConfigDBSyncError, OSError) as error:
         console.print(f"demo: {error}", style="red", markup=False, soft_wrap=True)

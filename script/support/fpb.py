@@ -1,6 +1,6 @@
-"""Runs the real fuel-plugin-builder, which is of Python 2's time, on a Python of today.
+"""Run fuel-plugin-builder, which was written for Python 2, on Python 3.
 
-Usage: ``fpb.py --check|--build DIR [--debug]``. It is fetched from PyPI once, checked against ``fpb.txt``'s hashes.
+Usage: ``fpb.py --check|--build DIR [--debug]``. The builder is downloaded once and verified against ``fpb.txt``.
 """
 
 from __future__ import annotations
@@ -17,8 +17,8 @@ from typing import Any
 import pip_directory
 
 PINS = Path(__file__).with_name("fpb.txt")
-# Debian has createrepo_c alone. CentOS 7's rpm must be able to read the package, and nothing may change its files:
-# Debian's rpm could compress by zstd, and strips programs or declares their libraries as given by the package.
+# Debian only has createrepo_c. By default its rpmbuild may compress with zstd, which CentOS 7 cannot read; it also
+# strips binaries and declares the bundled libraries as provided by the package.
 COMMANDS = {
     "createrepo": ("createrepo_c",),
     "rpmbuild": (
@@ -33,27 +33,27 @@ COMMANDS = {
 
 
 def wrap_commands(directory: Path) -> Path:
-    """Make a directory for PATH with the commands that the builder calls by another name or with other settings."""
+    """Write wrappers for ``COMMANDS`` into a directory, and return it."""
     directory.mkdir(parents=True, exist_ok=True)
     for name, (program, *arguments) in COMMANDS.items():
-        found = _elsewhere(program, directory)
+        executable = _find_original(program, directory)
         script = directory / name
         script.unlink(missing_ok=True)
-        if found is not None:
+        if executable is not None:
             quoted = " ".join(f"'{argument}'" for argument in arguments)
-            script.write_text(f"#!/bin/sh\nexec '{found}' {quoted} \"$@\"\n")
+            script.write_text(f"#!/bin/sh\nexec '{executable}' {quoted} \"$@\"\n")
             script.chmod(0o755)
     return directory
 
 
-def _elsewhere(program: str, directory: Path) -> str | None:
+def _find_original(program: str, directory: Path) -> str | None:
     path = [entry for entry in os.environ.get("PATH", os.defpath).split(os.pathsep) if Path(entry) != directory]
     return shutil.which(program, path=os.pathsep.join(path))
 
 
-def supply_the_past() -> None:
-    """Give the builder what it expects of Python 2 and its libraries' old releases."""
-    # With it loaded, `distutils` is there on Python 3.12 and later too.
+def patch_builtins() -> None:
+    """Provide the Python 2 builtins and the old library behavior that the builder expects."""
+    # Importing setuptools provides distutils on Python 3.12 and later.
     import setuptools  # noqa: F401
     import yaml
 
@@ -69,16 +69,16 @@ def supply_the_past() -> None:
     vars(yaml)["load"] = load_safely
 
 
-def supply_lists() -> None:
-    """Make the builder's ``filter`` return a list, as it did."""
+def patch_filter() -> None:
+    """Make ``filter`` return a list in the builder's modules, as in Python 2."""
     from fuel_plugin_builder import version_mapping
     from fuel_plugin_builder.actions import build
 
-    def as_list(keep: Callable[[Any], bool], items: Iterable[Any]) -> list[Any]:
+    def filter_to_list(keep: Callable[[Any], bool], items: Iterable[Any]) -> list[Any]:
         return [item for item in items if keep(item)]
 
     for module in (version_mapping, build):
-        vars(module)["filter"] = as_list
+        vars(module)["filter"] = filter_to_list
 
 
 def decode_message(record: logging.LogRecord) -> bool:
@@ -91,13 +91,13 @@ def decode_message(record: logging.LogRecord) -> bool:
 def main() -> None:
     cache = Path(os.environ.get("CONFIGDB_SYNC_CACHE", Path(__file__).resolve().parents[2] / ".cache"))
     try:
-        directory = pip_directory.obtain(PINS, cache / "fpb", "--no-build-isolation")
+        directory = pip_directory.install(PINS, cache / "fpb", "--no-build-isolation")
     except pip_directory.PipError as error:
         sys.exit(f"fpb: {error}")
     os.environ["PATH"] = f"{wrap_commands(cache / 'fpb-bin')}{os.pathsep}{os.environ.get('PATH', os.defpath)}"
     sys.path.append(str(directory))
-    supply_the_past()
-    supply_lists()
+    patch_builtins()
+    patch_filter()
     logging.getLogger("fuel_plugin_builder.utils").addFilter(decode_message)
     from fuel_plugin_builder import cli
 

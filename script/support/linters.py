@@ -1,7 +1,4 @@
-"""Runs the linters: style, form, types, who imports whom, what a commit must not hold. Standard library only.
-
-Usage: ``linters.py``. Exit code 1 if one of them found something; it is named last.
-"""
+"""Run all linters in parallel, and exit with 1 if any of them fails. Standard library only."""
 
 from __future__ import annotations
 
@@ -15,7 +12,7 @@ from typing import IO
 ROOT = Path(__file__).resolve().parents[2]
 _BIN = Path(sys.executable).parent
 COMMANDS: dict[str, list[str | Path]] = {
-    # mypy takes the longest: it begins first. Its cache makes later runs short.
+    # mypy is the slowest, so it starts first.
     "mypy": [_BIN / "mypy"],
     "ruff check": [_BIN / "ruff", "check", "."],
     "ruff format": [_BIN / "ruff", "format", "--check", "."],
@@ -27,39 +24,38 @@ COMMANDS: dict[str, list[str | Path]] = {
 
 @dataclass(frozen=True)
 class Linter:
-    """A linter at work; what it says is kept until it is asked for."""
+    """A running linter and the file that collects its output."""
 
     name: str
     process: subprocess.Popen[bytes]
-    said: IO[bytes]
+    output: IO[bytes]
 
-    def failed(self) -> bool:
-        """Wait for its end; print what it said if it found something, and tell whether it did."""
+    def wait(self) -> bool:
+        """Wait for the linter, print its output if it failed, and return whether it passed."""
         if self.process.wait() == 0:
-            return False
-        self.said.seek(0)
-        sys.stdout.write(f"{self.name}:\n{self.said.read().decode(errors='replace')}\n")
-        sys.stdout.flush()
-        return True
+            return True
+        self.output.seek(0)
+        print(f"{self.name}:\n{self.output.read().decode(errors='replace')}", flush=True)
+        return False
 
 
-def start(commands: dict[str, list[str | Path]] | None = None, root: Path = ROOT) -> list[Linter]:
-    """Start the linters beside each other and return them at once."""
-    started = []
-    for name, command in (COMMANDS if commands is None else commands).items():
-        said = tempfile.TemporaryFile()  # noqa: SIM115  # it outlives this function, with its linter
-        process = subprocess.Popen(command, cwd=root, stdin=subprocess.DEVNULL, stdout=said, stderr=subprocess.STDOUT)
-        started.append(Linter(name, process, said))
-    return started
+def start(commands: dict[str, list[str | Path]]) -> list[Linter]:
+    """Start the linters and return without waiting for them."""
+    linters = []
+    for name, command in commands.items():
+        output = tempfile.TemporaryFile()  # noqa: SIM115  # outlives this function
+        process = subprocess.Popen(command, cwd=ROOT, stdin=subprocess.DEVNULL, stdout=output, stderr=subprocess.STDOUT)
+        linters.append(Linter(name, process, output))
+    return linters
 
 
 def wait_for_all(linters: list[Linter]) -> bool:
-    """Wait for the linters; tell whether all found nothing, and name those that did."""
-    failed = [linter.name for linter in linters if linter.failed()]
-    if failed:
-        print(f"linters that found something: {', '.join(failed)}")
-    return not failed
+    """Wait for the linters, name those that failed, and return whether all passed."""
+    failed_names = [linter.name for linter in linters if not linter.wait()]
+    if failed_names:
+        print(f"failed linters: {', '.join(failed_names)}")
+    return not failed_names
 
 
 if __name__ == "__main__":
-    sys.exit(not wait_for_all(start()))
+    sys.exit(not wait_for_all(start(COMMANDS)))

@@ -1,4 +1,4 @@
-"""Installs pinned packages into a directory of their own. Standard library and pip."""
+"""Install pinned packages into a separate directory. Needs only the standard library and pip."""
 
 from __future__ import annotations
 
@@ -9,22 +9,22 @@ from pathlib import Path
 
 
 class PipError(Exception):
-    """pip can't install the packages; the text says which and why."""
+    """The packages cannot be installed."""
 
 
-def obtain(pins: Path, directory: Path, *more: str) -> Path:
-    """Return ``directory`` with the packages of the lock file ``pins`` in it, installed if they aren't there.
+def install(lock_file: Path, directory: Path, *pip_options: str) -> Path:
+    """Install the packages of a lock file into ``directory`` unless they are there already, and return it.
 
-    ``more``: further arguments for pip. Raises ``PipError``.
+    Raises ``PipError``.
     """
     stamp = directory / "stamp"
-    if not stamp.exists() or stamp.read_text() != pins.read_text():
+    if not stamp.exists() or stamp.read_text() != lock_file.read_text():
         shutil.rmtree(directory, ignore_errors=True)
-        command = [sys.executable, "-m", "pip", "install", "-qq", "--require-hashes", "--no-deps", *more]
-        command += [f"--target={directory}", f"--requirement={pins}"]
-        done = subprocess.run(command, check=False, capture_output=True, text=True)
-        if done.returncode:
-            said = (done.stderr.strip() or "no reason given").splitlines()[-1]
-            raise PipError(f"pip can't install what {pins.name} names: {said}")
-        stamp.write_text(pins.read_text())
+        command = [sys.executable, "-m", "pip", "install", "-qq", "--require-hashes", "--no-deps", *pip_options]
+        command += [f"--target={directory}", f"--requirement={lock_file}"]
+        process = subprocess.run(command, check=False, capture_output=True, text=True)
+        if process.returncode:
+            reason = (process.stderr.strip() or "no reason given").splitlines()[-1]
+            raise PipError(f"pip cannot install the packages in {lock_file.name}: {reason}")
+        stamp.write_text(lock_file.read_text())
     return directory

@@ -1,4 +1,4 @@
-"""Keeps Debian's packages from starting services when they are installed. Standard library only."""
+"""Prevent Debian packages from starting their services during installation. Standard library only."""
 
 from __future__ import annotations
 
@@ -7,22 +7,22 @@ from collections.abc import Iterator
 from pathlib import Path
 
 FILE = Path("/usr/sbin/policy-rc.d")
-_DENY = "#!/bin/sh\n# Put here while packages for tests are installed; taken away again.\nexit 101\n"
+_DENY = "#!/bin/sh\n# Temporary: in effect while packages for the tests are installed.\nexit 101\n"
 
 
 @contextlib.contextmanager
-def services_kept_down(file: Path = FILE) -> Iterator[None]:
-    """Have no service started meanwhile; the machine's own policy, or none, is there again afterwards."""
-    own = file.with_name(f"{file.name}.before-tests")
-    # An earlier run that was killed has left the machine's own policy there.
-    if file.exists() and not own.exists():
-        file.rename(own)
+def prevent_service_starts(file: Path = FILE) -> Iterator[None]:
+    """Install a policy that denies all service starts, and restore the machine's own policy on exit."""
+    backup = file.with_name(f"{file.name}.before-tests")
+    # If a backup exists, an earlier run was killed, and the current file is ours.
+    if file.exists() and not backup.exists():
+        file.rename(backup)
     _write(file)
     try:
         yield
     finally:
-        if own.exists():
-            own.rename(file)
+        if backup.exists():
+            backup.rename(file)
         else:
             file.unlink(missing_ok=True)
 

@@ -207,7 +207,7 @@ def test_on_a_whole_node_by_the_tasks_own_command_lines(node: FuelNode, tmp_path
         pytest.skip("ruby is not installed here, but unpacked")
     root = tmp_path / "node"
     root.mkdir()
-    jail = jails.make(root)
+    jail = jails.create_jail(root)
     shutil.copy(ruby, root / "usr/bin/ruby")
     shutil.copy(hiera, root / "usr/bin/hiera")
     shutil.copytree(node.root / "etc", root / "etc", symlinks=True, dirs_exist_ok=True)

@@ -1,8 +1,7 @@
-"""A real Keystone (v3) on loopback, from PyPI: its own virtual environment under ``.cache``, made on demand.
+"""A real Keystone (v3) on loopback, installed from PyPI into a virtual environment below ``.cache``.
 
-Run as a script by that environment's Python it is the server itself: ``keystone.py PORT [CERTIFICATE KEY]``. Tests
-share one, started by the first that wants it (``peers.fixtures``): an empty database is made once and kept, so that it
-is up in seconds.
+That environment's Python runs this module as the server: ``keystone.py PORT [CERTIFICATE KEY]``. An initialized
+database is cached, so the server starts in seconds.
 """
 
 from __future__ import annotations
@@ -55,14 +54,14 @@ password_hash_rounds = 4
 
 @dataclass(frozen=True)
 class Keystone:
-    """A running Keystone, kept in ``directory``; its user ``admin`` has the role admin on project ``admin``."""
+    """A running Keystone with its data in ``directory``. The user ``admin`` is an admin of the project ``admin``."""
 
     url: str
     directory: Path
 
     @property
     def environ(self) -> dict[str, str]:
-        """The variables that log in to it."""
+        """The ``OS_*`` variables for logging in as ``admin``."""
         return {
             "OS_AUTH_URL": self.url,
             "OS_USERNAME": "admin",
@@ -72,9 +71,9 @@ class Keystone:
             "OS_PROJECT_DOMAIN_ID": "default",
         }
 
-    def write_settings(self, path: Path, **changed: str) -> Path:
-        """Write a settings file (mode 0600) with this login, some of it changed; return its path."""
-        login = {name.removeprefix("OS_").lower(): value for name, value in self.environ.items()} | changed
+    def write_settings(self, path: Path, **changes: str) -> Path:
+        """Write a private settings file with this login and any changes to it, and return its path."""
+        login = {name.removeprefix("OS_").lower(): value for name, value in self.environ.items()} | changes
         path.touch(mode=0o600)
         path.write_text(yaml.safe_dump({"login": login}))
         return path
@@ -85,43 +84,43 @@ class Keystone:
         user = {"name": name, "password": password, "domain": {"id": "default"}}
         identity = {"methods": ["password"], "password": {"user": user}}
         body = {"auth": {"identity": identity, "scope": scope}}
-        answer = requests.post(f"{self.url}/auth/tokens", json=body, timeout=REQUEST_TIMEOUT_SECONDS)
-        answer.raise_for_status()
-        return answer.headers["X-Subject-Token"]
+        response = requests.post(f"{self.url}/auth/tokens", json=body, timeout=REQUEST_TIMEOUT_SECONDS)
+        response.raise_for_status()
+        return response.headers["X-Subject-Token"]
 
     @functools.cached_property
     def _admin_token(self) -> str:
         return self.issue_token()
 
     def is_valid(self, token: str) -> bool:
-        """Return whether Keystone takes this token."""
+        """Return whether Keystone accepts a token."""
         headers = {"X-Auth-Token": self._admin_token, "X-Subject-Token": token}
         return (
             requests.get(f"{self.url}/auth/tokens", headers=headers, timeout=REQUEST_TIMEOUT_SECONDS).status_code == 200
         )
 
     def revoke(self, token: str) -> None:
-        """Take a token back."""
+        """Revoke a token."""
         headers = {"X-Auth-Token": self._admin_token, "X-Subject-Token": token}
         requests.delete(f"{self.url}/auth/tokens", headers=headers, timeout=REQUEST_TIMEOUT_SECONDS).raise_for_status()
 
     @contextlib.contextmanager
     def serve_with_expiration(self, expiration: int) -> Iterator[Keystone]:
-        """Yield a second server of this Keystone, whose tokens live ``expiration`` seconds; either knows all tokens."""
-        # Without a cache it sees at once what is changed at the first one.
-        with _run_process(self.directory, f"{expiration}s", expiration=expiration, cache=False) as found:
-            yield found
+        """Yield a second server on the same database that issues tokens for ``expiration`` seconds."""
+        # Without a cache, it sees changes made through the first server at once.
+        with _run_process(self.directory, f"{expiration}s", expiration=expiration, cache=False) as server:
+            yield server
 
     @contextlib.contextmanager
     def serve_tls(self, certificate: Path, key: Path) -> Iterator[Keystone]:
         """Yield a second server of this Keystone, over TLS."""
         with _run_process(
             self.directory, certificate.stem, expiration=3600, cache=False, tls=(certificate, key)
-        ) as found:
-            yield found
+        ) as server:
+            yield server
 
     def add_user(self, name: str, password: str, role: str) -> None:
-        """Make a user with one role, made if it isn't there, on project ``admin``."""
+        """Create a user with a role on the project ``admin``. The role is created if necessary."""
         project = self.request("GET", "/projects?name=admin&domain_id=default")["projects"][0]["id"]
         roles = self.request("GET", f"/roles?name={role}")["roles"]
         role_id = (roles or [self.request("POST", "/roles", {"role": {"name": role}})["role"]])[0]["id"]
@@ -148,7 +147,7 @@ class Keystone:
         return login | {"OS_AUTH_URL": self.url}
 
     def add_endpoint(self, url: str, region: str = "RegionOne") -> None:
-        """Put a ConfigDB into the catalog, in a region of its own."""
+        """Add a ConfigDB endpoint to the catalog."""
         services = self.request("GET", "/services?type=config")["services"]
         if not services:
             services = [
@@ -158,17 +157,17 @@ class Keystone:
         self.request("POST", "/endpoints", {"endpoint": endpoint})
 
     def request(self, method: str, path: str, body: object = None) -> Any:
-        """Ask its API as ``admin``; return the JSON of the answer, None if it is empty."""
+        """Send a request as ``admin``, and return the parsed response or None."""
         headers = {"X-Auth-Token": self._admin_token}
-        answer = requests.request(
+        response = requests.request(
             method, f"{self.url}{path}", json=body, headers=headers, timeout=REQUEST_TIMEOUT_SECONDS
         )
-        answer.raise_for_status()
-        return answer.json() if answer.content else None
+        response.raise_for_status()
+        return response.json() if response.content else None
 
 
 def install() -> Path:
-    """Return the Python of the peer's environment, made if it isn't there."""
+    """Install Keystone if necessary, and return the Python of its virtual environment."""
 
     from tests.peers import virtualenvs
 
@@ -177,19 +176,16 @@ def install() -> Path:
 
 @contextlib.contextmanager
 def run_server(directory: Path, script: str = __file__) -> Iterator[Keystone]:
-    """Yield a Keystone that keeps its things in ``directory``; its tokens live an hour.
-
-    ``server`` is the script that serves it, on the port that is its argument.
-    """
+    """Yield a Keystone with its data in ``directory``. ``script`` starts the server and receives the port."""
     shutil.copytree(_prepare_template(), directory, dirs_exist_ok=True)
-    with _run_process(directory, "hour", expiration=3600, cache=True, script=script) as found:
+    with _run_process(directory, "hour", expiration=3600, cache=True, script=script) as server:
         with contextlib.closing(sqlite3.connect(directory / "keystone.db")) as database, database:
-            database.execute("UPDATE endpoint SET url = ?", (found.url,))
-        yield found
+            database.execute("UPDATE endpoint SET url = ?", (server.url,))
+        yield server
 
 
 def _prepare_template() -> Path:
-    """Return a directory with an empty database and keys, made if it isn't there."""
+    """Return a directory with an initialized database and keys, creating it on first use."""
 
     from tests.peers import virtualenvs
 
@@ -199,20 +195,20 @@ def _prepare_template() -> Path:
         fcntl.flock(lock, fcntl.LOCK_EX)
         if directory.exists():
             return directory
-        new = directory.with_name("prepared.new")
-        shutil.rmtree(new, ignore_errors=True)
+        staging = directory.with_name("prepared.new")
+        shutil.rmtree(staging, ignore_errors=True)
         for name in ("fernet", "credential"):
-            (new / name).mkdir(mode=0o700, parents=True)
-        config = _write_config(new, "first", expiration=3600, cache=False)
+            (staging / name).mkdir(mode=0o700, parents=True)
+        config = _write_config(staging, "first", expiration=3600, cache=False)
         manage = [str(interpreter.with_name("keystone-manage")), "--config-file", str(config)]
-        # It asks only root whose the keys are to be.
+        # keystone-manage requires an owner for the keys only when it runs as root.
         owner = ["--keystone-user", "root", "--keystone-group", "root"] if os.geteuid() == 0 else []
         bootstrap = ["bootstrap", "--bootstrap-password", PASSWORD, "--bootstrap-region-id", "RegionOne"]
         for kind in ("public", "internal", "admin"):
-            bootstrap += [f"--bootstrap-{kind}-url", "http://127.0.0.1:1/v3"]  # each copy has an address of its own
+            bootstrap += [f"--bootstrap-{kind}-url", "http://127.0.0.1:1/v3"]  # each copy sets its own URL
         for command in (["db_sync"], ["fernet_setup", *owner], ["credential_setup", *owner], bootstrap):
             virtualenvs.run([*manage, *command])
-        new.rename(directory)
+        staging.rename(directory)
     return directory
 
 
@@ -233,7 +229,7 @@ def _run_process(
     script: str = __file__,
 ) -> Iterator[Keystone]:
     config = _write_config(directory, name, expiration=expiration, cache=cache)
-    # Late: as a script, by another environment's Python, this module finds none of the project.
+    # Imported late, because the project is not importable when Keystone's Python runs this module.
     from tests.support.ports import find_free_port
 
     port = find_free_port()
@@ -256,22 +252,22 @@ def _wait_until_ready(server: subprocess.Popen[bytes], url: str, log: Path) -> N
     deadline = time.monotonic() + START_TIMEOUT_SECONDS
     while time.monotonic() < deadline and server.poll() is None:
         try:
-            with urllib.request.urlopen(url, timeout=2, context=_unverified()):
+            with urllib.request.urlopen(url, timeout=2, context=_create_unverified_context()):
                 return
         except (urllib.error.URLError, OSError):
             time.sleep(0.1)
-    raise RuntimeError(f"Keystone didn't answer: {log.read_text()[-2000:]}")
+    raise RuntimeError(f"Keystone did not start: {log.read_text()[-2000:]}")
 
 
-def _unverified() -> ssl.SSLContext:
-    # Only whether it is up is asked, and a test may want a certificate that nobody trusts.
+def _create_unverified_context() -> ssl.SSLContext:
+    # This only checks that the server is up, and a test may use an untrusted certificate on purpose.
     context = ssl.create_default_context()
     context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
     return context
 
 
 def _serve(port: int, *tls: str) -> None:
-    sys.argv = ["keystone"]  # it reads the command line when it is imported
+    sys.argv = ["keystone"]  # Keystone parses the command line on import
     from socketserver import ThreadingMixIn
     from wsgiref.simple_server import WSGIRequestHandler, WSGIServer, make_server
 

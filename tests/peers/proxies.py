@@ -1,4 +1,4 @@
-"""nginx and HAProxy as the documents set them up: ``docs/tenants.md`` with other addresses and paths."""
+"""Run nginx or HAProxy with the configuration from the documentation, on other ports and paths."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ class Proxy:
 
 
 def get_skip_reason(kind: str) -> str | None:
-    """Return why there can be no such proxy here, or None."""
+    """Return why this proxy cannot run here, or None."""
     for program in (kind, "openssl"):
         if shutil.which(program) is None:
             return f"{program} is not installed here"
@@ -39,17 +39,17 @@ def get_skip_reason(kind: str) -> str | None:
 
 
 def read_documented_config(kind: str) -> str:
-    """Return the settings that the document gives."""
-    found = re.search(rf"```{kind}\n(.*?)```", DOCUMENT.read_text(encoding="utf-8"), re.DOTALL)
-    assert found, f"the document has no settings for {kind}"
-    return found[1]
+    """Return the proxy's configuration as the documentation shows it."""
+    match = re.search(rf"```{kind}\n(.*?)```", DOCUMENT.read_text(encoding="utf-8"), re.DOTALL)
+    assert match, f"the document has no settings for {kind}"
+    return match[1]
 
 
 @contextlib.contextmanager
 def run_proxy(
     kind: str, directory: Path, admin_port: int, public_port: int, replacements: Mapping[str, str] | None = None
 ) -> Iterator[Proxy]:
-    """Yield a proxy in front of these ports of loopback, with the document's settings; ``changed`` spoils them."""
+    """Yield a proxy in front of two loopback ports. ``replacements`` are applied to the documented configuration."""
     directory.mkdir(parents=True, exist_ok=True)
     ports = {"8083": admin_port, "8084": public_port, "8443": find_free_port(), "8444": find_free_port()}
     text = read_documented_config(kind)
@@ -60,9 +60,9 @@ def run_proxy(
         assert len(re.findall(rf"\b{old}\b", text)) == 1, f"{old} in {kind}'s settings"
         text = re.sub(rf"\b{old}\b", str(port), text)
     certificate, key = create_authority(directory, "ca").sign("proxy", "IP:127.0.0.1")
-    both = directory / "both.pem"
-    both.write_text(certificate.read_text() + key.read_text())
-    for old, path in (("/etc/ssl/tenants.key", key), ("/etc/ssl/tenants.pem", both)):
+    bundle = directory / "both.pem"
+    bundle.write_text(certificate.read_text() + key.read_text())
+    for old, path in (("/etc/ssl/tenants.key", key), ("/etc/ssl/tenants.pem", bundle)):
         text = text.replace(old, str(path))
     command = configure_nginx(directory, text) if kind == "nginx" else _configure_haproxy(directory, text)
     log = directory / "log"
@@ -77,13 +77,13 @@ def run_proxy(
 
 
 def configure_nginx(directory: Path, text: str) -> list[str]:
-    """Return the command of an nginx that keeps its things in ``directory``; ``text`` stands for what is in conf.d."""
+    """Return the command for an nginx with its files in ``directory``. ``text`` takes the place of ``conf.d``."""
     paths = "".join(
         f"{name}_temp_path {directory}/{name};\n" for name in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi")
     )
     file = directory / "nginx.conf"
-    user = "user root;\n" if os.geteuid() == 0 else ""  # who it would become couldn't write into this directory
-    # As Debian's nginx.conf has it around conf.d, but in the foreground and in this directory.
+    user = "user root;\n" if os.geteuid() == 0 else ""  # the default user could not write to this directory
+    # Like Debian's nginx.conf, but in the foreground.
     file.write_text(
         f"{user}daemon off;\nworker_processes 1;\npid {directory}/pid;\nerror_log stderr;\nevents {{}}\n"
         f"http {{\naccess_log off;\nsendfile on;\ntcp_nopush on;\ngzip on;\n{paths}{text}}}\n"

@@ -1,4 +1,4 @@
-"""schemathesis, from PyPI, in a virtual environment of its own."""
+"""Install schemathesis from PyPI into its own virtual environment."""
 
 from __future__ import annotations
 
@@ -6,10 +6,10 @@ from pathlib import Path
 
 from tests.peers import virtualenvs
 
-# Its checks and its settings file are of this generation.
+# The names of its checks and settings depend on the major version.
 REQUIREMENT = "schemathesis>=4,<5"
 
 
 def install() -> Path:
-    """Return its command, installed if it isn't there."""
+    """Install schemathesis if necessary, and return its executable."""
     return virtualenvs.ensure_virtualenv("schemathesis", [REQUIREMENT]).with_name("schemathesis")

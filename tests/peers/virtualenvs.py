@@ -1,4 +1,4 @@
-"""Virtual environments under ``.cache`` for peers from PyPI, each made by the first test that wants it."""
+"""Virtual environments below ``.cache`` for peers from PyPI, created on first use."""
 
 from __future__ import annotations
 
@@ -15,10 +15,7 @@ TIMEOUT_SECONDS = 600.0
 
 
 def ensure_virtualenv(name: str, requirements: Sequence[str]) -> Path:
-    """Return the Python of the environment ``name``, with these packages in it.
-
-    Raises ``RuntimeError`` if it can't be made.
-    """
+    """Create the named virtual environment if necessary, and return its Python. Raises ``RuntimeError``."""
     check_declared(name)
     directory = CACHE / f"{name}-{sys.version_info.major}.{sys.version_info.minor}"
     python = directory / "bin/python"
@@ -26,7 +23,7 @@ def ensure_virtualenv(name: str, requirements: Sequence[str]) -> Path:
     with (CACHE / f"{name}.lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         if not (directory / "ready").exists():
-            # Debian's Python may lack ensurepip; the pip of this environment does for all.
+            # Debian's Python may lack ensurepip, so use the pip of the current environment.
             run([sys.executable, "-m", "venv", "--clear", "--without-pip", directory])
             run([sys.executable, "-m", "pip", "--python", python, "install", "-q", *requirements])
             (directory / "ready").touch()
@@ -34,7 +31,7 @@ def ensure_virtualenv(name: str, requirements: Sequence[str]) -> Path:
 
 
 def run(command: Sequence[str | Path]) -> None:
-    """Run a command that makes a part of it. Raises ``RuntimeError`` with what it said if it fails."""
-    done = subprocess.run(command, check=False, timeout=TIMEOUT_SECONDS, capture_output=True, text=True)
-    if done.returncode:
-        raise RuntimeError(f"{' '.join(map(str, command))}: {(done.stdout + done.stderr)[-2000:]}")
+    """Run a set-up command. Raises ``RuntimeError`` with its output if it fails."""
+    process = subprocess.run(command, check=False, timeout=TIMEOUT_SECONDS, capture_output=True, text=True)
+    if process.returncode:
+        raise RuntimeError(f"{' '.join(map(str, command))}: {(process.stdout + process.stderr)[-2000:]}")

@@ -1,4 +1,4 @@
-"""What the tests share: the build's own modules, and the RPM that users get."""
+"""Fixtures for the RPM and for a master on which it is installed."""
 
 from __future__ import annotations
 
@@ -10,6 +10,7 @@ import threading
 from collections.abc import Callable, Iterator, Mapping
 from pathlib import Path
 
+import build_plugin
 import pytest
 
 from configdb_sync.common.clock import SystemClock
@@ -24,24 +25,15 @@ from tests.support.simulator.nodes import SimulatedNodes
 from tests.support.simulator.tree import Tree
 
 Bus = Callable[[Mapping[str, Tree]], "contextlib.AbstractContextManager[None]"]
-Nailguns = Callable[[Nailgun], "contextlib.AbstractContextManager[None]"]
+NailgunServer = Callable[[Nailgun], "contextlib.AbstractContextManager[None]"]
 
 ROOT = Path(__file__).resolve().parents[2]
-SUPPORT = ROOT / "script/support"
 VERSION = f"{sys.version_info.major}.{sys.version_info.minor}"
-
-if str(SUPPORT) not in sys.path:
-    sys.path.append(str(SUPPORT))
 
 
 @pytest.fixture(scope="session")
 def rpm(needs_rpm: None, tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """The plugin, built as ``script/plugin`` builds it without variables."""
-    import build_plugin
-
-    lacking = [program for program in build_plugin.PROGRAMS if shutil.which(program) is None]
-    if lacking:
-        pytest.skip(f"{lacking[0]} is not installed here")
+    """The RPM, built with the default options."""
     with pytest.MonkeyPatch.context() as patch:
         for name in list(os.environ):
             if name in {"CONFIGDB_SYNC_RUNTIME", "CONFIGDB_SYNC_PYTHONS"} or name.startswith("PIP_"):
@@ -51,16 +43,16 @@ def rpm(needs_rpm: None, tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 @pytest.fixture(scope="session")
 def installed(rpm: Path, tmp_path_factory: pytest.TempPathFactory) -> Jail:
-    """An empty root with the plugin installed by rpm."""
-    jail = jails.make(tmp_path_factory.mktemp("master"))
-    done = jail.rpm("--install", "--nodeps", "--nosignature", rpm)
-    assert done.returncode == 0, done.stderr
+    """An empty root directory with the plugin installed."""
+    jail = jails.create_jail(tmp_path_factory.mktemp("master"))
+    process = jail.rpm("--install", "--nodeps", "--nosignature", rpm)
+    assert process.returncode == 0, process.stderr
     return jail
 
 
 @pytest.fixture
 def master(installed: Jail) -> Jail:
-    """The same, as it was right after the installation."""
+    """The installed plugin, without any state or settings from earlier tests."""
     for name in ("var/lib/configdb-sync", "etc/fuel", "trees", "etc/configdb-sync"):
         shutil.rmtree(installed.root / name, ignore_errors=True)
     return installed
@@ -69,23 +61,23 @@ def master(installed: Jail) -> Jail:
 @pytest.fixture(scope="package")
 def broker(needs_mcollective: None) -> Iterator[Laboratory]:
     """A broker without nodes."""
-    why = laboratory.find_missing_prerequisite()
-    if why is not None:
-        pytest.skip(why)
-    with laboratory.run_laboratory([]) as running:
-        yield running
+    reason = laboratory.find_missing_prerequisite()
+    if reason is not None:
+        pytest.skip(reason)
+    with laboratory.run_laboratory([]) as lab:
+        yield lab
 
 
 @pytest.fixture
 def bus(broker: Laboratory, master: Jail) -> Bus:
-    """Give ``bus(trees)``: simulated nodes on the broker meanwhile, and the master's settings for it."""
+    """A function whose result is a context manager that connects simulated nodes and the master to the broker."""
 
     @contextlib.contextmanager
-    def nodes(trees: Mapping[str, Tree]) -> Iterator[None]:
-        meet(master, broker)
+    def run_nodes(trees: Mapping[str, Tree]) -> Iterator[None]:
+        connect_to_broker(master, broker)
         stop, ready = threading.Event(), threading.Event()
-        simulated = SimulatedNodes(trees, broker.build_settings().signer, {})
-        simulator = Simulator(broker.build_settings(), simulated, SystemClock())
+        simulated_nodes = SimulatedNodes(trees, broker.build_settings().signer, {})
+        simulator = Simulator(broker.build_settings(), simulated_nodes, SystemClock())
         thread = threading.Thread(target=simulator.run, args=(stop.is_set, ready.set))
         thread.start()
         try:
@@ -95,26 +87,26 @@ def bus(broker: Laboratory, master: Jail) -> Bus:
             stop.set()
             thread.join()
 
-    return nodes
+    return run_nodes
 
 
-def meet(master: Jail, lab: Laboratory) -> None:
-    """Give the master MCollective's settings for a laboratory."""
+def connect_to_broker(master: Jail, lab: Laboratory) -> None:
+    """Copy a laboratory's MCollective client configuration to the master."""
     (master.root / "etc/mcollective").mkdir(exist_ok=True)
     shutil.copy(lab.config, master.root / "etc/mcollective/client.cfg")
 
 
 @pytest.fixture
-def nailguns(master: Jail, tmp_path: Path) -> Nailguns:
-    """Give ``nailguns(nailgun)``: serves it meanwhile; its certificate lies where the master keeps it."""
+def nailgun_server(master: Jail, tmp_path: Path) -> NailgunServer:
+    """A function whose result is a context manager that serves a Nailgun with the master's certificate."""
 
     @contextlib.contextmanager
-    def served(nailgun: Nailgun) -> Iterator[None]:
+    def serve(nailgun: Nailgun) -> Iterator[None]:
         certificate, key = self_signed(tmp_path)
-        kept = master.root / "var/lib/fuel/keys/master/nginx"
-        kept.mkdir(parents=True, exist_ok=True)
-        shutil.copy(certificate, kept / "nginx.crt")
+        key_directory = master.root / "var/lib/fuel/keys/master/nginx"
+        key_directory.mkdir(parents=True, exist_ok=True)
+        shutil.copy(certificate, key_directory / "nginx.crt")
         with serve_nailgun(nailgun, (certificate, key)):
             yield
 
-    return served
+    return serve

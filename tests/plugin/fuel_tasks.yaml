@@ -1,7 +1,6 @@
-# The tasks of Fuel's own graphs as far as their order goes: id, type, where each runs (tags, role, roles or groups), and what
-# it is tied to. Read from every tasks.yaml of fuel-library at the tags 9.0.1 and 9.2 and at the ends of stable/newton and
-# stable/ocata; `in` names the releases that have a line, all four without it. Relations that Fuel computes are left out, but
-# for those of hiera_default_route, which are given as on nodes without MongoDB.
+# The order of Fuel's own tasks: ID, type, roles and relations. Collected from fuel-library's tasks.yaml files at the
+# tags 9.0.1 and 9.2 and the heads of stable/newton and stable/ocata. `in` lists the releases that a line applies to
+# (default: all). Computed relations are omitted, except those of hiera_default_route on nodes without MongoDB.
 - {id: allocate_hugepages, type: puppet, role: [/.*/], requires: [setup_repositories], required_for: [globals]}
 - {id: aodh, in: [9.0.1], type: puppet, role: [primary-controller, controller], requires: [openstack-haproxy], required_for: [ceilometer-controller, openstack-controller], cross-depends: [{name: aodh-db}, {name: aodh-keystone}]}
 - {id: aodh, in: ['9.2', newton, ocata], type: puppet, role: [primary-controller, controller], requires: [openstack-haproxy], required_for: [ceilometer-controller, openstack-controller], cross-depends: [{name: '/^(primary-)?rabbitmq$/'}, {name: aodh-db}, {name: aodh-keystone}]}

@@ -1,7 +1,6 @@
-"""A master that systemd runs: the real one, as process 1 of namespaces of its own, in the root that the plugin is in.
+"""Boot a real systemd as process 1 in the jail.
 
-It sees the plugin's units and a few empty targets, none of this machine's: nothing but the services is ever started.
-Its control groups lie below one of ours, its network is a loopback of its own, and what it mounts is gone with it.
+It sees only the plugin's units and a few empty targets, and has its own cgroup, mount and network namespaces.
 """
 
 from __future__ import annotations
@@ -18,11 +17,11 @@ import pytest
 
 from tests.plugin.jail import MOUNTED, Jail
 
-WAIT_S = 120.0
+TIMEOUT_SECONDS = 120.0
 SYSTEMD = "/usr/lib/systemd/systemd"
 TARGETS = ("sysinit", "basic", "multi-user", "shutdown", "network-online", "empty")
 COMMANDS = ("systemctl", "touch", "kill", "umount")
-GROUPS = Path("/sys/fs/cgroup")
+CGROUP_ROOT = Path("/sys/fs/cgroup")
 
 _SCRIPT = """
 set -e
@@ -47,38 +46,42 @@ exec /usr/bin/env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin container=test SYSTEMD_U
 
 @dataclass(frozen=True)
 class Machine:
-    """A running one; ``first`` is its process 1, by this machine's count."""
+    """A booted jail. ``init_pid`` is the host's PID of its process 1."""
 
-    first: int
+    init_pid: int
     root: Path
 
     def run(self, command: str) -> subprocess.CompletedProcess[str]:
         """Run a shell command in it."""
-        line = ["nsenter", f"--target={self.first}", "--mount", "--pid", "--net", "--ipc", "--uts", "--root", "--wd"]
+        line = ["nsenter", f"--target={self.init_pid}", "--mount", "--pid", "--net", "--ipc", "--uts", "--root", "--wd"]
         line += ["/usr/bin/env", "-i", "PATH=/usr/sbin:/usr/bin:/sbin:/bin", "/bin/sh", "-c", command]
-        return subprocess.run(line, capture_output=True, text=True, check=False, timeout=WAIT_S)
+        return subprocess.run(line, capture_output=True, text=True, check=False, timeout=TIMEOUT_SECONDS)
 
-    def shown(self, unit: str, name: str) -> str:
-        """Return one of systemd's own facts about a unit."""
+    def get_property(self, unit: str, name: str) -> str:
+        """Return a property of a unit."""
         return self.run(f"systemctl show --property={name} {unit}").stdout.strip().removeprefix(f"{name}=")
 
 
 @contextlib.contextmanager
-def running(jail: Jail) -> Iterator[Machine]:
-    """Yield the jail as a machine that systemd runs; skips the test where that can't be."""
-    why = unavailable()
-    if why is not None:
-        pytest.skip(f"systemd can't be tried here: {why}")
+def boot(jail: Jail) -> Iterator[Machine]:
+    """Boot the jail, or skip the test if that is impossible."""
+    reason = get_skip_reason()
+    if reason is not None:
+        pytest.skip(f"systemd can't be tried here: {reason}")
     for name in COMMANDS:
         shutil.copy(str(shutil.which(name)), jail.root / "usr/bin" / name)
     for name in ("sys", "run", "tmp", "old", "units"):
         (jail.root / name).mkdir(exist_ok=True)
-    # Without it systemd takes this for a machine's first start, and switches all units on.
+    # Without a machine ID, systemd assumes a first boot and enables all units.
     (jail.root / "etc/machine-id").write_text("0123456789abcdef0123456789abcdef\n")
     for name in TARGETS:
         (jail.root / f"units/{name}.target").write_text(f"[Unit]\nDescription={name}\nDefaultDependencies=no\n")
-    groups = [top / "configdb-sync-test" for top in (GROUPS / "systemd", GROUPS / "unified") if top.is_dir()]
-    groups = groups or [GROUPS / "configdb-sync-test"]
+    groups = [
+        hierarchy / "configdb-sync-test"
+        for hierarchy in (CGROUP_ROOT / "systemd", CGROUP_ROOT / "unified")
+        if hierarchy.is_dir()
+    ]
+    groups = groups or [CGROUP_ROOT / "configdb-sync-test"]
     try:
         for group in groups:
             group.mkdir(exist_ok=True)
@@ -94,24 +97,24 @@ def running(jail: Jail) -> Iterator[Machine]:
     with (jail.root / "console").open("wb") as console:
         process = subprocess.Popen(["sh", "-c", script], stdin=subprocess.DEVNULL, stdout=console, stderr=console)
         try:
-            yield _started(process, jail.root)
+            yield _wait_for_boot(process, jail.root)
         finally:
             process.kill()
             process.wait()
-            _clear(groups)
+            _remove_cgroups(groups)
 
 
-def unavailable() -> str | None:
-    """Return why it can't be had here, None if it can."""
+def get_skip_reason() -> str | None:
+    """Return why systemd cannot be booted here, or None."""
     if not Path(SYSTEMD).exists() or not all(map(shutil.which, (*COMMANDS, "nsenter", "pivot_root", "ip"))):
         return "it isn't installed"
     if Path("/run/systemd/system").is_dir():
-        return "one runs this machine"
+        return "another systemd runs this machine"
     return None
 
 
-def _started(process: subprocess.Popen[bytes], root: Path) -> Machine:
-    deadline = time.monotonic() + WAIT_S
+def _wait_for_boot(process: subprocess.Popen[bytes], root: Path) -> Machine:
+    deadline = time.monotonic() + TIMEOUT_SECONDS
     while time.monotonic() < deadline and process.poll() is None:
         children = Path(f"/proc/{process.pid}/task/{process.pid}/children").read_text().split()
         if children and Path(f"/proc/{children[0]}/comm").read_text().strip() == "systemd":
@@ -122,8 +125,8 @@ def _started(process: subprocess.Popen[bytes], root: Path) -> Machine:
     pytest.skip(f"systemd can't be tried here: it didn't start: {(root / 'console').read_text()[-500:]!r}")
 
 
-def _clear(groups: list[Path]) -> None:
-    deadline = time.monotonic() + WAIT_S
+def _remove_cgroups(groups: list[Path]) -> None:
+    deadline = time.monotonic() + TIMEOUT_SECONDS
     for group in groups:
         while group.exists() and time.monotonic() < deadline:
             for path in sorted((path for path in group.rglob("*") if path.is_dir()), reverse=True):

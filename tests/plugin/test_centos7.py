@@ -18,11 +18,18 @@ from tests.lab.laboratory import Laboratory
 from tests.nailgun.conftest import create_small_nailgun
 from tests.peers import postgresql
 from tests.plugin import jail as jails
-from tests.plugin.calling import astute, enable
 from tests.plugin.conftest import ROOT, Bus
 from tests.plugin.jail import Jail
+from tests.plugin.tasks import enable_plugin, run_stage
+from tests.plugin.test_deployments import (
+    ENVIRONMENT,
+    FILE,
+    build_metadata,
+    check_override_is_written,
+    deploy,
+    load_trees,
+)
 from tests.plugin.test_package import DIRECTORY
-from tests.plugin.test_whole import ENVIRONMENT, FILE, constants, deploy, override_reaches_its_node, trees_of
 from tests.support.keystone import PASSWORD, PROJECT, USER
 from tests.support.nailgun import serve_nailgun
 from tests.support.ports import find_free_port
@@ -30,7 +37,7 @@ from tests.support.trees import create_node_trees
 
 # What update-ca-trust writes; /etc/pki/tls/certs/ca-bundle.crt links to it.
 CA_STORE = "etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem"
-# Beside glibc: what the wheels may expect of any system (PEP 599), and what bash needs.
+# The libraries other than glibc that wheels may rely on (PEP 599), and those that bash needs.
 LIBRARIES = ("libgcc_s.so.1", "libz.so.1", "libreadline.so.8", "libhistory.so.8", "libtinfo.so.6", "libtinfow.so.6")
 UNTRUSTED = "the certificate can't be verified"
 
@@ -38,7 +45,7 @@ UNTRUSTED = "the certificate can't be verified"
 @pytest.fixture(scope="module")
 def installed(rpm: Path, tmp_path_factory: pytest.TempPathFactory) -> Jail:
     """The root with the plugin installed. In this module the ``master`` fixture uses it."""
-    jails.make(tmp_path_factory.mktemp("probe"))  # skips where there are no mount namespaces
+    jails.create_jail(tmp_path_factory.mktemp("probe"))  # skips where there are no mount namespaces
     packages = conda_packages.install(
         Path(__file__).with_name("centos7.json"), ROOT / ".cache/conda/centos7", ROOT / ".cache", prefix="/usr"
     )
@@ -117,7 +124,7 @@ def test_the_stages_trust_the_systems_ca_store_only(
     master: Jail, authority: Authority, configdb_url: str, bus: Bus, broker: Laboratory, tmp_path: Path
 ) -> None:
     """Keystone, Nailgun, ConfigDB and the broker all use TLS, and no setting names a CA file."""
-    trees = trees_of(create_node_trees(tmp_path / "trees", "1", "2", "3"))
+    trees = load_trees(create_node_trees(tmp_path / "trees", "1", "2", "3"))
     nailgun = create_small_nailgun(ENVIRONMENT).set_all_statuses("deploying")
     with bus(trees), serve_nailgun(nailgun, authority.sign("nailgun", "IP:127.0.0.1")):
         client_cfg = master.root / "etc/mcollective/client.cfg"
@@ -126,15 +133,17 @@ def test_the_stages_trust_the_systems_ca_store_only(
         )
         client_cfg.write_text(f"{options}\nplugin.rabbitmq.pool.1.ssl = 1\n")
         login = {"auth_url": f"{nailgun.url}/keystone/v3", "username": USER, "password": PASSWORD, "project": PROJECT}
-        enable(master, FILE, ENVIRONMENT, None, constants(nailgun), configdb="url", configdb_url=configdb_url, **login)
+        enable_plugin(
+            master, FILE, ENVIRONMENT, None, build_metadata(nailgun), configdb="url", configdb_url=configdb_url, **login
+        )
         for missing, peer in ((authority, nailgun.url), (broker.broker.authority, f":{broker.broker.tls_port}")):
-            result = astute(master, "pre", ENVIRONMENT)
+            result = run_stage(master, "pre", ENVIRONMENT)
             assert result.returncode != 0
             assert UNTRUSTED in result.stdout
             assert peer in result.stdout
             trust(master, missing)
         deploy(master)
-        override_reaches_its_node(master, trees)
+        check_override_is_written(master, trees)
 
 
 def test_settings_and_variables_win_over_the_systems_ca_store(

@@ -108,10 +108,7 @@ def test_a_failed_download_ends_the_build_with_one_message(
     cache: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
 ) -> None:
     """The message passes through fuel-plugin-builder, which adds a traceback."""
-    for program in build_plugin.PROGRAMS:
-        if shutil.which(program) is None:
-            pytest.skip(f"{program} is not installed here")
-    (cache / "fpb").symlink_to(pip_directory.obtain(fpb.PINS, ROOT / ".cache/fpb", "--no-build-isolation"))
+    (cache / "fpb").symlink_to(pip_directory.install(fpb.PINS, ROOT / ".cache/fpb", "--no-build-isolation"))
     monkeypatch.setenv("CONFIGDB_SYNC_CACHE", str(cache))
     monkeypatch.delenv("CONFIGDB_SYNC_RUNTIME", raising=False)
     with serve_nailgun(Forbidden()) as url:

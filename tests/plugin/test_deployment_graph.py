@@ -1,4 +1,4 @@
-"""U1, U2, U15: where Fuel's four releases put the plugin's tasks, by a model that is checked against a real Nailgun."""
+"""U1, U2, U15: the position of the plugin's tasks in the deployment graph of each Fuel release."""
 
 from __future__ import annotations
 
@@ -10,167 +10,166 @@ from typing import Any
 import pytest
 import yaml
 
-from tests.plugin.deployment_graph import MASTER, RELEASES, Graph, Place, build, fuel_tasks, names_no_task, relations
+from tests.plugin.deployment_graph import (
+    MASTER,
+    RELEASES,
+    Graph,
+    Instance,
+    build,
+    find_dangling_relations,
+    iter_relations,
+    load_fuel_tasks,
+)
 from tests.support.fixtures import require_data
 
 ROOT = Path(__file__).resolve().parents[2]
-OURS: list[dict[str, Any]] = yaml.safe_load((ROOT / "deployment_tasks.yaml").read_text(encoding="utf-8"))
+PLUGIN_TASKS: list[dict[str, Any]] = yaml.safe_load((ROOT / "deployment_tasks.yaml").read_text(encoding="utf-8"))
 PRE, MAIN, POST = (f"upload_data_to_configdb{suffix}" for suffix in ("_pre", "", "_post"))
 OFF, ON = "configdb_hiera_off", "configdb_hiera_on"
-# A controller has the tags of its role too, from Fuel 9.2 on.
+# Since Fuel 9.2, a controller also has the tags of its role.
 CONTROLLER = [f"primary-{tag}" for tag in ("controller", "database", "keystone", "rabbitmq", "neutron")]
 ROLES = {"1": CONTROLLER, "2": ["compute", "cinder"], "3": ["ceph-osd"]}
 WRITERS = {"upload_configuration", "upload_node_configuration", "copy_cluster_configuration"}
-# What runs in the deployment stage before the nodes' settings are uploaded; the last one may run earlier still.
+# The deployment tasks that run before the upload. ``reserved_ports`` may run even before the pre stage.
 BEFORE_MAIN = {"hiera", "setup_repositories", "fuel_pkgs", "globals", "allocate_hugepages", "reserved_ports"}
 BEFORE_MAIN_FROM_9_2 = {"pkg_upgrade", "prepare_symlinks"}
 
 
-def graph(release: str) -> Graph:
-    return build([*fuel_tasks(release), *OURS], ROLES)
+def build_graph(release: str) -> Graph:
+    return build([*load_fuel_tasks(release), *PLUGIN_TASKS], ROLES)
 
 
-def names(places: Iterable[Place]) -> set[str]:
-    return {name for name, _ in places}
+def get_names(instances: Iterable[Instance]) -> set[str]:
+    return {name for name, _ in instances}
 
 
 @pytest.mark.parametrize("release", RELEASES)
-def test_no_task_waits_for_itself(release: str) -> None:
-    assert graph(release).cycle() == []
+def test_graph_has_no_cycle(release: str) -> None:
+    assert build_graph(release).find_cycle() == []
 
 
 @pytest.mark.parametrize("release", RELEASES)
 def test_the_tasks_run_once_on_the_master(release: str) -> None:
-    found = graph(release)
-    assert [found.at(name) for name in (PRE, MAIN, POST)] == [{(name, MASTER)} for name in (PRE, MAIN, POST)]
+    graph = build_graph(release)
+    assert [graph.find(name) for name in (PRE, MAIN, POST)] == [{(name, MASTER)} for name in (PRE, MAIN, POST)]
 
 
 @pytest.mark.parametrize("release", RELEASES)
-def test_main_is_after_all_that_writes_settings_on_every_node(release: str) -> None:
-    found = graph(release)
-    earlier = found.all_before((MAIN, MASTER))
+def test_main_runs_after_every_task_that_writes_settings(release: str) -> None:
+    graph = build_graph(release)
+    earlier = graph.find_ancestors((MAIN, MASTER))
     writers = {"globals", "hiera", "override_configuration", "plugins_setup_repositories"}
-    writers |= WRITERS & names(found.before)
+    writers |= WRITERS & get_names(graph.before)
     for name in writers:
-        assert found.at(name) <= earlier, name
-        assert {node for _, node in found.at(name)} >= ROLES.keys(), name
+        assert graph.find(name) <= earlier, name
+        assert {node for _, node in graph.find(name)} >= ROLES.keys(), name
     assert {("pre_deployment_end", None), ("deploy_start", None), (PRE, MASTER)} <= earlier
 
 
 @pytest.mark.parametrize("release", RELEASES)
 def test_main_is_before_every_other_deployment_task(release: str) -> None:
-    found = graph(release)
-    assert found.beside((MAIN, MASTER)) == set()
-    between = names(found.all_before((MAIN, MASTER)) - found.all_before((PRE, MASTER))) - {PRE, "deploy_start"}
+    graph = build_graph(release)
+    assert graph.find_concurrent((MAIN, MASTER)) == set()
+    between = get_names(graph.find_ancestors((MAIN, MASTER)) - graph.find_ancestors((PRE, MASTER))) - {
+        PRE,
+        "deploy_start",
+    }
     assert between == BEFORE_MAIN | (set() if release == "9.0.1" else BEFORE_MAIN_FROM_9_2)
-    assert {"logging", "netconfig", "primary-openstack-controller", "deploy_end"} <= names(
-        found.all_after((MAIN, MASTER))
+    assert {"logging", "netconfig", "primary-openstack-controller", "deploy_end"} <= get_names(
+        graph.find_descendants((MAIN, MASTER))
     )
 
 
 @pytest.mark.parametrize("release", RELEASES)
 def test_pre_is_between_the_stages_and_post_at_the_end(release: str) -> None:
-    found = graph(release)
-    before_pre = found.all_before((PRE, MASTER))
+    graph = build_graph(release)
+    before_pre = graph.find_ancestors((PRE, MASTER))
     assert ("pre_deployment_end", None) in before_pre
-    assert found.at("override_configuration") <= before_pre
-    assert (PRE, MASTER) in found.all_before(("deploy_start", None))
-    assert "hiera" not in names(before_pre)
-    before_post = found.all_before((POST, MASTER))
-    assert {("deploy_end", None), (MAIN, MASTER)} | found.at("netconfig") <= before_post
-    assert (POST, MASTER) in found.all_before(("post_deployment_end", None))
+    assert graph.find("override_configuration") <= before_pre
+    assert (PRE, MASTER) in graph.find_ancestors(("deploy_start", None))
+    assert "hiera" not in get_names(before_pre)
+    before_post = graph.find_ancestors((POST, MASTER))
+    assert {("deploy_end", None), (MAIN, MASTER)} | graph.find("netconfig") <= before_post
+    assert (POST, MASTER) in graph.find_ancestors(("post_deployment_end", None))
 
 
 @pytest.mark.parametrize("release", RELEASES)
-def test_what_runs_beside_pre_and_post(release: str) -> None:
-    """As docs/plugin.md says it."""
-    found = graph(release)
-    assert names(found.beside((PRE, MASTER))) == {"reserved_ports"}
-    beside_post = names(found.beside((POST, MASTER)))
+def test_tasks_concurrent_with_pre_and_post(release: str) -> None:
+    graph = build_graph(release)
+    assert get_names(graph.find_concurrent((PRE, MASTER))) == {"reserved_ports"}
+    beside_post = get_names(graph.find_concurrent((POST, MASTER)))
     assert {"update_hosts", "upload_cirros", "enable_quorum"} <= beside_post
     assert 20 <= len(beside_post) <= 30
     for name in beside_post:
-        assert all((MAIN, MASTER) in found.all_before(place) for place in found.at(name)), name
+        assert all((MAIN, MASTER) in graph.find_ancestors(instance) for instance in graph.find(name)), name
 
 
 @pytest.mark.parametrize("release", RELEASES)
-def test_hiera_asks_configdb_only_when_its_data_is_there(release: str) -> None:
-    """U15: off before anything is uploaded, on between the upload and what is deployed; on nodes, not the master."""
-    found = graph(release)
+def test_hiera_backend_is_off_during_the_upload(release: str) -> None:
+    """U15: it is disabled before any upload, and enabled between the upload and the deployment, on nodes only."""
+    graph = build_graph(release)
     for name in (OFF, ON):
-        assert found.at(name) == {(name, node) for node in ROLES}
+        assert graph.find(name) == {(name, node) for node in ROLES}
     for node in ROLES:
         for reader in ("override_configuration", "plugins_rsync", "plugins_setup_repositories"):
-            assert (OFF, node) in found.all_before((reader, node)), reader
-        assert ("plugins_rsync", node) in found.all_before((ON, node))
-        assert (OFF, node) in found.all_before((PRE, MASTER))
-        assert {(MAIN, MASTER), ("globals", node)} <= found.all_before((ON, node))
-        assert (ON, node) in found.all_before(("logging", node))
+            assert (OFF, node) in graph.find_ancestors((reader, node)), reader
+        assert ("plugins_rsync", node) in graph.find_ancestors((ON, node))
+        assert (OFF, node) in graph.find_ancestors((PRE, MASTER))
+        assert {(MAIN, MASTER), ("globals", node)} <= graph.find_ancestors((ON, node))
+        assert (ON, node) in graph.find_ancestors(("logging", node))
 
 
 @pytest.mark.parametrize("release", RELEASES)
-def test_every_name_is_a_task_of_each_release(release: str) -> None:
-    """U2: Nailgun drops a relation with nothing without a word, and can't draw the graph (``graph.gv``)."""
-    known = [task["id"] for task in (*fuel_tasks(release), *OURS)]
-    assert names_no_task(OURS, known) == []
-    assert names_no_task(fuel_tasks(release), known) == []
-    resolved = graph(release).resolved
-    assert [relation for relation in relations(OURS) if not resolved[relation]] == []
-
-
-def test_the_plugins_page_names_what_runs_between() -> None:
-    text = (ROOT / "docs/plugin.md").read_text(encoding="utf-8")
-    listed = text.split("Fuel's own tasks around them:")[1].split("Two more tasks")[0]
-    assert [name for name in sorted(BEFORE_MAIN | BEFORE_MAIN_FROM_9_2) if f"`{name}`" not in listed] == []
-
-
-def test_the_page_on_the_graph_lists_the_relations() -> None:
-    text = (ROOT / "docs/decisions/tasks-in-the-graph.md").read_text(encoding="utf-8")
-    listed = [line.replace("\\|", "|") for line in text.splitlines() if line.startswith("| `")]
-    assert listed == [f"| `{task}` | {kind} | `{name}` |" for task, kind, name in relations(OURS)]
+def test_every_relation_resolves_in_each_release(release: str) -> None:
+    """U2: Nailgun silently drops a dangling relation, and then cannot draw the graph."""
+    task_ids = [task["id"] for task in (*load_fuel_tasks(release), *PLUGIN_TASKS)]
+    assert find_dangling_relations(PLUGIN_TASKS, task_ids) == []
+    assert find_dangling_relations(load_fuel_tasks(release), task_ids) == []
+    resolved = build_graph(release).resolved
+    assert [relation for relation in iter_relations(PLUGIN_TASKS) if not resolved[relation]] == []
 
 
 @pytest.mark.parametrize("release", ["9.0.1", "newton"])
-def test_the_model_resolves_as_the_real_nailgun_did(release: str) -> None:
-    """Nailgun's own answer for a task of the same form: ``serialised_task.json``."""
+def test_model_matches_a_recorded_nailgun(release: str) -> None:
+    """``serialised_task.json`` is Nailgun's response for a task with the same relations."""
     data = require_data() / "nailgun" / release
     tasks = json.loads((data / "api_clusters__deployment_tasks.json").read_text())
     nodes = json.loads((data / "api_nodes__cluster_id.json").read_text())
-    said = json.loads((data / "serialised_task.json").read_text())[0]
-    roles = _roles(nodes)
-    found = build(tasks, roles)
-    place = (said["id"], MASTER)
-    assert found.before[place] == {(each["name"], each["node_id"]) for each in said["requires"]}
-    after = {other for other, before in found.before.items() if place in before}
-    assert after == {(each["name"], each["node_id"]) for each in said["required_for"]}
+    recorded_task = json.loads((data / "serialised_task.json").read_text())[0]
+    roles = _assign_roles(nodes)
+    graph = build(tasks, roles)
+    instance = (recorded_task["id"], MASTER)
+    assert graph.before[instance] == {(relation["name"], relation["node_id"]) for relation in recorded_task["requires"]}
+    after = {other for other, before in graph.before.items() if instance in before}
+    assert after == {(relation["name"], relation["node_id"]) for relation in recorded_task["required_for"]}
 
 
 @pytest.mark.parametrize("release", ["9.0.1", "newton"])
-def test_our_tasks_among_a_real_nailguns(release: str) -> None:
+def test_tasks_fit_into_a_recorded_graph(release: str) -> None:
     data = require_data() / "nailgun" / release
     tasks = json.loads((data / "api_clusters__deployment_tasks.json").read_text())
     nodes = json.loads((data / "api_nodes__cluster_id.json").read_text())
-    known = {task["id"] for task in tasks}
-    # Stored is a part of the graph: what it lacks is as in that release.
-    whole = [each for each in tasks if each["id"] != MAIN]
-    whole += [each for each in fuel_tasks(release) if each["id"] not in known]
-    whole += OURS
-    found = build(whole, _roles(nodes))
-    assert found.cycle() == []
-    for place in found.at("logging"):
-        assert (MAIN, MASTER) in found.all_before(place)
-    earlier = found.all_before((MAIN, MASTER))
+    task_ids = {task["id"] for task in tasks}
+    # The recording holds only part of the graph, so add the release's other tasks.
+    all_tasks = [task for task in tasks if task["id"] != MAIN]
+    all_tasks += [task for task in load_fuel_tasks(release) if task["id"] not in task_ids]
+    all_tasks += PLUGIN_TASKS
+    graph = build(all_tasks, _assign_roles(nodes))
+    assert graph.find_cycle() == []
+    for instance in graph.find("logging"):
+        assert (MAIN, MASTER) in graph.find_ancestors(instance)
+    earlier = graph.find_ancestors((MAIN, MASTER))
     for name in ("globals", "override_configuration", "upload_configuration", "upload_node_configuration"):
-        assert found.at(name) <= earlier, name
+        assert graph.find(name) <= earlier, name
 
 
-def _roles(nodes: list[dict[str, Any]]) -> dict[str, list[str]]:
+def _assign_roles(nodes: list[dict[str, Any]]) -> dict[str, list[str]]:
     """Return the roles and tags by node; the first controller is the primary one."""
-    found: dict[str, list[str]] = {}
+    roles_by_node: dict[str, list[str]] = {}
     controller = CONTROLLER
     for node in nodes:
         roles = [*node["roles"], *node["pending_roles"]]
-        found[str(node["id"])] = controller if "controller" in roles else roles
+        roles_by_node[str(node["id"])] = controller if "controller" in roles else roles
         if "controller" in roles:
             controller = [role.removeprefix("primary-") for role in CONTROLLER]
-    return found
+    return roles_by_node

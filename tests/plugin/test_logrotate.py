@@ -1,10 +1,9 @@
-"""T14: the usage log is rotated by the real logrotate under the real service: no line lost, no restart."""
+"""T14: logrotate rotates the usage log of a running service without losing a line."""
 
 from __future__ import annotations
 
 import gzip
 import json
-import shutil
 import subprocess
 import threading
 from pathlib import Path
@@ -15,44 +14,41 @@ from tests.plugin.conftest import ROOT
 from tests.tenants.support import run_tenant_service
 
 
-def records(directory: Path) -> list[str]:
-    found = []
+def read_request_ids(directory: Path) -> list[str]:
+    request_ids = []
     for path in directory.iterdir():
         text = gzip.decompress(path.read_bytes()).decode() if path.suffix == ".gz" else path.read_text()
-        found += [json.loads(line)["request_id"] for line in text.splitlines()]
-    return found
+        request_ids += [json.loads(line)["request_id"] for line in text.splitlines()]
+    return request_ids
 
 
 @pytest.mark.needs("logrotate")
-def test_no_line_is_lost_and_nothing_restarted(tmp_path: Path) -> None:
-    program = shutil.which("logrotate")
-    if program is None:
-        pytest.skip("logrotate is not installed here")
+def test_rotation_loses_no_line_and_needs_no_restart(tmp_path: Path) -> None:
     directory = tmp_path / "log"
     directory.mkdir(mode=0o700)
-    told = (ROOT / "services/logrotate").read_text().replace("/var/log/configdb-sync", str(directory))
+    config_text = (ROOT / "services/logrotate").read_text().replace("/var/log/configdb-sync", str(directory))
     config = tmp_path / "logrotate.conf"
-    config.write_text(told)
+    config.write_text(config_text)
     config.chmod(0o644)
-    rotate = [program, "--force", "--state", str(tmp_path / "rotated"), str(config)]
+    rotate = ["logrotate", "--force", "--state", str(tmp_path / "rotated"), str(config)]
     arguments = ("--drivers", "none", "--workers", "2", "--usage-log", str(directory / "usage.log"))
     with run_tenant_service(tmp_path / "state", *arguments) as (api, process):
-        stop, sent = threading.Event(), [0, 0]
+        stop, request_counts = threading.Event(), [0, 0]
 
-        def ask(which: int) -> None:
+        def send_requests(index: int) -> None:
             while not stop.is_set():
                 assert api("GET", "/v1.0/nobody").status == 404
-                sent[which] += 1
+                request_counts[index] += 1
 
-        callers = [threading.Thread(target=ask, args=(which,)) for which in range(len(sent))]
+        callers = [threading.Thread(target=send_requests, args=(index,)) for index in range(len(request_counts))]
         for caller in callers:
             caller.start()
         try:
             for _ in range(6):
-                before = sum(sent)
-                done = subprocess.run(rotate, capture_output=True, text=True, check=False)
-                assert (done.returncode, done.stderr) == (0, ""), done.stderr
-                while sum(sent) < before + 20:
+                before = sum(request_counts)
+                rotation = subprocess.run(rotate, capture_output=True, text=True, check=False)
+                assert (rotation.returncode, rotation.stderr) == (0, ""), rotation.stderr
+                while sum(request_counts) < before + 20:
                     assert all(caller.is_alive() for caller in callers)
         finally:
             stop.set()
@@ -62,7 +58,7 @@ def test_no_line_is_lost_and_nothing_restarted(tmp_path: Path) -> None:
     names = sorted(path.name for path in directory.iterdir())
     assert names == ["usage.log", "usage.log.1", *(f"usage.log.{number}.gz" for number in range(2, 7))]
     assert {path.stat().st_mode & 0o777 for path in directory.iterdir()} == {0o600}
-    found = records(directory)
-    # Beside the callers' own requests there is the service's check of itself, which counts as none's.
-    assert len(found) == len(set(found))
-    assert sum(sent) <= len(found) <= sum(sent) + 2
+    request_ids = read_request_ids(directory)
+    # The service's self-checks may add up to two lines.
+    assert len(request_ids) == len(set(request_ids))
+    assert sum(request_counts) <= len(request_ids) <= sum(request_counts) + 2

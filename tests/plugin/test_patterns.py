@@ -1,4 +1,4 @@
-"""F3: a field's pattern lets the same values through in the Fuel UI (JavaScript) and in Nailgun (Python)."""
+"""F3: each field's pattern accepts the same values in the Fuel UI (JavaScript) and in Nailgun (Python)."""
 
 from __future__ import annotations
 
@@ -19,8 +19,8 @@ ROOT = Path(__file__).resolve().parents[2]
 ATTRIBUTES: dict[str, Any] = yaml.safe_load((ROOT / "environment_config.yaml").read_text(encoding="utf-8"))[
     "attributes"
 ]
-PATTERNS = {name: one["regex"]["source"] for name, one in ATTRIBUTES.items() if "regex" in one}
-GOOD = {
+PATTERNS = {name: field["regex"]["source"] for name, field in ATTRIBUTES.items() if "regex" in field}
+VALID_VALUES = {
     "configdb_url": ["https://a:1/x"],
     "auth_url": ["", "http://10.20.0.2:5000"],
     "username": ["", "lcm"],
@@ -36,49 +36,49 @@ GOOD = {
     "hiera_username": ["", "reader"],
     "hiera_password": ["", "a b"],
 }
-ODD = ["\n", "\r", "\r\n", "\t", "\0", "\x1b", "\x7f", " ", "{", "}"]
+FORBIDDEN_TEXTS = ["\n", "\r", "\r\n", "\t", "\0", "\x1b", "\x7f", " ", "{", "}"]
 SAMPLES = {
     name: [
-        *good,
-        *(f"{text}{odd}" for text in good if text for odd in ODD),
-        *(f"{odd}{text}" for text in good if text for odd in ODD),
-        *(f"{text[:1]}\n{text[1:]}" for text in good if text),
+        *values,
+        *(f"{text}{forbidden}" for text in values if text for forbidden in FORBIDDEN_TEXTS),
+        *(f"{forbidden}{text}" for text in values if text for forbidden in FORBIDDEN_TEXTS),
+        *(f"{text[:1]}\n{text[1:]}" for text in values if text),
         "\n",
     ]
-    for name, good in GOOD.items()
+    for name, values in VALID_VALUES.items()
 }
 
 
-def test_every_text_field_has_a_pattern_that_is_anchored() -> None:
-    texts = {name for name, one in ATTRIBUTES.items() if one.get("type") in {"text", "password"}}
-    assert texts == PATTERNS.keys() == GOOD.keys()
+def test_every_text_field_has_an_anchored_pattern() -> None:
+    texts = {name for name, field in ATTRIBUTES.items() if field.get("type") in {"text", "password"}}
+    assert texts == PATTERNS.keys() == VALID_VALUES.keys()
     for name, pattern in PATTERNS.items():
         assert pattern.startswith("^"), name
         assert pattern.endswith(r"(?![\s\S])"), name
-        # A bar outside of brackets would leave an end without its anchor.
+        # An alternation outside parentheses would leave one branch unanchored.
         assert re.sub(r"\((?:[^()]|\([^()]*\))*\)", "", pattern).count("|") == 0, name
 
 
 @pytest.mark.parametrize("name", PATTERNS)
-def test_only_whole_values_pass_in_nailgun(name: str) -> None:
-    passed = [text for text in SAMPLES[name] if re.compile(PATTERNS[name]).search(text)]
-    assert passed == GOOD[name]
-    for text in passed:
-        more = {"configdb": "url", "configdb_url": "https://x"}
-        read_settings({}, {}, None, [build_layer("here", more | {name: text}, {}, None)] if text else [])
+def test_nailgun_accepts_only_valid_values(name: str) -> None:
+    accepted_values = [text for text in SAMPLES[name] if re.compile(PATTERNS[name]).search(text)]
+    assert accepted_values == VALID_VALUES[name]
+    for text in accepted_values:
+        attributes = {"configdb": "url", "configdb_url": "https://x"}
+        read_settings({}, {}, None, [build_layer("here", attributes | {name: text}, {}, None)] if text else [])
 
 
-@pytest.mark.parametrize("name", sorted(GOOD.keys() - {"hiera_username", "hiera_password"}))
-def test_what_passes_by_the_api_is_trimmed_or_refused(name: str) -> None:
-    """Nailgun checks no hidden field, so what its patterns refuse may come all the same."""
+@pytest.mark.parametrize("name", sorted(VALID_VALUES.keys() - {"hiera_username", "hiera_password"}))
+def test_unvalidated_value_is_trimmed_or_rejected(name: str) -> None:
+    """Nailgun does not validate hidden fields, so invalid values can still arrive."""
     for text in SAMPLES[name]:
-        more = {"configdb": "url", "configdb_url": "https://x"}
+        attributes = {"configdb": "url", "configdb_url": "https://x"}
         try:
-            found = read_settings({}, {}, None, [build_layer("here", more | {name: text}, {}, None)])
+            settings = read_settings({}, {}, None, [build_layer("here", attributes | {name: text}, {}, None)])
         except SettingsError as error:
             assert f"here: {name} is" in str(error) or (name, text.strip()) == ("configdb_url", "")  # noqa: PT017
         else:
-            values = [found.configdb, found.tenant, found.page_url or "", *found.login.values()]
+            values = [settings.configdb, settings.tenant, settings.page_url or "", *settings.login.values()]
             assert not any(set(value) & set("\r\n\t\0\x1b") for value in values)
 
 
@@ -87,11 +87,11 @@ def driver(needs_browser: None, tmp_path_factory: pytest.TempPathFactory) -> Ite
     reason = browser.get_skip_reason()
     if reason:
         pytest.skip(reason)
-    with browser.run_browser(tmp_path_factory.mktemp("profile")) as found:
-        yield found
+    with browser.run_browser(tmp_path_factory.mktemp("profile")) as web_driver:
+        yield web_driver
 
 
-def test_only_whole_values_pass_in_the_browser(driver: Any) -> None:
+def test_browser_accepts_only_valid_values(driver: Any) -> None:
     for name, pattern in PATTERNS.items():
         script = "return arguments[1].filter(text => new RegExp(arguments[0]).test(text))"
-        assert driver.execute_script(script, pattern, SAMPLES[name]) == GOOD[name], name
+        assert driver.execute_script(script, pattern, SAMPLES[name]) == VALID_VALUES[name], name

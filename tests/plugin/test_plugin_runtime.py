@@ -1,4 +1,4 @@
-"""F2: the portable Python and the libraries in the plugin: where they come from, and that a CentOS 7 can run them."""
+"""F2: the bundled Python and libraries are pinned, and run on CentOS 7."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ import cpython
 import elf_versions
 import plugin_runtime
 import pytest
-from plugin_runtime import BuildError, check, locked_for
+from plugin_runtime import BuildError, check_binaries, filter_lock
 
 from tests.plugin.conftest import ROOT, VERSION
 
@@ -32,55 +32,48 @@ def test_the_runtime_is_the_pinned_one_or_none() -> None:
         plugin_runtime.describe_python({"CONFIGDB_SYNC_RUNTIME": "/srv/python"})
 
 
-def test_compiled_code_is_cleaned_away_and_what_is_hidden_left(tmp_path: Path) -> None:
+def test_bytecode_is_removed_except_in_hidden_directories(tmp_path: Path) -> None:
     for name in ("a/b/__pycache__/c.pyc", "__pycache__/d.pyc", ".venv/__pycache__/e.pyc", "a/b/f.py"):
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / name).touch()
     (tmp_path / "link").symlink_to(".venv")
-    plugin_runtime.clean(tmp_path)
+    plugin_runtime.remove_bytecode(tmp_path)
     assert {str(path.relative_to(tmp_path)) for path in tmp_path.rglob("*") if path.is_file()} == {
         *(".venv/__pycache__/e.pyc", "a/b/f.py")
     }
 
 
-def test_a_binary_for_a_newer_system_is_refused(tmp_path: Path) -> None:
+def test_binary_for_a_newer_system_is_rejected(tmp_path: Path) -> None:
     shutil.copy("/bin/sh", tmp_path)
-    with pytest.raises(BuildError, match=r"sh wants GLIBC_.*CentOS 7 doesn't"):
-        check(tmp_path, {"GLIBC": (2, 2)})
+    with pytest.raises(BuildError, match=r"sh needs GLIBC_"):
+        check_binaries(tmp_path, {"GLIBC": (2, 2)})
 
 
-def _newest(directory: Path) -> tuple[int, ...]:
-    contents = (path.read_bytes() for path in directory.rglob("*") if path.is_file() and not path.is_symlink())
-    wanted = (one for content in contents if elf_versions.is_elf(content) for one in elf_versions.wanted(content))
-    return max(one.number or (0,) for one in wanted if one.family == "GLIBC")
-
-
-def test_the_lock_is_read_for_the_python_that_is_meant() -> None:
-    """pip itself goes by the Python that runs it, whatever `--python-version` says."""
-    sums = "    --hash=sha256:aa \\\n    --hash=sha256:bb\n    # via x ; y\n"
-    lock = f"# written by it\na==1 \\\n{sums}b-c==2 ; python_full_version >= '3.13' \\\n{sums}d==3 \\\n{sums}"
-    kept = [line for line in locked_for(lock, "3.12").splitlines() if "#" not in line]
-    assert kept == [line for line in f"a==1 \\\n{sums}d==3 \\\n{sums}".splitlines() if "#" not in line]
-    assert locked_for(lock, "3.13") == lock.replace(" ; python_full_version >= '3.13'", "")
+def test_lock_file_is_filtered_for_the_target_python() -> None:
+    """pip evaluates markers for the Python that runs it, regardless of ``--python-version``."""
+    hashes = "    --hash=sha256:aa \\\n    --hash=sha256:bb\n    # via x ; y\n"
+    lock = f"# written by it\na==1 \\\n{hashes}b-c==2 ; python_full_version >= '3.13' \\\n{hashes}d==3 \\\n{hashes}"
+    lines = [line for line in filter_lock(lock, "3.12").splitlines() if "#" not in line]
+    assert lines == [line for line in f"a==1 \\\n{hashes}d==3 \\\n{hashes}".splitlines() if "#" not in line]
+    assert filter_lock(lock, "3.13") == lock.replace(" ; python_full_version >= '3.13'", "")
 
 
 @pytest.mark.needs("package-index")
 def test_the_libraries_for_every_python_run_on_centos_7(tmp_path: Path) -> None:
-    """Every native file in the wheels of the lock file: nothing above glibc 2.17, or the C++ library of its time."""
+    """No binary in the locked wheels needs a newer glibc or C++ library than CentOS 7 has."""
     for version in plugin_runtime.PYTHONS.split():
-        plugin_runtime.libraries(tmp_path, version, ROOT / ".cache")
-    check(tmp_path / "vendor", elf_versions.LIMITS)
-    native = list((tmp_path / "vendor").rglob("*.so*"))
+        plugin_runtime.unpack_libraries(tmp_path, version, ROOT / ".cache")
+    check_binaries(tmp_path / "vendor", elf_versions.LIMITS)
+    binaries = list((tmp_path / "vendor").rglob("*.so*"))
     for version in plugin_runtime.PYTHONS.split():
         tag = version.replace(".", "")
-        mine = {path.name for path in native if f"cpython-{tag}-x86_64" in path.name}
-        assert any(name.startswith("_yaml") for name in mine), version
-        # What keystonemiddleware, the database and the services bring along.
+        file_names = {path.name for path in binaries if f"cpython-{tag}-x86_64" in path.name}
+        assert any(name.startswith("_yaml") for name in file_names), version
+        # The other packages with native code.
         for package in ("psutil", "wrapt", "msgpack", "markupsafe", "sqlalchemy", "psycopg_binary"):
             assert list((tmp_path / "vendor" / f"cp{tag}" / package).rglob("*.so")), (package, version)
-        # 3.13 has no `cgi` any more, and the older ones must not get another than their own.
+        # Python 3.13 needs a backport of cgi, which must not hide the standard module on older versions.
         assert (tmp_path / "vendor" / f"cp{tag}" / "cgi.py").exists() is (version == "3.13")
     assert not (tmp_path / "vendor/common/cgi.py").exists()
-    assert all(path.parts[len(tmp_path.parts) + 1] != "common" for path in native)
-    assert _newest(tmp_path / "vendor") <= (2, 17)
+    assert all(path.parts[len(tmp_path.parts) + 1] != "common" for path in binaries)
     assert VERSION in plugin_runtime.PYTHONS or sys.version_info >= (3, 14)

@@ -1,4 +1,4 @@
-"""U3: the services' units, and what is done to make them as the settings say."""
+"""U3: the systemd units, and the steps that bring them in line with the settings."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ from configdb_sync.plugin.units import (
 )
 from tests.plugin.conftest import ROOT
 
-# What the systemd of CentOS 7 (219) knows of what the units use, by its own table of options.
+# The directives that CentOS 7's systemd 219 supports.
 KNOWN_TO_219 = {
     *("Description", "After", "Wants", "ConditionPathExists", "Type", "ExecStart", "Restart", "RestartSec"),
     *("RestartPreventExitStatus", "TimeoutStartSec", "TimeoutStopSec", "KillMode", "UMask", "NoNewPrivileges"),
@@ -32,7 +32,7 @@ KNOWN_TO_219 = {
     *("RestrictAddressFamilies", "SystemCallArchitectures", "LimitNOFILE", "WantedBy", "SuccessExitStatus"),
     *("OnActiveSec", "OnUnitInactiveSec", "AccuracySec"),
 }
-# What came later: 219 leaves it out with a warning, and the service is whole without it.
+# Newer directives, which systemd 219 ignores with a warning.
 KNOWN_LATER = {
     *("ReadWritePaths", "StateDirectory", "StateDirectoryMode", "CacheDirectory", "CacheDirectoryMode"),
     *("LogsDirectory", "LogsDirectoryMode", "ProtectKernelTunables", "ProtectKernelModules", "ProtectKernelLogs"),
@@ -41,46 +41,44 @@ KNOWN_LATER = {
 }
 
 
-def options(service: str) -> list[tuple[str, str]]:
+def read_directives(service: str) -> list[tuple[str, str]]:
     text = (ROOT / "services" / UNITS[service]).read_text(encoding="ascii")
     return re.findall(r"^(\w+)=(.*)$", text, flags=re.MULTILINE)
 
 
 @pytest.mark.parametrize("service", UNITS)
-def test_a_unit_holds_what_centos_7_knows_and_what_it_may_leave_out(service: str) -> None:
-    found = options(service)
-    assert {name for name, _ in found} <= KNOWN_TO_219 | KNOWN_LATER
-    # 219 refuses `strict`, and only that line: the one before must stand.
-    assert [value for name, value in found if name == "ProtectSystem"] == ["full", "strict"]
-    told = dict(found)
+def test_unit_works_with_systemd_219(service: str) -> None:
+    directives = read_directives(service)
+    assert {name for name, _ in directives} <= KNOWN_TO_219 | KNOWN_LATER
+    # systemd 219 ignores `strict` and keeps the earlier value.
+    assert [value for name, value in directives if name == "ProtectSystem"] == ["full", "strict"]
+    values = dict(directives)
     command = "watch --service --quiet" if service == "watch" else f"serve {service}"
-    assert told["ExecStart"] == f"/usr/bin/configdb-sync {command}"
-    assert (told["NoNewPrivileges"], told["CapabilityBoundingSet"], told["UMask"]) == ("yes", "", "0077")
-    assert {Path(path.removeprefix("-")) for path in told["ReadWritePaths"].split()} == {
+    assert values["ExecStart"] == f"/usr/bin/configdb-sync {command}"
+    assert (values["NoNewPrivileges"], values["CapabilityBoundingSet"], values["UMask"]) == ("yes", "", "0077")
+    assert {Path(path.removeprefix("-")) for path in values["ReadWritePaths"].split()} == {
         *WRITABLE_DIRECTORIES[service],
         Path("/var/cache/configdb-sync"),
     }
-    assert "User" not in told  # root, as the task
+    assert "User" not in values  # runs as root, like the task
 
 
 @pytest.mark.parametrize("service", UNITS)
 @pytest.mark.needs("systemd")
-def test_systemd_finds_no_fault_in_it(service: str, tmp_path: Path) -> None:
-    if shutil.which("systemd-analyze") is None:
-        pytest.skip("systemd-analyze is not installed here")
+def test_systemd_accepts_the_unit(service: str, tmp_path: Path) -> None:
     text = (ROOT / "services" / UNITS[service]).read_text()
     unit = tmp_path / UNITS[service]
     unit.write_text(text.replace("/usr/bin/configdb-sync", str(shutil.which("true"))))
-    more = render_service_drop_in(service, [Path("/srv/a directory"), Path("/srv/100%")])
-    assert more is not None
+    drop_in = render_service_drop_in(service, [Path("/srv/a directory"), Path("/srv/100%")])
+    assert drop_in is not None
     (tmp_path / f"{UNITS[service]}.d").mkdir()
-    (tmp_path / f"{UNITS[service]}.d/configdb-sync.conf").write_text(more)
+    (tmp_path / f"{UNITS[service]}.d/configdb-sync.conf").write_text(drop_in)
     environ = {"SYSTEMD_UNIT_PATH": f"{tmp_path}:", "PATH": "/usr/bin:/bin"}
     command = ["systemd-analyze", "verify", "--man=no", str(unit)]
-    done = subprocess.run(command, env=environ, capture_output=True, text=True, check=False)
-    said = [line for line in done.stderr.splitlines() if UNITS[service] in line]
-    assert said == []
-    assert done.returncode == 0, done.stderr
+    process = subprocess.run(command, env=environ, capture_output=True, text=True, check=False)
+    warnings = [line for line in process.stderr.splitlines() if UNITS[service] in line]
+    assert warnings == []
+    assert process.returncode == 0, process.stderr
     security = subprocess.run(
         ["systemd-analyze", "security", "--offline=true", "--threshold=40", "--no-pager", str(unit)],
         capture_output=True,
@@ -93,13 +91,11 @@ def test_systemd_finds_no_fault_in_it(service: str, tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("timer", TIMERS.values())
 @pytest.mark.needs("systemd")
-def test_a_timer_holds_what_centos_7_knows_and_systemd_finds_no_fault_in_it(timer: str, tmp_path: Path) -> None:
+def test_systemd_accepts_the_timer(timer: str, tmp_path: Path) -> None:
     text = (ROOT / "services" / timer).read_text(encoding="ascii")
-    found = re.findall(r"^(\w+)=(.*)$", text, flags=re.MULTILINE)
-    assert {name for name, _ in found} <= KNOWN_TO_219 | KNOWN_LATER
-    assert ("RandomizedDelaySec", "60") in found
-    if shutil.which("systemd-analyze") is None:
-        pytest.skip("systemd-analyze is not installed here")
+    directives = re.findall(r"^(\w+)=(.*)$", text, flags=re.MULTILINE)
+    assert {name for name, _ in directives} <= KNOWN_TO_219 | KNOWN_LATER
+    assert ("RandomizedDelaySec", "60") in directives
     (tmp_path / timer).write_text(text)
     service = (ROOT / "services" / timer.replace(".timer", ".service")).read_text()
     (tmp_path / timer.replace(".timer", ".service")).write_text(
@@ -109,12 +105,12 @@ def test_a_timer_holds_what_centos_7_knows_and_systemd_finds_no_fault_in_it(time
     (tmp_path / f"{timer}.d/configdb-sync.conf").write_text(render_timer_drop_in(3600.0))
     environ = {"SYSTEMD_UNIT_PATH": f"{tmp_path}:", "PATH": "/usr/bin:/bin"}
     command = ["systemd-analyze", "verify", "--man=no", str(tmp_path / timer)]
-    done = subprocess.run(command, env=environ, capture_output=True, text=True, check=False)
-    assert [line for line in done.stderr.splitlines() if "configdb-sync" in line] == []
-    assert done.returncode == 0, done.stderr
+    process = subprocess.run(command, env=environ, capture_output=True, text=True, check=False)
+    assert [line for line in process.stderr.splitlines() if "configdb-sync" in line] == []
+    assert process.returncode == 0, process.stderr
 
 
-def test_what_lies_elsewhere_is_opened_and_nothing_else() -> None:
+def test_drop_in_grants_write_access_only_to_other_paths() -> None:
     assert (
         render_service_drop_in("configdb", [Path("/var/lib/configdb-sync"), Path("/var/lib/configdb-sync/x")]) is None
     )
@@ -128,9 +124,9 @@ def test_what_lies_elsewhere_is_opened_and_nothing_else() -> None:
             render_service_drop_in("configdb", [Path(bad)])
 
 
-EVERY = [
-    (UnitState(True, enabled, active, failed, file, known), DesiredUnitState(wanted, *told))
-    for enabled, active, failed, file, known, wanted, told in itertools.product(
+TRANSITIONS = [
+    (UnitState(True, enabled, active, failed, drop_in, fingerprint), DesiredUnitState(desired, *inputs))
+    for enabled, active, failed, drop_in, fingerprint, desired, inputs in itertools.product(
         (True, False),
         (True, False),
         (True, False),
@@ -139,49 +135,57 @@ EVERY = [
         (True, False),
         ((None, "f"), ("x", "f"), (None, None)),
     )
-    if not (active and failed) and (wanted or told == (None, None)) and (not wanted or told != (None, None))
+    if not (active and failed) and (desired or inputs == (None, None)) and (not desired or inputs != (None, None))
 ]
 
 
-def carried_out(found: UnitState, wanted: DesiredUnitState) -> UnitState:
-    enabled, active, failed, file, known = found.enabled, found.active, found.failed, found.drop_in, found.fingerprint
-    for step in plan_steps(found, wanted):
+def apply_steps(current: UnitState, desired: DesiredUnitState) -> UnitState:
+    enabled, active, failed, drop_in, fingerprint = (
+        current.enabled,
+        current.active,
+        current.failed,
+        current.drop_in,
+        current.fingerprint,
+    )
+    for step in plan_steps(current, desired):
         if step in {UnitStep.WRITE, UnitStep.REMOVE}:
-            file = wanted.drop_in
+            drop_in = desired.drop_in
         elif step in {UnitStep.ENABLE, UnitStep.DISABLE}:
             enabled = step is UnitStep.ENABLE
         else:
             active = step in {UnitStep.START, UnitStep.RESTART}
             failed = failed and step is UnitStep.STOP
-            known = wanted.fingerprint if active else known
-    return UnitState(True, enabled, active, failed, file, known)
+            fingerprint = desired.fingerprint if active else fingerprint
+    return UnitState(True, enabled, active, failed, drop_in, fingerprint)
 
 
-@pytest.mark.parametrize(("found", "wanted"), EVERY)
-def test_whatever_is_found_becomes_what_is_wanted_and_is_left_alone_then(
-    found: UnitState, wanted: DesiredUnitState
-) -> None:
-    after = carried_out(found, wanted)
-    assert (after.enabled, after.active, after.drop_in) == (wanted.enabled, wanted.enabled, wanted.drop_in)
+def test_steps_converge_and_are_idempotent() -> None:
+    for current, desired in TRANSITIONS:
+        check_convergence(current, desired)
+
+
+def check_convergence(current: UnitState, desired: DesiredUnitState) -> None:
+    after = apply_steps(current, desired)
+    assert (after.enabled, after.active, after.drop_in) == (desired.enabled, desired.enabled, desired.drop_in)
     assert not after.failed
-    assert plan_steps(after, wanted) == ()
-    # What runs as it should is never touched.
-    if wanted.enabled and found == UnitState(True, True, True, False, wanted.drop_in, wanted.fingerprint):
-        assert plan_steps(found, wanted) == ()
-    if found.active and wanted.enabled:
-        assert (UnitStep.RESTART in plan_steps(found, wanted)) is (
-            found.fingerprint != wanted.fingerprint or found.drop_in != wanted.drop_in
+    assert plan_steps(after, desired) == ()
+    # A service in the desired state is not touched.
+    if desired.enabled and current == UnitState(True, True, True, False, desired.drop_in, desired.fingerprint):
+        assert plan_steps(current, desired) == ()
+    if current.active and desired.enabled:
+        assert (UnitStep.RESTART in plan_steps(current, desired)) is (
+            current.fingerprint != desired.fingerprint or current.drop_in != desired.drop_in
         )
 
 
-def test_a_fingerprint_changes_with_settings_and_files_and_shows_neither() -> None:
-    one = compute_fingerprint(b"k" * 32, {"login": {"OS_PASSWORD": "CANARY"}}, {"/x": b"CANARY"})
-    assert re.fullmatch("[0-9a-f]{64}", one)
-    assert compute_fingerprint(b"k" * 32, {"login": {"OS_PASSWORD": "CANARY"}}, {"/x": b"CANARY"}) == one
+def test_fingerprint_changes_with_key_settings_and_files() -> None:
+    fingerprint = compute_fingerprint(b"k" * 32, {"login": {"OS_PASSWORD": "CANARY"}}, {"/x": b"CANARY"})
+    assert re.fullmatch("[0-9a-f]{64}", fingerprint)
+    assert compute_fingerprint(b"k" * 32, {"login": {"OS_PASSWORD": "CANARY"}}, {"/x": b"CANARY"}) == fingerprint
     assert (
         len(
             {
-                one,
+                fingerprint,
                 compute_fingerprint(b"l" * 32, {"login": {"OS_PASSWORD": "CANARY"}}, {"/x": b"CANARY"}),
                 compute_fingerprint(b"k" * 32, {"login": {"OS_PASSWORD": "CANARy"}}, {"/x": b"CANARY"}),
                 compute_fingerprint(b"k" * 32, {"login": {"OS_PASSWORD": "CANARY"}}, {"/x": b"CANARy"}),

@@ -1,8 +1,8 @@
-"""The commands that documents print, and the output that they show.
+"""Parse the commands in a document and their expected output.
 
-A fenced block marked ``console`` holds commands (lines that begin with ``$ ``, continued by a backslash) and below each
-what it prints, where ``...`` stands for anything, on a line or in place of lines. ``<!-- not run: reason -->`` on
-the line above a block exempts it, ``<!-- 9 hours later -->`` has its commands see a clock that is so much ahead.
+In a fenced ``console`` block, a command starts with ``$ `` and may be continued with a backslash. The lines below it
+are its output, in which ``...`` matches any text or lines. The comment ``<!-- not run: reason -->`` above a block skips
+it, and ``<!-- 9 hours later -->`` advances the clock for its commands.
 """
 
 from __future__ import annotations
@@ -17,55 +17,56 @@ _BLOCK = re.compile(rf"^{_MARKS}```console\n(?P<body>.*?)^```$", flags=re.MULTIL
 
 @dataclass(frozen=True)
 class Command:
-    """A command as printed, the line of its document, and the lines that the document shows below it."""
+    """A command, its line number, and the output that the document shows."""
 
     text: str
     line: int
     output: tuple[str, ...]
     hours: int = 0
-    """How long after the commands before it is run."""
+    """How far the clock is advanced for this command."""
 
 
 def parse_commands(document: str) -> list[Command]:
-    """Return the commands of a document's ``console`` blocks, in order, exempted ones left out.
+    """Return the commands in a document's ``console`` blocks, except for the skipped ones.
 
-    Raises ValueError for a block that doesn't begin with a command.
+    Raises ``ValueError`` if a block does not start with a command.
     """
-    found = []
+    commands = []
     for block in _BLOCK.finditer(document):
         if block["exempt"]:
             continue
-        first = document.count("\n", 0, block.start("body")) + 1
-        found += [
-            replace(one, hours=int(block["hours"] or 0)) for one in _parse_block(block["body"].splitlines(), first)
+        first_line = document.count("\n", 0, block.start("body")) + 1
+        commands += [
+            replace(command, hours=int(block["hours"] or 0))
+            for command in _parse_block(block["body"].splitlines(), first_line)
         ]
-    return found
+    return commands
 
 
-def _parse_block(lines: list[str], first: int) -> Iterable[Command]:
+def _parse_block(lines: list[str], first_line: int) -> Iterable[Command]:
     if not lines or not lines[0].startswith("$ "):
-        raise ValueError(f"line {first}: a console block begins with '$ '")
-    place = 0
-    while place < len(lines):
-        start, text = place, lines[place][2:]
-        while text.endswith("\\") and place + 1 < len(lines):
-            place += 1
-            text = text[:-1].rstrip() + " " + lines[place].strip()
-        place += 1
-        end = place
+        raise ValueError(f"line {first_line}: a console block must start with '$ '")
+    index = 0
+    while index < len(lines):
+        start, text = index, lines[index][2:]
+        while text.endswith("\\") and index + 1 < len(lines):
+            index += 1
+            text = text[:-1].rstrip() + " " + lines[index].strip()
+        index += 1
+        end = index
         while end < len(lines) and not lines[end].startswith("$ "):
             end += 1
-        yield Command(text, first + start, tuple(lines[place:end]))
-        place = end
+        yield Command(text, first_line + start, tuple(lines[index:end]))
+        index = end
 
 
-def find_missing_line(shown: Iterable[str], printed: str) -> str | None:
-    """Return the first line shown that was not printed after the ones before it, None if all were."""
-    rest = iter(line.rstrip() for line in printed.splitlines())
-    for line in shown:
+def find_missing_line(expected_lines: Iterable[str], output: str) -> str | None:
+    """Return the first expected line that is missing from the output or out of order, or None."""
+    remaining_lines = iter(line.rstrip() for line in output.splitlines())
+    for line in expected_lines:
         if line.strip() in {"", "..."}:
             continue
         pattern = re.compile(".*".join(map(re.escape, line.rstrip().split("..."))))
-        if not any(pattern.fullmatch(candidate) for candidate in rest):
+        if not any(pattern.fullmatch(candidate) for candidate in remaining_lines):
             return line
     return None

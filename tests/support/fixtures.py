@@ -1,4 +1,4 @@
-"""The real environments that tests run on. They are not part of the project and may be absent."""
+"""Access to the data of real Fuel environments, which is not part of the project and may be absent."""
 
 from __future__ import annotations
 
@@ -15,13 +15,13 @@ _MAX_LINK_BYTES = 200
 
 def find_data_directory() -> Path | None:
     """Return the directory that holds ``clusters/`` and ``nailgun/``, or None if this machine has none."""
-    named = os.environ.get(DATA_VARIABLE)
-    directory = Path(named) if named else ROOT.parent / "shared/data"
+    configured_path = os.environ.get(DATA_VARIABLE)
+    directory = Path(configured_path) if configured_path else ROOT.parent / "shared/data"
     return directory.absolute() if (directory / "clusters").is_dir() else None
 
 
 def require_data() -> Path:
-    """Return the same directory; skip the test if there is none."""
+    """Return the data directory, or skip the test if there is none."""
     directory = find_data_directory()
     if directory is None:
         pytest.skip(f"no real environments here: set {DATA_VARIABLE} to their directory")
@@ -29,9 +29,9 @@ def require_data() -> Path:
 
 
 def copy_environment(number: int, destination: Path) -> Path:
-    """Copy the node trees of environment ``number`` to ``destination`` (not there yet), writable; return it.
+    """Make a writable copy of an environment's node directories, and return ``destination``.
 
-    Symbolic links that became small text files on their way here are links again. Skips without the data.
+    Symbolic links that were stored as small text files are restored. Skips the test without the data.
     """
     return copy_nodes(f"clusters/env-{number}", destination)
 
@@ -45,9 +45,9 @@ def copy_nodes(name: str, destination: Path) -> Path:
     return destination
 
 
-def make_writable(top: Path) -> None:
-    """Let the owner write everything in ``top``; modes stay as they are otherwise."""
-    for directory, _, files in os.walk(top):
+def make_writable(root: Path) -> None:
+    """Add write permission for the owner to everything below ``root``."""
+    for directory, _, files in os.walk(root):
         Path(directory).chmod(Path(directory).stat().st_mode | 0o700)
         for path in (Path(directory, name) for name in files):
             if not path.is_symlink():
@@ -55,14 +55,14 @@ def make_writable(top: Path) -> None:
 
 
 def restore_links(node: Path) -> None:
-    """Turn each file below ``node/etc`` that holds nothing but the path of another file of this tree into a link."""
-    found: dict[Path, str] = {}
+    """Turn each file below ``node/etc`` that contains only the path of another file into a link to it."""
+    targets: dict[Path, str] = {}
     for path in sorted((node / "etc").rglob("*")):
         if path.is_file() and not path.is_symlink() and path.stat().st_size <= _MAX_LINK_BYTES:
             text = path.read_bytes()
             if _is_link_target(path, text, node):
-                found[path] = os.fsdecode(text)
-    for path, target in found.items():
+                targets[path] = os.fsdecode(text)
+    for path, target in targets.items():
         path.unlink()
         path.symlink_to(target)
 

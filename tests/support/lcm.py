@@ -1,8 +1,7 @@
-"""A ConfigDB as fuel-plugin-lcm's uploader filled it: the files of a directory are one document, named after the directory.
+"""Fill ConfigDB as fuel-plugin-lcm's uploader did, with one document per directory.
 
-Its rule: a file right in ``/etc/hiera`` is the data source of its name; of any other file the directory is the data
-source and the name a key of it. All data sources are in one component that all environments share; a document that has
-no data source there is left out.
+A file directly in ``/etc/hiera`` is its own data source. For any other file, the directory is the data source and the
+file name is a key in it. All environments share one component, and documents without a data source in it are skipped.
 """
 
 from __future__ import annotations
@@ -24,24 +23,24 @@ DATA_SOURCES = (
 
 def read_documents(hiera: Path) -> dict[str, dict[str, Json]]:
     """Return a node's documents by data source."""
-    found: dict[str, dict[str, Json]] = {}
+    documents: dict[str, dict[str, Json]] = {}
     for path in sorted(hiera.rglob("*.yaml")):
         name = PurePosixPath(path.relative_to(hiera).with_suffix("").as_posix())
         values = dict(HieraReader().read(path.read_bytes()).values)
         if len(name.parts) == 1:
-            found[str(name)] = values
+            documents[str(name)] = values
         else:
-            found.setdefault(str(name.parent), {})[name.name] = values
-    return found
+            documents.setdefault(str(name.parent), {})[name.name] = values
+    return documents
 
 
-def upload_trees(client: ConfigDBClient, env: int, trees: Path, above: LevelPath = ()) -> None:
-    """Make the environment and upload all nodes of ``trees``; ``above`` are levels over the nodes' ones."""
+def upload_trees(client: ConfigDBClient, env: int, trees: Path, parent_levels: LevelPath = ()) -> None:
+    """Create the environment and upload its nodes. ``parent_levels`` are the hierarchy levels above the node level."""
     component = client.create_component(COMPONENT, DATA_SOURCES)
-    client.create_environment(env, [component.id], [*(name for name, _ in above), "nodes"])
+    client.create_environment(env, [component.id], [*(name for name, _ in parent_levels), "nodes"])
     ids = {definition.name: definition.id for definition in component.definitions}
     for node in sorted(trees.iterdir()):
-        number = node.name.removeprefix("node-")
+        node_id = node.name.removeprefix("node-")
         for name, document in read_documents(node / "etc/hiera").items():
             if name in ids:
-                client.put_values(env, (*above, ("nodes", number)), ids[name], document)
+                client.put_values(env, (*parent_levels, ("nodes", node_id)), ids[name], document)

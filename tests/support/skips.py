@@ -1,4 +1,4 @@
-"""The rule about skips: each is shown with its reason; in CI, one not allowed by ``tests/skips.txt`` fails the run."""
+"""Report every skip with its reason, and fail in CI if ``tests/skips.txt`` does not allow it."""
 
 from __future__ import annotations
 
@@ -39,14 +39,14 @@ class Skip:
 
 
 def load_rules(path: Path) -> list[Rule]:
-    """Read the rules: ``condition | test id pattern | reason pattern`` a line, ``#`` starts a comment line."""
+    """Read the rules. Each line is ``condition | test id pattern | reason pattern``, or a ``#`` comment."""
     rules = []
     for number, line in enumerate(path.read_text(encoding="utf-8").splitlines(), start=1):
         if not line.strip() or line.lstrip().startswith("#"):
             continue
         parts = [part.strip() for part in line.split("|")]
         if len(parts) != 3 or not all(parts) or not is_known_condition(parts[0]):
-            raise pytest.UsageError(f"{path}, line {number}: not 'condition | test id pattern | reason pattern'")
+            raise pytest.UsageError(f"{path}, line {number}: expected 'condition | test id pattern | reason pattern'")
         rules.append(Rule(*parts))
     return rules
 
@@ -56,34 +56,36 @@ _PYTHON = re.compile(r"python(>=|<)(\d+)\.(\d+)")
 
 
 def is_known_condition(condition: str) -> bool:
-    """Return whether a condition is one that ``holds`` understands."""
+    """Return whether a rule may use this condition."""
     return condition in NAMED_CONDITIONS or _PYTHON.fullmatch(condition) is not None
 
 
-def is_condition_met(condition: str, named: Collection[str], version: tuple[int, int]) -> bool:
-    """Return whether ``condition`` holds, given the named ones that do and Python's version."""
-    compared = _PYTHON.fullmatch(condition)
-    if not compared:
-        return condition in named
-    than = (int(compared[2]), int(compared[3]))
-    return version >= than if compared[1] == ">=" else version < than
+def is_condition_met(condition: str, named_conditions: Collection[str], version: tuple[int, int]) -> bool:
+    """Return whether a condition holds, given the named conditions that hold and the Python version."""
+    match = _PYTHON.fullmatch(condition)
+    if not match:
+        return condition in named_conditions
+    threshold = (int(match[2]), int(match[3]))
+    return version >= threshold if match[1] == ">=" else version < threshold
 
 
 def detect_conditions() -> set[str]:
     """Return the named conditions that hold on this machine."""
-    found = {
+    conditions = {
         "no-root": os.geteuid() != 0,
         "no-fixtures": fixtures.find_data_directory() is None,
         "not-debian": not Path("/etc/debian_version").exists(),
     }
-    return {"always", *(name for name, true in found.items() if true)}
+    return {"always", *(name for name, holds in conditions.items() if holds)}
 
 
 class SkipPolicy:
-    """Collects skips as they are reported, shows them at the end and judges them."""
+    """A pytest plugin that collects the skips, reports them, and checks them against the rules."""
 
-    def __init__(self, rules: Sequence[Rule], named: Collection[str], *, strict: bool) -> None:
-        self._rules = [rule for rule in rules if is_condition_met(rule.condition, named, sys.version_info[:2])]
+    def __init__(self, rules: Sequence[Rule], named_conditions: Collection[str], *, strict: bool) -> None:
+        self._rules = [
+            rule for rule in rules if is_condition_met(rule.condition, named_conditions, sys.version_info[:2])
+        ]
         self._conditions = {rule.condition for rule in self._rules}
         self._strict = strict
         self._skips: list[Skip] = []
@@ -101,8 +103,12 @@ class SkipPolicy:
 
     @pytest.hookimpl(trylast=True)
     def pytest_sessionfinish(self, session: pytest.Session) -> None:
-        bad = not all(map(self._is_allowed, self._skips))
-        if self._strict and bad and session.exitstatus in {pytest.ExitCode.OK, pytest.ExitCode.NO_TESTS_COLLECTED}:
+        has_forbidden_skips = not all(map(self._is_allowed, self._skips))
+        if (
+            self._strict
+            and has_forbidden_skips
+            and session.exitstatus in {pytest.ExitCode.OK, pytest.ExitCode.NO_TESTS_COLLECTED}
+        ):
             session.exitstatus = pytest.ExitCode.TESTS_FAILED
 
     def pytest_terminal_summary(self, terminalreporter: pytest.TerminalReporter) -> None:

@@ -1,4 +1,4 @@
-"""Small environments whose ConfigDB an older plugin filled (``lcm``), and the product at work on them."""
+"""Small environments whose ConfigDB was filled by an older plugin, which ``lcm`` imitates."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ DIRECTORY_ENTRIES = [
     ("class", "one", "class/one"),
     ("override/class", "two", "override/class/two"),
 ]
-"""A directory's document, a key in it, and the data source of that file."""
+"""Triples of a directory's document, a key in it, and the data source of the corresponding file."""
 DIRECTORIES = ("plugins", "override", "override/node", "override/configuration", "class", "override/class")
 
 
@@ -80,8 +80,10 @@ class LcmCloud:
     def plan(self, *more: object) -> Any:
         return self.product("plan", "--env", self.env, "--from", self.trees, *self.server_options, *more)
 
-    def put_overrides(self, data_source: str, document: dict[str, Any], node: str | None = "1", **who: str) -> None:
-        with self.open_client(**who) as client:
+    def put_overrides(
+        self, data_source: str, document: dict[str, Any], node: str | None = "1", **author_fields: str
+    ) -> None:
+        with self.open_client(**author_fields) as client:
             client.put_overrides(self.env, build_levels(node), self.get_definition_id(client, data_source), document)
 
     def get_overrides(self, data_source: str, node: str | None = "1") -> dict[str, Any]:
@@ -98,19 +100,19 @@ class LcmCloud:
         return client.get_definitions(environment)[data_source].id
 
     def read_file(self, path: str, node: str = "1") -> Any:
-        found = self.trees / f"node-{node}/etc/hiera/{path}.yaml"
-        return yaml.safe_load(found.read_text()) if found.exists() else None
+        file = self.trees / f"node-{node}/etc/hiera/{path}.yaml"
+        return yaml.safe_load(file.read_text()) if file.exists() else None
 
     def list_paths(self) -> set[str]:
         return {str(path.relative_to(self.trees)) for path in self.trees.rglob("*.yaml")}
 
     def assert_idle(self) -> None:
-        """A second run does nothing anywhere, and has nothing to say."""
+        """Assert that another sync changes nothing and reports nothing."""
         before = snapshot_contents(self.trees)
         self.product.pop_writes()
-        found = self.sync_json()
-        assert (found["exit"], found["uploads"], found["writes"]) == (0, 0, 0), found
-        assert not any(node["moves"] or node["problems"] for node in found["nodes"])
+        report = self.sync_json()
+        assert (report["exit"], report["uploads"], report["writes"]) == (0, 0, 0), report
+        assert not any(node["moves"] or node["problems"] for node in report["nodes"])
         assert self.product.pop_writes() == []
         assert snapshot_contents(self.trees) == before
 
@@ -121,9 +123,9 @@ def build_levels(node: str | None) -> LevelPath:
 
 def create_lcm_cloud(product: Product, directory: Path, env: int = 5, url: str | None = None, *nodes: str) -> LcmCloud:
     for node in nodes or ("1",):
-        own = {
+        files = {
             name.replace(FQDN, f"node-{node}.example.com").replace("/", "__"): yaml.safe_dump(values)
             for name, values in FILES.items()
         }
-        create_node_tree(directory / "trees", node, env, **own)
+        create_node_tree(directory / "trees", node, env, **files)
     return LcmCloud(product, directory / "trees", env, url)

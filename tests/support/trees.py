@@ -1,4 +1,4 @@
-"""Small node trees made for a test."""
+"""Create small node directories for tests."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ glance:
 
 
 def create_node_tree(root: Path, node: str, env: int = 5, **files: str) -> Path:
-    """Make a node in Fuel 9's layout, with more files by name (``__`` for ``/``); return its hiera directory."""
+    """Create a node in Fuel 9's layout and return its Hiera directory. ``__`` in a file's name means ``/``."""
     hiera = root / f"node-{node}/etc/hiera"
     cluster = root / f"node-{node}/etc/fuel/cluster/{env}"
     for directory in (hiera, cluster):
@@ -46,7 +46,7 @@ def create_node_tree(root: Path, node: str, env: int = 5, **files: str) -> Path:
 
 
 def create_node_trees(root: Path, *nodes: str, env: int = 5) -> Path:
-    """Make several nodes; return the directory."""
+    """Create several nodes and return ``root``."""
     for node in nodes:
         create_node_tree(root, node, env)
     return root

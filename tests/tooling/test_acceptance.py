@@ -13,6 +13,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
 
+import acceptance
 import pytest
 from click.testing import CliRunner, Result
 from werkzeug.wrappers import Request, Response
@@ -21,15 +22,10 @@ from tests.lab import nodes as lab_nodes
 from tests.lab.laboratory import Laboratory
 from tests.nailgun.conftest import create_small_nailgun
 from tests.nailgun.test_tls import self_signed
-from tests.support.fixtures import ROOT
 from tests.support.keystone import PASSWORD
 from tests.support.nailgun import Nailgun, serve_nailgun
 from tests.support.product import Product
 from tests.support.trees import create_node_trees
-
-sys.path.insert(0, str(ROOT / "script/support"))
-
-import acceptance
 
 
 @dataclass

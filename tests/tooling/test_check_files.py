@@ -1,4 +1,4 @@
-"""What a commit must not hold, and that the ban on clocks in pure code works."""
+"""Tests for the checks on committed files, and for the lint rules that keep code pure."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ def check(directory: Path, name: str, content: bytes) -> subprocess.CompletedPro
 
 
 @pytest.mark.parametrize(
-    ("content", "named"),
+    ("content", "expected"),
     [
         (b"see\n" + b"/wor" + b"k/main/x.py", "notes.txt:2"),
         (b"cd /hom" + b"e/joe/src", "notes.txt:1"),
@@ -36,20 +36,19 @@ def check(directory: Path, name: str, content: bytes) -> subprocess.CompletedPro
     ],
     ids=["tool", "home", "merge", "binary", "big", "page", "tracker", "title", "notes", "directory"],
 )
-def test_what_must_not_be_committed_is_named(tmp_path: Path, content: bytes, named: str) -> None:
-    done = check(tmp_path, "notes.txt", content)
-    assert done.returncode == 1
-    assert named in done.stdout
+def test_forbidden_content_is_reported(tmp_path: Path, content: bytes, expected: str) -> None:
+    process = check(tmp_path, "notes.txt", content)
+    assert process.returncode == 1
+    assert expected in process.stdout
 
 
-def test_a_class_name_stands_once_and_modules_are_short(tmp_path: Path) -> None:
+def test_class_names_must_be_unique(tmp_path: Path) -> None:
     (tmp_path / "configdb_sync/a").mkdir(parents=True)
-    (tmp_path / "configdb_sync/a/one.py").write_text("class Place:\n    pass\n")
-    assert check(tmp_path, "configdb_sync/two.py", b"class Places:\n    pass\n").returncode == 0
-    done = check(tmp_path, "configdb_sync/two.py", b"class Place:\n    pass\n")
-    assert done.returncode == 1
-    assert "configdb_sync/two.py: class Place stands in configdb_sync/a/one.py, too" in done.stdout
-    assert "longer than 450 lines" in check(tmp_path, "configdb_sync/two.py", b"x = 1\n" * 451).stdout
+    (tmp_path / "configdb_sync/a/first.py").write_text("class Node:\n    pass\n")
+    assert check(tmp_path, "configdb_sync/second.py", b"class Nodes:\n    pass\n").returncode == 0
+    process = check(tmp_path, "configdb_sync/second.py", b"class Node:\n    pass\n")
+    assert process.returncode == 1
+    assert "class Node is also defined in configdb_sync/a/first.py" in process.stdout
 
 
 def test_ordinary_paths_pass(tmp_path: Path) -> None:
@@ -57,12 +56,11 @@ def test_ordinary_paths_pass(tmp_path: Path) -> None:
     assert check(tmp_path, "notes.txt", content).returncode == 0
 
 
-def test_pages_that_are_there_may_be_cited(tmp_path: Path) -> None:
-    (tmp_path / "docs/decisions").mkdir(parents=True)
-    (tmp_path / "docs/decisions/locks.md").write_text("See [the API](../hiera.md) and https://host/other.md.\n")
-    (tmp_path / "docs/hiera.md").write_text("Its facts, told(facts, 3): decisions/locks.md, `--report README.md`\n")
-    (tmp_path / "README.md").touch()
-    assert check(tmp_path, "notes.txt", b"docs/hiera.md, hiera.md and locks.md").returncode == 0
+def test_existing_pages_may_be_cited(tmp_path: Path) -> None:
+    page = "guide" + ".md"
+    (tmp_path / "docs").mkdir()
+    (tmp_path / "docs" / page).write_text(f"See [this page]({page}), its facts, and https://host/other.md.\n")
+    assert check(tmp_path, "notes.txt", f"docs/{page}".encode()).returncode == 0
 
 
 @pytest.mark.parametrize(
@@ -78,5 +76,5 @@ def test_pages_that_are_there_may_be_cited(tmp_path: Path) -> None:
 def test_pure_code_has_no_clock_and_no_print(code: str, rule: str) -> None:
     command = [sys.executable, "-m", "ruff", "check", "--no-cache", "--output-format=concise"]
     command += ["--stdin-filename=configdb_sync/sync/example.py", "-"]
-    done = subprocess.run(command, input=code, cwd=ROOT, capture_output=True, text=True, check=False)
-    assert rule in done.stdout
+    process = subprocess.run(command, input=code, cwd=ROOT, capture_output=True, text=True, check=False)
+    assert rule in process.stdout

@@ -1,5 +1,4 @@
-"""``script/demo DIRECTORY`` on real environments, and what it says of directories that it can't use. (The example itself runs
-as the README prints it.)"""
+"""``script/demo`` on real environments and on invalid directories. The README's test runs it on the example."""
 
 from __future__ import annotations
 
@@ -16,24 +15,24 @@ from tests.hiera_backend.backend import require
 from tests.support import fixtures
 
 ROOT = Path(__file__).resolve().parents[2]
-LIMIT_S = 180
+TIMEOUT_SECONDS = 180
 
 
-def demo(*arguments: str | Path, **more: str) -> subprocess.CompletedProcess[str]:
+def run_demo(*arguments: str | Path, **variables: str) -> subprocess.CompletedProcess[str]:
     return subprocess.run(
         [sys.executable, ROOT / "script/support/demo.py", *arguments],
-        env=os.environ | more,
+        env=os.environ | variables,
         capture_output=True,
         text=True,
         check=False,
-        timeout=LIMIT_S,
+        timeout=TIMEOUT_SECONDS,
     )
 
 
-def contents(top: Path) -> dict[str, bytes | str]:
+def read_tree(root: Path) -> dict[str, bytes | str]:
     return {
-        str(path.relative_to(top)): str(path.readlink()) if path.is_symlink() else path.read_bytes()
-        for path in top.rglob("*")
+        str(path.relative_to(root)): str(path.readlink()) if path.is_symlink() else path.read_bytes()
+        for path in root.rglob("*")
         if path.is_symlink() or path.is_file()
     }
 
@@ -51,10 +50,10 @@ def check_demo(source: Path, scratch: Path, *, with_hiera: bool) -> None:
     if with_hiera:
         require("ruby", "hiera")
     scratch.mkdir()
-    original = contents(source)
-    result = demo(source, TMPDIR=str(scratch), PATH=os.environ["PATH"] if with_hiera else str(scratch))
+    original = read_tree(source)
+    result = run_demo(source, TMPDIR=str(scratch), PATH=os.environ["PATH"] if with_hiera else str(scratch))
     assert (result.returncode, result.stderr) == (0, ""), result.stdout + result.stderr
-    assert contents(source) == original
+    assert read_tree(source) == original
     assert list(scratch.iterdir()) == []
 
     def find_lines(pattern: str) -> list[str]:
@@ -100,38 +99,38 @@ def test_absolute_links_and_the_nodes_own_hierarchy(tmp_path: Path, *, with_hier
 
 
 def test_the_copy_can_be_kept(tmp_path: Path) -> None:
-    done = demo("--keep", TMPDIR=str(tmp_path))
-    assert done.returncode == 0, done.stdout + done.stderr
-    (kept,) = tmp_path.iterdir()
-    assert kept.stat().st_mode & 0o077 == 0
-    lines = [line.strip() for line in done.stdout.splitlines()[-2:]]
+    process = run_demo("--keep", TMPDIR=str(tmp_path))
+    assert process.returncode == 0, process.stdout + process.stderr
+    (copy,) = tmp_path.iterdir()
+    assert copy.stat().st_mode & 0o077 == 0
+    lines = [line.strip() for line in process.stdout.splitlines()[-2:]]
     script = "\n".join([*lines, "configdb-sync plan --env 1 --from nodes"])
-    again = subprocess.run(["bash", "-ec", script], capture_output=True, text=True, check=False, timeout=LIMIT_S)
-    assert again.returncode == 0, again.stderr
-    assert "0 documents to upload, 0 files to write" in again.stdout
+    plan = subprocess.run(["bash", "-ec", script], capture_output=True, text=True, check=False, timeout=TIMEOUT_SECONDS)
+    assert plan.returncode == 0, plan.stderr
+    assert "0 documents to upload, 0 files to write" in plan.stdout
 
 
 @pytest.mark.parametrize(
-    ("files", "said"),
+    ("files", "message"),
     [
-        ({}, "has no node-<id>/etc/hiera in it"),
+        ({}, "contains no node-<id>/etc/hiera"),
         ({"node-1/etc/hiera/astute.yaml": "fqdn: node-1\n"}, "deployment_id"),
         ({"node-1/etc/hiera/astute.yaml": "deployment_id: 4\nuid: '9'\n"}, "exit code"),
     ],
 )
-def test_a_directory_that_will_not_do(tmp_path: Path, files: dict[str, str], said: str) -> None:
+def test_invalid_directory_is_reported(tmp_path: Path, files: dict[str, str], message: str) -> None:
     directory = tmp_path / "trees"
     directory.mkdir()
     for name, text in files.items():
         (directory / name).parent.mkdir(parents=True)
         (directory / name).write_text(text, encoding="utf-8")
-    done = demo(directory)
-    assert done.returncode == 1
-    assert said in done.stdout
-    assert "Traceback" not in done.stderr
+    process = run_demo(directory)
+    assert process.returncode == 1
+    assert message in process.stdout
+    assert "Traceback" not in process.stderr
 
 
-def test_a_directory_that_is_not_there(tmp_path: Path) -> None:
-    done = demo(tmp_path / "nowhere")
-    assert done.returncode == 1
-    assert "is not a directory" in done.stdout
+def test_missing_directory_is_reported(tmp_path: Path) -> None:
+    process = run_demo(tmp_path / "nowhere")
+    assert process.returncode == 1
+    assert "is not a directory" in process.stdout

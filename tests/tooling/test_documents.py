@@ -1,4 +1,4 @@
-"""How documents are read for their commands."""
+"""Tests for the parser of the commands in documents."""
 
 from __future__ import annotations
 
@@ -26,20 +26,20 @@ $ not: a command
 """
 
 
-def test_commands_stand_in_console_blocks() -> None:
+def test_commands_are_read_from_console_blocks() -> None:
     assert parse_commands(DOCUMENT) == [
         Command("script/demo", 4, ("Plan for ...",)),
         Command("configdb-sync plan --env 1", 6, ()),
     ]
 
 
-def test_a_block_without_a_command_is_a_mistake() -> None:
+def test_block_without_a_command_is_an_error() -> None:
     with pytest.raises(ValueError, match="line 2"):
         parse_commands("```console\nconfigdb-sync plan\n```\n")
 
 
 @pytest.mark.parametrize(
-    ("shown", "expected"),
+    ("lines", "expected"),
     [
         (["one", "three"], None),
         (["one", "...", "th...e"], None),
@@ -49,5 +49,5 @@ def test_a_block_without_a_command_is_a_mistake() -> None:
         ([], None),
     ],
 )
-def test_what_is_shown_was_printed_in_that_order(shown: list[str], expected: str | None) -> None:
-    assert find_missing_line(shown, "one\ntwo\nthree\n") == expected
+def test_expected_lines_must_appear_in_order(lines: list[str], expected: str | None) -> None:
+    assert find_missing_line(lines, "one\ntwo\nthree\n") == expected

@@ -1,4 +1,4 @@
-"""The copies of real environments that tests work on."""
+"""Tests for copying the real environments."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ import pytest
 from tests.support import fixtures
 
 
-def test_links_are_links_again(tmp_path: Path) -> None:
+def test_flattened_links_are_restored(tmp_path: Path) -> None:
     node = tmp_path / "node-1"
     for name, content in {
         "etc/astute.yaml": "fuel/cluster/1/astute.yaml",
@@ -33,7 +33,7 @@ def test_links_are_links_again(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(("number", "base"), [(37, "astute"), (13, "astute"), (16, "astute"), (7, "node")])
-def test_copies_are_whole_and_writable(environment: Callable[[int], Path], number: int, base: str) -> None:
+def test_copies_are_complete_and_writable(environment: Callable[[int], Path], number: int, base: str) -> None:
     copy = environment(number)
     nodes = list(copy.iterdir())
     assert nodes

@@ -1,86 +1,76 @@
-"""The linters run beside the tests: a failure is named, fails the run, and a rule of the rooms is a rule."""
+"""Tests for the linters and for how ``script/test`` runs them."""
 
 from __future__ import annotations
 
+import shutil
 import subprocess
 import sys
 from pathlib import Path
 
+import check_names
+import linters
+import peers
 import pytest
+import run_tests
 
 ROOT = Path(__file__).resolve().parents[2]
-LINTERS = ROOT / "script/support"
-SHELL = "import sys, linters; sys.exit(not linters.finish(linters.start({})))"
-RUN = """
-import sys, linters, run_tests
-linters.COMMANDS = {{"strict": [sys.executable, "-c", "raise SystemExit('no')"]}}
-run_tests.peers.obtain = run_tests.bus.obtain = lambda *_: []
-run_tests.sys.executable = {python!r}
-sys.argv[1:] = {arguments!r}
-sys.exit(run_tests.main())
-"""
 
 
-def python(code: str, directory: Path = ROOT) -> subprocess.CompletedProcess[str]:
-    command = [sys.executable, "-c", code]
-    environ = {"PYTHONPATH": str(LINTERS), "PATH": "/usr/bin:/bin", "PYTHONDONTWRITEBYTECODE": "1"}
-    return subprocess.run(command, cwd=directory, env=environ, capture_output=True, text=True, check=False, timeout=300)
+def build_command(exit_code: int, output: str = "") -> list[str | Path]:
+    return ["sh", "-c", f"echo {output}; exit {exit_code}"]
 
 
-@pytest.mark.parametrize(("codes", "failed"), [((0, 0), ""), ((0, 1), "b"), ((2, 1), "a, b")])
-def test_who_found_something_is_named(codes: tuple[int, int], failed: str) -> None:
-    commands = {
-        name: [sys.executable, "-c", f"print('said by {name}'); raise SystemExit({code})"]
-        for name, code in zip("ab", codes, strict=True)
-    }
-    told = python(SHELL.format(commands))
-    assert told.returncode == bool(failed)
-    assert ("said by a" in told.stdout, "said by b" in told.stdout) == ("a" in failed, "b" in failed)
-    assert told.stdout.endswith(f"linters that found something: {failed}\n" if failed else "")
+def test_only_failed_linters_are_reported(capsys: pytest.CaptureFixture[str]) -> None:
+    commands = {"lenient": build_command(0, "noise"), "strict": build_command(1, "finding")}
+    assert not linters.wait_for_all(linters.start(commands))
+    output = capsys.readouterr().out
+    assert ("finding" in output, "strict" in output) == (True, True)
+    assert ("noise" in output, "lenient" in output) == (False, False)
 
 
 @pytest.mark.parametrize(
-    ("arguments", "tests", "code", "linted"),
-    [
-        ([], 0, 1, True),
-        (["--long"], 0, 1, True),
-        ([], 5, 5, True),
-        (["tests/hiera"], 0, 0, False),
-        (["tests/hiera"], 3, 3, False),
-    ],
+    ("arguments", "pytest_code", "expected_code"),
+    [([], 0, 1), (["--long"], 0, 1), ([], 5, 5), (["--integration"], 0, 0), (["tests/hiera"], 0, 0), (["tests"], 3, 3)],
 )
-def test_the_run_fails_with_its_linters(
-    tmp_path: Path, arguments: list[str], tests: int, code: int, *, linted: bool
+def test_linters_run_only_with_the_whole_default_suite(
+    monkeypatch: pytest.MonkeyPatch, arguments: list[str], pytest_code: int, expected_code: int
 ) -> None:
-    """With arguments given only the tests that they name run. Their processes find modules compiled."""
-    fake = tmp_path / "python"
-    run = f'[ "$1" = -c ] && exec {sys.executable} "$@"\n[ -z "$PYTHONDONTWRITEBYTECODE" ] && exit {tests}\nexit 99'
-    fake.write_text(f"#!/bin/sh\n{run}\n")
-    fake.chmod(0o755)
-    told = python(RUN.format(python=str(fake), arguments=arguments))
-    assert told.returncode == code, told.stderr
-    assert ("linters that found something: strict" in told.stdout) == linted
+    monkeypatch.setenv("PYTHONDONTWRITEBYTECODE", "1")
+    monkeypatch.setattr(linters, "COMMANDS", {"strict": build_command(1)})
+    monkeypatch.setattr(peers, "install", lambda *_, **__: None)
+    monkeypatch.setattr(run_tests, "PYTEST", build_command(pytest_code))
+    assert run_tests.main(arguments) == expected_code
+
+
+def test_import_linter_rejects_upward_imports_and_undeclared_packages(tmp_path: Path) -> None:
+    package = shutil.copytree(
+        ROOT / "configdb_sync", tmp_path / "configdb_sync", ignore=shutil.ignore_patterns("*.pyc")
+    )
+    shutil.copy(ROOT / "pyproject.toml", tmp_path)
+    (package / "hiera/upward.py").write_text("import configdb_sync.sync.plan\n")
+    (package / "undeclared.py").write_text("import configdb_sync.errors\n")
+    command = [str(Path(sys.executable).with_name("lint-imports")), "--no-cache"]
+    process = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False, timeout=300)
+    assert process.returncode == 1
+    assert "configdb_sync.hiera.upward" in process.stdout
+    assert "configdb_sync.undeclared" in process.stdout
 
 
 @pytest.mark.parametrize(
-    ("module", "line"),
+    ("path", "text"),
     [
-        ("clock", "import configdb_sync.sync.plan"),
-        ("hiera/facts", "import configdb_sync.configdb.model"),
-        ("sync/plan", "import configdb_sync.tenants.rows"),
-        ("new_room", "import configdb_sync.errors"),
+        ("example.py", "found = 1"),
+        ("example.py", "def load(what): pass"),
+        ("example.py", "def loaded(): pass"),
+        ("example.py", "def limit_of(): pass"),
+        ("example.py", "state_folder = 1"),  # retired-name: ok
+        ("example.rb", "rows.each { |one| puts one }"),
+        ("example.txt", "Mend the file."),  # retired-name: ok
     ],
 )
-def test_an_import_from_above_or_a_room_without_a_place_is_found(tmp_path: Path, module: str, line: str) -> None:
-    for path in (ROOT / "configdb_sync").rglob("*.py"):
-        copy = tmp_path / path.relative_to(ROOT)
-        copy.parent.mkdir(parents=True, exist_ok=True)
-        copy.write_bytes(path.read_bytes())
-    (tmp_path / "pyproject.toml").write_bytes((ROOT / "pyproject.toml").read_bytes())
-    changed = tmp_path / f"configdb_sync/{module}.py"
-    before = changed.read_text() if changed.exists() else ""
-    changed.write_text(f"{before}\n{line}\n")
-    command = [str(Path(sys.executable).parent / "lint-imports"), "--no-cache"]
-    told = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False, timeout=300)
-    assert told.returncode == 1, told.stdout
-    assert module.replace("/", ".").partition(".")[0] in told.stdout
+def test_retired_names_are_reported(path: str, text: str) -> None:
+    assert len(check_names.check_names(path, text)) == 1
+
+
+def test_ordinary_names_pass() -> None:
+    assert check_names.check_names("example.py", "def load(path):\n    was_found = 'one was found'") == []

@@ -1,4 +1,4 @@
-"""Programs unpacked without root: they find what was unpacked with them, and what their caller gives them first."""
+"""Programs that were unpacked without root find their libraries, and the caller's variables take precedence."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ import pytest
 
 SUPPORT = Path(__file__).resolve().parents[2] / "script/support"
 NAMES = ("LD_LIBRARY_PATH", "RUBYLIB", "GEM_PATH", "PERL5LIB", "RPM_CONFIGDIR", "OPENSSL_CONF")
-HOLDS = {
+UNPACKED_FILES = {
     "usr/lib/x86_64-linux-gnu/libruby.so.3": "",
     "usr/lib/x86_64-linux-gnu/ruby/3.3.0/rbconfig.rb": "",
     "usr/lib/ruby/3.3.0/set.rb": "",
@@ -22,7 +22,7 @@ HOLDS = {
     "usr/share/perl5/Dpkg.pm": "",
     "usr/share/perl/5.40/File/Find.pm": "",
     "etc/ssl/openssl.cnf": "",
-    "usr/bin/shown": "#!/bin/sh\n" + "".join(f'echo "{name}=${name}"\n' for name in NAMES),
+    "usr/bin/show-environ": "#!/bin/sh\n" + "".join(f'echo "{name}=${name}"\n' for name in NAMES),
 }
 
 
@@ -37,7 +37,7 @@ def peers(monkeypatch: pytest.MonkeyPatch) -> Any:
 def cache(tmp_path: Path) -> Path:
     """A cache in which a program has been unpacked already."""
     cache = tmp_path / "it's a cache"
-    for name, text in HOLDS.items():
+    for name, text in UNPACKED_FILES.items():
         path = cache / "peers" / name
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_text(text)
@@ -45,29 +45,29 @@ def cache(tmp_path: Path) -> Path:
     return cache
 
 
-def shown(peers: Any, cache: Path, **environ: str) -> dict[str, str]:
-    (directory,) = peers.obtain(cache, [peers.Peer("shown", "package")])
-    done = subprocess.run([directory / "shown"], env=environ, capture_output=True, text=True, check=True)
-    return dict(line.split("=", 1) for line in done.stdout.splitlines())
+def read_environ(peers: Any, cache: Path, **environ: str) -> dict[str, str]:
+    (directory,) = peers.install_programs([peers.Program("show-environ", "package")], cache)
+    process = subprocess.run([directory / "show-environ"], env=environ, capture_output=True, text=True, check=True)
+    return dict(line.split("=", 1) for line in process.stdout.splitlines())
 
 
-def test_it_finds_what_was_unpacked_with_it(peers: Any, cache: Path) -> None:
-    top = cache / "peers"
-    found = shown(peers, cache)
-    assert found["LD_LIBRARY_PATH"] == f"{top}/usr/lib/x86_64-linux-gnu"
-    assert found["RUBYLIB"].split(":")[0] == f"{top}/usr/lib/x86_64-linux-gnu/ruby/3.3.0"
-    assert {f"{top}/usr/lib/ruby/3.3.0", f"{top}/usr/lib/ruby/vendor_ruby"} <= set(found["RUBYLIB"].split(":"))
-    assert found["GEM_PATH"] == f"{top}/usr/share/rubygems-integration/all:{top}/usr/lib/ruby/gems/3.3.0:"
-    assert found["PERL5LIB"] == f"{top}/usr/share/perl5:{top}/usr/share/perl/5.40"
-    assert found["OPENSSL_CONF"] == f"{top}/etc/ssl/openssl.cnf"
-    assert found["RPM_CONFIGDIR"] == f"{top}/usr/lib/rpm"
+def test_wrapper_points_to_the_unpacked_libraries(peers: Any, cache: Path) -> None:
+    root = cache / "peers"
+    variables = read_environ(peers, cache)
+    assert variables["LD_LIBRARY_PATH"] == f"{root}/usr/lib/x86_64-linux-gnu"
+    assert variables["RUBYLIB"].split(":")[0] == f"{root}/usr/lib/x86_64-linux-gnu/ruby/3.3.0"
+    assert {f"{root}/usr/lib/ruby/3.3.0", f"{root}/usr/lib/ruby/vendor_ruby"} <= set(variables["RUBYLIB"].split(":"))
+    assert variables["GEM_PATH"] == f"{root}/usr/share/rubygems-integration/all:{root}/usr/lib/ruby/gems/3.3.0:"
+    assert variables["PERL5LIB"] == f"{root}/usr/share/perl5:{root}/usr/share/perl/5.40"
+    assert variables["OPENSSL_CONF"] == f"{root}/etc/ssl/openssl.cnf"
+    assert variables["RPM_CONFIGDIR"] == f"{root}/usr/lib/rpm"
 
 
-def test_what_the_caller_gives_comes_first(peers: Any, cache: Path) -> None:
-    alone = shown(peers, cache)
-    given = {name: f"/own/{name}" for name in NAMES} | {"GEM_PATH": "/own/GEM_PATH:"}
-    found = shown(peers, cache, **given)
+def test_callers_variables_take_precedence(peers: Any, cache: Path) -> None:
+    defaults = read_environ(peers, cache)
+    overrides = {name: f"/own/{name}" for name in NAMES} | {"GEM_PATH": "/own/GEM_PATH:"}
+    variables = read_environ(peers, cache, **overrides)
     for name in ("LD_LIBRARY_PATH", "RUBYLIB", "GEM_PATH", "PERL5LIB"):
-        assert found[name] == f"/own/{name}:{alone[name]}"
+        assert variables[name] == f"/own/{name}:{defaults[name]}"
     for name in ("RPM_CONFIGDIR", "OPENSSL_CONF"):
-        assert found[name] == given[name]
+        assert variables[name] == overrides[name]

@@ -1,61 +1,51 @@
-"""Packages for tests start no service and leave the machine's own policy as it was; where Debian's archive is."""
+"""Installing packages for the tests starts no service and restores the machine's policy."""
 
 from __future__ import annotations
 
-import importlib
 import stat
 import subprocess
 from pathlib import Path
-from typing import Any
 
+import debian
+import policy
 import pytest
 
-SUPPORT = Path(__file__).resolve().parents[2] / "script/support"
-OWN = "#!/bin/sh\nexit 7\n"
+MACHINE_POLICY = "#!/bin/sh\nexit 7\n"
+DENIED = 101
 
 
 @pytest.fixture
-def tool(monkeypatch: pytest.MonkeyPatch) -> Any:
-    """Give a module of the scripts by name."""
-    monkeypatch.syspath_prepend(str(SUPPORT))
-    return importlib.import_module
+def policy_file(tmp_path: Path) -> Path:
+    return tmp_path / "policy-rc.d"
 
 
-def answer(file: Path) -> int:
-    return subprocess.run([file], check=False).returncode
+def test_services_are_denied_and_the_policy_is_removed(policy_file: Path) -> None:
+    with policy.prevent_service_starts(policy_file):
+        assert subprocess.call([policy_file]) == DENIED
+    assert list(policy_file.parent.iterdir()) == []
 
 
-def test_no_service_is_started_and_nothing_is_left(tool: Any, tmp_path: Path) -> None:
-    file = tmp_path / "policy-rc.d"
-    with tool("policy").services_kept_down(file):
-        assert answer(file) == 101
-    assert list(tmp_path.iterdir()) == []
-
-
-def test_the_machines_own_policy_is_put_back(tool: Any, tmp_path: Path) -> None:
-    file = tmp_path / "policy-rc.d"
-    file.write_text(OWN)
-    file.chmod(0o755)
-    with pytest.raises(ZeroDivisionError), tool("policy").services_kept_down(file):  # noqa: PT012
-        assert answer(file) == 101
+def test_machine_policy_is_restored_after_an_error(policy_file: Path) -> None:
+    policy_file.write_text(MACHINE_POLICY)
+    policy_file.chmod(0o755)
+    with pytest.raises(ZeroDivisionError), policy.prevent_service_starts(policy_file):  # noqa: PT012
+        assert subprocess.call([policy_file]) == DENIED
         raise ZeroDivisionError
-    assert (file.read_text(), stat.S_IMODE(file.stat().st_mode)) == (OWN, 0o755)
-    assert list(tmp_path.iterdir()) == [file]
+    assert (policy_file.read_text(), stat.S_IMODE(policy_file.stat().st_mode)) == (MACHINE_POLICY, 0o755)
+    assert list(policy_file.parent.iterdir()) == [policy_file]
 
 
-def test_what_a_killed_run_left_is_put_right_by_the_next(tool: Any, tmp_path: Path) -> None:
-    file = tmp_path / "policy-rc.d"
-    file.write_text(OWN)
-    file.rename(tmp_path / "policy-rc.d.before-tests")
-    file.write_text("#!/bin/sh\nexit 101\n")
-    with tool("policy").services_kept_down(file):
-        assert answer(file) == 101
-    assert file.read_text() == OWN
-    assert list(tmp_path.iterdir()) == [file]
+def test_machine_policy_is_restored_after_a_killed_run(policy_file: Path) -> None:
+    policy_file.with_name("policy-rc.d.before-tests").write_text(MACHINE_POLICY)
+    policy_file.write_text(f"#!/bin/sh\nexit {DENIED}\n")
+    with policy.prevent_service_starts(policy_file):
+        assert subprocess.call([policy_file]) == DENIED
+    assert policy_file.read_text() == MACHINE_POLICY
+    assert list(policy_file.parent.iterdir()) == [policy_file]
 
 
 @pytest.mark.parametrize(
-    ("sources", "address"),
+    ("sources", "expected"),
     [
         ("", "http://deb.debian.org/debian"),
         ("deb http://mirror.example/debian trixie main\n", "http://mirror.example/debian"),
@@ -70,5 +60,5 @@ def test_what_a_killed_run_left_is_put_right_by_the_next(tool: Any, tmp_path: Pa
         ("deb https://deb.nodesource.com/node_20.x nodistro main\n", "http://deb.debian.org/debian"),
     ],
 )
-def test_the_archive_is_the_one_that_the_machine_uses(tool: Any, sources: str, address: str) -> None:
-    assert tool("debian").mirror(sources) == address
+def test_mirror_is_read_from_the_apt_sources(sources: str, expected: str) -> None:
+    assert debian.find_mirror(sources) == expected

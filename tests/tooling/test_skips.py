@@ -1,4 +1,4 @@
-"""The rule about skips: every skip is shown; in CI only listed ones pass."""
+"""Every skip is reported, and CI accepts only the listed ones."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from pathlib import Path
 from tests.support import skips
 
 def pytest_configure(config):
-    rules = skips.load(Path(__file__).with_name("skips.txt"))
+    rules = skips.load_rules(Path(__file__).with_name("skips.txt"))
     config.pluginmanager.register(skips.SkipPolicy(rules, {{"always", "no-root"}}, strict=STRICT))
 """
 TESTS = """
@@ -44,14 +44,14 @@ def project(pytester: pytest.Pytester) -> pytest.Pytester:
     return pytester
 
 
-def outcome(project: pytest.Pytester, rules: str, *, strict: bool) -> pytest.RunResult:
+def run_pytest(project: pytest.Pytester, rules: str, *, strict: bool) -> pytest.RunResult:
     (project.path / "skips.txt").write_text(rules, encoding="utf-8")
     project.makeconftest(CONFTEST.replace("STRICT", str(strict)))
     return project.runpytest_subprocess("-p", "no:cacheprovider")
 
 
 def test_every_skip_is_shown_with_its_reason(project: pytest.Pytester) -> None:
-    result = outcome(project, "no-root | * | no ruby*", strict=False)
+    result = run_pytest(project, "no-root | * | no ruby*", strict=False)
     assert result.ret == pytest.ExitCode.OK
     result.stdout.fnmatch_lines(
         [
@@ -62,7 +62,7 @@ def test_every_skip_is_shown_with_its_reason(project: pytest.Pytester) -> None:
 
 
 def test_a_skip_that_is_not_listed_fails_ci(project: pytest.Pytester) -> None:
-    result = outcome(project, "no-root | * | no ruby*\nno-fixtures | * | no broker*", strict=True)
+    result = run_pytest(project, "no-root | * | no ruby*\nno-fixtures | * | no broker*", strict=True)
     assert result.ret == pytest.ExitCode.TESTS_FAILED
     result.stdout.fnmatch_lines(["FAILED: a skip*"])
     result.assert_outcomes(passed=1, skipped=2, xfailed=1)
@@ -70,19 +70,19 @@ def test_a_skip_that_is_not_listed_fails_ci(project: pytest.Pytester) -> None:
 
 def test_listed_skips_pass_ci(project: pytest.Pytester) -> None:
     rules = "# why\n\nno-root | test_it.py::test_mark | no ruby*\nalways | * | no broker here"
-    assert outcome(project, rules, strict=True).ret == pytest.ExitCode.OK
+    assert run_pytest(project, rules, strict=True).ret == pytest.ExitCode.OK
 
 
-def test_a_module_skipped_whole_counts(pytester: pytest.Pytester) -> None:
+def test_skipped_module_is_checked(pytester: pytest.Pytester) -> None:
     pytester.makepyfile(test_it='import pytest\npytest.skip("no peer", allow_module_level=True)')
-    result = outcome(pytester, "", strict=True)
+    result = run_pytest(pytester, "", strict=True)
     assert result.ret == pytest.ExitCode.TESTS_FAILED
     result.stdout.fnmatch_lines(["test_it.py: no peer (not allowed*"])
 
 
 def test_failures_stay_failures(pytester: pytest.Pytester) -> None:
     pytester.makepyfile(test_it="def test_it(): assert False")
-    assert outcome(pytester, "", strict=True).ret == pytest.ExitCode.TESTS_FAILED
+    assert run_pytest(pytester, "", strict=True).ret == pytest.ExitCode.TESTS_FAILED
 
 
 @pytest.mark.parametrize("line", ["no-root | *", "sometimes | * | *", "no-root || *", "python>3 | * | *"])
@@ -109,10 +109,10 @@ def test_conditions(condition: str, version: tuple[int, int], *, expected: bool)
     assert skips.is_condition_met(condition, {"always", "no-root"}, version) is expected
 
 
-def test_whatever_needs_root_may_be_skipped_without_it() -> None:
+def test_tests_that_need_root_may_be_skipped_without_it() -> None:
     rules = skips.load_rules(ROOT / "tests/skips.txt")
-    needing = [path for path in (ROOT / "tests").rglob("test_*.py") if '"no root"' in path.read_text(encoding="utf-8")]
-    assert len(needing) > 4
-    for path in needing:
+    paths = [path for path in (ROOT / "tests").rglob("test_*.py") if '"no root"' in path.read_text(encoding="utf-8")]
+    assert len(paths) > 4
+    for path in paths:
         skip = skips.Skip(f"{path.relative_to(ROOT)}::test", "no root")
         assert any(rule.allows(skip, {"no-root"}) for rule in rules), path

@@ -1,4 +1,4 @@
-"""U3: where the plugin's settings are found on a master, and which of them goes first."""
+"""U3: the sources of the plugin's settings on a master, and their precedence."""
 
 from __future__ import annotations
 
@@ -49,75 +49,79 @@ def write(master: Master, path: str, text: str) -> None:
     (master.root / path).write_text(text)
 
 
-def read(master: Master, *, staged: bool, nailgun: PluginSection | None = None) -> Settings:
-    def ask(layers: Sequence[SettingsLayer]) -> PluginSection | None:
+def load_settings(master: Master, *, staged: bool, nailgun: PluginSection | None = None) -> Settings:
+    def fetch_section(layers: Sequence[SettingsLayer]) -> PluginSection | None:
         return nailgun
 
     package = master.root / "elsewhere/configdb_sync"
-    layers = load_plugin_layers(master, package, 5, staged=staged, fetch_from_nailgun=ask)
+    layers = load_plugin_layers(master, package, 5, staged=staged, fetch_from_nailgun=fetch_section)
     return drop_nailgun_without_login(read_settings({}, {}, None, layers), layers)
 
 
 @pytest.mark.parametrize(
     "path", ["etc/fuel/cluster/5/astute.yaml", "etc/fuel/cluster/5/cluster.yaml", "var/lib/fuel/configs/5/cluster.yaml"]
 )
-def test_the_environments_file_of_each_release(master: Master, path: str) -> None:
+def test_environment_file_is_found_in_each_release(master: Master, path: str) -> None:
     write(master, path, SECTION.format(tenant="from-file"))
-    found = read(master, staged=True)
-    assert (found.tenant, found.data_sources, found.nailgun) == ("from-file", ("nova",), "https://10.20.0.2:8443")
-    assert found.origins["tenant"] == f"{master.root / path} (configdb-sync)"
-    assert found.login["OS_AUTH_URL"] == "http://10.20.0.2:5000"
+    settings = load_settings(master, staged=True)
+    assert (settings.tenant, settings.data_sources, settings.nailgun) == (
+        "from-file",
+        ("nova",),
+        "https://10.20.0.2:8443",
+    )
+    assert settings.origins["tenant"] == f"{master.root / path} (configdb-sync)"
+    assert settings.login["OS_AUTH_URL"] == "http://10.20.0.2:5000"
 
 
-def test_what_the_file_lacks_is_the_plugins_default(master: Master) -> None:
+def test_missing_keys_use_the_plugin_defaults(master: Master) -> None:
     write(master, "etc/fuel/cluster/5/astute.yaml", SECTION.format(tenant="x"))
-    found = read(master, staged=True)
-    assert found.configdb == "catalog"
-    assert found.origins["configdb"].endswith("environment_config.yaml")
+    settings = load_settings(master, staged=True)
+    assert settings.configdb == "catalog"
+    assert settings.origins["configdb"].endswith("environment_config.yaml")
 
 
-def test_nailgun_goes_first_in_a_shell_and_last_in_a_deployment(master: Master) -> None:
-    changed = PluginSection("Nailgun", {"tenant": "since", "username": "lcm", "password": "new"}, {})
+def test_nailgun_wins_in_a_shell_but_not_in_a_deployment(master: Master) -> None:
+    section = PluginSection("Nailgun", {"tenant": "since", "username": "lcm", "password": "new"}, {})
     write(master, "etc/fuel/cluster/5/astute.yaml", SECTION.format(tenant="deployed"))
-    assert read(master, staged=True, nailgun=changed).tenant == "deployed"
-    shell = read(master, staged=False, nailgun=changed)
+    assert load_settings(master, staged=True, nailgun=section).tenant == "deployed"
+    shell = load_settings(master, staged=False, nailgun=section)
     assert (shell.tenant, shell.origins["tenant"], shell.login["OS_PASSWORD"]) == ("since", "Nailgun", "new")
-    assert read(master, staged=False).tenant == "deployed"
+    assert load_settings(master, staged=False).tenant == "deployed"
 
 
-def test_without_the_plugin_in_the_environment_a_shell_has_no_layers(master: Master) -> None:
-    assert read(master, staged=False).configdb == "embedded"
+def test_shell_ignores_an_environment_without_the_plugin(master: Master) -> None:
+    assert load_settings(master, staged=False).configdb == "embedded"
     write(master, "etc/fuel/cluster/5/astute.yaml", "master_ip: 10.20.0.2\n")
-    assert read(master, staged=False).configdb == "embedded"
-    assert read(master, staged=True).configdb == "catalog"
+    assert load_settings(master, staged=False).configdb == "embedded"
+    assert load_settings(master, staged=True).configdb == "catalog"
 
 
-def test_a_machine_that_is_no_master_has_none(tmp_path: Path) -> None:
+def test_other_machines_have_no_plugin_layers(tmp_path: Path) -> None:
     assert load_plugin_layers(Master(tmp_path), tmp_path / "configdb_sync", 5, staged=True) == ()
 
 
-def test_without_a_user_nailgun_is_left_out(master: Master) -> None:
+def test_nailgun_is_not_used_without_a_user(master: Master) -> None:
     text = "configdb-sync: {configdb: embedded, metadata: {enabled: true}}\nmaster_ip: 10.20.0.2\n"
     write(master, "etc/fuel/cluster/5/astute.yaml", text)
-    found = read(master, staged=True)
-    assert (found.configdb, found.nailgun) == ("embedded", None)
-    assert "no user" in found.origins["nailgun"]
+    settings = load_settings(master, staged=True)
+    assert (settings.configdb, settings.nailgun) == ("embedded", None)
+    assert "no user" in settings.origins["nailgun"]
 
 
 def test_an_alias_into_another_block_is_followed(master: Master) -> None:
     text = "roles: &a [nova]\nconfigdb-sync: {metadata: {enabled: true, data_sources: *a}}\n"
     write(master, "etc/fuel/cluster/5/astute.yaml", text)
-    assert read(master, staged=True).data_sources == ("nova",)
+    assert load_settings(master, staged=True).data_sources == ("nova",)
 
 
-def test_a_broken_file_is_named_without_its_content(master: Master) -> None:
+def test_invalid_file_is_reported_without_its_content(master: Master) -> None:
     write(master, "etc/fuel/cluster/5/astute.yaml", "configdb-sync: {password: CANARY\nb: [\n")
     with pytest.raises(SettingsError, match=r"astute.yaml is not valid YAML at line 2") as caught:
-        read(master, staged=True)
+        load_settings(master, staged=True)
     assert "CANARY" not in str(caught.value)
 
 
-def test_the_directory_is_the_products_own_else_the_newest(master: Master) -> None:
+def test_running_plugin_directory_is_preferred_to_the_newest(master: Master) -> None:
     plugins = master.root / "var/www/nailgun/plugins"
     for name in ("configdb-sync-0.9", "configdb-sync-0.10"):
         (plugins / name).mkdir()
@@ -126,7 +130,7 @@ def test_the_directory_is_the_products_own_else_the_newest(master: Master) -> No
 
 
 @pytest.mark.parametrize(("release", "file"), [("9.0.1", "astute-master.yaml"), ("newton", "cluster.yaml")])
-def test_what_real_nailguns_wrote_is_read(master: Master, release: str, file: str) -> None:
+def test_recorded_deployment_data_is_read(master: Master, release: str, file: str) -> None:
     name = file.replace("-master", "")
     data = require_data() / "nailgun" / release / file
     write(master, f"etc/fuel/cluster/5/{name}", data.read_text())
@@ -137,10 +141,10 @@ def test_what_real_nailguns_wrote_is_read(master: Master, release: str, file: st
     assert section.metadata["data_sources"][0] == "override/plugins"
 
 
-def test_of_a_large_file_only_the_few_lines_are_parsed(master: Master) -> None:
+def test_only_the_needed_blocks_of_a_large_file_are_parsed(master: Master) -> None:
     rows = "".join(f"- {{uid: '{number}', fqdn: node-{number}.example.com}}\n" for number in range(40_000))
     text = f"nodes:\n{rows}{SECTION.format(tenant='x')}"
     write(master, "etc/fuel/cluster/5/astute.yaml", text)
-    assert read(master, staged=True).tenant == "x"
-    taken = "".join(_extract_blocks(text, ("configdb-sync", "master_ip", "plugins")))
-    assert taken == SECTION.format(tenant="x").removeprefix("nodes:\n- uid: '1'\n")
+    assert load_settings(master, staged=True).tenant == "x"
+    blocks = "".join(_extract_blocks(text, ("configdb-sync", "master_ip", "plugins")))
+    assert blocks == SECTION.format(tenant="x").removeprefix("nodes:\n- uid: '1'\n")

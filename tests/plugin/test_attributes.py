@@ -1,4 +1,4 @@
-"""U3, F3: the plugin's attributes as settings; F5: what no setting can be made of is an error, not a surprise."""
+"""U3, F3, F5: converting the plugin's attributes to settings."""
 
 from __future__ import annotations
 
@@ -11,12 +11,14 @@ from configdb_sync.plugin.fuel_settings import build_layer
 from configdb_sync.settings.loader import read_settings
 
 
-def read(attributes: dict[str, Any], metadata: dict[str, Any] | None = None, master_ip: str | None = None) -> Any:
+def read_attributes(
+    attributes: dict[str, Any], metadata: dict[str, Any] | None = None, master_ip: str | None = None
+) -> Any:
     return read_settings({}, {}, None, [build_layer("here", attributes, metadata or {}, master_ip)])
 
 
-def test_what_is_set_becomes_settings_with_its_place() -> None:
-    found = read(
+def test_attributes_become_settings_with_an_origin() -> None:
+    settings = read_attributes(
         {
             "configdb": "url",
             "configdb_url": "https://configdb:8082",
@@ -28,17 +30,17 @@ def test_what_is_set_becomes_settings_with_its_place() -> None:
         },
         {"data_sources": ["nova", "-globals"]},
     )
-    assert (found.configdb, found.tenant, found.parallel) == ("https://configdb:8082", "Bob's Tenant", 8)
-    assert (found.unsafe_share, str(found.configdb_ca)) == (0.25, "/etc/ssl/own.pem")
-    assert found.data_sources == ("nova", "-globals")
-    assert not found.configdb_insecure
-    assert {found.origins[name] for name in ("configdb", "tenant", "parallel", "data_sources")} == {"here"}
-    assert found.origins["wait"] == "default"
+    assert (settings.configdb, settings.tenant, settings.parallel) == ("https://configdb:8082", "Bob's Tenant", 8)
+    assert (settings.unsafe_share, str(settings.configdb_ca)) == (0.25, "/etc/ssl/own.pem")
+    assert settings.data_sources == ("nova", "-globals")
+    assert not settings.configdb_insecure
+    assert {settings.origins[name] for name in ("configdb", "tenant", "parallel", "data_sources")} == {"here"}
+    assert settings.origins["wait"] == "default"
 
 
-def test_what_is_left_empty_is_the_next_layers() -> None:
-    found = read({"configdb": "", "tenant": "", "parallel": "", "password": ""})
-    assert (found.configdb, found.tenant, found.parallel, found.login) == ("embedded", "admin", 4, {})
+def test_empty_attributes_fall_through_to_the_defaults() -> None:
+    settings = read_attributes({"configdb": "", "tenant": "", "parallel": "", "password": ""})
+    assert (settings.configdb, settings.tenant, settings.parallel, settings.login) == ("embedded", "admin", 4, {})
 
 
 @pytest.mark.parametrize(
@@ -50,12 +52,12 @@ def test_what_is_left_empty_is_the_next_layers() -> None:
         ({}, None),
     ],
 )
-def test_the_checkboxes_are_the_failure_policy(attributes: dict[str, Any], policy: tuple[str, ...] | None) -> None:
-    assert read(attributes).failure_policy == (("deploying", "configdb") if policy is None else policy)
+def test_checkboxes_set_the_failure_policy(attributes: dict[str, Any], policy: tuple[str, ...] | None) -> None:
+    assert read_attributes(attributes).failure_policy == (("deploying", "configdb") if policy is None else policy)
 
 
-def test_the_login_and_its_constants() -> None:
-    found = read(
+def test_login_combines_attributes_and_metadata() -> None:
+    settings = read_attributes(
         {
             "username": "lcm",
             "password": "CANARY",
@@ -67,7 +69,7 @@ def test_the_login_and_its_constants() -> None:
         {"interface": "internal", "keystone_port": "5001", "nailgun_port": "8444"},
         "10.20.0.2",
     )
-    assert found.login == {
+    assert settings.login == {
         "OS_AUTH_URL": "http://10.20.0.2:5001",
         "OS_USERNAME": "lcm",
         "OS_PASSWORD": "CANARY",
@@ -77,19 +79,19 @@ def test_the_login_and_its_constants() -> None:
         "OS_DEFAULT_DOMAIN_NAME": "ldap",
         "OS_INSECURE": "true",
     }
-    assert found.nailgun == "https://10.20.0.2:8444"
-    assert found.configdb_insecure
-    assert "CANARY" not in repr(found)
+    assert settings.nailgun == "https://10.20.0.2:8444"
+    assert settings.configdb_insecure
+    assert "CANARY" not in repr(settings)
 
 
-def test_an_address_of_ip_version_6_is_bracketed() -> None:
-    assert read({}, {}, "fd00::2").nailgun == "https://[fd00::2]:8443"
+def test_ipv6_address_is_bracketed() -> None:
+    assert read_attributes({}, {}, "fd00::2").nailgun == "https://[fd00::2]:8443"
 
 
-def test_what_is_wrong_is_named_with_its_place() -> None:
+def test_invalid_attribute_is_reported_with_its_origin() -> None:
     with pytest.raises(SettingsError, match=r"here.*configdb_url"):
-        read({"configdb": "url", "configdb_url": ""})
+        read_attributes({"configdb": "url", "configdb_url": ""})
     with pytest.raises(SettingsError, match=r"here.*data_sources is not a list"):
-        read({}, {"data_sources": "nova"})
+        read_attributes({}, {"data_sources": "nova"})
     with pytest.raises(SettingsError, match=r"here: parallel.*1 to 64"):
-        read({"parallel": "65"})
+        read_attributes({"parallel": "65"})
