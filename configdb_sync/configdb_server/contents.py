@@ -1,7 +1,7 @@
-"""Contents: a document as it is kept, compressed and addressed by its text.
+"""The stored form of documents: compressed JSON text, addressed by its hash.
 
-``key_digests`` are stored beside it. From them follow the digest of effective data and which override has any effect,
-without reading a document.
+The digest of each top-level key is stored next to the text. This is enough to compute the ETag of merged data and the
+effect of an override without loading any document.
 """
 
 from __future__ import annotations
@@ -17,11 +17,11 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
+from cachetools import LRUCache
 from sqlalchemy import Connection, bindparam, delete, exists
 from sqlalchemy.exc import IntegrityError
 
 from configdb_sync.common.jsonvalues import (
-    EMPTY_DIGEST,
     Json,
     check_depth,
     combine_digests,
@@ -31,26 +31,26 @@ from configdb_sync.common.jsonvalues import (
     join_members,
     loads,
 )
+from configdb_sync.configdb_server.errors import InvalidDataError, TooLargeError
 from configdb_sync.configdb_server.schema import contents, versions
 from configdb_sync.store.database import Database
-from configdb_sync.web.errors import HTTPError, http_error
 
 MAX_VALUES = 1_000_000
-"""Values in a body, those in others counted: each costs many times the bytes that it takes in the text. A document of
-a thousand nodes has a tenth."""
+"""The maximum number of JSON values in a body, including nested ones. A parsed value needs far more memory than its
+text. A document for 1,000 nodes has about a tenth of this."""
 
 MAX_KEYS = 20_000
-"""Top-level keys of a document: each has a digest of its own."""
+"""The maximum number of top-level keys in a document. Each of them needs its own digest."""
 
-_STRING = re.compile(r'"(?:[^"\\]++|\\.)*+"?', re.DOTALL)
-_FAST = 1  # a 220 KB document: 2 ms, and within a tenth of the size that the best level gives
-_COST_OF_KEY = 400  # bytes of the objects around a remembered key's texts
-_NUL = re.compile(r"(?<!\\)(?:\\\\)*\\u0000")
+_JSON_STRING = re.compile(r'"(?:[^"\\]++|\\.)*+"?', re.DOTALL)
+_ESCAPED_NUL = re.compile(r"(?<!\\)(?:\\\\)*\\u0000")
+_COMPRESSION_LEVEL = 1  # takes 2 ms for 220 KB, and the output is within 10% of the best level's
+_CACHE_OVERHEAD_PER_KEY = 400  # bytes for the Python objects around a cached key's strings
 
 
 @dataclass(frozen=True)
 class DocumentContent:
-    """A document ready to be stored; ``text`` is compact ASCII JSON in the client's key order."""
+    """A document that is ready to be stored. ``text`` is compact ASCII JSON in the client's key order."""
 
     text: str = field(repr=False)
     address: str
@@ -59,158 +59,158 @@ class DocumentContent:
 
 
 class _Member(NamedTuple):
-    """A top-level key that was checked: the digest of its value, and ``"key":value`` as it is stored."""
+    """A validated top-level key: the digest of its value, and its ``"key":value`` text."""
 
     digest: str
     text: str
 
 
-class ContentReader:
-    """Makes contents of JSON texts. Safe for several threads.
+class _CachedDocument(NamedTuple):
+    """The members of a document with their text as received, and their approximate size in bytes."""
 
-    Documents of a data source have most of their keys in common: a value whose text is that of the document before is
-    not parsed again. What is remembered follows from the text alone, so it is never out of date. ``budget``: about how
-    many bytes are remembered.
+    members: dict[str, tuple[_Member, str]]
+    size: int
+
+
+class ContentReader:
+    """Parses request bodies into ``DocumentContent``. Thread-safe.
+
+    The documents of a data source share most of their values, so the reader caches the latest document of each data
+    source and skips values whose text is unchanged. Entries depend only on the text and never go stale.
     """
 
-    def __init__(self, budget: int = 32 << 20) -> None:
-        self._budget = budget
-        self._last: dict[str | int, tuple[int, dict[str, tuple[_Member, str]]]] = {}
-        self._cost = 0
+    def __init__(self, max_cache_bytes: int = 32 << 20) -> None:
+        self._cache: LRUCache[str | int, _CachedDocument] = LRUCache(
+            max_cache_bytes, getsizeof=lambda entry: entry.size
+        )
         self._lock = threading.Lock()
 
     def read(self, data_source: str | int, text: str) -> DocumentContent:
-        """Return the content of a document of a data source (its name or id).
+        """Parse a document of a data source, which is given by name or ID.
 
-        Raises ValueError for what is no JSON, ``RefusalError`` as ``content_of`` does.
+        Raises ``ValueError`` for invalid JSON, and otherwise the same errors as ``build_content``.
         """
         if not text.lstrip(" \t\n\r").startswith("{"):
-            return content_of(loads(text))
-        _, known = self._last.get(data_source, (0, {}))
-        found: dict[str, tuple[_Member, str]] = {}
-        for key, value, own in iter_members(text, known):
-            if len(found) == MAX_KEYS and key not in found:
-                raise _too_many_keys()
-            found[key] = value if isinstance(value, _Member) else _member(key, value), own
-        whole = join_members(member.text for member, _ in found.values())
-        cost = sum(map(sys.getsizeof, (data_source, text, whole, *found))) + _COST_OF_KEY * (len(found) + 1)
-        if cost <= self._budget:
-            self._remember(data_source, cost, found)
-        return _content(whole, {key: member.digest for key, (member, _) in found.items()})
-
-    def _remember(self, data_source: str | int, cost: int, found: dict[str, tuple[_Member, str]]) -> None:
+            return build_content(loads(text))
         with self._lock:
-            self._cost += cost - self._last.pop(data_source, (0, {}))[0]
-            self._last[data_source] = cost, found
-            while self._cost > self._budget:
-                self._cost -= self._last.pop(next(iter(self._last)))[0]
+            previous_document = self._cache.get(data_source)
+        members: dict[str, tuple[_Member, str]] = {}
+        for key, value, value_text in iter_members(text, previous_document.members if previous_document else {}):
+            members[key] = value if isinstance(value, _Member) else _build_member(key, value), value_text
+            _check_key_count(len(members))
+        stored_text = join_members(member.text for member, _ in members.values())
+        size = sum(map(sys.getsizeof, (data_source, text, stored_text, *members)))
+        size += _CACHE_OVERHEAD_PER_KEY * (len(members) + 1)
+        if size <= self._cache.maxsize:
+            with self._lock:
+                self._cache[data_source] = _CachedDocument(members, size)
+        return _hash_content(stored_text, {key: member.digest for key, (member, _) in members.items()})
 
 
-def _member(key: str, value: Json) -> _Member:
+def _build_member(key: str, value: Json) -> _Member:
     check_depth([value])
-    return _Member(hash_value(value), f"{checked_text(key)}:{checked_text(value)}")
+    return _Member(hash_value(value), f"{serialize_value(key)}:{serialize_value(value)}")
 
 
-def content_of(document: Json) -> DocumentContent:
-    """Return the content of a document.
+def build_content(document: Json) -> DocumentContent:
+    """Serialize and hash a document.
 
-    Raises ``RefusalError`` 422 for what is no object or holds NUL, which PostgreSQL can't hold and so nobody shall.
+    Raises ``InvalidDataError`` if it is not an object or contains NUL, and ``TooLargeError`` if it has too many keys.
     """
     if not isinstance(document, dict):
-        raise http_error(422, f"a document is a JSON object, not {type_name(document)}")
-    if len(document) > MAX_KEYS:
-        raise _too_many_keys()
-    return _content(checked_text(document), {key: hash_value(value) for key, value in document.items()})
+        raise InvalidDataError(f"a document must be a JSON object, not {describe_type(document)}")
+    _check_key_count(len(document))
+    return _hash_content(serialize_value(document), {key: hash_value(value) for key, value in document.items()})
 
 
-def _content(text: str, digests: Mapping[str, str]) -> DocumentContent:
+def _hash_content(text: str, key_digests: Mapping[str, str]) -> DocumentContent:
     address = hashlib.sha256(text.encode("ascii")).hexdigest()
-    return DocumentContent(text, address, combine_digests(digests.items()), digests)
+    return DocumentContent(text, address, combine_digests(key_digests.items()), key_digests)
 
 
-def checked_text(value: Json) -> str:
-    """Return the JSON text of a value that came from a client. Raises ``RefusalError`` 422 if it holds NUL."""
+def serialize_value(value: Json) -> str:
+    """Serialize a client's value as JSON.
+
+    Raises ``InvalidDataError`` if it contains NUL. PostgreSQL cannot store NUL, and both databases must behave alike.
+    """
     text = dumps(value)
-    if "\\u0000" in text and _NUL.search(text):
-        raise http_error(422, "a text or a key in the body holds the character NUL (\\u0000)")
+    if "\\u0000" in text and _ESCAPED_NUL.search(text):
+        raise InvalidDataError("strings and keys must not contain NUL (\\u0000)")
     return text
 
 
-def check_count(text: str, what: str) -> None:
-    """Raise ``RefusalError`` 413 if a JSON text holds more than ``MAX_VALUES`` values. ``what`` names it."""
-    # What stands in strings counts only for the first looks, which cost next to nothing.
-    if len(text) > MAX_VALUES and _count(text) > MAX_VALUES and _count(_STRING.sub("", text)) > MAX_VALUES:
-        raise http_error(413, f"{what} holds more than {MAX_VALUES} values")
+def check_value_count(text: str, description: str) -> None:
+    """Raise ``TooLargeError`` if a JSON text has more than ``MAX_VALUES`` values."""
+    # The first two tests are cheap upper bounds. Only the last one ignores punctuation inside strings.
+    if (
+        len(text) > MAX_VALUES
+        and _count_values(text) > MAX_VALUES
+        and _count_values(_JSON_STRING.sub("", text)) > MAX_VALUES
+    ):
+        raise TooLargeError(f"{description} contains more than {MAX_VALUES} values")
 
 
-def _count(text: str) -> int:
+def _count_values(text: str) -> int:
     return sum(map(text.count, ",[{"))
 
 
-def _too_many_keys() -> HTTPError:
-    return http_error(413, f"a document has at most {MAX_KEYS} keys at its top")
+def _check_key_count(count: int) -> None:
+    if count > MAX_KEYS:
+        raise TooLargeError(f"a document may have at most {MAX_KEYS} top-level keys")
 
 
-def type_name(value: Json) -> str:
-    """Return what JSON calls the type of a value, with its article."""
-    if isinstance(value, bool):
-        return "a boolean"
-    names = {dict: "an object", list: "an array", str: "a string", type(None): "null"}
+def describe_type(value: Json) -> str:
+    """Return the JSON type of a value for an error message, such as ``an array``."""
+    names = {dict: "an object", list: "an array", str: "a string", bool: "a boolean", type(None): "null"}
     return names.get(type(value), "a number")
 
 
-def columns_of(content: DocumentContent) -> dict[str, Any]:
-    """Return the row of a content, compressed. Whoever writes it must refer to it in the same transaction."""
+def build_content_row(content: DocumentContent) -> dict[str, Any]:
+    """Return the row for the ``contents`` table. It must be referenced in the transaction that inserts it."""
     return {
         "address": content.address,
         "digest": content.digest,
-        "body": zlib.compress(content.text.encode("ascii"), _FAST),
-        "key_digests": _packed(content.key_digests),
+        "body": zlib.compress(content.text.encode("ascii"), _COMPRESSION_LEVEL),
+        "key_digests": _pack_digests(content.key_digests),
     }
 
 
-def text_of(body: bytes | None) -> str:
-    """Return the JSON text of a stored ``body`` column; ``{}`` where nothing was ever written."""
+def decompress_body(body: bytes | None) -> str:
+    """Return the JSON text in a ``body`` column. None stands for a document that was never written."""
     return "{}" if body is None else zlib.decompress(body).decode("ascii")
 
 
-def document_of(body: bytes | None) -> dict[str, Any]:
-    """Return the document of a stored ``body`` column."""
-    found: dict[str, Any] = json.loads(text_of(body))
-    return found
+def load_body(body: bytes | None) -> dict[str, Any]:
+    """Return the document in a ``body`` column."""
+    document: dict[str, Any] = json.loads(decompress_body(body))
+    return document
 
 
-def _packed(digests: Mapping[str, str]) -> bytes:
-    # Digests don't compress, keys do.
-    keys = zlib.compress(dumps(list(digests)).encode("ascii"), _FAST)
+def _pack_digests(digests: Mapping[str, str]) -> bytes:
+    # Only the keys are worth compressing.
+    keys = zlib.compress(dumps(list(digests)).encode("ascii"), _COMPRESSION_LEVEL)
     return len(digests).to_bytes(4, "big") + bytes.fromhex("".join(digests.values())) + keys
 
 
-def digests_of(packed: bytes) -> dict[str, str]:
-    """Return key -> digest of a stored ``key_digests`` column."""
-    count = int.from_bytes(packed[:4], "big")
-    keys = json.loads(zlib.decompress(packed[4 + 32 * count :]))
-    digests = packed[4 : 4 + 32 * count].hex()
-    return {key: digests[64 * place : 64 * place + 64] for place, key in enumerate(keys)}
+def unpack_digests(data: bytes) -> dict[str, str]:
+    """Return the digests in a ``key_digests`` column, by key."""
+    count = int.from_bytes(data[:4], "big")
+    keys = json.loads(zlib.decompress(data[4 + 32 * count :]))
+    digests = data[4 : 4 + 32 * count].hex()
+    return {key: digests[64 * index : 64 * index + 64] for index, key in enumerate(keys)}
 
 
-_SWEEP_ALL = delete(contents).where(~exists().where(versions.c.content == contents.c.address))
-_SWEEP = _SWEEP_ALL.where(contents.c.address.in_(bindparam("addresses")))
+_DELETE_ALL_UNUSED = delete(contents).where(~exists().where(versions.c.content == contents.c.address))
+_DELETE_UNUSED = _DELETE_ALL_UNUSED.where(contents.c.address.in_(bindparam("addresses")))
 
 
-def sweep(connection: Connection, addresses: list[str] | None = None) -> None:
-    """Delete the contents, all or those given, that no version refers to."""
-    if addresses is None:
-        connection.execute(_SWEEP_ALL)
-    else:
-        connection.execute(_SWEEP, {"addresses": addresses})
+def sweep_contents(connection: Connection, addresses: list[str]) -> None:
+    """Delete the contents at ``addresses`` that no version refers to."""
+    connection.execute(_DELETE_UNUSED, {"addresses": addresses})
 
 
-EMPTY = DocumentContent("{}", hashlib.sha256(b"{}").hexdigest(), EMPTY_DIGEST, {})
-
-
-def sweep_all(database: Database) -> None:
-    """Delete all contents that deletions left without a version; those just taken up again stay."""
-    # A content may be referred to again at this moment: the foreign key then wins, and a later sweep takes the rest.
+def sweep_all_contents(database: Database) -> None:
+    """Delete all contents that no version refers to."""
+    # A concurrent write may reuse one of them. The foreign key then aborts this sweep, and a later one cleans up.
     with contextlib.suppress(IntegrityError):
-        database.write(sweep, retry_on_conflict=True)
+        database.write(lambda connection: connection.execute(_DELETE_ALL_UNUSED).rowcount, retry_on_conflict=True)

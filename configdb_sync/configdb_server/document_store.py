@@ -1,10 +1,13 @@
-"""Stored documents: reading their halves, and the one way to change one. All in the caller's transaction."""
+"""Reads and writes stored documents within the caller's transaction.
+
+A *chain* is the list of levels from the root down to a given level, or the documents stored along it.
+"""
 
 from __future__ import annotations
 
 import functools
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 import sqlalchemy as sa
@@ -14,24 +17,45 @@ from configdb_sync.common.jsonvalues import EMPTY_DIGEST, combine_digests
 from configdb_sync.common.names import PURGE_COMMENT, RECORDS_DATA_SOURCE, format_level_path
 from configdb_sync.configdb import level_merge
 from configdb_sync.configdb_server import schema
-from configdb_sync.configdb_server.contents import EMPTY, DocumentContent, columns_of, digests_of, sweep
-from configdb_sync.configdb_server.document_paths import ROOT, DocumentPath, DocumentPlace, Kind, lock_document
+from configdb_sync.configdb_server.contents import DocumentContent, build_content_row, sweep_contents, unpack_digests
+from configdb_sync.configdb_server.document_paths import ROOT, DocumentLocation, DocumentPath, Kind, lock_document
+from configdb_sync.configdb_server.errors import MissingObjectError, StaleETagError
 from configdb_sync.configdb_server.messages import Authorship, ConfigDBRequest
 from configdb_sync.store.database import get_dialect_insert
-from configdb_sync.web.errors import http_error
 from configdb_sync.web.requests import Preconditions
 
-_PRUNE_EVERY = 8
-"""Pruning costs a third of a change, so it is done in one go for several; ``history`` shows only those that count."""
+_PRUNE_INTERVAL = 8
+"""Old versions are deleted on every eighth write, because pruning costs a third as much as the write itself. The
+history hides versions that are waiting to be pruned."""
+
+_DIGEST_BATCH_SIZE = 500
 
 _DOCUMENTS = schema.documents
 _CONTENTS = schema.contents
 _VERSIONS = schema.versions
+_VALUES = _CONTENTS.alias("values_content_row")
+_OVERRIDES = _CONTENTS.alias("overrides_content_row")
+
+ENVIRONMENT_PARAMETER = sa.bindparam("environment", type_=sa.BigInteger)
+
+_SELECT_KEY_DIGESTS = sa.select(_CONTENTS.c.address, _CONTENTS.c.key_digests).where(
+    _CONTENTS.c.address.in_(sa.bindparam("addresses"))
+)
+_SELECT_BODY = sa.select(_CONTENTS.c.body).where(_CONTENTS.c.address == sa.bindparam("address", type_=sa.Text))
+_DELETE_OLD_VERSIONS = (
+    sa.delete(_VERSIONS)
+    .where(
+        _VERSIONS.c.document_id == sa.bindparam("document"),
+        _VERSIONS.c.kind == sa.bindparam("kind"),
+        _VERSIONS.c.number <= sa.bindparam("last_version"),
+    )
+    .returning(_VERSIONS.c.content)
+)
 
 
 @dataclass(frozen=True)
-class Half:
-    """The values or the overrides of one document: ``version`` 0 is never written, ``body`` None is ``{}``."""
+class StoredDocument:
+    """Stored values or overrides. Version 0 means never written. ``body`` is also None if it was not loaded."""
 
     version: int = 0
     digest: str = EMPTY_DIGEST
@@ -39,178 +63,161 @@ class Half:
     body: bytes | None = field(default=None, repr=False)
 
     @property
-    def empty(self) -> bool:
-        """Return whether it is ``{}``, written or not."""
+    def is_empty(self) -> bool:
+        """Whether the document is ``{}`` or was never written."""
         return self.digest == EMPTY_DIGEST
 
 
 @dataclass(frozen=True)
-class Both:
-    """One document: values and overrides."""
+class DocumentPair:
+    """The values and overrides of one data source at one level."""
 
-    values: Half = Half()
-    overrides: Half = Half()
+    values: StoredDocument = StoredDocument()
+    overrides: StoredDocument = StoredDocument()
 
-    def half(self, kind: Kind) -> Half:
-        """Return the one asked for."""
+    @classmethod
+    def from_row(cls, row: Any) -> DocumentPair:
+        """Build a pair from a row of ``documents``, with the bodies if the query selected them."""
+        columns = row._mapping  # noqa: SLF001  # public API, despite the underscore
+        return cls(
+            StoredDocument(row.values_version, row.values_digest, row.values_content, columns.get("values_body")),
+            StoredDocument(
+                row.overrides_version, row.overrides_digest, row.overrides_content, columns.get("overrides_body")
+            ),
+        )
+
+    def get(self, kind: Kind) -> StoredDocument:
+        """Return the values or the overrides."""
         return self.values if kind == "values" else self.overrides
 
 
-def _columns() -> list[Any]:
-    return [column for column in _DOCUMENTS.c if column.name != "environment_id"]
-
-
-_VALUES = _CONTENTS.alias("values_content_row")
-_OVERRIDES = _CONTENTS.alias("overrides_content_row")
-
-
-ENVIRONMENT = sa.bindparam("environment", type_=sa.BigInteger)
-
-
-def at_place(number: int) -> tuple[Any, ...]:
-    """Return the conditions for the documents at one place of a chain, whose parameters are ``chain_parameters``."""
+def build_level_conditions(depth: int) -> tuple[Any, ...]:
+    """Return the WHERE conditions for one level of a chain. ``build_chain_parameters`` supplies the values."""
     return (
-        _DOCUMENTS.c.environment_id == ENVIRONMENT,
-        _DOCUMENTS.c.level == sa.bindparam(f"level_{number}", type_=sa.Text),
-        _DOCUMENTS.c.level_value == sa.bindparam(f"value_{number}", type_=sa.Text),
+        _DOCUMENTS.c.environment_id == ENVIRONMENT_PARAMETER,
+        _DOCUMENTS.c.level == sa.bindparam(f"level_{depth}", type_=sa.Text),
+        _DOCUMENTS.c.level_value == sa.bindparam(f"value_{depth}", type_=sa.Text),
     )
 
 
-def chain_parameters(environment: int, chain: Sequence[tuple[str, str]]) -> dict[str, Any]:
-    """Return the parameters of a statement about the places of a chain."""
-    told: dict[str, Any] = {"environment": environment}
-    for number, (level, value) in enumerate(chain):
-        told |= {f"level_{number}": level, f"value_{number}": value}
-    return told
+def build_chain_parameters(environment_id: int, levels: Sequence[tuple[str, str]]) -> dict[str, Any]:
+    """Return the bind parameters for a query that uses ``build_level_conditions``."""
+    parameters: dict[str, Any] = {"environment": environment_id}
+    for depth, (level, value) in enumerate(levels):
+        parameters |= {f"level_{depth}": level, f"value_{depth}": value}
+    return parameters
 
 
 @functools.lru_cache(64)
-def _chain(depth: int, *, bodies: bool) -> sa.CompoundSelect[Any]:
-    # One exact look into the index for each place, whatever the planner believes of the table: by lists of levels
-    # and values a database without statistics reads all documents of the data source.
-    joined = _DOCUMENTS.outerjoin(_VALUES, _VALUES.c.address == _DOCUMENTS.c.values_content).outerjoin(
-        _OVERRIDES, _OVERRIDES.c.address == _DOCUMENTS.c.overrides_content
+def _build_chain_query(length: int, *, with_bodies: bool) -> sa.CompoundSelect[Any]:
+    query = sa.select(*(column for column in _DOCUMENTS.c if column.name != "environment_id"))
+    if with_bodies:
+        query = query.add_columns(
+            _VALUES.c.body.label("values_body"), _OVERRIDES.c.body.label("overrides_body")
+        ).select_from(
+            _DOCUMENTS.outerjoin(_VALUES, _VALUES.c.address == _DOCUMENTS.c.values_content).outerjoin(
+                _OVERRIDES, _OVERRIDES.c.address == _DOCUMENTS.c.overrides_content
+            )
+        )
+    has_definition = _DOCUMENTS.c.definition_id == sa.bindparam("definition", type_=sa.BigInteger)
+    # A union forces one index lookup per level. With IN lists, a database without statistics scans all documents of
+    # the data source.
+    return sa.union_all(*(query.where(*build_level_conditions(depth), has_definition) for depth in range(length)))
+
+
+def read_chain(connection: Connection, location: DocumentLocation, *, with_bodies: bool) -> list[DocumentPair]:
+    """Return the documents from the root down to ``location``. Levels without documents get an empty pair."""
+    return _read_pairs(connection, location, [ROOT, *location.levels], with_bodies=with_bodies)
+
+
+def read_pair(connection: Connection, location: DocumentLocation) -> DocumentPair:
+    """Return the values and overrides at ``location``, with their bodies."""
+    return _read_pairs(connection, location, [location.last_level], with_bodies=True)[0]
+
+
+def _read_pairs(
+    connection: Connection, location: DocumentLocation, levels: Sequence[tuple[str, str]], *, with_bodies: bool
+) -> list[DocumentPair]:
+    parameters = {**build_chain_parameters(location.environment_id, levels), "definition": location.definition_id}
+    rows = connection.execute(_build_chain_query(len(levels), with_bodies=with_bodies), parameters).all()
+    pairs = {(row.level, row.level_value): DocumentPair.from_row(row) for row in rows}
+    return [pairs.get(level, DocumentPair()) for level in levels]
+
+
+def compute_effective_digest(connection: Connection, chain: Sequence[DocumentPair]) -> str:
+    """Return the digest of a chain's merged data, without loading any body."""
+    documents = list_nonempty_documents(chain)
+    key_digests = (
+        read_key_digests(connection, (document.address for document in documents)) if len(documents) > 1 else {}
     )
-    with_bodies = sa.select(
-        *_columns(), _VALUES.c.body.label("values_body"), _OVERRIDES.c.body.label("overrides_body")
-    ).select_from(joined)
-    one = with_bodies if bodies else sa.select(*_columns())
-    return sa.union_all(*(one.where(*at_place(number), _OF_DEFINITION) for number in range(depth)))
+    return merge_digests(documents, key_digests)
 
 
-_OF_DEFINITION = _DOCUMENTS.c.definition_id == sa.bindparam("definition", type_=sa.BigInteger)
-_KEY_DIGESTS = sa.select(_CONTENTS.c.address, _CONTENTS.c.key_digests).where(
-    _CONTENTS.c.address.in_(sa.bindparam("addresses"))
-)
-_BODY = sa.select(_CONTENTS.c.body).where(_CONTENTS.c.address == sa.bindparam("address", type_=sa.Text))
+def list_nonempty_documents(chain: Iterable[DocumentPair]) -> list[StoredDocument]:
+    """Return the non-empty values and overrides of a chain, in merge order."""
+    return [document for pair in chain for document in (pair.values, pair.overrides) if not document.is_empty]
 
 
-def both_of(row: Any) -> Both:
-    """Return the halves of a row of documents, with bodies if it has them."""
-    bodies = row._mapping  # noqa: SLF001  # the public name of a row's mapping
-    return Both(
-        Half(row.values_version, row.values_digest, row.values_content, bodies.get("values_body")),
-        Half(row.overrides_version, row.overrides_digest, row.overrides_content, bodies.get("overrides_body")),
-    )
+def merge_digests(documents: Sequence[StoredDocument], key_digests: Mapping[str | None, Mapping[str, str]]) -> str:
+    """Return the digest of the merged documents. ``key_digests`` is only needed if there is more than one."""
+    if len(documents) <= 1:
+        return documents[0].digest if documents else EMPTY_DIGEST
+    merged_digests = level_merge.merge_levels((key_digests[document.address], {}) for document in documents)
+    return combine_digests(merged_digests.items())
 
 
-def read_chain(connection: Connection, place: DocumentPlace, *, bodies: bool) -> list[Both]:
-    """Return the documents along a place's levels, the root's first, empty ones for those not stored."""
-    chain = [ROOT, *place.levels]
-    rows = _rows(connection, place, chain, bodies=bodies)
-    found = {(row.level, row.level_value): both_of(row) for row in rows}
-    return [found.get(key, Both()) for key in chain]
+def read_key_digests(connection: Connection, addresses: Iterable[str | None]) -> dict[str | None, dict[str, str]]:
+    """Return the digests of top-level keys, by content address and key. The address None maps to an empty dict."""
+    unique_addresses = sorted({address for address in addresses if address is not None})
+    digests: dict[str | None, dict[str, str]] = {None: {}}
+    for start in range(0, len(unique_addresses), _DIGEST_BATCH_SIZE):
+        batch = unique_addresses[start : start + _DIGEST_BATCH_SIZE]
+        rows = connection.execute(_SELECT_KEY_DIGESTS, {"addresses": batch}).all()
+        digests.update((row.address, unpack_digests(row.key_digests)) for row in rows)
+    return digests
 
 
-def read_one(connection: Connection, place: DocumentPlace) -> Both:
-    """Return the document of a place, with bodies."""
-    rows = _rows(connection, place, [place.own], bodies=True)
-    return next((both_of(row) for row in rows), Both())
-
-
-def _rows(
-    connection: Connection, place: DocumentPlace, chain: Sequence[tuple[str, str]], *, bodies: bool
-) -> Iterable[Any]:
-    parameters = {**chain_parameters(place.environment, chain), "definition": place.definition}
-    return connection.execute(_chain(len(chain), bodies=bodies), parameters).all()
-
-
-def effective_digest(connection: Connection, chain: Sequence[Both]) -> str:
-    """Return the digest of the effective data of a chain; no document is read for it."""
-    halves = filled_halves(chain)
-    return merged_digest(halves, key_digests(connection, (half.address for half in halves)) if len(halves) > 1 else {})
-
-
-def filled_halves(chain: Iterable[Both]) -> list[Half]:
-    """Return the values and overrides that aren't empty, in the order of the merge."""
-    return [half for both in chain for half in (both.values, both.overrides) if not half.empty]
-
-
-def merged_digest(halves: Sequence[Half], digests: Mapping[str | None, Mapping[str, str]]) -> str:
-    """Return the digest of what halves merge to; ``digests`` are of their keys, used only if they are several."""
-    if len(halves) <= 1:
-        return halves[0].digest if halves else EMPTY_DIGEST
-    merged = level_merge.merge_levels((digests[half.address], {}) for half in halves)
-    return combine_digests(merged.items())
-
-
-def key_digests(connection: Connection, addresses: Iterable[str | None]) -> dict[str | None, dict[str, str]]:
-    """Return address -> key -> digest of contents; that of None is empty."""
-    wanted = sorted({address for address in addresses if address is not None})
-    found: dict[str | None, dict[str, str]] = {None: {}}
-    for start in range(0, len(wanted), 500):
-        part = wanted[start : start + 500]
-        rows = connection.execute(_KEY_DIGESTS, {"addresses": part}).all()
-        found.update((row.address, digests_of(row.key_digests)) for row in rows)
-    return found
-
-
-@dataclass(frozen=True)
-class Changed:
-    """What a change left: the half's version and digest."""
-
-    version: int
-    digest: str
-
-
-def change(
+def write_document(
     request: ConfigDBRequest,
     connection: Connection,
-    environment: int,
+    environment_id: int,
     path: DocumentPath,
     *,
     preconditions: Preconditions,
     authorship: Authorship,
-    new: Callable[[Half], DocumentContent],
+    transform: Callable[[StoredDocument], DocumentContent],
     must_exist: bool = False,
-) -> Changed:
-    """Replace one half by what ``new`` makes of it; an equal document changes nothing, not even the history.
+) -> StoredDocument:
+    """Lock a document, replace it with ``transform(current)``, and return its new version and digest.
 
-    The row is locked from the look at the present state to the end. ``new`` gets the half with its body only if
-    ``must_exist``. Raises ``RefusalError``: 412 if a condition fails, 404 if it must exist and doesn't, and as
-    ``find_document``.
+    Writing an equal document changes nothing and adds no version. The current body is loaded for ``transform`` only
+    if ``must_exist`` is set.
+
+    Raises ``StaleETagError`` if a precondition fails, ``MissingObjectError`` if the document must exist but does not,
+    and the errors of ``locate_document``.
     """
     kind = path.kind
-    place, row = lock_document(connection, environment, path)
+    location, row = lock_document(connection, environment_id, path)
     if row.id is None and not must_exist:
-        _create(connection, place)
-        place, row = lock_document(connection, environment, path)
+        _insert_document_row(connection, location)
+        location, row = lock_document(connection, environment_id, path)
     if row.id is None:
-        where = f"{format_level_path(place.levels)} of environment {place.environment}"
-        raise http_error(404, f"nothing is stored for resource definition {place.definition} at {where}")
-    present = Half(row.version, row.digest, row.content)
-    if not preconditions.are_met(present.digest, exists=present.version > 0):
-        raise http_error(412, f"the {kind} aren't what the condition names", ("ETag", f'"{present.digest}"'))
-    if must_exist and present.address is not None:
-        body = connection.execute(_BODY, {"address": present.address}).scalar_one()
-        present = Half(present.version, present.digest, present.address, body)
-    content = new(present)
-    if present.version > 0 and content.digest == present.digest:
-        return Changed(present.version, present.digest)
-    version = present.version + 1
+        raise MissingObjectError(
+            f"resource definition {location.definition_id} has no document at {format_level_path(location.levels)} "
+            f"in environment {environment_id}"
+        )
+    current = StoredDocument(row.version, row.digest, row.content)
+    if not preconditions.are_met(current.digest, exists=current.version > 0):
+        raise StaleETagError(f"the stored {kind} do not match the precondition", etag=current.digest)
+    if must_exist and current.address is not None:
+        current = replace(current, body=connection.execute(_SELECT_BODY, {"address": current.address}).scalar_one())
+    content = transform(current)
+    if current.version > 0 and content.digest == current.digest:
+        return current
+    version = current.version + 1
     address = request.database.cipher.derive_address(content.address)
-    told = {
-        **columns_of(content),
+    parameters = {
+        **build_content_row(content),
         "address": address,
         "document_id": row.id,
         "kind": kind,
@@ -221,23 +228,24 @@ def change(
         "run": authorship.run,
         "comment": authorship.comment,
     }
-    for statement in _writes(request.database.dialect, kind):
-        connection.execute(statement, told)
-    if authorship.comment == PURGE_COMMENT and _is_records(connection, place):
-        _prune(connection, row.id, kind, version - 1)
-    elif version > request.limits.max_versions and not version % _PRUNE_EVERY:
-        _prune(connection, row.id, kind, version - request.limits.max_versions)
-    return Changed(version, content.digest)
+    for statement in _build_write_statements(request.database.dialect, kind):
+        connection.execute(statement, parameters)
+    if authorship.comment == PURGE_COMMENT and _is_records_document(connection, location):
+        _prune_versions(connection, row.id, kind, version - 1)
+    elif version > request.limits.max_versions and version % _PRUNE_INTERVAL == 0:
+        _prune_versions(connection, row.id, kind, version - request.limits.max_versions)
+    return StoredDocument(version, content.digest, address)
 
 
 @functools.cache
-def _writes(dialect: str, kind: str) -> Sequence[Any]:
-    content = get_dialect_insert(dialect)(_CONTENTS).values(
-        {column.name: sa.bindparam(column.name) for column in _CONTENTS.c}
+def _build_write_statements(dialect: str, kind: str) -> Sequence[Any]:
+    insert_content = (
+        get_dialect_insert(dialect)(_CONTENTS)
+        .values({column.name: sa.bindparam(column.name) for column in _CONTENTS.c})
+        .on_conflict_do_nothing()
     )
-    content = content.on_conflict_do_nothing()
-    version = sa.insert(_VERSIONS).values({column.name: sa.bindparam(column.name) for column in _VERSIONS.c})
-    document = (
+    insert_version = sa.insert(_VERSIONS).values({column.name: sa.bindparam(column.name) for column in _VERSIONS.c})
+    update_document = (
         sa.update(_DOCUMENTS)
         .where(_DOCUMENTS.c.id == sa.bindparam("document_id"))
         .values(
@@ -249,50 +257,40 @@ def _writes(dialect: str, kind: str) -> Sequence[Any]:
         )
     )
     if dialect == "sqlite":
-        return content, version, document
-    # One way to the server and back instead of three.
-    return (document.add_cte(content.cte("new_content"), version.cte("new_version")),)
+        return insert_content, insert_version, update_document
+    # One round trip to PostgreSQL instead of three.
+    return (update_document.add_cte(insert_content.cte("new_content"), insert_version.cte("new_version")),)
 
 
 @functools.cache
-def _new_document(dialect: str) -> Any:
+def _build_document_insert(dialect: str) -> Any:
     return get_dialect_insert(dialect)(_DOCUMENTS).on_conflict_do_nothing()
 
 
-def _create(connection: Connection, place: DocumentPlace) -> None:
-    level, value = place.own
+def _insert_document_row(connection: Connection, location: DocumentLocation) -> None:
+    level, value = location.last_level
     connection.execute(
-        _new_document(connection.dialect.name),
+        _build_document_insert(connection.dialect.name),
         {
-            "environment_id": place.environment,
-            "definition_id": place.definition,
+            "environment_id": location.environment_id,
+            "definition_id": location.definition_id,
             "level": level,
             "level_value": value,
-            "values_digest": EMPTY.digest,
-            "overrides_digest": EMPTY.digest,
+            "values_digest": EMPTY_DIGEST,
+            "overrides_digest": EMPTY_DIGEST,
         },
     )
 
 
-_PRUNE = (
-    sa.delete(_VERSIONS)
-    .where(
-        _VERSIONS.c.document_id == sa.bindparam("document"),
-        _VERSIONS.c.kind == sa.bindparam("kind"),
-        _VERSIONS.c.number <= sa.bindparam("upto"),
-    )
-    .returning(_VERSIONS.c.content)
-)
-
-
-def _is_records(connection: Connection, place: DocumentPlace) -> bool:
+def _is_records_document(connection: Connection, location: DocumentLocation) -> bool:
     definitions = schema.resource_definitions
-    return bool(
-        connection.scalar(sa.select(definitions.c.name).where(definitions.c.id == place.definition))
-        == RECORDS_DATA_SOURCE
+    name: str | None = connection.scalar(
+        sa.select(definitions.c.name).where(definitions.c.id == location.definition_id)
     )
+    return name == RECORDS_DATA_SOURCE
 
 
-def _prune(connection: Connection, document: int, kind: Kind, upto: int) -> None:
-    gone = connection.scalars(_PRUNE, {"document": document, "kind": kind, "upto": upto}).all()
-    sweep(connection, sorted(set(gone)))
+def _prune_versions(connection: Connection, document_id: int, kind: Kind, last_version: int) -> None:
+    parameters = {"document": document_id, "kind": kind, "last_version": last_version}
+    addresses = connection.scalars(_DELETE_OLD_VERSIONS, parameters).all()
+    sweep_contents(connection, sorted(set(addresses)))

@@ -1,7 +1,4 @@
-"""Values, overrides and effective data of one data source at one level, and their versions.
-
-``/etags`` gives the digests of all data sources at one level, and reads no document for it.
-"""
+"""Handlers for values, overrides, effective (merged) data, version history and ETag listings."""
 
 from __future__ import annotations
 
@@ -18,42 +15,43 @@ from configdb_sync.common.jsonvalues import Json, dumps
 from configdb_sync.common.names import format_level_path
 from configdb_sync.configdb import level_merge
 from configdb_sync.configdb_server import schema
-from configdb_sync.configdb_server.contents import DocumentContent, content_of, document_of, text_of
+from configdb_sync.configdb_server.api_types import ETagsBody, VersionBody
+from configdb_sync.configdb_server.contents import DocumentContent, build_content, decompress_body, load_body
 from configdb_sync.configdb_server.document_paths import (
     ROOT,
+    UNUSED_ID,
+    DocumentLocation,
     DocumentPath,
-    DocumentPlace,
     Kind,
     Levels,
-    check_chain,
-    find_document,
-    quoted,
+    check_levels,
+    locate_document,
 )
 from configdb_sync.configdb_server.document_store import (
-    ENVIRONMENT,
-    Both,
-    Changed,
-    Half,
-    at_place,
-    both_of,
-    chain_parameters,
-    change,
-    effective_digest,
-    filled_halves,
-    key_digests,
-    merged_digest,
+    ENVIRONMENT_PARAMETER,
+    DocumentPair,
+    StoredDocument,
+    build_chain_parameters,
+    build_level_conditions,
+    compute_effective_digest,
+    list_nonempty_documents,
+    merge_digests,
     read_chain,
-    read_one,
+    read_key_digests,
+    read_pair,
+    write_document,
 )
-from configdb_sync.configdb_server.key_operations import checked_result, operate, read_paths
+from configdb_sync.configdb_server.errors import DataConflictError, MissingObjectError, StaleETagError, quote_name
+from configdb_sync.configdb_server.key_operations import KEY_OPERATIONS, KeyPaths, get_keys, serialize_result
 from configdb_sync.configdb_server.locks import change_contents
 from configdb_sync.configdb_server.messages import (
     ConfigDBRequest,
     ServerLimits,
-    listing,
-    no_content,
-    not_modified,
-    text_response,
+    conditional_json_response,
+    convert_body,
+    document_response,
+    no_content_response,
+    not_modified_response,
 )
 from configdb_sync.web.errors import http_error
 from configdb_sync.web.requests import is_conditional
@@ -64,218 +62,216 @@ _CONTENTS = schema.contents
 _VERSIONS = schema.versions
 _DEFINITIONS = schema.resource_definitions
 _LINKS = schema.environment_components
-_VERSIONS_OF_DOCUMENTS = _DOCUMENTS.join(_VERSIONS, _VERSIONS.c.document_id == _DOCUMENTS.c.id).join(
+_DOCUMENT_VERSIONS = _DOCUMENTS.join(_VERSIONS, _VERSIONS.c.document_id == _DOCUMENTS.c.id).join(
     _CONTENTS, _CONTENTS.c.address == _VERSIONS.c.content
 )
 
-_BEGINNING = datetime(1970, 1, 1, tzinfo=UTC)
+_UNIX_EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 
 
-def get_document(request: ConfigDBRequest, environment: int, path: DocumentPath) -> ApiResponse:
-    """GET .../values or .../overrides: as stored, of a version, effective, with where it is from, or one key."""
-    arguments = request.args
-    effective = "effective" in arguments and path.kind == "values"
-    if "show_lookup" in arguments and not effective:
-        raise http_error(
-            409, "show_lookup tells where effective values come from: ask for values?effective&show_lookup"
+def get_document(request: ConfigDBRequest, environment_id: int, path: DocumentPath) -> ApiResponse:
+    """Return values or overrides. Supports the parameters ``effective``, ``show_lookup``, ``version`` and ``key``."""
+    args = request.args
+    is_effective = "effective" in args and path.kind == "values"
+    if "show_lookup" in args and not is_effective:
+        raise DataConflictError("show_lookup requires effective values; request values?effective&show_lookup")
+    if "version" in args and is_effective:
+        raise DataConflictError("effective values have no versions; omit either version or effective")
+
+    def build_response(connection: Connection) -> ApiResponse:
+        location = locate_document(connection, environment_id, path)
+        if is_effective:
+            return _render_effective_values(request, connection, location)
+        if "version" in args:
+            return _render_document(
+                request, _get_version(connection, location, path.kind, args["version"], request.limits)
+            )
+        return _render_document(request, read_pair(connection, location).get(path.kind))
+
+    return request.query(build_response)
+
+
+def put_document(request: ConfigDBRequest, environment_id: int, path: DocumentPath) -> ApiResponse:
+    """Replace values or overrides."""
+    with request.prefer_not_found(lambda connection: locate_document(connection, environment_id, path)):
+        content = request.read_document(path.resource)
+    return _update_document(request, environment_id, path, lambda _: content)
+
+
+def run_key_operation(request: ConfigDBRequest, environment_id: int, path: DocumentPath, operation: str) -> ApiResponse:
+    """Get, set or delete keys in a document."""
+    with request.prefer_not_found(lambda connection: locate_document(connection, environment_id, path)):
+        key_paths = convert_body(request.read_json(), KeyPaths)
+    if operation == "get":
+        pair = request.query(
+            lambda connection: read_pair(connection, locate_document(connection, environment_id, path))
         )
-    if "version" in arguments and effective:
-        raise http_error(409, "effective data has no versions: leave out version or effective")
+        return json_response(get_keys(load_body(pair.get(path.kind).body), key_paths))
 
-    def work(connection: Connection) -> ApiResponse:
-        place = find_document(connection, environment, path)
-        if effective:
-            return _effective(request, connection, place)
-        if "version" in arguments:
-            return _stored(request, version_of(connection, place, path.kind, arguments["version"], request.limits))
-        return _stored(request, read_one(connection, place).half(path.kind))
+    def transform(current: StoredDocument) -> DocumentContent:
+        document = KEY_OPERATIONS[operation](load_body(current.body), key_paths)
+        serialize_result(document, request.limits.max_body_bytes)  # enforces the limits
+        return build_content(document)
 
-    return request.read(work)
+    return _update_document(request, environment_id, path, transform, must_exist=True)
 
 
-def put_document(request: ConfigDBRequest, environment: int, path: DocumentPath) -> ApiResponse:
-    """PUT .../values or .../overrides: replaces the whole document; 412 if a condition fails."""
-    with request.missing_first(lambda connection: find_document(connection, environment, path)):
-        content = request.document(path.resource)
-    return _written(request, environment, path, lambda _: content)
-
-
-def change_keys(request: ConfigDBRequest, environment: int, path: DocumentPath) -> ApiResponse:
-    """PUT or PATCH .../keys/{set,delete}: 204; ``get`` answers the values and changes nothing."""
-    with request.missing_first(lambda connection: find_document(connection, environment, path)):
-        paths = read_paths(request)
-    if path.argument == "get":
-        return request.read(lambda connection: _get_keys(connection, environment, path, paths))
-
-    def new(half: Half) -> DocumentContent:
-        result = operate(path.argument, document_of(half.body), paths)
-        checked_result(result, request.limits.max_body_bytes)
-        return content_of(result)
-
-    return _written(request, environment, path, new, must_exist=True)
-
-
-def _written(
+def _update_document(
     request: ConfigDBRequest,
-    environment: int,
+    environment_id: int,
     path: DocumentPath,
-    new: Callable[[Half], DocumentContent],
+    transform: Callable[[StoredDocument], DocumentContent],
     *,
     must_exist: bool = False,
 ) -> ApiResponse:
-    preconditions, authorship = request.preconditions(), request.authorship()
+    preconditions, authorship = request.read_preconditions(), request.read_authorship()
 
-    def work(connection: Connection) -> Changed:
-        return change(
+    def write(connection: Connection) -> StoredDocument:
+        return write_document(
             request,
             connection,
-            environment,
+            environment_id,
             path,
             preconditions=preconditions,
             authorship=authorship,
-            new=new,
+            transform=transform,
             must_exist=must_exist,
         )
 
-    changed = change_contents(request.database, environment, work)
-    return no_content(changed.digest, changed.version)
+    document = change_contents(request.database, environment_id, write)
+    return no_content_response(document.digest, document.version)
 
 
-def _get_keys(connection: Connection, environment: int, path: DocumentPath, paths: list[list[Json]]) -> ApiResponse:
-    place = find_document(connection, environment, path)
-    document = document_of(read_one(connection, place).half(path.kind).body)
-    return json_response(operate("get", document, paths))
-
-
-def _stored(request: ConfigDBRequest, half: Half) -> ApiResponse:
-    if (early := _condition(request, half.digest)) is not None:
-        return early
+def _render_document(request: ConfigDBRequest, document: StoredDocument) -> ApiResponse:
+    if (not_modified := _evaluate_preconditions(request, document.digest)) is not None:
+        return not_modified
     if "key" in request.args:
-        return json_response(_one_key(request, document_of(half.body)))
-    return text_response(text_of(half.body), half.digest, half.version)
+        return json_response(_get_requested_key(request, load_body(document.body)))
+    return document_response(decompress_body(document.body), document.digest, document.version)
 
 
-def _effective(request: ConfigDBRequest, connection: Connection, place: DocumentPlace) -> ApiResponse:
-    lookup = "show_lookup" in request.args
-    if is_conditional(request.environ) and not lookup:
-        digest = effective_digest(connection, read_chain(connection, place, bodies=False))
-        if (early := _condition(request, digest)) is not None:
-            return early
-    chain = read_chain(connection, place, bodies=True)
-    if lookup:
-        return _lookup(request, place, chain)
+def _render_effective_values(
+    request: ConfigDBRequest, connection: Connection, location: DocumentLocation
+) -> ApiResponse:
+    show_lookup = "show_lookup" in request.args
+    if is_conditional(request.environ) and not show_lookup:
+        digest = compute_effective_digest(connection, read_chain(connection, location, with_bodies=False))
+        if (not_modified := _evaluate_preconditions(request, digest)) is not None:
+            return not_modified
+    chain = read_chain(connection, location, with_bodies=True)
+    if show_lookup:
+        return _render_lookup(request, location, chain)
     if "key" in request.args:
-        return json_response(_one_key(request, _merged(chain)))
-    halves = filled_halves(chain)
-    if len(halves) <= 1:
-        half = halves[0] if halves else Half()
-        return text_response(text_of(half.body), half.digest)
-    return text_response(dumps(_merged(chain)), effective_digest(connection, chain))
+        return json_response(_get_requested_key(request, _merge_chain(chain)))
+    documents = list_nonempty_documents(chain)
+    if len(documents) <= 1:
+        document = documents[0] if documents else StoredDocument()
+        return document_response(decompress_body(document.body), document.digest)
+    return document_response(dumps(_merge_chain(chain)), compute_effective_digest(connection, chain))
 
 
-def _merged(chain: list[Both]) -> dict[str, Json]:
-    return level_merge.merge_levels((document_of(both.values.body), document_of(both.overrides.body)) for both in chain)
+def _merge_chain(chain: list[DocumentPair]) -> dict[str, Json]:
+    return level_merge.merge_levels((load_body(pair.values.body), load_body(pair.overrides.body)) for pair in chain)
 
 
-def _lookup(request: ConfigDBRequest, place: DocumentPlace, chain: list[Both]) -> ApiResponse:
-    found = level_merge.merge_with_origins(
-        (
-            format_level_path(place.levels[:depth]),
-            document_of(both.values.body),
-            document_of(both.overrides.body),
-        )
-        for depth, both in enumerate(chain)
+def _render_lookup(request: ConfigDBRequest, location: DocumentLocation, chain: list[DocumentPair]) -> ApiResponse:
+    """Return each effective value as ``[value, level path]``."""
+    origins = level_merge.merge_with_origins(
+        (format_level_path(location.levels[:depth]), load_body(pair.values.body), load_body(pair.overrides.body))
+        for depth, pair in enumerate(chain)
     )
     if "key" not in request.args:
-        return json_response({key: [value, where] for key, (value, where) in found.items()})
-    value = _one_key(request, {key: value for key, (value, _) in found.items()})
-    return json_response([value, found[request.args["key"].split(".")[0]][1]])
+        return json_response({key: [value, level_path] for key, (value, level_path) in origins.items()})
+    value = _get_requested_key(request, {key: value for key, (value, _) in origins.items()})
+    _, level_path = origins[request.args["key"].split(".")[0]]
+    return json_response([value, level_path])
 
 
-def _one_key(request: ConfigDBRequest, document: Json) -> Json:
-    return operate("get", document, [list(request.args["key"].split("."))])[0]
+def _get_requested_key(request: ConfigDBRequest, document: Json) -> Json:
+    return get_keys(document, [request.args["key"].split(".")])[0]
 
 
-def _condition(request: ConfigDBRequest, digest: str) -> ApiResponse | None:
-    preconditions = request.preconditions()
-    if not preconditions.passes_if_match(digest):
-        raise http_error(412, "the document isn't what the condition names", ("ETag", f'"{digest}"'))
-    return None if preconditions.passes_if_none_match(digest) else not_modified(digest)
+def _evaluate_preconditions(request: ConfigDBRequest, etag: str) -> ApiResponse | None:
+    """Return a 304 if the client's copy is current. Raises ``StaleETagError`` if If-Match fails."""
+    preconditions = request.read_preconditions()
+    if not preconditions.passes_if_match(etag):
+        raise StaleETagError("the document does not match the If-Match header", etag=etag)
+    return None if preconditions.passes_if_none_match(etag) else not_modified_response(etag)
 
 
-def show_history(request: ConfigDBRequest, environment: int, path: DocumentPath) -> ApiResponse:
-    """GET .../history: the versions that are kept, newest first."""
+def list_versions(request: ConfigDBRequest, environment_id: int, path: DocumentPath) -> ApiResponse:
+    """List the retained versions of a document, newest first."""
 
-    def work(connection: Connection) -> list[dict[str, Any]]:
-        place = find_document(connection, environment, path)
-        statement = (
+    def fetch_versions(connection: Connection) -> list[VersionBody]:
+        location = locate_document(connection, environment_id, path)
+        query = (
             select(*_VERSIONS.c, _CONTENTS.c.digest)
-            .select_from(_VERSIONS_OF_DOCUMENTS)
-            .where(*_kept(place, path.kind, request.limits))
+            .select_from(_DOCUMENT_VERSIONS)
+            .where(*_build_version_conditions(location, path.kind, request.limits))
             .order_by(_VERSIONS.c.number.desc())
         )
         return [
-            {
-                "version": row.number,
-                "author": row.author,
-                "run": row.run,
-                "comment": row.comment,
-                "time": time_text(row.time),
-                "digest": row.digest,
-            }
-            for row in connection.execute(statement)
+            VersionBody(row.number, row.author, row.run, row.comment, format_timestamp(row.time), row.digest)
+            for row in connection.execute(query)
         ]
 
-    return json_response(request.read(work))
+    return json_response(request.query(fetch_versions))
 
 
-def revert(request: ConfigDBRequest, environment: int, path: DocumentPath) -> ApiResponse:
-    """POST .../history/{version}/revert: the old content becomes a new version; 204."""
-    preconditions, authorship = request.preconditions(), request.authorship()
+def revert_document(request: ConfigDBRequest, environment_id: int, path: DocumentPath, version: str) -> ApiResponse:
+    """Store the content of an older version as a new version."""
+    preconditions, authorship = request.read_preconditions(), request.read_authorship()
 
-    def work(connection: Connection) -> Changed:
-        place = find_document(connection, environment, path)
-        old = version_of(connection, place, path.kind, path.argument, request.limits)
-        address = old.address or ""
-        digests = key_digests(connection, [address])[address]
-        content = DocumentContent(text_of(old.body), address, old.digest, digests)
-        said = authorship if authorship.comment else replace(authorship, comment=f"revert to version {old.version}")
-        return change(
-            request, connection, environment, path, preconditions=preconditions, authorship=said, new=lambda _: content
+    def revert(connection: Connection) -> StoredDocument:
+        location = locate_document(connection, environment_id, path)
+        old_document = _get_version(connection, location, path.kind, version, request.limits)
+        address = old_document.address or ""
+        key_digests = read_key_digests(connection, [address])[address]
+        content = DocumentContent(decompress_body(old_document.body), address, old_document.digest, key_digests)
+        comment = authorship.comment or f"revert to version {old_document.version}"
+        return write_document(
+            request,
+            connection,
+            environment_id,
+            path,
+            preconditions=preconditions,
+            authorship=replace(authorship, comment=comment),
+            transform=lambda _: content,
         )
 
-    changed = change_contents(request.database, environment, work)
-    return no_content(changed.digest, changed.version)
+    document = change_contents(request.database, environment_id, revert)
+    return no_content_response(document.digest, document.version)
 
 
-def version_of(connection: Connection, place: DocumentPlace, kind: Kind, text: str, limits: ServerLimits) -> Half:
-    """Return one version by the text of its number.
-
-    Raises ``RefusalError``: 400 for no number, 404 if it isn't kept.
-    """
-    if not (text.isascii() and text.isdigit()):
-        raise http_error(400, f"a version is a number, not {quoted(text)}")
-    number = int(text) if len(text) < 10 else 0
+def _get_version(
+    connection: Connection, location: DocumentLocation, kind: Kind, version: str, limits: ServerLimits
+) -> StoredDocument:
+    if not (version.isascii() and version.isdigit()):
+        raise http_error(400, f"the version must be a number, not {quote_name(version)}")
+    number = int(version) if len(version) < 10 else UNUSED_ID
     row = connection.execute(
         select(_VERSIONS.c.number, _CONTENTS.c.digest, _CONTENTS.c.address, _CONTENTS.c.body)
-        .select_from(_VERSIONS_OF_DOCUMENTS)
-        .where(*_kept(place, kind, limits), _VERSIONS.c.number == number)
+        .select_from(_DOCUMENT_VERSIONS)
+        .where(*_build_version_conditions(location, kind, limits), _VERSIONS.c.number == number)
     ).first()
     if row is None:
-        raise http_error(404, f"version {quoted(text, 20)} of these {kind} isn't kept; history lists those that are")
-    return Half(row.number, row.digest, row.address, row.body)
+        raise MissingObjectError(
+            f"version {quote_name(version, 20)} not found; {kind}/history lists the available versions"
+        )
+    return StoredDocument(row.number, row.digest, row.address, row.body)
 
 
-def time_text(microseconds: int) -> str:
-    """Return a stored time as ISO 8601 in UTC."""
-    return (_BEGINNING + timedelta(microseconds=microseconds)).isoformat(timespec="microseconds")
+def format_timestamp(microseconds: int) -> str:
+    """Format a stored timestamp as ISO 8601 in UTC."""
+    return (_UNIX_EPOCH + timedelta(microseconds=microseconds)).isoformat(timespec="microseconds")
 
 
-def _kept(place: DocumentPlace, kind: Kind, limits: ServerLimits) -> tuple[Any, ...]:
-    level, value = place.own
+def _build_version_conditions(location: DocumentLocation, kind: Kind, limits: ServerLimits) -> tuple[Any, ...]:
+    """Return the WHERE conditions for a document's versions, excluding those that are waiting to be pruned."""
+    level, value = location.last_level
     return (
-        _DOCUMENTS.c.environment_id == place.environment,
-        _DOCUMENTS.c.definition_id == place.definition,
+        _DOCUMENTS.c.environment_id == location.environment_id,
+        _DOCUMENTS.c.definition_id == location.definition_id,
         _DOCUMENTS.c.level == level,
         _DOCUMENTS.c.level_value == value,
         _VERSIONS.c.kind == kind,
@@ -283,59 +279,55 @@ def _kept(place: DocumentPlace, kind: Kind, limits: ServerLimits) -> tuple[Any, 
     )
 
 
-def show_etags(request: ConfigDBRequest, environment: int, levels: Levels) -> ApiResponse:
-    """GET .../etags: definition id -> digests of values, overrides and effective data at these levels."""
+def list_etags(request: ConfigDBRequest, environment_id: int, levels: Levels = ()) -> ApiResponse:
+    """Return the ETags of all data sources at one level, by definition ID, without loading any body."""
 
-    def work(connection: Connection) -> dict[str, dict[str, str]]:
-        check_chain(connection, environment, levels)
-        return _etags(connection, environment, [ROOT, *levels])
-
-    return listing(request.read(work), request.preconditions())
-
-
-def _etags(connection: Connection, environment: int, chain: list[tuple[str, str]]) -> dict[str, dict[str, str]]:
-    found: dict[int, list[Both]] = {}
-    for definition, documents in _read(connection, environment, chain).items():
-        found[definition] = [documents.get(key, Both()) for key in chain]
-    merged = {definition: halves for definition, both in found.items() if len(halves := filled_halves(both)) > 1}
-    digests = key_digests(connection, (half.address for halves in merged.values() for half in halves))
-    return {
-        str(definition): {
-            "values": both[-1].values.digest,
-            "overrides": both[-1].overrides.digest,
-            "effective": merged_digest(filled_halves(both), digests),
+    def compute_etags(connection: Connection) -> dict[str, ETagsBody]:
+        check_levels(connection, environment_id, levels)
+        chains = _read_all_chains(connection, environment_id, [ROOT, *levels])
+        merges = {definition_id: list_nonempty_documents(chain) for definition_id, chain in chains.items()}
+        addresses = (document.address for documents in merges.values() if len(documents) > 1 for document in documents)
+        key_digests = read_key_digests(connection, addresses)
+        return {
+            str(definition_id): ETagsBody(
+                values=chain[-1].values.digest,
+                overrides=chain[-1].overrides.digest,
+                effective=merge_digests(merges[definition_id], key_digests),
+            )
+            for definition_id, chain in chains.items()
         }
-        for definition, both in found.items()
-    }
+
+    return conditional_json_response(request.query(compute_etags), request.read_preconditions())
 
 
 @functools.lru_cache(64)
-def _all_documents(depth: int) -> Select[Any]:
-    # One exact look into the index for each place, as ``document_store`` does.
-    here = union_all(
-        *(
-            select(*(column for column in _DOCUMENTS.c if column.name != "id")).where(*at_place(number))
-            for number in range(depth)
-        )
-    ).subquery("here")
+def _build_all_chains_query(length: int) -> Select[Any]:
+    # A union forces one index lookup per level, as in ``document_store``.
+    columns = [column for column in _DOCUMENTS.c if column.name != "id"]
+    documents = union_all(
+        *(select(*columns).where(*build_level_conditions(depth)) for depth in range(length))
+    ).subquery("chain")
     return (
-        select(_DEFINITIONS.c.id.label("definition"), *here.c)
+        select(_DEFINITIONS.c.id.label("definition"), *documents.c)
         .select_from(
             _LINKS.join(_DEFINITIONS, _DEFINITIONS.c.component_id == _LINKS.c.component_id).outerjoin(
-                here, here.c.definition_id == _DEFINITIONS.c.id
+                documents, documents.c.definition_id == _DEFINITIONS.c.id
             )
         )
-        .where(_LINKS.c.environment_id == ENVIRONMENT)
+        .where(_LINKS.c.environment_id == ENVIRONMENT_PARAMETER)
         .order_by(_DEFINITIONS.c.id)
     )
 
 
-def _read(
-    connection: Connection, environment: int, chain: list[tuple[str, str]]
-) -> dict[int, dict[tuple[str, str], Both]]:
-    found: dict[int, dict[tuple[str, str], Both]] = defaultdict(dict)
-    for row in connection.execute(_all_documents(len(chain)), chain_parameters(environment, chain)).all():
-        documents = found[row.definition]
+def _read_all_chains(
+    connection: Connection, environment_id: int, levels: list[tuple[str, str]]
+) -> dict[int, list[DocumentPair]]:
+    """Return the documents along ``levels`` for every definition of the environment, by definition ID."""
+    chains: dict[int, list[DocumentPair]] = defaultdict(lambda: [DocumentPair()] * len(levels))
+    for row in connection.execute(
+        _build_all_chains_query(len(levels)), build_chain_parameters(environment_id, levels)
+    ).all():
+        chain = chains[row.definition]
         if row.level is not None:
-            documents[row.level, row.level_value] = both_of(row)
-    return found
+            chain[levels.index((row.level, row.level_value))] = DocumentPair.from_row(row)
+    return chains

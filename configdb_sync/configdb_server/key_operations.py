@@ -1,144 +1,116 @@
-"""Keys operations on one JSON value: ``set``, ``delete``, ``get`` by paths of keys and indexes. Pure.
+"""The ``set``, ``delete`` and ``get`` operations on key paths within a JSON value.
 
-Compatible with tuning-box master: parents must exist, list items go by number or numeric text, negative ones from
-the end. Every fault is a ``KeyPathError`` (409). For an index that is no number, tuning-box differs.
+As in tuning-box, parents must exist, and list indexes may be integers or numeric strings and may be negative. Unlike
+tuning-box, a non-numeric list index is reported as a ``KeyPathError`` like every other mistake in a path.
 """
 
 from __future__ import annotations
 
 import copy
 import re
-from collections.abc import Sequence
-from dataclasses import dataclass
-from typing import TypeGuard
+from collections.abc import Callable, Sequence
 
 from configdb_sync.common.jsonvalues import Json, check_depth
-from configdb_sync.configdb_server.contents import check_count, checked_text
-from configdb_sync.configdb_server.messages import ConfigDBRequest
-from configdb_sync.errors import ConfigDBError
-from configdb_sync.web.errors import http_error
+from configdb_sync.configdb_server.contents import check_value_count, serialize_value
+from configdb_sync.configdb_server.errors import InvalidDataError, KeyPathError, TooLargeError
 
-_PLACE = re.compile(r"-?[0-9]{1,19}")  # no list is longer
+KeyPaths = list[list[Json]]
+"""The request body of a key operation."""
 
-
-@dataclass(eq=False)
-class KeyPathError(ConfigDBError):
-    """A path that doesn't lead where the operation must go. The text names the path, never a value."""
+_LIST_INDEX = re.compile(r"-?[0-9]{1,19}")
 
 
-def is_paths(value: Json) -> TypeGuard[list[list[Json]]]:
-    """Return whether a body is a list of lists."""
-    return isinstance(value, list) and all(isinstance(path, list) for path in value)
+def set_keys(document: Json, paths: Sequence[Sequence[Json]]) -> Json:
+    """Return a copy of the document with keys set. The last item of each path is the value: ``["a", "b", VALUE]``.
 
-
-def set_keys(value: Json, paths: Sequence[Sequence[Json]]) -> Json:
-    """Return a copy in which each path's last key holds what follows it: ``["a", "b", VALUE]``.
-
-    Raises ``KeyPathError`` where a parent is missing or a leaf is in the way; only the last key may be new.
+    Only the last key may be new. Raises ``KeyPathError`` if a parent is missing or is a scalar.
     """
-    changed = copy.deepcopy(value)
+    document = copy.deepcopy(document)
     for path in paths:
         if len(path) < 2:
-            raise KeyPathError(f"a path of set needs at least a key and a value, not {len(path)} items")
-        *parents, last, new = path
-        holder = _walk(changed, parents, [*parents, last])
-        _put(holder, last, new, [*parents, last])
-    return changed
+            raise KeyPathError(f"each path of a set operation needs a key and a value, but one has {len(path)} items")
+        *keys, value = path
+        parent = _get_nested(document, keys[:-1], keys)
+        try:
+            parent[_convert_key(parent, keys[-1], keys)] = copy.deepcopy(value)
+        except IndexError:
+            raise _build_missing_key_error(keys[-1], keys) from None
+    return document
 
 
-def delete_keys(value: Json, paths: Sequence[Sequence[Json]]) -> Json:
-    """Return a copy without the paths' last keys. An empty path is skipped. Raises ``KeyPathError``."""
-    changed = copy.deepcopy(value)
-    for path in paths:
-        if not path:
-            continue
-        holder = _walk(changed, path[:-1], path)
-        _step(holder, path[-1], path)
-        del holder[_key(holder, path[-1], path)]
-    return changed
+def delete_keys(document: Json, paths: Sequence[Sequence[Json]]) -> Json:
+    """Return a copy of the document without the keys at ``paths``, ignoring empty paths. Raises ``KeyPathError``."""
+    document = copy.deepcopy(document)
+    for path in filter(None, paths):
+        parent = _get_nested(document, path[:-1], path)
+        try:
+            del parent[_convert_key(parent, path[-1], path)]
+        except LookupError:
+            raise _build_missing_key_error(path[-1], path) from None
+    return document
 
 
-def get_keys(value: Json, paths: Sequence[Sequence[Json]]) -> list[Json]:
-    """Return the values that the paths lead to, in their order. Raises ``KeyPathError``."""
-    return [_walk(value, path, path) for path in paths]
+def get_keys(document: Json, paths: Sequence[Sequence[Json]]) -> list[Json]:
+    """Return the value at each path. Raises ``KeyPathError``."""
+    return [_get_nested(document, path, path) for path in paths]
 
 
-def _walk(value: Json, keys: Sequence[Json], path: Sequence[Json]) -> Json:
+KEY_OPERATIONS: dict[str, Callable[[Json, KeyPaths], Json]] = {"set": set_keys, "delete": delete_keys, "get": get_keys}
+
+
+def _get_nested(value: Json, keys: Sequence[Json], full_path: Sequence[Json]) -> Json:
     for key in keys:
-        value = _step(value, key, path)
+        try:
+            value = value[_convert_key(value, key, full_path)]
+        except LookupError:
+            raise _build_missing_key_error(key, full_path) from None
     return value
 
 
-def _step(holder: Json, key: Json, path: Sequence[Json]) -> Json:
-    try:
-        return holder[_key(holder, key, path)]
-    except (KeyError, IndexError):
-        raise KeyPathError(f"there is no {_text(key)} on the path {_text(path)}") from None
-
-
-def _put(holder: Json, key: Json, new: Json, path: Sequence[Json]) -> None:
-    place = _key(holder, key, path)
-    try:
-        holder[place] = copy.deepcopy(new)
-    except IndexError:
-        raise KeyPathError(f"there is no {_text(key)} on the path {_text(path)}") from None
-
-
-def _key(holder: Json, key: Json, path: Sequence[Json]) -> str | int:
-    if isinstance(holder, dict):
+def _convert_key(parent: Json, key: Json, path: Sequence[Json]) -> str | int:
+    """Return ``key`` as a dict key or list index of ``parent``."""
+    if isinstance(parent, dict):
         if isinstance(key, str):
             return key
-        raise KeyPathError(f"{_text(key)} on the path {_text(path)} is no text, and a mapping's keys are")
-    if not isinstance(holder, list):
-        raise KeyPathError(f"before {_text(key)} the path {_text(path)} ends in a leaf")
+        raise KeyPathError(f"object key {_format_path(key)} in path {_format_path(path)} must be a string")
+    if not isinstance(parent, list):
+        raise KeyPathError(f"the parent of {_format_path(key)} in path {_format_path(path)} is not an object or array")
     if isinstance(key, int) and not isinstance(key, bool):
         return key
-    if isinstance(key, str) and _PLACE.fullmatch(key):
+    if isinstance(key, str) and _LIST_INDEX.fullmatch(key):
         return int(key)
-    raise KeyPathError(f"{_text(key)} on the path {_text(path)} is no number, and a list's places are")
+    raise KeyPathError(f"array index {_format_path(key)} in path {_format_path(path)} must be an integer")
 
 
-def _text(value: Json) -> str:
-    if isinstance(value, str):
-        text = repr(value)
-    elif isinstance(value, Sequence):
-        text = ".".join(_short(item) for item in value)
+def _build_missing_key_error(key: Json, path: Sequence[Json]) -> KeyPathError:
+    return KeyPathError(f"key {_format_path(key)} in path {_format_path(path)} not found")
+
+
+def _format_path(path: Json) -> str:
+    """Format a path or a single key for an error message."""
+    if isinstance(path, str):
+        text = repr(path)
+    elif isinstance(path, Sequence):
+        text = ".".join(map(_format_key, path))
     else:
-        text = _short(value) if isinstance(value, int) else f"a {type(value).__name__}"
+        text = _format_key(path)
     return text if len(text) <= 200 else f"{text[:200]}..."
 
 
-def _short(item: Json) -> str:
-    if isinstance(item, int):
-        return str(item) if abs(item) < 10**20 else "a huge number"
-    return item if isinstance(item, str) else type(item).__name__
+def _format_key(key: Json) -> str:
+    if isinstance(key, int):
+        return str(key) if abs(key) < 10**20 else "<large number>"
+    return key if isinstance(key, str) else f"<{type(key).__name__}>"
 
 
-def read_paths(request: ConfigDBRequest) -> list[list[Json]]:
-    """Return the body of a keys operation. Raises ``RefusalError`` 422 for anything but a list of lists."""
-    body = request.body()
-    if not is_paths(body):
-        raise http_error(422, "a keys operation takes an array of paths, each an array")
-    return body
-
-
-def operate(operation: str, value: Json, paths: list[list[Json]]) -> Json:
-    """Return what a keys operation makes of ``value``. Raises ``RefusalError`` 409."""
-    operations = {"set": set_keys, "delete": delete_keys, "get": get_keys}
+def serialize_result(document: Json, max_bytes: int) -> str:
+    """Serialize the result of a key operation, applying the same limits as to a request body."""
     try:
-        return operations[operation](value, paths)
-    except KeyPathError as fault:
-        raise http_error(409, fault.message) from None
-
-
-def checked_result(value: Json, limit: int) -> str:
-    """Return the JSON text of what a keys operation made. Raises ``RefusalError`` 413, 422."""
-    try:
-        check_depth(value)
+        check_depth(document)
     except ValueError as error:
-        raise http_error(422, f"the result would be {error}") from None
-    text = checked_text(value)
-    check_count(text, "the result")
-    if len(text) > limit:
-        raise http_error(413, f"the result would be larger than {limit} bytes")
+        raise InvalidDataError(f"the result would be invalid: {error}") from None
+    text = serialize_value(document)
+    check_value_count(text, "the result")
+    if len(text) > max_bytes:
+        raise TooLargeError(f"the result would be larger than {max_bytes} bytes")
     return text

@@ -1,20 +1,20 @@
-"""The one rule of locks for structure and contents; ``docs/decisions/locks.md`` says why.
+"""The locks that keep documents consistent with structural changes.
 
-Structure is what says where a document's place is: components and resource definitions (the *catalog*), environments,
-their levels and their list of components. Contents are the documents in these places. There are two locks, always
-taken in this order, before anything else in the transaction:
+The structure determines where documents live. It consists of the *catalog* (components and resource definitions) and
+the environments with their levels and components. Each write transaction starts by taking up to two locks, always in
+this order:
 
-====================================================  =========  ===================
-a transaction that changes                            catalog    environment
-====================================================  =========  ===================
-the contents of an environment                        shared     shared
-levels or components of an environment, or deletes it shared     exclusive
-components, definitions, the set of environments      exclusive
-====================================================  =========  ===================
+======================================================  =========  ===========
+A transaction that changes                              Catalog    Environment
+======================================================  =========  ===========
+documents in an environment                             shared     shared
+an environment's levels or components, or deletes it    shared     exclusive
+components or definitions, or creates an environment    exclusive
+======================================================  =========  ===========
 
-So a writer finds its place and writes there before the place is changed, or finds the place as the change left it.
-SQLite has one writer at a time anyway. Every change goes through one of the three functions here, and each bears
-being run again from the start.
+A document is therefore written entirely before or entirely after a structural change. SQLite needs no locks, because it
+allows only one writer at a time. All writes go through the functions in this module, and their callbacks must be safe
+to retry from the start.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ Result = TypeVar("Result")
 Work = Callable[[Connection], Result]
 
 _CATALOG_KEY, _ENVIRONMENT_KEY = 0x636F6E66, 0x636F6E67
-"""PostgreSQL's first key of advisory locks: any numbers, the same in all processes."""
+"""The first key of each PostgreSQL advisory lock. The values are arbitrary but must match in all processes."""
 
 _NUMBER = bindparam("number", type_=Integer)
 _SHARED, _EXCLUSIVE = func.pg_advisory_xact_lock_shared, func.pg_advisory_xact_lock
@@ -39,24 +39,24 @@ _STRUCTURE_LOCKS = select(_SHARED(_CATALOG_KEY, 0), _EXCLUSIVE(_ENVIRONMENT_KEY,
 _CATALOG_LOCK = select(_EXCLUSIVE(_CATALOG_KEY, 0))
 
 
-def change_contents(database: Database, environment: int, work: Work[Result]) -> Result:
-    """Return what ``work`` does to documents of an environment, whose structure stays as it is meanwhile."""
-    # A content that another transaction's sweep takes away at this moment breaks the version's foreign key.
+def change_contents(database: Database, environment_id: int, work: Work[Result]) -> Result:
+    """Run ``work`` in a transaction that changes documents, while the environment's structure is locked."""
+    # Retry because a concurrent sweep may delete a content row that the new version refers to.
     return database.write(
-        work, retry_on_conflict=True, locks=(_CONTENTS_LOCKS, {"number": _get_lock_number(environment)})
+        work, retry_on_conflict=True, locks=(_CONTENTS_LOCKS, {"number": _get_lock_number(environment_id)})
     )
 
 
-def change_structure(database: Database, environment: int, work: Work[Result]) -> Result:
-    """Return what ``work`` does to one environment; nothing is written in it meanwhile."""
-    return database.write(work, locks=(_STRUCTURE_LOCKS, {"number": _get_lock_number(environment)}))
+def change_structure(database: Database, environment_id: int, work: Work[Result]) -> Result:
+    """Run ``work`` in a transaction that has exclusive access to one environment."""
+    return database.write(work, locks=(_STRUCTURE_LOCKS, {"number": _get_lock_number(environment_id)}))
 
 
 def change_catalog(database: Database, work: Work[Result]) -> Result:
-    """Return what ``work`` does to components, definitions or the set of environments; it is alone meanwhile."""
+    """Run ``work`` in a transaction that excludes all other writers."""
     return database.write(work, locks=(_CATALOG_LOCK, {}))
 
 
-def _get_lock_number(environment: int) -> int:
-    # Ids have 63 bits, keys 32 with a sign. Two environments of one key only wait for each other.
-    return environment % 2**31
+def _get_lock_number(environment_id: int) -> int:
+    # IDs have 63 bits, but lock keys are signed 32-bit integers. A collision only causes extra waiting.
+    return environment_id % 2**31

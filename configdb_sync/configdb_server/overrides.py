@@ -1,6 +1,6 @@
-"""All overrides of an environment: where, whose, since when, and whether each key of them has any effect.
+"""Lists the overrides of an environment and whether each overridden key takes effect.
 
-The effect is computed from digests of keys: no document is read.
+The effects are computed from key digests, without loading any document.
 """
 
 from __future__ import annotations
@@ -16,9 +16,10 @@ from configdb_sync.common.jsonvalues import EMPTY_DIGEST
 from configdb_sync.common.names import RECORDS_DATA_SOURCE, format_level_path, format_records_component_name
 from configdb_sync.configdb import level_merge
 from configdb_sync.configdb_server import schema
-from configdb_sync.configdb_server.document_store import key_digests
-from configdb_sync.configdb_server.documents import time_text
-from configdb_sync.configdb_server.environments import level_names
+from configdb_sync.configdb_server.api_types import DefinitionSummary, KeyEffect, OverridesBody
+from configdb_sync.configdb_server.document_store import read_key_digests
+from configdb_sync.configdb_server.documents import format_timestamp
+from configdb_sync.configdb_server.environments import get_environment
 from configdb_sync.configdb_server.messages import ConfigDBRequest
 from configdb_sync.web.responses import ApiResponse, json_response
 
@@ -28,13 +29,13 @@ _LINKS = schema.environment_components
 _VERSIONS = schema.versions
 
 
-def show_overrides(request: ConfigDBRequest, environment: int) -> ApiResponse:
-    """GET /environments/{id}/overrides: those that aren't empty, by definition id, then root first."""
-    return json_response(request.read(lambda connection: _overrides(connection, environment)))
+def list_overrides(request: ConfigDBRequest, environment_id: int) -> ApiResponse:
+    """List the non-empty overrides, ordered by definition ID and then from the root down."""
+    return json_response(request.query(lambda connection: _fetch_overrides(connection, environment_id)))
 
 
 @dataclass(frozen=True)
-class _Stored:
+class _DocumentRow:
     row: Any
     depth: int
 
@@ -43,74 +44,74 @@ class _Stored:
         return self.row.values_content, self.row.overrides_content
 
     @property
-    def overridden(self) -> bool:
+    def has_overrides(self) -> bool:
         return bool(self.row.overrides_digest != EMPTY_DIGEST)
 
 
-def _overrides(connection: Connection, environment: int) -> list[dict[str, Any]]:
-    depths = {name: depth for depth, name in enumerate(["", *level_names(connection, environment)])}
-    by_definition: dict[int, list[_Stored]] = defaultdict(list)
-    for row in _rows(connection, environment):
-        by_definition[row.definition_id].append(_Stored(row, depths.get(row.level, len(depths))))
-    answer = []
-    for documents in by_definition.values():
-        if not any(document.overridden for document in documents):
-            continue  # all of them were taken away
-        documents.sort(key=lambda document: (document.depth, document.row.level_value))
-        answer.extend(_of_definition(connection, documents))
-    return answer
+def _fetch_overrides(connection: Connection, environment_id: int) -> list[OverridesBody]:
+    level_names = get_environment(connection, environment_id).hierarchy_levels
+    depths = {name: depth for depth, name in enumerate(["", *level_names])}
+    documents_by_definition: dict[int, list[_DocumentRow]] = defaultdict(list)
+    for row in _fetch_document_rows(connection, environment_id):
+        documents_by_definition[row.definition_id].append(_DocumentRow(row, depths.get(row.level, len(depths))))
+    overrides = []
+    # Handle one data source at a time, so that the digests of the whole environment are never in memory together.
+    for documents in documents_by_definition.values():
+        if any(document.has_overrides for document in documents):
+            documents.sort(key=lambda document: (document.depth, document.row.level_value))
+            overrides.extend(_describe_overrides(connection, documents))
+    return overrides
 
 
-def _of_definition(connection: Connection, documents: Sequence[_Stored]) -> list[dict[str, Any]]:
-    # One data source at a time: the digests of all of an environment needn't be held at once.
-    shallowest = min(document.depth for document in documents if document.overridden)
-    needed = [document for document in documents if document.overridden or document.depth != shallowest]
-    needed += [document for document in documents if not document.depth and document not in needed]
-    digests = key_digests(connection, (address for document in needed for address in document.addresses))
+def _describe_overrides(connection: Connection, documents: Sequence[_DocumentRow]) -> list[OverridesBody]:
+    """Describe the overrides among the documents of one data source."""
+    # Documents at the same depth do not affect each other, so most siblings of the topmost override can be skipped.
+    min_depth = min(document.depth for document in documents if document.has_overrides)
+    relevant_documents = [document for document in documents if document.has_overrides or document.depth != min_depth]
+    digests = read_key_digests(
+        connection, (address for document in relevant_documents for address in document.addresses)
+    )
     layers = {
         document.row.id: LevelDigests(document.depth, *(digests[address] for address in document.addresses))
-        for document in needed
+        for document in relevant_documents
     }
     return [
-        {
-            "resource_definition": {"id": document.row.definition_id, "name": document.row.name},
-            "level": document.row.level or None,
-            "level_value": document.row.level_value or None,
-            "place": format_level_path([(document.row.level, document.row.level_value)] if document.row.level else []),
-            "version": document.row.overrides_version,
-            "digest": document.row.overrides_digest,
-            "author": document.row.author,
-            "run": document.row.run,
-            "comment": document.row.comment,
-            "time": None if document.row.time is None else time_text(document.row.time),
-            "keys": compute_key_effects(
-                layers[document.row.id],
-                [layer for number, layer in layers.items() if number != document.row.id],
-            ),
-        }
-        for document in documents
-        if document.overridden
+        OverridesBody(
+            resource_definition=DefinitionSummary(row.definition_id, row.name),
+            level=row.level or None,
+            level_value=row.level_value or None,
+            level_path=format_level_path([(row.level, row.level_value)] if row.level else []),
+            version=row.overrides_version,
+            digest=row.overrides_digest,
+            author=row.author,
+            run=row.run,
+            comment=row.comment,
+            time=None if row.time is None else format_timestamp(row.time),
+            keys=compute_key_effects(layers[row.id], [layer for row_id, layer in layers.items() if row_id != row.id]),
+        )
+        for row in (document.row for document in documents if document.has_overrides)
     ]
 
 
-def _rows(connection: Connection, environment: int) -> Sequence[Any]:
-    here = _DOCUMENTS.c.environment_id == environment
-    overridden = select(_DOCUMENTS.c.definition_id).where(here, _DOCUMENTS.c.overrides_version > 0)
-    # Our own records hold rules and ledgers, which override nothing.
-    own_component = select(schema.components.c.id).where(
-        schema.components.c.name == format_records_component_name(environment)
+def _fetch_document_rows(connection: Connection, environment_id: int) -> Sequence[Any]:
+    """Return all documents of the data sources that have ever had overrides in the environment."""
+    in_environment = _DOCUMENTS.c.environment_id == environment_id
+    overridden_definitions = select(_DOCUMENTS.c.definition_id).where(
+        in_environment, _DOCUMENTS.c.overrides_version > 0
     )
-    is_records = (_DEFINITIONS.c.name == RECORDS_DATA_SOURCE) & _DEFINITIONS.c.component_id.in_(own_component)
-    newest = (
+    # The records data source keeps rules and ledgers in its overrides. They do not override anything.
+    records_component = select(schema.components.c.id).where(
+        schema.components.c.name == format_records_component_name(environment_id)
+    )
+    is_records = (_DEFINITIONS.c.name == RECORDS_DATA_SOURCE) & _DEFINITIONS.c.component_id.in_(records_component)
+    is_current_version = (
         (_VERSIONS.c.document_id == _DOCUMENTS.c.id)
         & (_VERSIONS.c.kind == "overrides")
         & (_VERSIONS.c.number == _DOCUMENTS.c.overrides_version)
     )
-    statement = (
+    query = (
         select(
-            *_DOCUMENTS.c,
-            _DEFINITIONS.c.name,
-            *(_VERSIONS.c[name] for name in ("author", "run", "comment", "time")),
+            *_DOCUMENTS.c, _DEFINITIONS.c.name, *(_VERSIONS.c[name] for name in ("author", "run", "comment", "time"))
         )
         .select_from(
             _DOCUMENTS.join(_DEFINITIONS, _DEFINITIONS.c.id == _DOCUMENTS.c.definition_id)
@@ -119,54 +120,55 @@ def _rows(connection: Connection, environment: int) -> Sequence[Any]:
                 (_LINKS.c.component_id == _DEFINITIONS.c.component_id)
                 & (_LINKS.c.environment_id == _DOCUMENTS.c.environment_id),
             )
-            .outerjoin(_VERSIONS, newest)
+            .outerjoin(_VERSIONS, is_current_version)
         )
-        .where(here, _DOCUMENTS.c.definition_id.in_(overridden), ~is_records)
+        .where(in_environment, _DOCUMENTS.c.definition_id.in_(overridden_definitions), ~is_records)
         .order_by(_DOCUMENTS.c.definition_id)
     )
-    return connection.execute(statement).all()
+    return connection.execute(query).all()
 
 
 @dataclass(frozen=True)
 class LevelDigests:
-    """One document of a data source. ``depth`` is 0 for the root and 1 for the level nearest to it."""
+    """The key digests of a data source at one level. ``depth`` is 0 for the root."""
 
     depth: int
     values: Mapping[str, str]
     overrides: Mapping[str, str]
 
-    def has(self, key: str) -> bool:
-        """Return whether it says anything of a key."""
+    def has_key(self, key: str) -> bool:
+        """Return whether the values or the overrides set ``key``."""
         return key in self.values or key in self.overrides
 
 
-def compute_key_effects(layer: LevelDigests, others: Sequence[LevelDigests]) -> dict[str, dict[str, Any]]:
-    """Return for each overridden key ``effect`` (full, partial, none), ``reason`` and ``hidden_by``.
+def compute_key_effects(layer: LevelDigests, other_layers: Sequence[LevelDigests]) -> dict[str, KeyEffect]:
+    """Return the effect of each key that ``layer`` overrides, given the data source's other documents.
 
-    ``others`` are the data source's other documents of the environment. An override has none if it equals what
-    it covers (``equal``), or if every document at a deeper level says something of the key itself (``hidden``);
-    ``partial`` where only some do. ``hidden_by`` counts them. Which deeper documents a node at this level has
-    is not known to ConfigDB, so all count.
+    An override has no effect if it equals the value that it replaces, or if every deeper document sets the key too. It
+    has a partial effect if only some do. ConfigDB does not know which deeper documents belong under this one, so all
+    of them count.
     """
-    deeper = [other for other in others if other.depth > layer.depth]
-    above = [other for other in others if other.depth < layer.depth]
-    found = {}
+    deeper_layers = [other for other in other_layers if other.depth > layer.depth]
+    higher_layers = [other for other in other_layers if other.depth < layer.depth]
+    effects = {}
     for key, digest in layer.overrides.items():
-        hidden_by = sum(other.has(key) for other in deeper)
-        if _covered(key, layer, above) == digest:
-            effect, reason = "none", "equal"
+        hidden_by = sum(other.has_key(key) for other in deeper_layers)
+        if _get_replaced_digest(key, layer, higher_layers) == digest:
+            effects[key] = KeyEffect("none", "equal", hidden_by)
         elif hidden_by:
-            effect, reason = ("none" if hidden_by == len(deeper) else "partial"), "hidden"
+            effects[key] = KeyEffect("none" if hidden_by == len(deeper_layers) else "partial", "hidden", hidden_by)
         else:
-            effect, reason = "full", None
-        found[key] = {"effect": effect, "reason": reason, "hidden_by": hidden_by}
-    return found
+            effects[key] = KeyEffect("full", None, hidden_by)
+    return effects
 
 
-def _covered(key: str, layer: LevelDigests, above: Sequence[LevelDigests]) -> str | None:
-    # Between the root and the layer stand several documents, and which of them are above a node isn't known.
+def _get_replaced_digest(key: str, layer: LevelDigests, higher_layers: Sequence[LevelDigests]) -> str | None:
+    """Return the digest of the value that an override replaces, or None if there is none or it is unknown."""
     if key in layer.values:
         return layer.values[key]
-    if any(other.has(key) for other in above if other.depth):
+    # An intermediate level has several documents, and ConfigDB does not know which of them applies.
+    if any(other.has_key(key) for other in higher_layers if other.depth):
         return None
-    return level_merge.merge_levels((other.values, other.overrides) for other in above if not other.depth).get(key)
+    return level_merge.merge_levels((other.values, other.overrides) for other in higher_layers if not other.depth).get(
+        key
+    )

@@ -1,9 +1,11 @@
-"""The tables of the embedded ConfigDB. Migrations make them; a test keeps the two equal.
+"""The tables of the embedded ConfigDB. They are created by migrations, and a test checks that the two match.
 
-A stored document is one row, the root included (empty level and value, never NULL, so that UNIQUE holds). Its two
-halves, values and overrides, point to contents by address: the sha256 of the exact text, so that key order is kept,
-while ``digest`` is of the value, key order aside (``jsonvalues.document_digest``). Where contents are sealed (U30) the
-address is an HMAC, and it stays when the key changes.
+One row of ``documents`` holds the values and the overrides of a data source at one level. The root level uses empty
+strings rather than NULL for the level and its value, so that the unique constraint applies to it.
+
+Values and overrides refer to ``contents`` by address. The address is the SHA-256 of the exact text, which preserves key
+order, whereas ``digest`` ignores key order (``jsonvalues.hash_document``). With encryption (U30), the address is an
+HMAC that does not change when the key is rotated.
 """
 
 from __future__ import annotations
@@ -25,23 +27,23 @@ from configdb_sync.web.errors import HTTPError
 metadata = sa.MetaData(naming_convention=NAMING_CONVENTION)
 
 
-def _id_type() -> TypeEngine[int]:
+def _build_id_type() -> TypeEngine[int]:
     return sa.BigInteger().with_variant(sa.Integer, "sqlite")
 
 
 components = sa.Table(
     "components",
     metadata,
-    sa.Column("id", _id_type(), primary_key=True),
+    sa.Column("id", _build_id_type(), primary_key=True),
     sa.Column("name", sa.Text, nullable=False, unique=True),
-    sqlite_autoincrement=True,  # values hang on definitions' ids: none is ever given twice
+    sqlite_autoincrement=True,  # never reuse an ID
 )
 
 resource_definitions = sa.Table(
     "resource_definitions",
     metadata,
-    sa.Column("id", _id_type(), primary_key=True),
-    sa.Column("component_id", _id_type(), sa.ForeignKey("components.id", ondelete="CASCADE"), nullable=True),
+    sa.Column("id", _build_id_type(), primary_key=True),
+    sa.Column("component_id", _build_id_type(), sa.ForeignKey("components.id", ondelete="CASCADE"), nullable=True),
     sa.Column("name", sa.Text, nullable=False),
     sa.Column("content", sa.Text, nullable=False, server_default="null"),
     sa.UniqueConstraint("component_id", "name"),
@@ -56,7 +58,7 @@ environment_components = sa.Table(
     sa.Column("environment_id", sa.BigInteger, sa.ForeignKey("environments.id", ondelete="CASCADE"), primary_key=True),
     sa.Column(
         "component_id",
-        _id_type(),
+        _build_id_type(),
         sa.ForeignKey("components.id", ondelete="CASCADE"),
         primary_key=True,
         index=True,
@@ -66,7 +68,7 @@ environment_components = sa.Table(
 hierarchy_levels = sa.Table(
     "hierarchy_levels",
     metadata,
-    sa.Column("id", _id_type(), primary_key=True),
+    sa.Column("id", _build_id_type(), primary_key=True),
     sa.Column("environment_id", sa.BigInteger, sa.ForeignKey("environments.id", ondelete="CASCADE"), nullable=False),
     sa.Column("name", sa.Text, nullable=False),
     sa.Column("position", sa.Integer, nullable=False),
@@ -83,15 +85,15 @@ contents = sa.Table(
     sa.Column("key_digests", EncryptedBytes, nullable=False),
 )
 
-# The current contents have no foreign key: each is also a version's, and that one has it.
+# The content columns need no foreign key, because the current version has one to the same row.
 documents = sa.Table(
     "documents",
     metadata,
-    sa.Column("id", _id_type(), primary_key=True),
+    sa.Column("id", _build_id_type(), primary_key=True),
     sa.Column("environment_id", sa.BigInteger, sa.ForeignKey("environments.id", ondelete="CASCADE"), nullable=False),
     sa.Column(
         "definition_id",
-        _id_type(),
+        _build_id_type(),
         sa.ForeignKey("resource_definitions.id", ondelete="CASCADE"),
         nullable=False,
         index=True,
@@ -112,7 +114,7 @@ documents = sa.Table(
 versions = sa.Table(
     "versions",
     metadata,
-    sa.Column("document_id", _id_type(), sa.ForeignKey("documents.id", ondelete="CASCADE"), primary_key=True),
+    sa.Column("document_id", _build_id_type(), sa.ForeignKey("documents.id", ondelete="CASCADE"), primary_key=True),
     sa.Column("kind", sa.String(9), primary_key=True),
     sa.Column("number", sa.Integer, primary_key=True, autoincrement=False),
     sa.Column("content", sa.String(64), sa.ForeignKey("contents.address"), nullable=False, index=True),
@@ -123,34 +125,34 @@ versions = sa.Table(
 )
 
 
-def _readdress(connection: Connection, old: str, new: str) -> None:
-    holders = sa.select(versions.c.document_id).where(versions.c.content == old)
+def _update_address(connection: Connection, old_address: str, new_address: str) -> None:
+    document_ids = sa.select(versions.c.document_id).where(versions.c.content == old_address)
     for column in (documents.c.values_content, documents.c.overrides_content):
-        here = documents.c.id.in_(holders), column == old
-        connection.execute(sa.update(documents).where(*here).values({column: new}))
-    connection.execute(sa.update(versions).where(versions.c.content == old).values(content=new))
+        conditions = documents.c.id.in_(document_ids), column == old_address
+        connection.execute(sa.update(documents).where(*conditions).values({column: new_address}))
+    connection.execute(sa.update(versions).where(versions.c.content == old_address).values(content=new_address))
 
 
 SCHEMA = TableSet(
     migrations_directory=Path(__file__).parent / "migrations",
     head="v0001",
     version_table="configdb_schema",
-    encrypted_tables=(EncryptedTable(contents, _readdress), EncryptedTable(documents)),
+    encrypted_tables=(EncryptedTable(contents, _update_address), EncryptedTable(documents)),
 )
 
 
 def open_configdb(url: str, *, connections: int = 8) -> Database:
-    """Return the database at a URL, its tables up to date; ``StateError`` if it can't be used."""
+    """Open and migrate the database. Raises ``StateError`` if it cannot be used."""
     return open_and_migrate(
-        url, SCHEMA, description="the ConfigDB database", connections=connections, error_factory=_unavailable
+        url, SCHEMA, description="the ConfigDB database", connections=connections, error_factory=_build_outage_error
     )
 
 
 @dataclass(eq=False)
 class DatabaseOutageError(HTTPError, ConfigDBError):
-    """The server's database can't be used now: 503 for a client, ConfigDB's failure for a command."""
+    """The database is unavailable. HTTP clients get a 503; commands report a ConfigDB failure."""
 
 
-def _unavailable() -> DatabaseOutageError:
-    # The driver's own text may hold the database's address and parameters: not for a client.
-    return DatabaseOutageError("the server's database can't be used now", status=503, headers=(("Retry-After", "5"),))
+def _build_outage_error() -> DatabaseOutageError:
+    # Omit the driver's message, which may reveal the database's address and parameters.
+    return DatabaseOutageError("the server's database is unavailable", status=503, headers=(("Retry-After", "5"),))

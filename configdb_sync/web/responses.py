@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Any
 
+import msgspec
 from werkzeug.datastructures import Headers
 from werkzeug.wrappers import Response
 
@@ -39,11 +40,12 @@ class ApiResponse(Response):
         return headers
 
 
-def encode_json_body(value: jsonvalues.Json) -> bytes:
-    """Encode a value as compact JSON with a trailing newline."""
-    return jsonvalues.dumps(value).encode("ascii") + b"\n"
+def encode_json_body(value: object) -> bytes:
+    """Encode JSON values or msgspec types as compact ASCII JSON with a trailing newline."""
+    # msgspec's own encoder rejects lone surrogates, which stored documents may contain.
+    return jsonvalues.dumps(msgspec.to_builtins(value)).encode("ascii") + b"\n"
 
 
-def json_response(value: jsonvalues.Json, status: int = 200, headers: HeaderLines = ()) -> ApiResponse:
+def json_response(value: object, status: int = 200, headers: HeaderLines = ()) -> ApiResponse:
     """Return a JSON response."""
     return ApiResponse(status, encode_json_body(value), headers)

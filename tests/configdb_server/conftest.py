@@ -1,4 +1,4 @@
-"""A server in this process on a database of its own, SQLite's and PostgreSQL's."""
+"""Fixtures for an in-process server on SQLite or PostgreSQL."""
 
 from __future__ import annotations
 
@@ -11,11 +11,9 @@ import pytest
 
 from configdb_sync.configdb_server import schema
 from configdb_sync.configdb_server.app import create_app
-from configdb_sync.configdb_server.messages import ServerLimits
 from configdb_sync.store import keyring
 from configdb_sync.store.database import Database
 from configdb_sync.store.engine import with_key_file
-from configdb_sync.web.access import OpenAccess
 from tests.peers import postgresql
 from tests.support.configdb_server import Api, TickingClock
 
@@ -25,13 +23,13 @@ MakeServer = Callable[..., Api]
 
 @pytest.fixture(scope="session")
 def postgresql_url(cluster: postgresql.Cluster) -> str:
-    """One database for all tests, emptied before each: a new one would cost more than most tests."""
+    """One database for all tests. Truncating it is much faster than creating a new one for each test."""
     url = cluster.create("configdb_tests")
     create_app(url).close()
     return url
 
 
-def _empty(url: str) -> None:
+def _truncate_tables(url: str) -> None:
     database = Database(url, description="the database")
     try:
         with database.transaction() as connection:
@@ -50,13 +48,13 @@ def sqlite_template(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 @pytest.fixture
 def database_url(backend: str, request: pytest.FixtureRequest, tmp_path: Path) -> str:
-    """A database with the tables and nothing in them; that of ``sealed`` is SQLite's, and encrypted."""
-    if backend == "sealed":
+    """A migrated, empty database. The ``encrypted`` backend is SQLite with encryption."""
+    if backend == "encrypted":
         keyring.create_key_file(tmp_path / "keys")
         return with_key_file(f"sqlite:///{tmp_path / 'configdb.sqlite'}", tmp_path / "keys")
     if backend == "postgresql":
         url: str = request.getfixturevalue("postgresql_url")
-        _empty(url)
+        _truncate_tables(url)
         return url
     path = tmp_path / "configdb.sqlite"
     shutil.copy(request.getfixturevalue("sqlite_template"), path)
@@ -69,29 +67,27 @@ def backend(request: pytest.FixtureRequest) -> str:
 
 
 @pytest.fixture
-def make(database_url: str) -> Iterator[MakeServer]:
-    """Give ``make(access=..., limits=...)``: a server on the test's database; several share it."""
-    made = []
+def make_server(database_url: str) -> Iterator[MakeServer]:
+    """A factory for servers that share the test's database. It takes the options of ``create_app``."""
+    applications = []
 
-    def server(**options: Any) -> Api:
-        options = {"access": OpenAccess(), "limits": ServerLimits(), "clock": TickingClock(), **options}
-        made.append(create_app(database_url, **options))
-        return Api(made[-1])
+    def create_server(**options: Any) -> Api:
+        applications.append(create_app(database_url, **{"clock": TickingClock(), **options}))
+        return Api(applications[-1])
 
-    yield server
-    for application in made:
+    yield create_server
+    for application in applications:
         application.close()
 
 
 @pytest.fixture
-def api(make: MakeServer) -> Api:
-    return make()
+def api(make_server: MakeServer) -> Api:
+    """A server with an empty database."""
+    return make_server()
 
 
 @pytest.fixture
-def fuel(api: Api) -> Api:
-    """A server with environment 5: levels cluster and nodes, component ``fuel`` with definitions 1 and 2."""
-    definitions = [{"name": "globals"}, {"name": "override/plugins"}]
-    api.request_ok("POST", "/components", {"name": "fuel", "resource_definitions": definitions})
-    api.request_ok("POST", "/environments", {"id": 5, "components": ["fuel"], "hierarchy_levels": ["cluster", "nodes"]})
+def server(api: Api) -> Api:
+    """A server with the sample environment."""
+    api.create_sample_environment()
     return api

@@ -1,4 +1,4 @@
-"""Components (U6): answers and status codes of tuning-box master, without its faults."""
+"""The component endpoints (U6), which match tuning-box apart from its bugs."""
 
 from __future__ import annotations
 
@@ -7,12 +7,12 @@ from typing import Any
 from tests.support.configdb_server import NODE, Api
 
 
-def test_a_component_comes_with_its_definitions(api: Api) -> None:
+def test_component_is_created_with_its_definitions(api: Api) -> None:
     body = {
         "name": "fuel9.0",
         "resource_definitions": [{"name": "override/plugins"}, {"name": "g", "content": {"a": 1}}],
     }
-    made = api.post("/components", body)
+    response = api.post("/components", body)
     expected = {
         "id": 1,
         "name": "fuel9.0",
@@ -21,20 +21,20 @@ def test_a_component_comes_with_its_definitions(api: Api) -> None:
             {"id": 2, "name": "g", "component_id": 1, "content": {"a": 1}},
         ],
     }
-    assert (made.status_code, made.json) == (201, expected)
-    assert made.text.endswith("\n")
-    assert made.content_type == "application/json"
+    assert (response.status_code, response.json) == (201, expected)
+    assert response.text.endswith("\n")
+    assert response.content_type == "application/json"
     assert api.request_ok("GET", "/components/1") == expected
     api.request_ok("POST", "/components", {"name": "empty", "other": 1})
-    assert [item["name"] for item in api.request_ok("GET", "/components")] == ["fuel9.0", "empty"]
+    assert [component["name"] for component in api.request_ok("GET", "/components")] == ["fuel9.0", "empty"]
 
 
-def test_names_are_unique_and_texts(fuel: Api) -> None:
-    assert fuel.post("/components", {"name": "fuel"}).status_code == 409
-    twice = {"name": "x", "resource_definitions": [{"name": "a"}, {"name": "a"}]}
-    assert fuel.post("/components", twice).status_code == 409
-    wrong: Any
-    for wrong in (
+def test_duplicate_or_invalid_names_are_rejected(server: Api) -> None:
+    assert server.post("/components", {"name": "fuel"}).status_code == 409
+    duplicate_definitions = {"name": "x", "resource_definitions": [{"name": "a"}, {"name": "a"}]}
+    assert server.post("/components", duplicate_definitions).status_code == 409
+    body: Any
+    for body in (
         {},
         {"name": None},
         {"name": ""},
@@ -42,36 +42,38 @@ def test_names_are_unique_and_texts(fuel: Api) -> None:
         {"name": "a\0"},
         {"name": "\ud800"},
     ):
-        assert fuel.post("/components", wrong).status_code == 422, wrong
-    items: Any
-    for items in ({}, None, [{}], [1], [{"name": 1.5}]):
-        assert fuel.post("/components", {"name": "y", "resource_definitions": items}).status_code == 422, items
+        assert server.post("/components", body).status_code == 422, body
+    definitions: Any
+    for definitions in ({}, None, [{}], [1], [{"name": 1.5}]):
+        assert server.post("/components", {"name": "y", "resource_definitions": definitions}).status_code == 422, (
+            definitions
+        )
 
 
-def test_a_name_of_128_wide_characters_is_held(api: Api) -> None:
+def test_name_may_have_128_multibyte_characters(api: Api) -> None:
     name = "\U0001f600" * 128
     assert api.request_ok("POST", "/components", {"name": name})["name"] == name
 
 
-def test_a_change_renames_and_replaces_the_set_of_definitions(fuel: Api) -> None:
-    fuel.request_ok("PUT", NODE + "/values", {"a": 1})
-    fuel.request_ok("POST", "/components", {"name": "other", "resource_definitions": [{"name": "moved"}]})
+def test_update_renames_component_and_replaces_definitions(server: Api) -> None:
+    server.request_ok("PUT", NODE + "/values", {"a": 1})
+    server.request_ok("POST", "/components", {"name": "other", "resource_definitions": [{"name": "moved"}]})
     for method in ("PATCH", "PUT"):
-        assert fuel(method, "/components/1", {"name": f"by {method}"}).status_code == 204
-        assert fuel.request_ok("GET", "/components/1")["name"] == f"by {method}"
-    assert fuel.patch("/components/1", {"resource_definitions": [{"id": 3}, {"id": 1}]}).status_code == 204
-    assert [item["name"] for item in fuel.request_ok("GET", "/components/1")["resource_definitions"]] == [
+        assert server(method, "/components/1", {"name": f"by {method}"}).status_code == 204
+        assert server.request_ok("GET", "/components/1")["name"] == f"by {method}"
+    assert server.patch("/components/1", {"resource_definitions": [{"id": 3}, {"id": 1}]}).status_code == 204
+    assert [definition["name"] for definition in server.request_ok("GET", "/components/1")["resource_definitions"]] == [
         "globals",
         "moved",
     ]
-    assert fuel.request_ok("GET", "/components/2")["resource_definitions"] == []
-    assert fuel.get("/resource_definitions/2").status_code == 404
-    assert fuel.request_ok("GET", NODE + "/values") == {"a": 1}
+    assert server.request_ok("GET", "/components/2")["resource_definitions"] == []
+    assert server.get("/resource_definitions/2").status_code == 404
+    assert server.request_ok("GET", NODE + "/values") == {"a": 1}
 
 
-def test_a_change_that_cannot_be_made_changes_nothing(fuel: Api) -> None:
-    before = fuel.request_ok("GET", "/components")
-    fuel.request_ok("POST", "/components", {"name": "other", "resource_definitions": [{"name": "globals"}]})
+def test_rejected_update_changes_nothing(server: Api) -> None:
+    before = server.request_ok("GET", "/components")
+    server.request_ok("POST", "/components", {"name": "other", "resource_definitions": [{"name": "globals"}]})
     for body, status in (
         ({"name": "other"}, 409),
         ({"name": "n", "resource_definitions": [{"id": 1}, {"id": 3}]}, 409),
@@ -81,21 +83,21 @@ def test_a_change_that_cannot_be_made_changes_nothing(fuel: Api) -> None:
         ({"name": None}, 422),
         ([], 422),
     ):
-        assert fuel.patch("/components/1", body).status_code == status, body
-    assert fuel.request_ok("GET", "/components")[:1] == before
+        assert server.patch("/components/1", body).status_code == status, body
+    assert server.request_ok("GET", "/components")[:1] == before
 
 
-def test_deleting_a_component_takes_values_with_it(fuel: Api) -> None:
-    fuel.request_ok("PUT", NODE + "/values", {"a": 1})
-    assert fuel.delete("/components/1").status_code == 204
-    assert fuel.get(NODE + "/values").status_code == 404
-    assert fuel.request_ok("GET", "/environments/5")["components"] == []
-    assert fuel.delete("/components/1").status_code == 404
-    # No id is given twice: values hang on them.
-    assert fuel.request_ok("POST", "/components", {"name": "fuel"})["id"] == 2
+def test_deleting_a_component_deletes_its_documents(server: Api) -> None:
+    server.request_ok("PUT", NODE + "/values", {"a": 1})
+    assert server.delete("/components/1").status_code == 204
+    assert server.get(NODE + "/values").status_code == 404
+    assert server.request_ok("GET", "/environments/5")["components"] == []
+    assert server.delete("/components/1").status_code == 404
+    # IDs are never reused.
+    assert server.request_ok("POST", "/components", {"name": "fuel"})["id"] == 2
 
 
-def test_ids_that_no_database_holds_are_not_there(api: Api) -> None:
+def test_unknown_and_oversized_ids_return_404(api: Api) -> None:
     for number in ("0", "99", str(2**31), str(2**63), "9" * 5000):
         for method in ("GET", "DELETE"):
             assert api(method, f"/components/{number}").status_code == 404
@@ -106,13 +108,12 @@ def test_ids_that_no_database_holds_are_not_there(api: Api) -> None:
         assert api.patch(f"/environments/{number}", {}).status_code == 404
 
 
-def test_only_an_empty_component_is_deleted_as_such(fuel: Api) -> None:
-    """So that no definition that another adds meanwhile goes with it."""
-    empty = fuel.request_ok("POST", "/components", {"name": "empty"})["id"]
-    environment = fuel.request_ok("GET", "/environments/5")
-    fuel.request_ok("PATCH", "/environments/5", {"components": [*environment["components"], empty]})
-    full = environment["components"][0]
-    assert fuel.delete(f"/components/{full}/empty").status_code == 409
-    assert fuel.delete(f"/components/{empty}/empty").status_code == 204
-    assert fuel.delete(f"/components/{empty}/empty").status_code == 404
-    assert fuel.request_ok("GET", "/environments/5") == environment
+def test_empty_endpoint_deletes_only_components_without_definitions(server: Api) -> None:
+    empty_id = server.request_ok("POST", "/components", {"name": "empty"})["id"]
+    environment = server.request_ok("GET", "/environments/5")
+    server.request_ok("PATCH", "/environments/5", {"components": [*environment["components"], empty_id]})
+    nonempty_id = environment["components"][0]
+    assert server.delete(f"/components/{nonempty_id}/empty").status_code == 409
+    assert server.delete(f"/components/{empty_id}/empty").status_code == 204
+    assert server.delete(f"/components/{empty_id}/empty").status_code == 404
+    assert server.request_ok("GET", "/environments/5") == environment

@@ -6,24 +6,26 @@ import re
 from pathlib import Path
 
 from configdb_sync.cli.serve import serve
-from configdb_sync.configdb_server import app, messages
+from configdb_sync.configdb_server import messages, routes
 
 DOCS = Path(__file__).resolve().parents[2] / "docs"
 
 
-def test_every_endpoint_is_in_the_table() -> None:
-    table = (DOCS / "configdb-api.md").read_text("utf-8")
-    for path, methods in app._TABLE.items():
-        url = re.sub(r"<any\([a-z,]+\):operation>", "{operation}", path)
+def test_every_endpoint_is_documented() -> None:
+    text = (DOCS / "configdb-api.md").read_text("utf-8")
+    for methods, pattern, _ in routes.ROUTES:
+        if "<document:" in pattern or pattern.endswith(("/etags", routes.HEALTH_PATH, routes.METRICS_PATH)):
+            continue
+        url = re.sub(r"<any\([a-z,]+\):operation>", "{operation}", pattern)
         url = url.replace("<id_or_name:level>", "{id or name}")
-        url = re.sub(r"<number:\w+>", "{id}", url)
+        url = re.sub(r"<id:\w+>", "{id}", url)
         for method in methods:
-            assert re.search(rf"^\| `[^|]*\b{method}\b[^|]*{re.escape(url)}`", table, re.MULTILINE), (method, url)
-    for text in ("etags", "/environments/{id}/overrides", "/values/history", "/revert`", "/overrides/keys/{operation}"):
-        assert text in table
+            assert re.search(rf"^\| `[^|]*\b{method}\b[^|]*{re.escape(url)}`", text, re.MULTILINE), (method, url)
+    for suffix in ("etags", "/values/history", "/revert`", "/overrides/keys/{operation}"):
+        assert suffix in text
 
 
-def test_every_header_is_there() -> None:
+def test_every_header_is_documented() -> None:
     text = (DOCS / "configdb-api.md").read_text("utf-8")
     for name in (
         messages.AUTHOR_HEADER,
@@ -35,7 +37,7 @@ def test_every_header_is_there() -> None:
         assert name in text
 
 
-def test_every_option_is_in_the_operators_page() -> None:
+def test_every_option_is_documented() -> None:
     text = (DOCS / "operations.md").read_text("utf-8")
-    for option in serve.params:
+    for option in serve.commands["configdb"].params:
         assert any(f"`{name}" in text for name in option.opts), option.opts

@@ -11,21 +11,21 @@ from tests.support.configdb_server import CLUSTER, NODE, ROOT, Api
 LEVELS = "/environments/5/hierarchy_levels"
 
 
-def test_components_go_by_name_or_id_and_levels_keep_their_order(fuel: Api) -> None:
-    fuel.request_ok("POST", "/components", {"name": "1"})
-    made = fuel.post("/environments", {"id": 7, "components": ["1", 1], "hierarchy_levels": ["z", "a", "m"]})
-    assert made.status_code == 201
-    assert made.json == {"id": 7, "components": [1, 2], "hierarchy_levels": ["z", "a", "m"]}
-    assert [item["id"] for item in fuel.request_ok("GET", "/environments")] == [5, 7]
+def test_components_are_given_by_name_or_id_and_levels_keep_their_order(server: Api) -> None:
+    server.request_ok("POST", "/components", {"name": "1"})
+    response = server.post("/environments", {"id": 7, "components": ["1", 1], "hierarchy_levels": ["z", "a", "m"]})
+    assert response.status_code == 201
+    assert response.json == {"id": 7, "components": [1, 2], "hierarchy_levels": ["z", "a", "m"]}
+    assert [environment["id"] for environment in server.request_ok("GET", "/environments")] == [5, 7]
 
 
-def test_ids_are_given_or_drawn_and_never_collide(fuel: Api) -> None:
-    empty: dict[str, Any] = {"components": [], "hierarchy_levels": []}
-    assert fuel.request_ok("POST", "/environments", empty)["id"] == 6
-    assert fuel.request_ok("POST", "/environments", {"id": "11", **empty})["id"] == 11
-    assert fuel.request_ok("POST", "/environments", {"id": None, **empty})["id"] == 12
-    assert fuel.request_ok("POST", "/environments", {"id": 2**63 - 1, **empty})["id"] == 2**63 - 1
-    assert fuel.post("/environments", {"id": 5, **empty}).status_code == 409
+def test_environment_id_is_explicit_or_allocated(server: Api) -> None:
+    required_fields: dict[str, Any] = {"components": [], "hierarchy_levels": []}
+    assert server.request_ok("POST", "/environments", required_fields)["id"] == 6
+    assert server.request_ok("POST", "/environments", {"id": "11", **required_fields})["id"] == 11
+    assert server.request_ok("POST", "/environments", {"id": None, **required_fields})["id"] == 12
+    assert server.request_ok("POST", "/environments", {"id": 2**63 - 1, **required_fields})["id"] == 2**63 - 1
+    assert server.post("/environments", {"id": 5, **required_fields}).status_code == 409
 
 
 @pytest.mark.parametrize(
@@ -47,77 +47,80 @@ def test_ids_are_given_or_drawn_and_never_collide(fuel: Api) -> None:
         ({"id": -1, "components": [], "hierarchy_levels": []}, 422),
         ({"id": 2**63, "components": [], "hierarchy_levels": []}, 422),
         ({"id": 1.0, "components": [], "hierarchy_levels": []}, 422),
+        ({"id": str(2**63), "components": [], "hierarchy_levels": []}, 422),
+        ({"components": ["\ud800"], "hierarchy_levels": []}, 422),
+        ({"\ud800": 1}, 422),
         ([], 422),
     ],
 )
-def test_what_cannot_be_made_is_refused(fuel: Api, body: object, status: int) -> None:
-    assert fuel.post("/environments", body).status_code == status
-    assert len(fuel.request_ok("GET", "/environments")) == 1
+def test_invalid_environments_are_rejected(server: Api, body: object, status: int) -> None:
+    assert server.post("/environments", body).status_code == status
+    assert len(server.request_ok("GET", "/environments")) == 1
 
 
-def test_a_component_taken_off_hides_documents_and_brings_them_back(fuel: Api) -> None:
-    fuel.request_ok("PUT", NODE + "/values", {"a": 1})
-    assert fuel.patch("/environments/5", {"components": []}).status_code == 204
-    assert fuel.get(NODE + "/values").status_code == 404
-    assert fuel.put("/environments/5", {"components": ["fuel"]}).status_code == 204
-    assert fuel.request_ok("GET", NODE + "/values") == {"a": 1}
+def test_removing_a_component_hides_its_documents_until_it_is_added_again(server: Api) -> None:
+    server.request_ok("PUT", NODE + "/values", {"a": 1})
+    assert server.patch("/environments/5", {"components": []}).status_code == 204
+    assert server.get(NODE + "/values").status_code == 404
+    assert server.put("/environments/5", {"components": ["fuel"]}).status_code == 204
+    assert server.request_ok("GET", NODE + "/values") == {"a": 1}
 
 
-def test_levels_are_appended_reordered_and_taken_off(fuel: Api) -> None:
-    fuel.request_ok("PUT", NODE + "/values", {"a": 1})
-    fuel.request_ok("PUT", CLUSTER + "/values", {"b": 1})
-    assert fuel.patch("/environments/5", {"hierarchy_levels": ["nodes", "cluster", "rack"]}).status_code == 204
-    assert fuel.request_ok("GET", "/environments/5")["hierarchy_levels"] == ["nodes", "cluster", "rack"]
-    assert fuel.request_ok("GET", "/environments/5/nodes/n1/cluster/c1/resources/1/values?effective") == {
+def test_levels_can_be_added_reordered_and_removed(server: Api) -> None:
+    server.request_ok("PUT", NODE + "/values", {"a": 1})
+    server.request_ok("PUT", CLUSTER + "/values", {"b": 1})
+    assert server.patch("/environments/5", {"hierarchy_levels": ["nodes", "cluster", "rack"]}).status_code == 204
+    assert server.request_ok("GET", "/environments/5")["hierarchy_levels"] == ["nodes", "cluster", "rack"]
+    assert server.request_ok("GET", "/environments/5/nodes/n1/cluster/c1/resources/1/values?effective") == {
         "a": 1,
         "b": 1,
     }
-    assert fuel.patch("/environments/5", {"hierarchy_levels": ["nodes"]}).status_code == 204
-    assert fuel.patch("/environments/5", {"hierarchy_levels": ["cluster", "nodes"]}).status_code == 204
-    assert fuel.request_ok("GET", CLUSTER + "/values") == {}
-    assert fuel.request_ok("GET", NODE + "/values") == {"a": 1}
+    assert server.patch("/environments/5", {"hierarchy_levels": ["nodes"]}).status_code == 204
+    assert server.patch("/environments/5", {"hierarchy_levels": ["cluster", "nodes"]}).status_code == 204
+    assert server.request_ok("GET", CLUSTER + "/values") == {}
+    assert server.request_ok("GET", NODE + "/values") == {"a": 1}
 
 
-def test_a_change_that_cannot_be_made_changes_nothing(fuel: Api) -> None:
-    before = fuel.request_ok("GET", "/environments/5")
+def test_rejected_update_changes_nothing(server: Api) -> None:
+    before = server.request_ok("GET", "/environments/5")
     for body, status in (
         ({"components": [99]}, 404),
         ({"components": [], "hierarchy_levels": ["a", "a"]}, 409),
         ({"hierarchy_levels": ["x"], "components": [1, "fuel"]}, 409),
         ({"components": {}}, 422),
     ):
-        assert fuel.patch("/environments/5", body).status_code == status
-    assert fuel.patch("/environments/5", {}).status_code == 204
-    assert fuel.request_ok("GET", "/environments/5") == before
+        assert server.patch("/environments/5", body).status_code == status
+    assert server.patch("/environments/5", {}).status_code == 204
+    assert server.request_ok("GET", "/environments/5") == before
 
 
-def test_deleting_an_environment_takes_its_documents(fuel: Api) -> None:
-    fuel.request_ok("PUT", NODE + "/values", {"a": 1})
-    assert fuel.delete("/environments/5").status_code == 204
-    assert fuel.get("/environments/5").status_code == 404
-    fuel.request_ok("POST", "/environments", {"id": 5, "components": [1], "hierarchy_levels": ["cluster", "nodes"]})
-    assert fuel.request_ok("GET", NODE + "/values") == {}
-    assert fuel.request_ok("GET", NODE + "/values/history") == []
+def test_deleting_an_environment_deletes_its_documents(server: Api) -> None:
+    server.request_ok("PUT", NODE + "/values", {"a": 1})
+    assert server.delete("/environments/5").status_code == 204
+    assert server.get("/environments/5").status_code == 404
+    server.request_ok("POST", "/environments", {"id": 5, "components": [1], "hierarchy_levels": ["cluster", "nodes"]})
+    assert server.request_ok("GET", NODE + "/values") == {}
+    assert server.request_ok("GET", NODE + "/values/history") == []
 
 
-def test_hierarchy_levels_show_the_values_that_have_documents(fuel: Api) -> None:
-    fuel.request_ok("PUT", NODE + "/values", {"a": 1})
-    fuel.request_ok("PUT", NODE.replace("globals", "2") + "/overrides", {"a": 1})
-    fuel.request_ok("PUT", NODE.replace("n1", "a b") + "/values", {"a": 1})
-    found = fuel.request_ok("GET", LEVELS)
-    assert found == [
+def test_hierarchy_levels_show_the_values_that_have_documents(server: Api) -> None:
+    server.request_ok("PUT", NODE + "/values", {"a": 1})
+    server.request_ok("PUT", NODE.replace("globals", "2") + "/overrides", {"a": 1})
+    server.request_ok("PUT", NODE.replace("n1", "a b") + "/values", {"a": 1})
+    levels = server.request_ok("GET", LEVELS)
+    assert levels == [
         {"id": 1, "name": "cluster", "environment_id": 5, "parent": None, "values": []},
         {"id": 2, "name": "nodes", "environment_id": 5, "parent": "cluster", "values": ["a b", "n1"]},
     ]
-    assert fuel.request_ok("GET", LEVELS + "/nodes") == found[1]
-    assert fuel.request_ok("GET", LEVELS + "/1") == found[0]
-    for missing in ("/rack", "/99", f"/{2**70}"):
-        assert fuel.get(LEVELS + missing).status_code == 404
-        assert fuel.patch(LEVELS + missing, {"name": "x"}).status_code == 404
-    assert fuel.get("/environments/9/hierarchy_levels").status_code == 404
+    assert server.request_ok("GET", LEVELS + "/nodes") == levels[1]
+    assert server.request_ok("GET", LEVELS + "/1") == levels[0]
+    for suffix in ("/rack", "/99", f"/{2**70}"):
+        assert server.get(LEVELS + suffix).status_code == 404
+        assert server.patch(LEVELS + suffix, {"name": "x"}).status_code == 404
+    assert server.get("/environments/9/hierarchy_levels").status_code == 404
 
 
-def test_reading_writes_nothing(fuel: Api) -> None:
+def test_reading_creates_no_documents(server: Api) -> None:
     for path in (NODE, ROOT):
         for suffix in (
             "/values",
@@ -126,17 +129,17 @@ def test_reading_writes_nothing(fuel: Api) -> None:
             "/values?effective&show_lookup",
             "/values/history",
         ):
-            fuel.request_ok("GET", path + suffix)
-    fuel.request_ok("GET", "/environments/5/cluster/c1/nodes/n1/etags")
-    assert [level["values"] for level in fuel.request_ok("GET", LEVELS)] == [[], []]
+            server.request_ok("GET", path + suffix)
+    server.request_ok("GET", "/environments/5/cluster/c1/nodes/n1/etags")
+    assert [level["values"] for level in server.request_ok("GET", LEVELS)] == [[], []]
 
 
-def test_a_level_is_renamed_with_its_documents(fuel: Api) -> None:
-    fuel.request_ok("PUT", NODE + "/values", {"a": 1})
-    assert fuel.patch(LEVELS + "/nodes", {"name": "hosts"}).status_code == 204
-    assert fuel.request_ok("GET", NODE.replace("nodes", "hosts") + "/values") == {"a": 1}
-    assert fuel.get(NODE + "/values").status_code == 404
-    assert fuel.put(LEVELS + "/hosts", {"name": "cluster"}).status_code == 409
-    assert fuel.put(LEVELS + "/2", {}).status_code == 204
-    assert fuel.put(LEVELS + "/2", {"name": "a/b"}).status_code == 422
-    assert fuel.request_ok("GET", "/environments/5")["hierarchy_levels"] == ["cluster", "hosts"]
+def test_renaming_a_level_keeps_its_documents(server: Api) -> None:
+    server.request_ok("PUT", NODE + "/values", {"a": 1})
+    assert server.patch(LEVELS + "/nodes", {"name": "hosts"}).status_code == 204
+    assert server.request_ok("GET", NODE.replace("nodes", "hosts") + "/values") == {"a": 1}
+    assert server.get(NODE + "/values").status_code == 404
+    assert server.put(LEVELS + "/hosts", {"name": "cluster"}).status_code == 409
+    assert server.put(LEVELS + "/2", {}).status_code == 204
+    assert server.put(LEVELS + "/2", {"name": "a/b"}).status_code == 422
+    assert server.request_ok("GET", "/environments/5")["hierarchy_levels"] == ["cluster", "hosts"]

@@ -1,4 +1,4 @@
-"""Versions (U17): who, when, which run, why; reading one, going back, pruning."""
+"""Version history (U17): metadata, reading old versions, reverting and pruning."""
 
 from __future__ import annotations
 
@@ -14,17 +14,17 @@ from configdb_sync.configdb_server.messages import ServerLimits
 from configdb_sync.store.engine import split_key_file
 from tests.support.configdb_server import CLUSTER, NODE, Api
 
-WRITER = {
+HISTORY_HEADERS = {
     "X-Configdb-Author": quote("Zo\u00eb \u2603"),
     "X-Configdb-Run": "req-1",
     "X-Configdb-Comment": quote("100 % sure,\nreally"),
 }
 
 
-def test_every_change_has_its_writer(fuel: Api) -> None:
-    fuel.request_ok("PUT", NODE + "/values", {"a": 1}, headers=WRITER)
-    fuel.request_ok("PUT", NODE + "/values/keys/set", [["a", 2]])
-    assert fuel.request_ok("GET", NODE + "/values/history") == [
+def test_history_records_author_run_comment_and_time(server: Api) -> None:
+    server.request_ok("PUT", NODE + "/values", {"a": 1}, headers=HISTORY_HEADERS)
+    server.request_ok("PUT", NODE + "/values/keys/set", [["a", 2]])
+    assert server.request_ok("GET", NODE + "/values/history") == [
         {
             "version": 2,
             "author": "anonymous",
@@ -42,40 +42,40 @@ def test_every_change_has_its_writer(fuel: Api) -> None:
             "digest": hash_document({"a": 1}),
         },
     ]
-    assert fuel.request_ok("GET", NODE + "/overrides/history") == []
-    assert fuel.get("/environments/5/resources/nope/values/history").status_code == 404
+    assert server.request_ok("GET", NODE + "/overrides/history") == []
+    assert server.get("/environments/5/resources/nope/values/history").status_code == 404
 
 
-def test_a_version_reads_as_it_was(fuel: Api) -> None:
+def test_old_version_can_be_read(server: Api) -> None:
     for number in range(3):
-        fuel.request_ok("PUT", NODE + "/overrides", {"a": number})
-    answer = fuel.get(NODE + "/overrides?version=2")
-    assert (answer.json, answer.headers["X-Configdb-Version"]) == ({"a": 1}, "2")
-    assert answer.headers["ETag"] == f'"{hash_document({"a": 1})}"'
-    assert fuel.request_ok("GET", NODE + "/overrides?version=1&key=a") == 0
+        server.request_ok("PUT", NODE + "/overrides", {"a": number})
+    response = server.get(NODE + "/overrides?version=2")
+    assert (response.json, response.headers["X-Configdb-Version"]) == ({"a": 1}, "2")
+    assert response.headers["ETag"] == f'"{hash_document({"a": 1})}"'
+    assert server.request_ok("GET", NODE + "/overrides?version=1&key=a") == 0
     for text, status in (("0", 404), ("4", 404), ("9" * 30, 404), ("x", 400), ("-1", 400), ("", 400), ("\u0663", 400)):
-        assert fuel.get(f"{NODE}/overrides?version={quote(text)}").status_code == status
-    assert fuel.get(NODE + "/values?version=1").status_code == 404
+        assert server.get(f"{NODE}/overrides?version={quote(text)}").status_code == status
+    assert server.get(NODE + "/values?version=1").status_code == 404
 
 
-def test_going_back_is_a_version_of_its_own(fuel: Api) -> None:
-    fuel.put(NODE + "/values", data='{"b":1,"a":2}', content_type="application/json")
-    fuel.request_ok("PUT", NODE + "/values", {"c": 3})
-    present = fuel.get(NODE + "/values").headers["ETag"]
-    assert fuel.post(NODE + "/values/history/1/revert", headers={"If-Match": '"x"'}).status_code == 412
-    answer = fuel.post(NODE + "/values/history/1/revert", headers={"If-Match": present})
-    assert (answer.status_code, answer.headers["X-Configdb-Version"]) == (204, "3")
-    assert fuel.get(NODE + "/values").text == '{"b":1,"a":2}\n'
-    assert fuel.request_ok("GET", NODE + "/values/history")[0]["comment"] == "revert to version 1"
-    fuel.request_ok("POST", NODE + "/values/history/2/revert", headers=WRITER)
-    assert fuel.request_ok("GET", NODE + "/values/history")[0]["comment"] == "100 % sure,\nreally"
-    assert fuel.post(NODE + "/values/history/9/revert").status_code == 404
-    assert fuel.post(NODE + "/values/history/x/revert").status_code == 400
-    assert fuel.get(NODE + "/values/history/1/revert").status_code == 405
-    # Going back to what is there changes nothing.
-    assert fuel.post(NODE + "/values/history/4/revert").headers["X-Configdb-Version"] == "4"
-    # The effective digest follows.
-    assert fuel.get(NODE + "/values?effective").headers["ETag"] == f'"{hash_document({"c": 3})}"'
+def test_revert_adds_a_new_version(server: Api) -> None:
+    server.put(NODE + "/values", data='{"b":1,"a":2}', content_type="application/json")
+    server.request_ok("PUT", NODE + "/values", {"c": 3})
+    etag = server.get(NODE + "/values").headers["ETag"]
+    assert server.post(NODE + "/values/history/1/revert", headers={"If-Match": '"x"'}).status_code == 412
+    response = server.post(NODE + "/values/history/1/revert", headers={"If-Match": etag})
+    assert (response.status_code, response.headers["X-Configdb-Version"]) == (204, "3")
+    assert server.get(NODE + "/values").text == '{"b":1,"a":2}\n'
+    assert server.request_ok("GET", NODE + "/values/history")[0]["comment"] == "revert to version 1"
+    server.request_ok("POST", NODE + "/values/history/2/revert", headers=HISTORY_HEADERS)
+    assert server.request_ok("GET", NODE + "/values/history")[0]["comment"] == "100 % sure,\nreally"
+    assert server.post(NODE + "/values/history/9/revert").status_code == 404
+    assert server.post(NODE + "/values/history/x/revert").status_code == 400
+    assert server.get(NODE + "/values/history/1/revert").status_code == 405
+    # Reverting to the current content changes nothing.
+    assert server.post(NODE + "/values/history/4/revert").headers["X-Configdb-Version"] == "4"
+    # The effective ETag reflects the revert.
+    assert server.get(NODE + "/values?effective").headers["ETag"] == f'"{hash_document({"c": 3})}"'
 
 
 @pytest.mark.parametrize(
@@ -90,14 +90,14 @@ def test_going_back_is_a_version_of_its_own(fuel: Api) -> None:
         {"X-Configdb-Comment": "x" * 4097},
     ],
 )
-def test_writers_that_cannot_be_read_are_refused(fuel: Api, headers: dict[str, str]) -> None:
-    assert fuel.put(NODE + "/values", {"a": 1}, headers=headers).status_code == 400
-    assert fuel.request_ok("GET", NODE + "/values") == {}
+def test_malformed_history_headers_are_rejected(server: Api, headers: dict[str, str]) -> None:
+    assert server.put(NODE + "/values", {"a": 1}, headers=headers).status_code == 400
+    assert server.request_ok("GET", NODE + "/values") == {}
 
 
-def count(url: str) -> Any:
-    bare, _ = split_key_file(sqlalchemy.make_url(url.replace("postgresql:", "postgresql+psycopg:")))
-    engine = sqlalchemy.create_engine(bare)
+def count_contents(url: str) -> Any:
+    plain_url, _ = split_key_file(sqlalchemy.make_url(url.replace("postgresql:", "postgresql+psycopg:")))
+    engine = sqlalchemy.create_engine(plain_url)
     try:
         with engine.connect() as connection:
             return connection.exec_driver_sql("SELECT count(*) FROM contents").scalar()
@@ -105,24 +105,23 @@ def count(url: str) -> Any:
         engine.dispose()
 
 
-def test_versions_are_pruned_and_contents_shared_and_swept(make: Callable[..., Api], database_url: str) -> None:
-    api = make(limits=ServerLimits(max_versions=3))
-    api.request_ok("POST", "/components", {"name": "c", "resource_definitions": [{"name": "globals"}]})
-    api.request_ok("POST", "/environments", {"id": 5, "components": ["c"], "hierarchy_levels": ["cluster", "nodes"]})
+def test_old_versions_and_unused_contents_are_deleted(make_server: Callable[..., Api], database_url: str) -> None:
+    api = make_server(limits=ServerLimits(max_versions=3))
+    api.create_sample_environment()
     api.request_ok("PUT", CLUSTER + "/values", {"a": 0})
     for number in range(10):
         api.request_ok("PUT", NODE + "/values", {"a": number})
-    assert [item["version"] for item in api.request_ok("GET", NODE + "/values/history")] == [10, 9, 8]
+    assert [entry["version"] for entry in api.request_ok("GET", NODE + "/values/history")] == [10, 9, 8]
     assert api.get(NODE + "/values?version=7").status_code == 404
     assert api.request_ok("GET", NODE + "/values?version=8") == {"a": 7}
     assert api.post(NODE + "/values/history/7/revert").status_code == 404
     for number in range(6):
         api.request_ok("PUT", NODE + "/values", {"a": number % 2 + 20})
-    # With version 16 the rest went; two contents are shared by three versions.
-    assert [item["version"] for item in api.request_ok("GET", NODE + "/values/history")] == [16, 15, 14]
-    assert count(database_url) == 3
-    # {"a": 0} is the cluster's, too: it stays.
+    # Version 16 triggered pruning. The three remaining versions share two contents.
+    assert [entry["version"] for entry in api.request_ok("GET", NODE + "/values/history")] == [16, 15, 14]
+    assert count_contents(database_url) == 3
+    # {"a": 0} is kept because the cluster level uses it too.
     assert api.request_ok("GET", CLUSTER + "/values") == {"a": 0}
     api.request_ok("PUT", NODE + "/overrides", {"a": 8})
     api.request_ok("DELETE", "/environments/5")
-    assert count(database_url) == 0
+    assert count_contents(database_url) == 0

@@ -1,4 +1,4 @@
-"""Keys operations (U16): tuning-box's rules, every fault a ``KeyPathError``."""
+"""Key operations (U16), which follow tuning-box and report every bad path as ``KeyPathError``."""
 
 from __future__ import annotations
 
@@ -10,12 +10,14 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from configdb_sync.configdb_server.key_operations import KeyPathError, delete_keys, get_keys, is_paths, set_keys
+from configdb_sync.configdb_server.errors import InvalidDataError, KeyPathError
+from configdb_sync.configdb_server.key_operations import KeyPaths, delete_keys, get_keys, set_keys
+from configdb_sync.configdb_server.messages import convert_body
 
 DOCUMENT: dict[str, Any] = {"a": {"b": 1, "c": [10, {"d": 2}]}, "e": None}
 
 
-def test_set_changes_and_adds_the_last_key_alone() -> None:
+def test_set_changes_or_adds_the_last_key_in_a_copy() -> None:
     before = copy.deepcopy(DOCUMENT)
     paths: list[list[Any]] = [
         ["a", "b", 5],
@@ -28,16 +30,16 @@ def test_set_changes_and_adds_the_last_key_alone() -> None:
     assert before == DOCUMENT
 
 
-def test_later_paths_see_what_earlier_ones_made_and_never_share_it() -> None:
+def test_set_applies_paths_in_order_and_copies_values() -> None:
     value: dict[str, Any] = {}
     assert set_keys({}, [["a", value], ["a", "b", 1], ["c", value]]) == {"a": {"b": 1}, "c": {}}
 
 
-def test_delete_takes_mappings_keys_and_lists_places() -> None:
+def test_delete_removes_object_keys_and_array_items() -> None:
     assert delete_keys(DOCUMENT, [["a", "c", 0], ["e"], []]) == {"a": {"b": 1, "c": [{"d": 2}]}}
 
 
-def test_get_answers_in_the_order_of_the_paths() -> None:
+def test_get_returns_values_in_path_order() -> None:
     assert get_keys(DOCUMENT, [["e"], ["a", "c", "1", "d"], []]) == [None, 2, DOCUMENT]
 
 
@@ -65,34 +67,39 @@ def test_get_answers_in_the_order_of_the_paths() -> None:
         (get_keys, ["a", "c", "9" * 5000]),
     ],
 )
-def test_a_path_that_leads_nowhere_is_named(operation: Any, path: list[Any]) -> None:
+def test_invalid_path_raises_key_path_error(operation: Any, path: list[Any]) -> None:
     with pytest.raises(KeyPathError):
         operation(DOCUMENT, [path])
 
 
-def test_the_text_of_a_fault_holds_no_value() -> None:
+def test_error_message_contains_no_values() -> None:
     with pytest.raises(KeyPathError) as caught:
         set_keys({"a": "leaf-secret"}, [["a", "b", "new-secret"]])
     assert "secret" not in str(caught.value)
 
 
-ANY = st.recursive(
+JSON_VALUES = st.recursive(
     st.none() | st.booleans() | st.integers() | st.floats(allow_nan=False) | st.text(max_size=3),
     lambda inner: st.lists(inner, max_size=3) | st.dictionaries(st.sampled_from("abc"), inner, max_size=3),
     max_leaves=8,
 )
 
 
-@given(ANY, st.sampled_from([set_keys, delete_keys, get_keys]), st.lists(st.lists(ANY, max_size=4), max_size=3))
-def test_nothing_but_a_keys_error_ever_comes_out(value: Any, operation: Any, paths: list[list[Any]]) -> None:
+@given(
+    JSON_VALUES,
+    st.sampled_from([set_keys, delete_keys, get_keys]),
+    st.lists(st.lists(JSON_VALUES, max_size=4), max_size=3),
+)
+def test_arbitrary_paths_raise_only_key_path_error(value: Any, operation: Any, paths: list[list[Any]]) -> None:
     before = copy.deepcopy(value)
     with contextlib.suppress(KeyPathError):
         operation(value, paths)
     assert value == before
 
 
-def test_a_body_of_paths_is_a_list_of_lists() -> None:
-    assert is_paths([["a"], []])
-    other: Any
-    for other in (None, {}, "ab", ["ab"], [{}], [["a"], 1]):
-        assert not is_paths(other)
+def test_body_must_be_a_list_of_lists() -> None:
+    assert convert_body([["a"], []], KeyPaths) == [["a"], []]
+    body: Any
+    for body in (None, {}, "ab", ["ab"], [{}], [["a"], 1]):
+        with pytest.raises(InvalidDataError):
+            convert_body(body, KeyPaths)

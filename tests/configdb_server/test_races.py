@@ -1,8 +1,8 @@
-"""Changes of structure against writers, on SQLite and on PostgreSQL with two servers (R1).
+"""Races between structural changes and writers, with two servers on one database (R1).
 
-Every pair of a change below and a writer meets: values, overrides, keys operations, creations, deletions. What was
-acknowledged is there afterwards, unless its place was taken away after it; nobody is answered with 5xx, or with a 4xx
-that the structure never gave reason for.
+Each kind of structural change runs against every kind of writer. An acknowledged write must survive unless its level,
+definition or environment was deleted afterwards. No request may fail with a 5xx, or with a 4xx that the structural
+change does not explain.
 """
 
 from __future__ import annotations
@@ -20,337 +20,358 @@ from werkzeug.test import TestResponse
 
 from configdb_sync.configdb_server import locks, schema
 from configdb_sync.store.database import Database
+from tests.configdb_server.helpers import run_in_threads
 from tests.support.configdb_server import Api
 
 LEVELS = ["cluster", "nodes"]
 DEFINITIONS = [{"name": "globals"}, {"name": "astute"}]
-SHORT, LONG = 4, 1500
+FEW_ROUNDS, MANY_ROUNDS = 4, 1500
 
 
-class Structure:
-    """A change of structure that ends where it began. ``epoch`` counts the places taken away for good so far."""
+class StructuralChange:
+    """A structural change that restores the original structure. ``epoch`` counts how often it deleted documents."""
 
-    refusals: ClassVar[frozenset[int]] = frozenset()  # what a writer may be answered beside success
-    level = "nodes"
+    allowed_statuses: ClassVar[frozenset[int]] = frozenset()  # the error statuses that writers may get
 
     def __init__(self, api: Api) -> None:
         self.api = api
         self.epoch = 0
 
-    def levels(self) -> tuple[str, ...]:
-        """The names under which the level of the nodes may be found."""
-        return (self.level,)
+    def list_level_names(self) -> tuple[str, ...]:
+        """Return the names that the node level may have during the change."""
+        return ("nodes",)
 
-    def turn(self) -> None:
-        """Change the structure and change it back."""
+    def run_cycle(self) -> None:
+        """Apply the change and undo it."""
         raise NotImplementedError
 
-    def component(self, name: str) -> int:
-        return int(next(one["id"] for one in self.api.request_ok("GET", "/components") if one["name"] == name))
+    def get_component_id(self, name: str) -> int:
+        return int(
+            next(
+                component["id"] for component in self.api.request_ok("GET", "/components") if component["name"] == name
+            )
+        )
 
-    def definition(self, name: str) -> int:
-        listed = self.api.request_ok("GET", "/resource_definitions")
-        return int(next(one["id"] for one in listed if one["name"] == name))
+    def get_definition_id(self, name: str) -> int:
+        definitions = self.api.request_ok("GET", "/resource_definitions")
+        return int(next(definition["id"] for definition in definitions if definition["name"] == name))
 
 
-class LevelRenamed(Structure):
-    refusals = frozenset({404})
+class LevelRenamed(StructuralChange):
+    allowed_statuses = frozenset({404})
 
-    def levels(self) -> tuple[str, ...]:
+    def list_level_names(self) -> tuple[str, ...]:
         return ("nodes", "racks")
 
-    def turn(self) -> None:
+    def run_cycle(self) -> None:
         self.api.request_ok("PATCH", "/environments/5/hierarchy_levels/nodes", {"name": "racks"})
         self.api.request_ok("PATCH", "/environments/5/hierarchy_levels/racks", {"name": "nodes"})
 
 
-class LevelTakenOff(Structure):
-    refusals = frozenset({404})
+class LevelRemoved(StructuralChange):
+    allowed_statuses = frozenset({404})
 
-    def turn(self) -> None:
+    def run_cycle(self) -> None:
         self.api.request_ok("PATCH", "/environments/5", {"hierarchy_levels": ["cluster"]})
         self.epoch += 1
         self.api.request_ok("PATCH", "/environments/5", {"hierarchy_levels": LEVELS})
 
 
-class EnvironmentMadeAnew(Structure):
-    refusals = frozenset({404})
+class EnvironmentRecreated(StructuralChange):
+    allowed_statuses = frozenset({404})
 
-    def turn(self) -> None:
+    def run_cycle(self) -> None:
         self.api.request_ok("DELETE", "/environments/5")
         self.epoch += 1
         body = {"id": 5, "components": ["fuel", "other"], "hierarchy_levels": LEVELS}
         self.api.request_ok("POST", "/environments", body)
 
 
-class ComponentsTakenOff(Structure):
-    refusals = frozenset({404})
+class ComponentsRemoved(StructuralChange):
+    allowed_statuses = frozenset({404})
 
-    def turn(self) -> None:
+    def run_cycle(self) -> None:
         self.api.request_ok("PATCH", "/environments/5", {"components": []})
         self.api.request_ok("PATCH", "/environments/5", {"components": ["other", "fuel"]})
 
 
-class DefinitionsMoved(Structure):
-    def turn(self) -> None:
-        ids = [self.definition(one["name"]) for one in DEFINITIONS]
+class DefinitionsMoved(StructuralChange):
+    def run_cycle(self) -> None:
+        definition_ids = [self.get_definition_id(definition["name"]) for definition in DEFINITIONS]
         for name in ("other", "fuel"):
-            for number in ids:
-                self.api.request_ok("PATCH", f"/resource_definitions/{number}", {"component_id": self.component(name)})
+            for definition_id in definition_ids:
+                self.api.request_ok(
+                    "PATCH", f"/resource_definitions/{definition_id}", {"component_id": self.get_component_id(name)}
+                )
 
 
-class DefinitionsRenamed(Structure):
-    refusals = frozenset({404})
+class DefinitionsRenamed(StructuralChange):
+    allowed_statuses = frozenset({404})
 
-    def turn(self) -> None:
-        for one in DEFINITIONS:
-            path = f"/resource_definitions/{self.definition(one['name'])}"
+    def run_cycle(self) -> None:
+        for definition in DEFINITIONS:
+            path = f"/resource_definitions/{self.get_definition_id(definition['name'])}"
             self.api.request_ok("PATCH", path, {"name": "hidden"})
-            self.api.request_ok("PATCH", path, one)
+            self.api.request_ok("PATCH", path, definition)
 
 
-class DefinitionsMadeAnew(Structure):
-    refusals = frozenset({404})
+class DefinitionsRecreated(StructuralChange):
+    allowed_statuses = frozenset({404})
 
-    def turn(self) -> None:
-        for one in DEFINITIONS:
-            self.api.request_ok("DELETE", f"/resource_definitions/{self.definition(one['name'])}")
+    def run_cycle(self) -> None:
+        for definition in DEFINITIONS:
+            self.api.request_ok("DELETE", f"/resource_definitions/{self.get_definition_id(definition['name'])}")
         self.epoch += 1
-        for one in DEFINITIONS:
-            self.api.request_ok("POST", "/resource_definitions", {**one, "component_id": self.component("fuel")})
+        for definition in DEFINITIONS:
+            self.api.request_ok(
+                "POST", "/resource_definitions", {**definition, "component_id": self.get_component_id("fuel")}
+            )
 
 
-class DefinitionsReplaced(Structure):
-    """PATCH of a component with a set of definitions deletes those that are left out."""
+class DefinitionsReplaced(StructuralChange):
+    """Updating a component deletes the definitions that are not listed."""
 
-    refusals = frozenset({404})
+    allowed_statuses = frozenset({404})
 
-    def turn(self) -> None:
-        fuel = self.component("fuel")
-        self.api.request_ok("PATCH", f"/components/{fuel}", {"resource_definitions": []})
+    def run_cycle(self) -> None:
+        component_id = self.get_component_id("fuel")
+        self.api.request_ok("PATCH", f"/components/{component_id}", {"resource_definitions": []})
         self.epoch += 1
-        for one in DEFINITIONS:
-            self.api.request_ok("POST", "/resource_definitions", {**one, "component_id": fuel})
+        for definition in DEFINITIONS:
+            self.api.request_ok("POST", "/resource_definitions", {**definition, "component_id": component_id})
 
 
-class ComponentMadeAnew(Structure):
-    refusals = frozenset({404})
+class ComponentRecreated(StructuralChange):
+    allowed_statuses = frozenset({404})
 
-    def turn(self) -> None:
-        self.api.request_ok("DELETE", f"/components/{self.component('fuel')}")
+    def run_cycle(self) -> None:
+        self.api.request_ok("DELETE", f"/components/{self.get_component_id('fuel')}")
         self.epoch += 1
         self.api.request_ok("POST", "/components", {"name": "fuel", "resource_definitions": DEFINITIONS})
         self.api.request_ok("PATCH", "/environments/5", {"components": ["fuel", "other"]})
 
 
-STRUCTURES = [
+STRUCTURAL_CHANGES = [
     LevelRenamed,
-    LevelTakenOff,
-    EnvironmentMadeAnew,
-    ComponentsTakenOff,
+    LevelRemoved,
+    EnvironmentRecreated,
+    ComponentsRemoved,
     DefinitionsMoved,
     DefinitionsRenamed,
-    DefinitionsMadeAnew,
+    DefinitionsRecreated,
     DefinitionsReplaced,
-    ComponentMadeAnew,
+    ComponentRecreated,
 ]
 
 
 @dataclass
 class Writer:
-    """One that writes again and again to a place of its own. ``kept`` is its last acknowledged write, and the epoch
-    in which that was sent."""
+    """Repeatedly writes to its own document or object.
+
+    ``last_write`` holds the epoch in which the last acknowledged write was sent, and the data written.
+    """
 
     api: Api
-    structure: Structure
+    structure: StructuralChange
     number: int
-    kept: tuple[int, Any] | None = None
-    wrong: list[str] = field(default_factory=list)
+    last_write: tuple[int, Any] | None = None
+    errors: list[str] = field(default_factory=list)
 
-    def allow(self, answer: TestResponse, *more: int) -> bool:
-        """Return whether an answer is a success; take note of one that there is no reason for."""
-        if answer.status_code < 300:
+    def check_response(self, response: TestResponse, *extra_statuses: int) -> bool:
+        """Return whether a request succeeded, and record an error if its status is unexpected."""
+        if response.status_code < 300:
             return True
-        if answer.status_code not in self.structure.refusals.union(more):
-            self.wrong.append(f"{answer.request.method} {answer.request.path}: {answer.status_code} {answer.text}")
+        if response.status_code not in self.structure.allowed_statuses.union(extra_statuses):
+            self.errors.append(
+                f"{response.request.method} {response.request.path}: {response.status_code} {response.text}"
+            )
         return False
 
-    def id_of(self, answer: TestResponse) -> int:
-        assert answer.json is not None
-        return int(answer.json["id"])
+    def get_id(self, response: TestResponse) -> int:
+        assert response.json is not None
+        return int(response.json["id"])
 
-    def step(self, turn: int) -> None:
+    def write_once(self, iteration: int) -> None:
         """Write once."""
         raise NotImplementedError
 
     def check(self) -> None:
-        """Fail unless the last acknowledged write is there, or went with its place."""
+        """Assert that the last acknowledged write survived, unless the structural change deleted it."""
         raise NotImplementedError
 
-    def lost(self, found: Any, nothing: Any) -> bool:
-        """Return whether what is ``found`` isn't what was written, nor ``nothing`` by right."""
-        if self.kept is None:
-            return bool(found != nothing)
-        epoch, written = self.kept
-        return found != written and not (epoch < self.structure.epoch and found == nothing)
+    def is_lost(self, actual: Any, empty_value: Any) -> bool:
+        """Return whether ``actual`` is neither the last write nor legitimately empty."""
+        if self.last_write is None:
+            return bool(actual != empty_value)
+        epoch, written_data = self.last_write
+        return actual != written_data and not (epoch < self.structure.epoch and actual == empty_value)
 
 
-class Document(Writer):
+class DocumentWriter(Writer):
     kind = "values"
 
-    def path(self, level: str) -> str:
+    def build_url(self, level: str) -> str:
         source = DEFINITIONS[self.number % 2]["name"]
         return f"/environments/5/cluster/c1/{level}/{type(self).__name__}{self.number}/resources/{source}/{self.kind}"
 
-    def step(self, turn: int) -> None:
-        for level in self.structure.levels():
+    def write_once(self, iteration: int) -> None:
+        for level in self.structure.list_level_names():
             epoch = self.structure.epoch
-            document = {"turn": turn, "level": level}
-            if self.allow(self.api.put(self.path(level), document)):
-                self.kept = epoch, document
+            document = {"turn": iteration, "level": level}
+            if self.check_response(self.api.put(self.build_url(level), document)):
+                self.last_write = epoch, document
                 self.read(level)
 
     def read(self, level: str) -> None:
-        """What is read is what was written, or the place isn't there: never an empty document in between."""
+        """Check that a read returns the last write or a 404, but never a spurious empty document."""
         for query in ("", "?effective") if self.kind == "values" else ("",):
-            answer = self.api.get(self.path(level) + query)
-            if self.allow(answer) and self.lost(answer.json, {}):
-                self.wrong.append(f"{self.kept} was written, {answer.json} read{query}")
+            response = self.api.get(self.build_url(level) + query)
+            if self.check_response(response) and self.is_lost(response.json, {}):
+                self.errors.append(f"wrote {self.last_write} but read {response.json}{query}")
 
     def check(self) -> None:
-        found = self.api.request_ok("GET", self.path("nodes"))
-        assert not self.lost(found, {}), (self, found)
+        document = self.api.request_ok("GET", self.build_url("nodes"))
+        assert not self.is_lost(document, {}), (self, document)
 
 
-class Overrides(Document):
+class OverridesWriter(DocumentWriter):
     kind = "overrides"
 
 
-class Keys(Document):
-    """Sets keys of one document and takes them out again; each is acknowledged for itself."""
+class KeyWriter(DocumentWriter):
+    """Sets and deletes individual keys of one document."""
 
-    def step(self, turn: int) -> None:
-        for level in self.structure.levels():
-            epoch, path = self.structure.epoch, self.path(level)
-            if self.kept is None or self.kept[0] < epoch:
-                # The document may be gone with its place, and it must be there.
-                if self.allow(self.api.put(path, {})):
-                    self.kept = epoch, {}
+    def write_once(self, iteration: int) -> None:
+        for level in self.structure.list_level_names():
+            epoch, path = self.structure.epoch, self.build_url(level)
+            if self.last_write is None or self.last_write[0] < epoch:
+                # Key operations need an existing document, and the structural change may have deleted it.
+                if self.check_response(self.api.put(path, {})):
+                    self.last_write = epoch, {}
                 continue
-            written = dict(self.kept[1])
-            key = f"k{turn % 5}"
-            if key in written:
-                # The place may be gone since: then the document is another's, without the key, or not there.
-                gone = (404, 409) if self.structure.epoch > epoch or self.structure.refusals else ()
-                done = self.allow(self.api.put(f"{path}/keys/delete", [[key]]), *gone)
-                written.pop(key)
+            document = dict(self.last_write[1])
+            key = f"k{iteration % 5}"
+            if key in document:
+                # If the document was deleted in the meantime, either it or the key is missing.
+                extra_statuses = (404, 409) if self.structure.epoch > epoch or self.structure.allowed_statuses else ()
+                succeeded = self.check_response(self.api.put(f"{path}/keys/delete", [[key]]), *extra_statuses)
+                document.pop(key)
             else:
-                done = self.allow(self.api.put(f"{path}/keys/set", [[key, turn]]))
-                written[key] = turn
-            if done:
-                self.kept = self.kept[0], written
+                succeeded = self.check_response(self.api.put(f"{path}/keys/set", [[key, iteration]]))
+                document[key] = iteration
+            if succeeded:
+                self.last_write = self.last_write[0], document
 
 
-class Definitions(Writer):
-    """Makes definitions, writes to them, and deletes every other one."""
+class DefinitionWriter(Writer):
+    """Creates definitions, writes to them, and deletes every second one."""
 
-    def step(self, turn: int) -> None:
+    def write_once(self, iteration: int) -> None:
         epoch = self.structure.epoch
-        listed = self.api.request_ok("GET", "/components")
-        component = next((one["id"] for one in listed if one["name"] == "other"), None)
-        name = f"made-{self.number}-{turn}"
-        made = self.api.post("/resource_definitions", {"name": name, "component_id": component})
-        if not self.allow(made):
+        components = self.api.request_ok("GET", "/components")
+        component_id = next((component["id"] for component in components if component["name"] == "other"), None)
+        name = f"made-{self.number}-{iteration}"
+        response = self.api.post("/resource_definitions", {"name": name, "component_id": component_id})
+        if not self.check_response(response):
             return
-        number = self.id_of(made)
-        self.allow(self.api.put(f"/environments/5/resources/{number}/values", {"turn": turn}))
-        if turn % 2:
-            self.allow(self.api.delete(f"/resource_definitions/{number}"))
+        definition_id = self.get_id(response)
+        self.check_response(self.api.put(f"/environments/5/resources/{definition_id}/values", {"turn": iteration}))
+        if iteration % 2:
+            self.check_response(self.api.delete(f"/resource_definitions/{definition_id}"))
         else:
-            self.kept = epoch, number
+            self.last_write = epoch, definition_id
 
     def check(self) -> None:
-        if self.kept is not None:
-            self.api.request_ok("GET", f"/resource_definitions/{self.kept[1]}")
+        if self.last_write is not None:
+            self.api.request_ok("GET", f"/resource_definitions/{self.last_write[1]}")
 
 
-class Environments(Writer):
-    """Makes environments without an id of a component that others take away, and deletes every other one."""
+class EnvironmentWriter(Writer):
+    """Creates environments with a component that may be deleted concurrently, and deletes every second one."""
 
-    def step(self, turn: int) -> None:
-        made = self.api.post("/environments", {"components": ["fuel"], "hierarchy_levels": ["nodes"]})
-        if not self.allow(made):
+    def write_once(self, iteration: int) -> None:
+        response = self.api.post("/environments", {"components": ["fuel"], "hierarchy_levels": ["nodes"]})
+        if not self.check_response(response):
             return
-        number = self.id_of(made)
-        if turn % 2:
-            self.allow(self.api.delete(f"/environments/{number}"))
+        environment_id = self.get_id(response)
+        if iteration % 2:
+            self.check_response(self.api.delete(f"/environments/{environment_id}"))
         else:
-            self.kept = 0, number
+            self.last_write = 0, environment_id
 
     def check(self) -> None:
-        if self.kept is not None:
-            assert self.api.request_ok("GET", f"/environments/{self.kept[1]}")["hierarchy_levels"] == ["nodes"]
+        if self.last_write is not None:
+            assert self.api.request_ok("GET", f"/environments/{self.last_write[1]}")["hierarchy_levels"] == ["nodes"]
 
 
-WRITERS: list[type[Writer]] = [Document, Document, Overrides, Overrides, Keys, Keys, Definitions, Environments]
+WRITERS: list[type[Writer]] = [
+    DocumentWriter,
+    DocumentWriter,
+    OverridesWriter,
+    OverridesWriter,
+    KeyWriter,
+    KeyWriter,
+    DefinitionWriter,
+    EnvironmentWriter,
+]
 
 
 @pytest.fixture
-def servers(make: Callable[..., Api]) -> list[Api]:
+def servers(make_server: Callable[..., Api]) -> list[Api]:
     """Two servers on one database with environment 5."""
-    found = [make(), make()]
-    found[0].request_ok("POST", "/components", {"name": "fuel", "resource_definitions": DEFINITIONS})
-    found[0].request_ok("POST", "/components", {"name": "other"})
-    found[0].request_ok("POST", "/environments", {"id": 5, "components": ["fuel", "other"], "hierarchy_levels": LEVELS})
-    # Ids that the server gives are above it: none is the 5 that is deleted and made again.
-    found[0].request_ok("POST", "/environments", {"id": 1000, "components": [], "hierarchy_levels": []})
-    return found
+    apis = [make_server(), make_server()]
+    apis[0].request_ok("POST", "/components", {"name": "fuel", "resource_definitions": DEFINITIONS})
+    apis[0].request_ok("POST", "/components", {"name": "other"})
+    apis[0].request_ok("POST", "/environments", {"id": 5, "components": ["fuel", "other"], "hierarchy_levels": LEVELS})
+    # Allocated IDs now start above 1000, so they cannot collide with the recreated environment 5.
+    apis[0].request_ok("POST", "/environments", {"id": 1000, "components": [], "hierarchy_levels": []})
+    return apis
 
 
-def race(structure: Structure, writers: list[Writer], rounds: int) -> None:
-    """Let the structure change so many times while the writers write."""
-    ended = threading.Event()
-    together = threading.Barrier(len(writers) + 1)
+def run_race(structure: StructuralChange, writers: list[Writer], rounds: int) -> None:
+    """Run the structural change ``rounds`` times while the writers are writing."""
+    finished = threading.Event()
+    barrier = threading.Barrier(len(writers) + 1)
 
     def change() -> None:
         try:
-            together.wait(30)
+            barrier.wait(30)
             for _ in range(rounds):
-                structure.turn()
+                structure.run_cycle()
         finally:
-            ended.set()
+            finished.set()
 
     def write(writer: Writer) -> None:
-        together.wait(30)
-        turn = 0
-        while not ended.is_set():
-            turn += 1
-            writer.step(turn)
+        barrier.wait(30)
+        iteration = 0
+        while not finished.is_set():
+            iteration += 1
+            writer.write_once(iteration)
 
     with ThreadPoolExecutor(len(writers) + 1) as pool:
-        for done in [pool.submit(change), *(pool.submit(write, writer) for writer in writers)]:
-            done.result()
+        for future in [pool.submit(change), *(pool.submit(write, writer) for writer in writers)]:
+            future.result()
 
 
-def check_races(kind: type[Structure], servers: list[Api], database_url: str, rounds: int) -> None:
-    structure = kind(servers[0])
-    writers = [made(servers[number % 2], structure, number) for number, made in enumerate(WRITERS)]
-    race(structure, writers, rounds)
-    assert [text for writer in writers for text in writer.wrong] == []
+def check_races(change_class: type[StructuralChange], servers: list[Api], database_url: str, rounds: int) -> None:
+    structure = change_class(servers[0])
+    writers = [writer_class(servers[number % 2], structure, number) for number, writer_class in enumerate(WRITERS)]
+    run_race(structure, writers, rounds)
+    assert [text for writer in writers for text in writer.errors] == []
     for writer in writers:
         writer.check()
-    # What the structure could do before, it can do now; what it takes away is gone, whoever wrote there.
-    taken = structure.epoch
-    structure.turn()
-    if structure.epoch > taken:
+    # The change must still work afterwards, and must delete documents no matter who wrote them.
+    previous_epoch = structure.epoch
+    structure.run_cycle()
+    if structure.epoch > previous_epoch:
         for writer in writers:
-            if isinstance(writer, Document):
-                assert servers[1].request_ok("GET", writer.path("nodes")) == {}
-    assert orphans(database_url) == 0
+            if isinstance(writer, DocumentWriter):
+                assert servers[1].request_ok("GET", writer.build_url("nodes")) == {}
+    assert count_orphaned_documents(database_url) == 0
 
 
-def orphans(url: str) -> int:
-    """Return how many documents lie at levels that their environments don't have."""
+def count_orphaned_documents(url: str) -> int:
+    """Count the documents at levels that their environment does not have."""
     database = Database(url, description="the database")
     documents, levels = schema.documents.name, schema.hierarchy_levels.name
     query = (
@@ -363,54 +384,46 @@ def orphans(url: str) -> int:
         database.close()
 
 
-@pytest.mark.parametrize("kind", STRUCTURES)
-def test_no_acknowledged_write_is_lost(kind: type[Structure], servers: list[Api], database_url: str) -> None:
-    check_races(kind, servers, database_url, SHORT)
+@pytest.mark.parametrize("change_class", STRUCTURAL_CHANGES)
+def test_no_acknowledged_write_is_lost(
+    change_class: type[StructuralChange], servers: list[Api], database_url: str
+) -> None:
+    check_races(change_class, servers, database_url, FEW_ROUNDS)
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("kind", STRUCTURES)
-def test_nor_in_thousands_of_rounds(kind: type[Structure], servers: list[Api], database_url: str) -> None:
-    check_races(kind, servers, database_url, LONG)
+@pytest.mark.parametrize("change_class", STRUCTURAL_CHANGES)
+def test_no_acknowledged_write_is_lost_in_many_rounds(
+    change_class: type[StructuralChange], servers: list[Api], database_url: str
+) -> None:
+    check_races(change_class, servers, database_url, MANY_ROUNDS)
 
 
-def test_every_change_goes_through_the_one_rule() -> None:
-    """``locks`` alone begins transactions, but for the sweep of contents that nothing refers to."""
+def test_all_writes_use_the_locks_module() -> None:
+    """The only other write transaction is the sweep of unused contents."""
     directory = Path(locks.__file__).parent
-    going_around = {
+    writing_modules = {
         path.name for path in directory.glob("*.py") if re.search(r"\.(write|transaction)\(", path.read_text())
     }
-    assert going_around == {"locks.py", "contents.py"}
+    assert writing_modules == {"locks.py", "contents.py"}
 
 
-def at_once(work: Callable[[int], Any], count: int) -> list[Any]:
-    """Return what so many threads that start together came to."""
-    together = threading.Barrier(count)
-
-    def one(number: int) -> Any:
-        together.wait(30)
-        return work(number)
-
-    with ThreadPoolExecutor(count) as pool:
-        return list(pool.map(one, range(count)))
-
-
-def test_environments_without_an_id_never_meet(servers: list[Api]) -> None:
+def test_concurrently_allocated_environment_ids_are_unique(servers: list[Api]) -> None:
     body: dict[str, Any] = {"components": ["fuel"], "hierarchy_levels": ["nodes"]}
-    ids = at_once(lambda number: servers[number % 2].request_ok("POST", "/environments", body)["id"], 20)
+    ids = run_in_threads(lambda number: servers[number % 2].request_ok("POST", "/environments", body)["id"], 20)
     assert sorted(ids) == list(range(1001, 1021))
 
 
-def test_an_environment_against_the_deletion_of_its_component(servers: list[Api]) -> None:
+def test_creating_environments_while_their_component_is_deleted(servers: list[Api]) -> None:
     body: dict[str, Any] = {"components": ["brief"], "hierarchy_levels": ["nodes"]}
-    for _ in range(2 * SHORT):
-        number = servers[0].request_ok("POST", "/components", {"name": "brief"})["id"]
+    for _ in range(2 * FEW_ROUNDS):
+        component_id = servers[0].request_ok("POST", "/components", {"name": "brief"})["id"]
 
-        def work(place: int, path: str = f"/components/{number}") -> int:
-            if place == 0:
+        def work(index: int, path: str = f"/components/{component_id}") -> int:
+            if index == 0:
                 return servers[0].delete(path).status_code
-            return servers[place % 2].post("/environments", body).status_code
+            return servers[index % 2].post("/environments", body).status_code
 
-        deleted, *created = at_once(work, 6)
-        assert deleted == 204
-        assert set(created) <= {201, 404}
+        delete_status, *create_statuses = run_in_threads(work, 6)
+        assert delete_status == 204
+        assert set(create_statuses) <= {201, 404}

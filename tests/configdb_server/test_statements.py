@@ -1,4 +1,4 @@
-"""How many statements a request sends to PostgreSQL: each is a tenth of its time (``docs/decisions/a-put.md``)."""
+"""The number of statements that a request sends to PostgreSQL. Each one costs about a tenth of a PUT's time."""
 
 from __future__ import annotations
 
@@ -17,9 +17,9 @@ def test_a_put_takes_three_statements(cluster: postgresql.Cluster) -> None:
         client = open_client(InProcessTransport(application))
         component = client.create_component("fuel", ["astute"])
         client.create_environment(1, [component.id], ["nodes"])
-        place = 1, (("nodes", "1"),), component.definitions[0].id
-        client.put_values(*place, {"debug": False})
-        sent: list[object] = []
-        event.listen(application.database._engine, "before_cursor_execute", lambda *call: sent.append(call[2]))
-        client.put_values(*place, {"debug": True})
-        assert len(sent) == 3
+        location = 1, (("nodes", "1"),), component.definitions[0].id
+        client.put_values(*location, {"debug": False})
+        statements: list[object] = []
+        event.listen(application.database._engine, "before_cursor_execute", lambda *call: statements.append(call[2]))
+        client.put_values(*location, {"debug": True})
+        assert len(statements) == 3

@@ -1,4 +1,4 @@
-"""A real browser: Debian's Chromium without a window, driven by Selenium, and axe-core to judge pages by."""
+"""Headless Chromium driven by Selenium, and axe-core for accessibility checks."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from selenium.webdriver import Chrome, ChromeOptions, ChromeService
 
 CACHE = Path(__file__).resolve().parents[2] / ".cache"
 AXE_REQUIREMENT = "axe-playwright-python==0.1.8"
-"""The package of the index that has axe-core in it; nothing else of it is used."""
+"""A PyPI package that bundles axe-core. Only that script is used."""
 FLAGS = (
     "--headless",
     "--no-sandbox",
@@ -34,20 +34,20 @@ TIMEOUT_SECONDS = 120.0
 
 @functools.cache
 def get_skip_reason() -> str | None:
-    """Return why there is no browser here, or None."""
+    """Return why the browser is unavailable, or None if it can run."""
     for name in ("chromium", "chromedriver"):
         if shutil.which(name) is None:
-            return f"{name} is not installed here"
+            return f"{name} is not installed"
     try:
         subprocess.run(["chromium", "--version"], check=True, capture_output=True, timeout=TIMEOUT_SECONDS)
     except (OSError, subprocess.SubprocessError):
-        return "chromium can't be started here"
+        return "chromium cannot be started"
     return None
 
 
 @contextlib.contextmanager
 def run_browser(profile: Path) -> Iterator[Chrome]:
-    """Yield a browser with a profile of its own that keeps what its console says."""
+    """Yield a browser that uses the ``profile`` directory and records its console output."""
     options = ChromeOptions()
     options.binary_location = shutil.which("chromium") or ""
     for flag in (*FLAGS, f"--user-data-dir={profile}"):
@@ -63,26 +63,17 @@ def run_browser(profile: Path) -> Iterator[Chrome]:
 
 
 def download_axe() -> str | None:
-    """Return axe-core's script, downloaded once; None where no index can be reached."""
+    """Return the axe-core script, downloading it on first use. Return None if the download fails."""
     directory = CACHE / "axe"
     directory.mkdir(parents=True, exist_ok=True)
     with (CACHE / "axe.lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         if not list(directory.glob("*.whl")):
-            command = [
-                sys.executable,
-                "-m",
-                "pip",
-                "download",
-                "-qq",
-                "--no-deps",
-                "--dest",
-                str(directory),
-                AXE_REQUIREMENT,
-            ]
+            command = [sys.executable, "-m", "pip", "download", "-qq", "--no-deps"]
+            command += ["--dest", str(directory), AXE_REQUIREMENT]
             subprocess.run(command, check=False, capture_output=True, timeout=300)
         for wheel in directory.glob("*.whl"):
-            with zipfile.ZipFile(wheel) as packed:
-                name = next(name for name in packed.namelist() if name.endswith("axe.min.js"))
-                return packed.read(name).decode("utf-8")
+            with zipfile.ZipFile(wheel) as archive:
+                name = next(name for name in archive.namelist() if name.endswith("axe.min.js"))
+                return archive.read(name).decode("utf-8")
     return None

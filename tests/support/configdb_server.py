@@ -1,4 +1,4 @@
-"""Requests to the embedded ConfigDB called without a socket, and places that the tests write to."""
+"""An in-process client for the ConfigDB server, and the document URLs of the sample environment."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ NODE = "/environments/5/cluster/c1/nodes/n1/resources/globals"
 
 
 class TickingClock:
-    """A clock that goes on by a second at each look."""
+    """A clock that advances by one second on every call."""
 
     def __init__(self) -> None:
         self.now = datetime(2026, 11, 29, 12, 0, 0, 123456, tzinfo=UTC)
@@ -27,7 +27,7 @@ class TickingClock:
 
 
 class Api:
-    """Requests to an application called without a socket."""
+    """Sends requests to the WSGI application without a socket."""
 
     def __init__(self, application: ConfigDBApplication) -> None:
         self.application = application
@@ -54,7 +54,15 @@ class Api:
         return self("DELETE", path, **options)
 
     def request_ok(self, method: str, path: str, json: Any = ..., **options: Any) -> Any:
-        """Return the JSON of an answer that must be 2xx."""
-        answer = self(method, path, json, **options)
-        assert answer.status_code < 300, answer.text
-        return answer.json if answer.data else None
+        """Send a request, assert that it succeeds, and return its JSON body."""
+        response = self(method, path, json, **options)
+        assert response.status_code < 300, response.text
+        return response.json if response.data else None
+
+    def create_sample_environment(self) -> None:
+        """Create environment 5 with the levels cluster and nodes, and component ``fuel`` with definitions 1 and 2."""
+        definitions = [{"name": "globals"}, {"name": "override/plugins"}]
+        self.request_ok("POST", "/components", {"name": "fuel", "resource_definitions": definitions})
+        self.request_ok(
+            "POST", "/environments", {"id": 5, "components": ["fuel"], "hierarchy_levels": ["cluster", "nodes"]}
+        )

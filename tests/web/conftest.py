@@ -1,30 +1,28 @@
-"""Both services, plain and with TLS."""
+"""Running services. Both use the same worker, so one is tested with TLS and the other without."""
 
 from __future__ import annotations
 
-import subprocess
 from collections.abc import Iterator
-from pathlib import Path
 
 import pytest
 
-from tests.web.servers import KINDS, Server, serving
+from tests.web.servers import Server, create_certificate, run_service
 
 
 @pytest.fixture(scope="session")
-def certificate(tmp_path_factory: pytest.TempPathFactory) -> tuple[Path, Path]:
-    directory = tmp_path_factory.mktemp("certificate")
-    found = directory / "cert.pem", directory / "key.pem"
-    words = ["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-days", "2", "-subj", "/CN=localhost"]
-    words += ["-out", str(found[0]), "-keyout", str(found[1])]
-    subprocess.run(words, check=True, capture_output=True, timeout=60)
-    return found
+def tls_configdb_server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Server]:
+    directory = tmp_path_factory.mktemp("configdb")
+    with run_service("configdb", directory, create_certificate(directory)) as server:
+        yield server
 
 
-@pytest.fixture(scope="module", params=[(kind, tls) for kind in KINDS for tls in (False, True)], ids=str)
-def server(
-    request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory, certificate: tuple[Path, Path]
-) -> Iterator[Server]:
-    kind, tls = request.param
-    with serving(kind, tmp_path_factory.mktemp("server"), certificate if tls else None) as found:
-        yield found
+@pytest.fixture(scope="session")
+def plain_tenant_server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Server]:
+    with run_service("tenants", tmp_path_factory.mktemp("tenants"), None) as server:
+        yield server
+
+
+@pytest.fixture(params=["tls_configdb_server", "plain_tenant_server"])
+def server(request: pytest.FixtureRequest) -> Server:
+    running_server: Server = request.getfixturevalue(request.param)
+    return running_server

@@ -1,4 +1,4 @@
-"""Both services as processes, and connections to them as raw bytes."""
+"""Runs either service in a subprocess and talks to it with raw bytes."""
 
 from __future__ import annotations
 
@@ -16,12 +16,11 @@ from typing import Any
 
 from tests.support.processes import build_environ
 
-KINDS = ("configdb", "tenants")
-GRACE = 3.0
-WAIT = 30.0
-_RUN = f"""
+GRACE_SECONDS = 2.0
+TIMEOUT_SECONDS = 30.0
+_START_SCRIPT = f"""
 from configdb_sync.web import connections
-connections.TIMEOUTS = connections.ClientTimeouts(grace={GRACE}, linger=1.0)
+connections.TIMEOUTS = connections.ClientTimeouts(grace={GRACE_SECONDS}, linger=1.0)
 from configdb_sync.cli.main import main
 main()
 """
@@ -29,12 +28,12 @@ _ARGUMENTS = {
     "configdb": ("serve", "configdb", "--listen", "127.0.0.1:0", "--workers", "1"),
     "tenants": ("serve", "tenants", "--admin", "127.0.0.1:0", "--workers", "1", "--drivers", "none"),
 }
-_LISTENS = re.compile(r"listens on https?://127\.0\.0\.1:(\d+)")
+_URL_PATTERN = re.compile(r"https?://127\.0\.0\.1:(\d+)")
 
 
 @dataclass(frozen=True)
-class Answer:
-    """An answer; header names in lower case."""
+class Response:
+    """An HTTP response with lowercase header names."""
 
     status: int
     headers: dict[str, str]
@@ -47,7 +46,7 @@ class Answer:
 
 @dataclass(frozen=True)
 class Server:
-    """One running service."""
+    """A running service."""
 
     kind: str
     port: int
@@ -57,77 +56,93 @@ class Server:
 
     @property
     def path(self) -> str:
-        """A resource that needs a token."""
+        """A URL path that requires a token."""
         return "/components" if self.kind == "configdb" else "/v1.0"
 
-    def plain(self) -> socket.socket:
-        return socket.create_connection(("127.0.0.1", self.port), WAIT)
+    def connect_tcp(self) -> socket.socket:
+        return socket.create_connection(("127.0.0.1", self.port), TIMEOUT_SECONDS)
 
     def connect(self) -> socket.socket:
-        plain = self.plain()
+        sock = self.connect_tcp()
         if not self.tls:
-            return plain
+            return sock
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
-        return context.wrap_socket(plain)
+        return context.wrap_socket(sock)
 
     def exchange(self, request: bytes) -> bytes:
-        """Return all that comes for these bytes, up to the server's end."""
-        found = b""
+        """Send raw bytes and return everything that the server sends until it closes the connection."""
         with self.connect() as connection:
             with contextlib.suppress(OSError):
                 connection.sendall(request)
-            with contextlib.suppress(ConnectionResetError, ssl.SSLError):
-                while part := connection.recv(65536):
-                    found += part
-        return found
+            return read_until_closed(connection)
 
-    def get(self, *headers: str, method: str = "GET", body: bytes = b"") -> Answer:
-        lines = [f"{method} {self.path} HTTP/1.1", "Host: x", "Connection: close", f"X-Auth-Token: {self.token}"]
-        found = answers(self.exchange("\r\n".join([*lines, *headers, "", ""]).encode("latin-1") + body))
-        assert len(found) == 1
-        return found[0]
+    def build_head(self, method: str, path: str, *headers: str) -> bytes:
+        """Return the head of an authenticated request."""
+        lines = [f"{method} {path} HTTP/1.1", "Host: x", f"X-Auth-Token: {self.token}", *headers, "", ""]
+        return "\r\n".join(lines).encode("latin-1")
 
-    def check_refused(self, answer: Answer) -> None:
-        """Check that an error has the API's own form."""
-        assert answer.headers["content-type"] == "application/json"
+    def get(self, *headers: str) -> Response:
+        (response,) = parse_responses(self.exchange(self.build_head("GET", self.path, "Connection: close", *headers)))
+        return response
+
+    def assert_error_format(self, response: Response) -> None:
+        """Assert that a response is an error in the service's format."""
+        assert response.headers["content-type"] == "application/json"
         if self.kind == "configdb":
-            assert answer.headers["server-product"].startswith("configdb-sync/")
-            assert answer.json["status"] == answer.status
+            assert response.headers["server-product"].startswith("configdb-sync/")
+            assert response.json["status"] == response.status
         else:
-            error = answer.json["error"]
-            assert error["code"] == answer.status
-            assert error["request_id"] == answer.headers["x-openstack-request-id"]
+            error = response.json["error"]
+            assert error["code"] == response.status
+            assert error["request_id"] == response.headers["x-openstack-request-id"]
 
 
-def answers(content: bytes) -> list[Answer]:
-    """Return the answers that stand one after the other."""
-    found = []
+def read_until_closed(connection: socket.socket) -> bytes:
+    data = b""
+    with contextlib.suppress(ConnectionResetError, ssl.SSLError):
+        while chunk := connection.recv(65536):
+            data += chunk
+    return data
+
+
+def create_certificate(directory: Path) -> tuple[Path, Path]:
+    """Create a self-signed certificate for 127.0.0.1, and return the paths of the certificate and its key."""
+    certificate, key = directory / "cert.pem", directory / "key.pem"
+    command = ["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-days", "2", "-subj", "/CN=localhost"]
+    command += ["-addext", "subjectAltName=IP:127.0.0.1", "-out", str(certificate), "-keyout", str(key)]
+    subprocess.run(command, check=True, capture_output=True, timeout=60)
+    return certificate, key
+
+
+def parse_responses(content: bytes) -> list[Response]:
+    """Parse consecutive HTTP responses."""
+    responses = []
     while content:
         head, _, content = content.partition(b"\r\n\r\n")
-        first, *lines = head.decode("latin-1").split("\r\n")
+        status_line, *lines = head.decode("latin-1").split("\r\n")
         headers = {name.lower(): value for name, _, value in (line.partition(": ") for line in lines)}
         size = int(headers.get("content-length", "0"))
-        found.append(Answer(int(first.split(" ")[1]), headers, content[:size]))
+        responses.append(Response(int(status_line.split(" ")[1]), headers, content[:size]))
         content = content[size:]
-    return found
+    return responses
 
 
 @contextlib.contextmanager
-def serving(kind: str, directory: Path, certificate: tuple[Path, Path] | None, *arguments: str) -> Iterator[Server]:
-    """Yield a running service, that waits for slow clients ``GRACE`` seconds."""
+def run_service(kind: str, directory: Path, certificate: tuple[Path, Path] | None, *arguments: str) -> Iterator[Server]:
+    """Run a service that waits only ``GRACE_SECONDS`` for slow clients."""
     state, log = directory / "state", directory / "log"
-    words = [sys.executable, "-c", _RUN, *_ARGUMENTS[kind], *arguments]
+    command = [sys.executable, "-c", _START_SCRIPT, *_ARGUMENTS[kind], *arguments]
     if certificate is not None:
-        words += ["--tls-cert", str(certificate[0]), "--tls-key", str(certificate[1])]
+        command += ["--tls-cert", str(certificate[0]), "--tls-key", str(certificate[1])]
     with log.open("w") as file:
-        process = subprocess.Popen(words, env=build_environ(state), stdout=subprocess.PIPE, stderr=file, text=True)
+        process = subprocess.Popen(command, env=build_environ(state), stdout=subprocess.PIPE, stderr=file, text=True)
         try:
             assert process.stdout is not None
-            found = _LISTENS.search(process.stdout.readline())
-            assert found is not None, log.read_text()
+            match = _URL_PATTERN.search(process.stdout.readline())
+            assert match is not None, log.read_text()
             token = (state / f"{kind}.token").read_text().strip()
-            yield Server(kind, int(found[1]), certificate is not None, log, token)
+            yield Server(kind, int(match[1]), certificate is not None, log, token)
         finally:
             process.terminate()
-            process.communicate(timeout=WAIT)
+            process.communicate(timeout=TIMEOUT_SECONDS)

@@ -1,4 +1,4 @@
-"""Where a body ends, whatever pieces it comes in (R5)."""
+"""Finding the end of a request body that arrives in arbitrary pieces (R5)."""
 
 from __future__ import annotations
 
@@ -16,27 +16,27 @@ from configdb_sync.web.framing import BodyState, ChunkedBody, FixedLengthBody, i
     rest=st.binary(max_size=20),
     cuts=st.sets(st.integers(0, 400)),
 )
-def test_a_chunked_body_ends_where_it_ends(
+def test_chunked_body_end_is_found_however_it_is_split(
     chunks: list[bytes], trailer: bytes, extension: bytes, rest: bytes, cuts: set[int]
 ) -> None:
-    whole = b"".join(b"%x%s\r\n%s\r\n" % (len(chunk), extension, chunk) for chunk in chunks)
-    whole += b"0\r\n" + trailer + b"\r\n"
+    encoded_body = b"".join(b"%x%s\r\n%s\r\n" % (len(chunk), extension, chunk) for chunk in chunks)
+    encoded_body += b"0\r\n" + trailer + b"\r\n"
     body = ChunkedBody(10_000)
     for cut in sorted(cuts):
-        if cut < len(whole):
-            assert body.scan(bytearray(whole[:cut])) is BodyState.INCOMPLETE
-    assert body.scan(bytearray(whole + rest)) is BodyState.COMPLETE
-    assert body.end == len(whole)
+        if cut < len(encoded_body):
+            assert body.scan(bytearray(encoded_body[:cut])) is BodyState.INCOMPLETE
+    assert body.scan(bytearray(encoded_body + rest)) is BodyState.COMPLETE
+    assert body.end == len(encoded_body)
 
 
 @pytest.mark.parametrize(
     "content", [b"zz\r\n", b"\r\n", b"-1\r\n", b"+1\r\n1\r\n", b"0x1\r\n", b"1\r\n12\r\n", b"1" * 9000, b"1 1\r\n"]
 )
-def test_broken_chunks(content: bytes) -> None:
+def test_malformed_chunks_are_detected(content: bytes) -> None:
     assert ChunkedBody(10_000).scan(content) is BodyState.MALFORMED
 
 
-def test_what_is_longer_than_the_limit_is_not_waited_for() -> None:
+def test_oversized_body_is_detected_before_it_arrives() -> None:
     assert FixedLengthBody(11, 10).scan(b"") is BodyState.TOO_LARGE
     assert ChunkedBody(10).scan(b"b\r\n") is BodyState.TOO_LARGE
     assert ChunkedBody(10).scan(b"5\r\n12345\r\n6\r\n") is BodyState.TOO_LARGE
@@ -44,12 +44,12 @@ def test_what_is_longer_than_the_limit_is_not_waited_for() -> None:
 
 
 @pytest.mark.parametrize("start", [b"", b"\r\n", b"GET", b"\r\nGET / HTTP/1.1\r\n", b"GET / HTTP/1.1\r\nX: \xff"])
-def test_a_start_that_may_become_a_request(start: bytes) -> None:
+def test_incomplete_head_may_still_be_valid(start: bytes) -> None:
     assert not is_invalid_head(start, 1000)
 
 
 @pytest.mark.parametrize(
     "start", [b"\n", b"GET / HTTP/1.1\n", b"\x16\x03", b"G\xff", b"GET / HTTP/1.1\r\n" + b"x" * 999]
 )
-def test_a_start_that_may_not(start: bytes) -> None:
+def test_invalid_head_is_detected_early(start: bytes) -> None:
     assert is_invalid_head(start, 1000)

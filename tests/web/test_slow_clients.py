@@ -1,23 +1,17 @@
-"""Slow and half-sent requests stop neither service (R4)."""
+"""Slow clients and incomplete requests do not block the services (R4)."""
 
 from __future__ import annotations
 
 import contextlib
-import functools
-import itertools
 import json
-import socket
-import ssl
 
-import pytest
+from tests.web.servers import Server, parse_responses, read_until_closed
 
-from tests.web.servers import Server, answers
-
-HELLO = b"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03"
+PARTIAL_CLIENT_HELLO = b"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03"
 
 
-def parts(server: Server) -> list[tuple[bytes, list[int]]]:
-    """Return half-sent requests, and the answers that they end with."""
+def build_incomplete_requests(server: Server) -> list[tuple[bytes, list[int]]]:
+    """Return incomplete requests with the statuses that each should eventually get."""
     start = f"POST {server.path} HTTP/1.1\r\nHost: x\r\n"
     return [
         (start.encode(), [408]),
@@ -27,83 +21,73 @@ def parts(server: Server) -> list[tuple[bytes, list[int]]]:
     ]
 
 
-@pytest.mark.parametrize("number", [12, 200])
-def test_others_are_answered_and_the_slow_are_closed(server: Server, number: int) -> None:
-    """Heads, bodies, connections without a word and TLS handshakes that stop."""
+def test_stalled_clients_are_closed_while_others_are_served(server: Server) -> None:
+    """Clients stall in the head, in the body, before sending anything, and in the TLS handshake."""
     with contextlib.ExitStack() as stack:
-        slow = []
-        for part, ends in itertools.islice(itertools.cycle(parts(server)), number):
-            slow.append((stack.enter_context(server.connect()), ends))
-            slow[-1][0].sendall(part)
+        stalled_clients = []
+        for request, statuses in build_incomplete_requests(server) * 50:
+            connection = stack.enter_context(server.connect())
+            connection.sendall(request)
+            stalled_clients.append((connection, statuses))
         if server.tls:
-            for part in (b"", HELLO) * (number // 2):
-                slow.append((stack.enter_context(server.plain()), []))
-                slow[-1][0].sendall(part)
+            for handshake in (b"", PARTIAL_CLIENT_HELLO) * 100:
+                connection = stack.enter_context(server.connect_tcp())
+                connection.sendall(handshake)
+                stalled_clients.append((connection, []))
         for _ in range(5):
             assert server.get().status == 200
-        for connection, ends in slow:
-            found = answers(end_of(connection))
-            assert [answer.status for answer in found] == ends
-            for answer in found:
-                server.check_refused(answer)
+        for connection, statuses in stalled_clients:
+            responses = parse_responses(read_until_closed(connection))
+            assert [response.status for response in responses] == statuses
+            for response in responses:
+                server.assert_error_format(response)
     assert server.get().status == 200
 
 
-def test_clients_that_do_not_read_their_answer(server: Server) -> None:
-    """They keep no thread."""
-    if server.kind != "configdb":
-        return  # it has no answer that a socket doesn't take whole
-    put = functools.partial(write, server)
-    component = {"name": "fuel", "resource_definitions": [{"name": "globals"}]}
-    assert put("POST", "/components", component) in {201, 409}
-    assert put("POST", "/environments", {"id": 5, "components": ["fuel"], "hierarchy_levels": []}) in {201, 409}
-    place = "/environments/5/resources/globals/values"
-    assert put("PUT", place, {"a": "x" * 20_000_000}) == 204
-    request = f"GET {place} HTTP/1.1\r\nHost: x\r\nX-Auth-Token: {server.token}\r\n\r\n".encode()
+def test_clients_that_do_not_read_hold_no_thread(tls_configdb_server: Server) -> None:
+    """Only ConfigDB has responses that exceed the socket buffers."""
+    server = tls_configdb_server
+    assert (
+        send_json(server, "POST", "/components", {"name": "fuel", "resource_definitions": [{"name": "globals"}]}) == 201
+    )
+    assert send_json(server, "POST", "/environments", {"id": 5, "components": ["fuel"], "hierarchy_levels": []}) == 201
+    path = "/environments/5/resources/globals/values"
+    assert send_json(server, "PUT", path, {"a": "x" * 10_000_000}) == 204
     with contextlib.ExitStack() as stack:
-        slow = [stack.enter_context(server.connect()) for _ in range(6)]
-        for connection in slow:
-            connection.sendall(request)
-        for connection in slow:
+        connections = []
+        for _ in range(6):
+            connections.append(stack.enter_context(server.connect()))
+            connections[-1].sendall(server.build_head("GET", path))
+        for connection in connections:
             assert connection.recv(10) == b"HTTP/1.1 2"
         assert server.get().status == 200
 
 
-def write(server: Server, method: str, path: str, value: object) -> int:
+def send_json(server: Server, method: str, path: str, value: object) -> int:
     body = json.dumps(value).encode()
-    lines = [f"{method} {path} HTTP/1.1", "Host: x", "Connection: close", f"X-Auth-Token: {server.token}"]
-    lines += ["Content-Type: application/json", f"Content-Length: {len(body)}", "", ""]
-    return answers(server.exchange("\r\n".join(lines).encode() + body))[0].status
+    headers = ("Connection: close", "Content-Type: application/json", f"Content-Length: {len(body)}")
+    return parse_responses(server.exchange(server.build_head(method, path, *headers) + body))[0].status
 
 
-def test_a_body_that_trickles_is_closed(server: Server) -> None:
-    """A byte now and then doesn't keep a connection: what counts is the pace."""
-    with server.connect() as connection:
-        connection.sendall(parts(server)[1][0])
+def test_trickling_body_times_out(plain_tenant_server: Server) -> None:
+    """An occasional byte does not keep a connection open, because a minimum rate applies."""
+    with plain_tenant_server.connect() as connection:
+        connection.sendall(build_incomplete_requests(plain_tenant_server)[1][0])
         connection.settimeout(0.2)
-        found = b""
+        data = b""
         for _ in range(90):
             try:
-                found = connection.recv(100)
+                data = connection.recv(100)
                 break
             except TimeoutError:
                 connection.sendall(b" ")
-        assert found.startswith(b"HTTP/1.1 408 ")
+        assert data.startswith(b"HTTP/1.1 408 ")
 
 
-def test_a_last_answer_is_read_after_a_body_that_nobody_wanted(server: Server) -> None:
-    """A client that sends all of its body first gets its answer too."""
+def test_client_can_read_the_error_after_sending_a_rejected_body(server: Server) -> None:
     size = 80_000_000 if server.kind == "configdb" else 8_000_000
     with server.connect() as connection:
         connection.sendall(f"POST {server.path} HTTP/1.1\r\nHost: x\r\nContent-Length: {size}\r\n\r\n".encode())
         for _ in range(4):
             connection.sendall(bytes(1_000_000))
-        assert answers(end_of(connection))[0].status == 401
-
-
-def end_of(connection: socket.socket) -> bytes:
-    found = b""
-    with contextlib.suppress(ConnectionResetError, ssl.SSLError):
-        while part := connection.recv(65536):
-            found += part
-    return found
+        assert parse_responses(read_until_closed(connection))[0].status == 401

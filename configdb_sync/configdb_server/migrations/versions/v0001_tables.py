@@ -1,4 +1,4 @@
-"""The tables: components, definitions, environments, documents, their contents and versions."""
+"""Create the tables for components, definitions, environments, documents, contents and versions."""
 
 from __future__ import annotations
 
@@ -21,9 +21,9 @@ def _build_id_column() -> sa.Column[int]:
     return sa.Column("id", _build_id_type(), primary_key=True)
 
 
-def _build_environment_column(**more: Any) -> sa.Column[int]:
+def _build_environment_column(**options: Any) -> sa.Column[int]:
     target = sa.ForeignKey("environments.id", ondelete="CASCADE")
-    return sa.Column("environment_id", sa.BigInteger, target, nullable=False, **more)
+    return sa.Column("environment_id", sa.BigInteger, target, nullable=False, **options)
 
 
 def _build_foreign_key(target: str) -> sa.ForeignKey:
@@ -35,7 +35,7 @@ def _build_text_column(name: str) -> sa.Column[str]:
 
 
 def upgrade() -> None:
-    """Make all tables in an empty database."""
+    """Create all tables."""
     op.create_table(
         "components",
         _build_id_column(),
@@ -78,7 +78,7 @@ def _create_document_tables() -> None:
         sa.Column("key_digests", sa.LargeBinary, nullable=False),
     )
     if op.get_bind().dialect.name == "postgresql":
-        # They are compressed already; without this PostgreSQL tries again at each write.
+        # These columns are already compressed, so stop PostgreSQL from trying again on every write.
         for column in ("body", "key_digests"):
             op.execute(f"ALTER TABLE contents ALTER COLUMN {column} SET STORAGE EXTERNAL")
     op.create_table(

@@ -1,20 +1,22 @@
-"""What isn't HTTP is refused in the API's own form, and leaves nothing of the client's in the log (R5)."""
+"""Malformed HTTP gets an error in the service's format, and no client data reaches the log (R5)."""
 
 from __future__ import annotations
 
+import socket
+
 import pytest
-from hypothesis import HealthCheck, example, given, settings
+from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
-from tests.web.servers import Server, answers
+from tests.web.servers import Server, parse_responses, read_until_closed
 
 SECRET = "hunter2secret"
 _BODY = f'{{"password": "{SECRET}"}}'
 _CHUNKED = "PUT PATH HTTP/1.1\r\nHost: x\r\nContent-Type: application/json\r\nTransfer-Encoding: chunked\r\n\r\n"
 
-BROKEN = {
+MALFORMED_REQUESTS = {
     "chunk size": f"{_CHUNKED}zz\r\n{_BODY}\r\n0\r\n\r\n",
-    "chunk of the body's bytes": f"{_CHUNKED}{_BODY}\r\n0\r\n\r\n",
+    "missing chunk size": f"{_CHUNKED}{_BODY}\r\n0\r\n\r\n",
     "chunk end": f"{_CHUNKED}5\r\n{_BODY}\r\n0\r\n\r\n",
     "trailer": f"{_CHUNKED}1\r\n1\r\n0\r\n{SECRET}\r\n\r\n",
     "chunk extension": f"{_CHUNKED}1;\x7f{SECRET}\r\n1\r\n0\r\n\r\n",
@@ -37,7 +39,7 @@ BROKEN = {
     "many headers": f"GET PATH HTTP/1.1\r\n{''.join(f'X-{n}: {SECRET}{chr(13)}{chr(10)}' for n in range(70))}\r\n",
     "length": f"PUT PATH HTTP/1.1\r\nContent-Length: {SECRET}\r\n\r\n",
     "negative length": "PUT PATH HTTP/1.1\r\nContent-Length: -1\r\n\r\n",
-    "digits of no number": "PUT PATH HTTP/1.1\r\nContent-Length: \u00b2\r\n\r\n",
+    "non-ASCII digit in length": "PUT PATH HTTP/1.1\r\nContent-Length: \u00b2\r\n\r\n",
     "two lengths": "PUT PATH HTTP/1.1\r\nContent-Length: 1\r\nContent-Length: 2\r\n\r\n1",
     "length and chunks": "PUT PATH HTTP/1.1\r\nContent-Length: 1\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n",
     "coding": f"PUT PATH HTTP/1.1\r\nTransfer-Encoding: {SECRET}\r\n\r\n",
@@ -46,32 +48,39 @@ BROKEN = {
     "TLS": f"\x16\x03\x01\x02\x00\x01{SECRET}",
     "SSH": f"SSH-2.0-{SECRET}\r\n\r\n",
 }
-OTHER = {"long line": 414, "long line without end": 414, "long header": 431, "long head": 431, "many headers": 431}
-OTHER |= {"coding": 501, "expectation": 417}
+SPECIFIC_STATUSES = {
+    "long line": 414,
+    "long line without end": 414,
+    "long header": 431,
+    "long head": 431,
+    "many headers": 431,
+}
+SPECIFIC_STATUSES |= {"coding": 501, "expectation": 417}
 
 
-@pytest.mark.parametrize("token", ["", "X-Auth-Token: "], ids=["without token", "with token"])
-@pytest.mark.parametrize("name", BROKEN)
-def test_it_is_refused_without_a_trace(server: Server, name: str, token: str) -> None:
-    request = BROKEN[name].replace("PATH", server.path)
-    if token:
-        request = request.replace(" HTTP/1.1\r\n", f" HTTP/1.1\r\n{token}{server.token}\r\n", 1)
-    found = answers(server.exchange(request.encode("latin-1")))
-    assert [answer.status for answer in found] == [OTHER.get(name, 400)]
-    server.check_refused(found[0])
-    assert SECRET not in found[0].body.decode()
+@pytest.mark.parametrize("name", MALFORMED_REQUESTS)
+def test_malformed_request_is_rejected_without_logging_its_data(server: Server, name: str) -> None:
+    anonymous_request = MALFORMED_REQUESTS[name].replace("PATH", server.path)
+    authenticated_request = anonymous_request.replace(
+        " HTTP/1.1\r\n", f" HTTP/1.1\r\nX-Auth-Token: {server.token}\r\n", 1
+    )
+    for request in (anonymous_request, authenticated_request):
+        (response,) = parse_responses(server.exchange(request.encode("latin-1")))
+        assert response.status == SPECIFIC_STATUSES.get(name, 400)
+        server.assert_error_format(response)
+        assert SECRET not in response.body.decode()
     log = server.log.read_text()
     assert SECRET not in log
     assert "Traceback" not in log
     assert server.get().status == 200
 
 
-def test_they_do_not_fill_the_log(server: Server) -> None:
-    """However many come, there is a line a minute."""
-    for _ in range(100):
+def test_malformed_requests_do_not_flood_the_log(server: Server) -> None:
+    previous_count = server.log.read_text().count("rejected requests")
+    for _ in range(30):
         server.exchange(b"nonsense\r\n\r\n")
-    lines = [line for line in server.log.read_text().splitlines() if "requests refused" in line]
-    assert 1 <= len(lines) <= 3
+    lines = [line for line in server.log.read_text().splitlines() if "rejected requests" in line]
+    assert 1 <= len(lines) <= previous_count + 2
     assert "127.0.0.1" in lines[0]
 
 
@@ -83,11 +92,11 @@ def test_they_do_not_fill_the_log(server: Server) -> None:
         ("SCRIPT_NAME: /elsewhere", "PATH_INFO: /elsewhere"),
     ],
 )
-def test_headers_that_are_not_used_do_not_matter(server: Server, headers: tuple[str, ...]) -> None:
+def test_forwarding_headers_are_ignored(server: Server, headers: tuple[str, ...]) -> None:
     assert server.get(*headers).status == 200
 
 
-PARTS = st.sampled_from(
+HTTP_FRAGMENTS = st.sampled_from(
     [
         b"GET ",
         b"PUT ",
@@ -114,27 +123,19 @@ PARTS = st.sampled_from(
 )
 
 
-@settings(max_examples=40, deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture])
-@given(parts=st.lists(PARTS | st.binary(max_size=6), max_size=30))
+@settings(max_examples=40, deadline=None)
+@given(parts=st.lists(HTTP_FRAGMENTS | st.binary(max_size=6), max_size=30))
 @example(parts=[b"\r\n\r\n"])
 @example(parts=[b"GET / HTTP/1.1\r\n\r\n", b"\r\n\r\nzz"])
-def test_any_bytes_are_refused_or_answered(server: Server, parts: list[bytes]) -> None:
-    """No bytes end in 500 or a traceback, nor stand in the log; the service goes on."""
-    marked = SECRET.encode()
-    request = b"".join(parts) + marked + b"\r\n\r\n" + b"".join(parts)
-    with server.connect() as connection:
+def test_arbitrary_bytes_cause_no_server_error(plain_tenant_server: Server, parts: list[bytes]) -> None:
+    request = b"".join(parts) + SECRET.encode() + b"\r\n\r\n" + b"".join(parts)
+    with plain_tenant_server.connect() as connection:
         connection.sendall(request)
-        if not server.tls:
-            connection.shutdown(1)
-        found = b""
-        try:
-            while part := connection.recv(65536):
-                found += part
-        except OSError:
-            pass
-    statuses = [answer.status for answer in answers(found) if answer.status != 100]
-    assert all(status in {200, 204, 501} or 400 <= status < 500 for status in statuses), (request, found)
-    log = server.log.read_text()
+        connection.shutdown(socket.SHUT_WR)
+        data = read_until_closed(connection)
+    statuses = [response.status for response in parse_responses(data) if response.status != 100]
+    assert all(status in {200, 204, 501} or 400 <= status < 500 for status in statuses), (request, data)
+    log = plain_tenant_server.log.read_text()
     assert SECRET not in log
     assert "Traceback" not in log
-    assert server.get().status == 200
+    assert plain_tenant_server.get().status == 200

@@ -1,0 +1,38 @@
+"""Helpers shared by the ConfigDB server tests."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from typing import Any
+
+from werkzeug.test import TestResponse
+
+from configdb_sync import __version__
+
+
+def assert_error(response: TestResponse, status: int) -> dict[str, Any]:
+    """Assert that a response is an error in the API's format, and return its body."""
+    assert response.status_code == status, response.text
+    assert response.content_type == "application/json"
+    body = response.json
+    assert isinstance(body, dict)
+    assert set(body) == {"msg", "message", "status"}
+    assert body["msg"] == body["message"]
+    assert body["status"] == status
+    assert response.text.endswith("}\n")
+    assert response.headers["Server-Product"] == f"configdb-sync/{__version__}"
+    return body
+
+
+def run_in_threads(work: Callable[[int], Any], count: int) -> list[Any]:
+    """Call ``work(index)`` in ``count`` threads that start at the same time, and return the results."""
+    barrier = threading.Barrier(count)
+
+    def wait_and_work(index: int) -> Any:
+        barrier.wait(30)
+        return work(index)
+
+    with ThreadPoolExecutor(count) as pool:
+        return list(pool.map(wait_and_work, range(count)))

@@ -1,0 +1,64 @@
+"""The health check and the metrics endpoint (U29)."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any
+
+import pytest
+
+from configdb_sync.configdb_server.app import MetricsSource
+from configdb_sync.configdb_server.schema import DatabaseOutageError
+from configdb_sync.errors import StateError
+from configdb_sync.web.access import TokenAccess
+from tests.configdb_server.conftest import MakeServer
+
+TOKEN, METRICS_TOKEN = "CANARY-token-of-16", "CANARY-metrics-token"
+
+
+@pytest.fixture
+def backend() -> str:
+    return "sqlite"
+
+
+def test_health_check_needs_no_token(make_server: MakeServer, monkeypatch: pytest.MonkeyPatch) -> None:
+    api = make_server(access=TokenAccess(TOKEN))
+    response = api.get("/healthz")
+    assert (response.status_code, response.json) == (200, {"status": "ok"})
+    assert api("HEAD", "/healthz").status_code == 200
+    assert api.post("/healthz", {}).status_code == 405
+    assert api.get("/environments").status_code == 401
+
+    def fail(_: Callable[[Any], Any]) -> None:
+        raise DatabaseOutageError("the server's database is unavailable", status=503)
+
+    monkeypatch.setattr(api.application.database, "read", fail)
+    assert api.get("/healthz").status_code == 503
+
+
+def test_metrics_accept_the_service_token_or_the_metrics_token(make_server: MakeServer) -> None:
+    api = make_server(
+        access=TokenAccess(TOKEN), gauges=MetricsSource(lambda: b"configdb_sync_nodes 3\n", METRICS_TOKEN)
+    )
+    for token in (TOKEN, METRICS_TOKEN):
+        response = api.get("/metrics", headers={"Authorization": f"Bearer {token}"})
+        assert (response.status_code, response.text) == (200, "configdb_sync_nodes 3\n")
+        assert response.headers["Content-Type"].startswith("text/plain; version=0.0.4")
+    assert api.get("/metrics").status_code == 401
+    assert api.get("/metrics", headers={"X-Auth-Token": "x"}).status_code == 401
+    assert api.get("/environments", headers={"X-Auth-Token": METRICS_TOKEN}).status_code == 401
+
+
+def test_empty_token_does_not_match_a_missing_metrics_token(make_server: MakeServer) -> None:
+    api = make_server(access=TokenAccess(TOKEN), gauges=MetricsSource(lambda: b""))
+    assert api.get("/metrics", headers={"X-Auth-Token": ""}).status_code == 401
+    assert make_server(access=TokenAccess(TOKEN)).get("/metrics").status_code == 404
+
+
+def test_run_database_outage_returns_503_without_details(make_server: MakeServer) -> None:
+    def fail() -> bytes:
+        raise StateError("CANARY: /var/lib is unavailable", "a hint")
+
+    response = make_server(gauges=MetricsSource(fail)).get("/metrics")
+    assert response.status_code == 503
+    assert "CANARY" not in response.text
