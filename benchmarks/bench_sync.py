@@ -65,7 +65,7 @@ def _measure_idle_sync(directory: Path, node_count: int, rounds: int) -> Iterato
     def time_sync(state_name: str) -> float:
         # The report's own duration excludes the start of the interpreter.
         output = subprocess.check_output([*CLI, "sync", *_build_options(directory, state_name), "-q", "-f", "json"])
-        return float(json.loads(output)["seconds"])
+        return float(json.loads(output)["duration_seconds"])
 
     pairs = []
     for round_number in range(rounds):

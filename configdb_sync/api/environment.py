@@ -97,7 +97,6 @@ class Environment:
         role: Names | None = None,
         accept: Side | None = None,
         digest: str | None = None,
-        force: str | None = None,
         stage: Stage | None = None,
         run_id: str | None = None,
         listener: ProgressListener | None = None,
@@ -109,21 +108,20 @@ class Environment:
         In addition to the arguments of ``plan``:
 
         - ``digest``: apply exactly the plan with this digest, or nothing.
-        - ``force``: also apply the unsafe changes with this digest.
         - ``stage``: run as this task of a Fuel deployment (F5).
         - ``run_id``: an ID that no earlier run had. By default a new one is generated.
         - ``on_note``: receives a line of text about nodes that are skipped because they are in another environment.
         - ``supervise``: returns a context manager that encloses the run, such as a watchdog.
 
         Raises what ``plan`` raises, ``BusyError`` if another run keeps the environment locked, and
-        ``PlanChangedError`` or ``UnsafeError`` if a digest does not match. Once work on the nodes has begun, failures
+        ``PlanChangedError`` if the digest does not match. Once work on the nodes has begun, failures
         are reported instead of raised: check ``Report.exit``.
         """
         from configdb_sync.api import runs
 
         session = replace(self.session, run_id=run_id or generate_run_id())
         options = runs.build_options(session.settings, self.id, accept=accept)
-        options = replace(options, plan_digest=digest, allowed_unsafe=force, stage=stage)
+        options = replace(options, plan_digest=digest, stage=stage)
         selection = parse_selection(node, role)
         job = runs.SyncJob(session, options)
         with (

@@ -44,15 +44,15 @@ class PrintableReport(Report):
     """A report whose ``str`` is what ``configdb-sync sync`` prints."""
 
     def __str__(self) -> str:
-        return "\n".join(render_report_text(self))
+        return "\n".join(render_report_text(self, brief=True))
 
 
 def build_options(settings: Settings, environment_id: int, *, accept: str | None = None) -> RunOptions:
     """Return validated run options; see ``Environment.plan`` for the arguments. Raises ``SettingsError``."""
     if environment_id == 0:
-        raise SettingsError("environment 0 has no nodes", hint="give the ID of a Fuel environment")
+        raise SettingsError("environment 0 has no nodes", hint="use the ID of a Fuel environment")
     if accept not in _ACCEPT:
-        raise SettingsError(f"accept is {accept!r}", hint="give 'node' or 'configdb'")
+        raise SettingsError(f"`accept` has the invalid value {accept!r}", hint="use 'node' or 'configdb'")
     options = RunOptions(
         environment=environment_id,
         tenant=settings.tenant,
@@ -71,7 +71,7 @@ def check_source(session: Session, source: str | Path | None, options: RunOption
     if source is None:
         source = find_last_source(session, options.environment)
     if source == NAILGUN:
-        raise SettingsError("a sync from Nailgun writes to no node", hint="give --from mcollective or --from DIR")
+        raise SettingsError("a sync from Nailgun writes to no node", hint="set `source` to mcollective or a directory")
     with open_source(session, source, options) as node_source:
         node_source.nodes.list_ids()
 
@@ -116,7 +116,7 @@ class _NullListener:
     def on_start(self, nodes: int) -> None:
         """Ignore the start of the run."""
 
-    def on_node_done(self, node: str, problems: int) -> None:
+    def on_node_done(self, node: str, problems: int, *, has_changes: bool) -> None:
         """Ignore the finished node."""
 
 
@@ -140,7 +140,7 @@ class SyncJob:
         """Lock the environment, sync it and store the report. Raises what ``RunSession.sync`` raises."""
         session, settings = self._session, self._session.settings
         self.statuses = run.statuses
-        about = RunInfo(
+        run_info = RunInfo(
             id=session.run_id,
             environment=self._options.environment,
             source=run.nodes.location,
@@ -150,7 +150,7 @@ class SyncJob:
             stage=self._stage_name,
         )
         self._run_session = RunSession(
-            run, about, session.state.path, self.deadline, self._progress, settings.wait, settings.keep_runs
+            run, run_info, session.state.path, self.deadline, self._progress, settings.wait, settings.keep_runs
         )
         return self._run_session.sync()
 

@@ -7,7 +7,7 @@ import re
 import socket
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, closing, contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -21,7 +21,8 @@ from configdb_sync.nodes.selection import SelectedNodes
 from configdb_sync.settings.loader import Settings
 from configdb_sync.store.runs import RunStore
 from configdb_sync.sync.deployment import format_note
-from configdb_sync.sync.node_work import UploadSource
+from configdb_sync.sync.file_source import FileSource
+from configdb_sync.sync.node_work import DocumentSource
 from configdb_sync.sync.run_options import RunOptions
 
 if TYPE_CHECKING:
@@ -38,11 +39,11 @@ NAILGUN = "nailgun"
 
 @dataclass(frozen=True)
 class NodeSource:
-    """The nodes, what Nailgun knows about them, and where documents come from if not from the nodes' own files."""
+    """The nodes, what Nailgun knows about them, and the source of their documents."""
 
     nodes: Nodes
     roster: Roster | None = None
-    source: UploadSource | None = None
+    source: DocumentSource = field(default_factory=FileSource)
 
 
 def find_last_source(session: Session, environment_id: int) -> str | Path:

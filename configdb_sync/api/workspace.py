@@ -14,6 +14,7 @@ from configdb_sync.common.clock import Clock
 from configdb_sync.errors import SettingsError
 from configdb_sync.settings import parsers
 from configdb_sync.settings.loader import MAX_ENVIRONMENT_ID, check_setting_names
+from configdb_sync.store.approvals import Approvals
 from configdb_sync.store.runs import RunStore
 
 
@@ -94,6 +95,15 @@ class Workspace:
         session = self.session.for_environment(environment_id)
         self._sessions.append(session)
         return Environment(environment_id, session, source)
+
+    def approve(self, digest: str) -> int | None:
+        """Let the next sync that finds exactly the unsafe changes with this digest apply them, once (F5).
+
+        ``digest`` is the ``unsafe_digest`` of a plan or report. Return the number of changes, or None if no sync has
+        withheld them yet. Raises ``UnsafeError`` if the digest is malformed.
+        """
+        with closing(self.session.open_database()) as database:
+            return Approvals(database, self.session.clock).approve(digest, self.session.author)
 
     def list_environment_ids(self) -> list[int]:
         """Return the sorted IDs of the environments that are in ConfigDB or were synced. Raises ``ConfigDBError``."""

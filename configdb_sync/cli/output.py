@@ -65,8 +65,13 @@ def output_option(output_type: Any, *, formats: Sequence[str] = ("text", *DATA_F
 
 def show_json(output: Any, output_format: str = "json") -> None:
     """Print a command's output as a JSON or YAML object, with the ``version`` of the output format."""
+    click.echo(format_json(output, output_format))
+
+
+def format_json(output: Any, output_format: str = "json") -> str:
+    """Return the text that ``show_json`` prints."""
     fields = {"version": OUTPUT_VERSION, **msgspec.to_builtins(output)}
-    click.echo(typed.render(fields, "yaml") if output_format == "yaml" else json.dumps(fields, indent=2))
+    return typed.render(fields, "yaml") if output_format == "yaml" else json.dumps(fields, indent=2)
 
 
 def show_lines(lines: Iterable[str], *, color: bool = True) -> None:
@@ -109,6 +114,7 @@ class LineProgress:
         self._total = 0
         self._done_count = 0
         self._last_step = 0
+        self._is_idle = True
 
     def __enter__(self) -> Self:
         return self
@@ -120,10 +126,11 @@ class LineProgress:
         """Reset the count for a run on this many nodes."""
         self._total, self._done_count, self._last_step = nodes, 0, 0
 
-    def on_node_done(self, node: str, problems: int) -> None:
-        """Print a line for every tenth of the nodes, and for every node with problems."""
+    def on_node_done(self, node: str, problems: int, *, has_changes: bool) -> None:
+        """Print a line for every node with problems and, unless the run is idle so far, every tenth of the nodes."""
         self._done_count += 1
-        if self._quiet:
+        self._is_idle = self._is_idle and not problems and not has_changes
+        if self._quiet or self._is_idle:
             return
         if problems:
             print(f"node {node}: {problems} problem{'s' if problems > 1 else ''}", file=sys.stderr)
@@ -179,7 +186,7 @@ class BarProgress:
             self._bar.remove_task(self._task)
         self._task = self._bar.add_task("nodes", total=nodes)
 
-    def on_node_done(self, node: str, problems: int) -> None:
+    def on_node_done(self, node: str, problems: int, *, has_changes: bool) -> None:
         """Advance the bar."""
         self._failed_count += bool(problems)
         if self._task is not None:

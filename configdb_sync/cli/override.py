@@ -77,7 +77,7 @@ def _with_change_options(change_rules: Callable[..., ChangeResult]) -> Callable[
         env.check_source()
         exit_code = show_result(change_rules(env, **options), syncing=True)
         click.echo()
-        return execution.sync(env, execution.ResultWriter("text", None, brief=True)) or exit_code
+        return execution.sync(env, execution.ResultWriter(brief=True)) or exit_code
 
     return run
 

@@ -1,124 +1,135 @@
-"""``configdb-sync plan`` and ``sync``; ``execution`` carries them out."""
+"""The commands ``plan``, ``sync`` and ``approve``."""
 
 from __future__ import annotations
 
 import functools
 from collections.abc import Callable
-from contextlib import closing
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
 
+from configdb_sync.api.environment import Environment, Side
+from configdb_sync.api.session import Session
+from configdb_sync.api.workspace import Workspace
+from configdb_sync.cli import execution
+from configdb_sync.cli.execution import DeploymentTask, ResultWriter
 from configdb_sync.cli.help import command
 from configdb_sync.cli.options import (
     PLAN_SETTINGS,
     SYNC_SETTINGS,
     file_option,
-    format_option,
     selection_options,
     with_environment,
     with_session,
 )
-from configdb_sync.common.clock import SystemClock
+from configdb_sync.cli.output import create_progress, output_option
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.errors import SettingsError
+from configdb_sync.store.approvals import APPROVAL_LIFETIME_RUNS
+from configdb_sync.sync.render.outputs import PlanOutput, ReportOutput
+from configdb_sync.sync.render.wording import format_count
+from configdb_sync.sync.report import get_plan_exit_code
+from configdb_sync.sync.run_options import Stage
 
-if TYPE_CHECKING:
-    from configdb_sync.api.environment import Environment, Side
-    from configdb_sync.api.session import Session
-    from configdb_sync.cli.execution import Deployment
-
-_SHARED = (
-    selection_options,
-    click.option("--accept-node", is_flag=True, help="Resolve ambiguous changes in favour of the node."),
-    click.option("--accept-configdb", is_flag=True, help="Resolve ambiguous changes in favour of ConfigDB."),
-    format_option("text", "json", "markdown"),
-    file_option("--report", text="Also write the result to FILE; its format follows the ending: .json, .md or .txt."),
-)
+_FORMATS = ("text", "json", "markdown")
+_report_option = file_option("--report", text="Also write the result to FILE, which must end in .json, .md or .txt.")
 
 
-def _run_options(function: Callable[..., Any]) -> Callable[..., Any]:
-    for option in reversed(_SHARED):
-        function = option(function)
-    return function
+def _accept_options(function: Callable[..., Any]) -> Callable[..., Any]:
+    """Add ``--accept-node`` and ``--accept-configdb``. The command receives the chosen side as ``accept``."""
+
+    @click.option("--accept-node", is_flag=True, help="Resolve ambiguous changes in favor of the node.")
+    @click.option("--accept-configdb", is_flag=True, help="Resolve ambiguous changes in favor of ConfigDB.")
+    @functools.wraps(function)
+    def wrapper(*args: Any, accept_node: bool, accept_configdb: bool, **kwargs: Any) -> Any:
+        if accept_node and accept_configdb:
+            raise SettingsError("--accept-node cannot be combined with --accept-configdb", hint="use only one of them")
+        return function(*args, accept="node" if accept_node else "configdb" if accept_configdb else None, **kwargs)
+
+    return wrapper
 
 
-def staged(function: Callable[..., Any]) -> Callable[..., Any]:
-    """Give a command ``--stage``. With it, the command gets the ``Deployment`` and no error leaves it."""
+def _stage_option(function: Callable[..., Any]) -> Callable[..., Any]:
+    """Add ``--stage``. The command receives a ``DeploymentTask`` as ``task``, which also handles its errors."""
 
     @click.option(
         "--stage",
-        type=click.Choice(["pre", "main", "post"]),
-        help="Run as this task of Fuel's deployment: short output, and failures count by --failure-policy.",
+        type=click.Choice([stage.value for stage in Stage]),
+        help="Run as this task of a Fuel deployment: print a short log and apply --failure-policy.",
     )
     @functools.wraps(function)
-    def wrapped(*args: Any, stage: str | None, **kwargs: Any) -> Any:
+    def wrapper(*args: Any, stage: str | None, **kwargs: Any) -> Any:
         if stage is None:
-            return function(*args, deployment=None, **kwargs)
-        from configdb_sync.cli.execution import Deployment
+            return function(*args, task=None, **kwargs)
+        task = DeploymentTask(Stage(stage))
+        return task.run(lambda: function(*args, task=task, **kwargs))
 
-        return Deployment.of(stage).call(lambda deployment: function(*args, deployment=deployment, **kwargs))
-
-    return wrapped
+    return wrapper
 
 
 @command("plan", example="configdb-sync plan --env 1 --from mcollective")
 @with_environment(*PLAN_SETTINGS, source=True)
-@_run_options
-@click.option("--summary", "brief", is_flag=True, help="Show the same change of many nodes once.")
+@selection_options
+@_accept_options
+@output_option(PlanOutput, formats=_FORMATS)
+@_report_option
+@click.option("--summary", is_flag=True, help="Group the changes that several nodes have in common.")
 @click.option("--exit-code", is_flag=True, help="Exit with 10 if there are changes to make.")
 def plan(
     env: Environment,
     *,
     node: tuple[str, ...] | None,
     role: tuple[str, ...] | None,
-    accept_node: bool,
-    accept_configdb: bool,
-    form: str,
+    accept: Side | None,
+    output_format: str,
     report: Path | None,
-    brief: bool,
+    summary: bool,
     exit_code: bool,
 ) -> ExitCode:
     """Show what `sync` would change.
 
     Lists what would be uploaded and written. Changes nothing.
     """
-    from configdb_sync.cli import execution
-
-    accept = _parse_accept(node=accept_node, configdb=accept_configdb)
-    writer = execution.ResultWriter(form, report, brief)
-    return execution.plan(env, writer, node=node, role=role, accept=accept, tell_drift=exit_code)
+    if summary and output_format == "json":
+        raise SettingsError("--summary cannot be combined with --format json", hint="JSON always lists every node")
+    writer = ResultWriter(output_format, report, brief=summary)
+    writer.check()
+    with create_progress() as listener:
+        result = env.plan(node=node, role=role, accept=accept, listener=listener)
+    writer.save(result)
+    writer.show(result)
+    return get_plan_exit_code(result, report_drift=exit_code)
 
 
 @command("sync", example="configdb-sync sync --env 1 --from mcollective --node 3,7")
-@staged
+@_stage_option
 @with_environment(*SYNC_SETTINGS, source=True)
-@_run_options
-@click.option("--digest", metavar="DIGEST", help="Carry out exactly the plan with this digest, or nothing.")
-@click.option("--force", metavar="DIGEST", help="Carry out exactly the unsafe changes with this digest, too.")
+@selection_options
+@_accept_options
+@output_option(ReportOutput, formats=_FORMATS)
+@_report_option
+@click.option("--digest", metavar="DIGEST", help="Apply exactly the plan with this digest, or nothing.")
+@click.option("--verbose", is_flag=True, help="Show all notes and warnings even if nothing changed.")
 def sync(
     env: Environment,
     *,
     node: tuple[str, ...] | None,
     role: tuple[str, ...] | None,
-    accept_node: bool,
-    accept_configdb: bool,
-    form: str,
+    accept: Side | None,
+    output_format: str,
     report: Path | None,
-    deployment: Deployment | None,
+    task: DeploymentTask | None,
     digest: str | None,
-    force: str | None,
+    verbose: bool,
 ) -> ExitCode:
     """Upload the nodes' settings and write their files.
 
-    Uploads what changed on the nodes, then writes the effective data into their files.
+    Uploads what changed on the nodes, then writes the effective data into their files. Changes that remove too many
+    keys are withheld until you allow them with `approve`.
     """
-    from configdb_sync.cli import execution
-
-    accept = _parse_accept(node=accept_node, configdb=accept_configdb)
-    writer = execution.ResultWriter(form, report)
-    return execution.sync(env, writer, deployment, node=node, role=role, accept=accept, digest=digest, force=force)
+    writer = ResultWriter(output_format, report, brief=not verbose)
+    return execution.sync(env, writer, task, node=node, role=role, accept=accept, digest=digest)
 
 
 @command("approve", example="configdb-sync approve 5f3a2c9d41e0")
@@ -127,25 +138,12 @@ def sync(
 def approve(session: Session, *, digest: str) -> None:
     """Approve unsafe changes by their digest.
 
-    The next run that finds exactly these changes carries them out, once.
+    `plan` and `sync` print the digest when they withhold changes. The next sync or deployment that finds exactly these
+    changes applies them, once.
     """
-    from configdb_sync.store.approvals import APPROVAL_LIFETIME_RUNS, Approvals
-    from configdb_sync.sync.render.wording import format_count
-
-    with closing(session.open_database()) as database:
-        changes = Approvals(database, SystemClock()).approve(digest, session.author)
-    if changes is None:
-        click.echo(
-            f"Approved. No run has withheld changes with digest {digest} yet. The first of the next {APPROVAL_LIFETIME_RUNS} runs"
-            " that finds exactly these changes carries them out."
-        )
+    change_count = Workspace.from_session(session).approve(digest)
+    if change_count is None:
+        click.echo(f"Approved digest {digest}. No sync has withheld these changes yet.")
     else:
-        click.echo(
-            f"Approved: {format_count(changes, 'change')}, once, within {APPROVAL_LIFETIME_RUNS} runs. Now run or deploy again."
-        )
-
-
-def _parse_accept(*, node: bool, configdb: bool) -> Side | None:
-    if node and configdb:
-        raise SettingsError("--accept-node and --accept-configdb exclude each other", hint="give one of them")
-    return "node" if node else "configdb" if configdb else None
+        click.echo(f"Approved {format_count(change_count, 'change')}.")
+    click.echo(f"Run `configdb-sync sync` or deploy again. The approval expires after {APPROVAL_LIFETIME_RUNS} runs.")

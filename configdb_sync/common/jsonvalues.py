@@ -19,6 +19,8 @@ from json.decoder import scanstring  # type: ignore[attr-defined]  # public, yet
 from json.encoder import encode_basestring_ascii
 from typing import Any, Final, TypeAlias
 
+import msgspec
+
 Json: TypeAlias = Any
 """None, bool, int, float, str, list of Json or dict of str to Json. (A recursive alias costs a cast at every step.)"""
 
@@ -203,6 +205,8 @@ def compress_json(value: Document) -> bytes:
 
 
 def _iter_chunks(value: Json, depth: int) -> Iterator[str]:
+    if isinstance(value, msgspec.Struct):
+        value = msgspec.structs.asdict(value) if depth else msgspec.to_builtins(value)
     if not depth or not value or not isinstance(value, (dict, list)):
         yield dumps(value)
     elif isinstance(value, dict):
@@ -213,7 +217,7 @@ def _iter_chunks(value: Json, depth: int) -> Iterator[str]:
     else:
         for index, child in enumerate(value):
             yield "," if index else "["
-            yield dumps(child)
+            yield from _iter_chunks(child, 0)
         yield "]"
 
 

@@ -1,1 +1,1 @@
-"""The run: read, compare, upload, write back, report. Decisions are pure; calls are made at the edges."""
+"""Synchronize nodes with ConfigDB: read, compare, upload, write back and report."""

@@ -1,6 +1,6 @@
-"""What one run does with one document of one node: a pure decision from everything known of it.
+"""Pure functions that decide what a run does with one document of one node.
 
-``docs/lifecycle.md`` follows one key through it. ``node`` fetches the inputs, ``apply`` carries the decision out.
+``planner`` fetches the inputs and ``apply`` carries out the decision. See ``docs/lifecycle.md`` for an example.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ LevelDocuments = tuple[Document, Document]
 
 
 class ParsedFile(Protocol):
-    """The content of a file, as ``hiera.HieraDocument`` gives it."""
+    """The parts of ``HieraDocument`` that a decision needs."""
 
     @property
     def values(self) -> Document:
@@ -34,11 +34,11 @@ class ParsedFile(Protocol):
 
     @property
     def digest(self) -> str:
-        """The digest of the whole data."""
+        """The digest of ``values``."""
 
 
 class Accept(Enum):
-    """Which side the user chose for ambiguous keys (``--accept-node``, ``--accept-configdb``)."""
+    """The side that wins for ambiguous keys."""
 
     NEITHER = "neither"
     NODE = "node"
@@ -46,7 +46,7 @@ class Accept(Enum):
 
 
 class FileAction(Enum):
-    """What happens to the file."""
+    """What a run does to a node's file."""
 
     NONE = "none"
     REPLACE = "replace"
@@ -56,9 +56,9 @@ class FileAction(Enum):
 
 @dataclass(frozen=True)
 class NodeValues:
-    """What the node means by one document: what is to be uploaded, and the keys for which that is unknown.
+    """The node's own values in one document: its file without the overrides that earlier runs wrote to it.
 
-    ``open``: what to remember of these keys until the user decides.
+    ``unresolved`` holds the state of each ambiguous key, which is recorded until the user picks a side.
     """
 
     values: Mapping[str, Json] = field(repr=False)
@@ -67,12 +67,12 @@ class NodeValues:
 
     @property
     def ambiguous_keys(self) -> tuple[str, ...]:
-        """The keys for which it is unknown whose value is the newer one."""
+        """The keys for which it is unknown whether the node or ConfigDB has the newer value."""
         return tuple(self.unresolved)
 
 
 def needs_stored_values(file: ParsedFile | None, record: Record | None) -> bool:
-    """Return whether ConfigDB's own documents must be asked what the node means: no record, or keys open in it."""
+    """Return whether the node's values can only be derived with the help of ConfigDB's documents."""
     return file is not None and (record is None or bool(record.ambiguous_keys))
 
 
@@ -83,11 +83,10 @@ def derive_node_values(
     effective: Document,
     accept: Accept = Accept.NEITHER,
 ) -> NodeValues:
-    """Return the node's values: by our record, and where that doesn't reach by what ConfigDB holds (U18).
+    """Return the node's own values, based on the record or, where that is not enough, on ConfigDB's documents (U18).
 
-    A missing file means nothing at all (U23). ``stored`` is None where nothing of ours can be in the file: then it
-    is the node's. ``stored`` and ``effective`` (what ConfigDB had before this run) are looked at only if
-    ``needs_stored``.
+    A missing file has no values (U23). ``stored`` and ``effective`` are ConfigDB's documents before this run, and are
+    used only if ``needs_stored_values`` is true. Pass None for ``stored`` if the file cannot contain overrides.
     """
     if file is None:
         return NodeValues({}, combine_digests(()))
@@ -96,54 +95,59 @@ def derive_node_values(
             return NodeValues(file.values, file.digest)
         values = recover_node_values(file.values, record.overridden)
         return NodeValues(values, combine_digests(compute_key_digests(values, file).items()))
-    known = {} if record is None else record.overridden
-    open_keys = {*file.values, *stored} if record is None else set(record.ambiguous_keys)
-    others = {key: value for key, value in file.values.items() if key not in open_keys}
-    values = recover_node_values(others, {key: hidden for key, hidden in known.items() if key not in open_keys})
-    settled = resolve_by_leaves(
-        *(_select_keys(document, open_keys) for document in (file.values, stored, effective, known))
+    overridden = {} if record is None else record.overridden
+    uncertain_keys = {*file.values, *stored} if record is None else set(record.ambiguous_keys)
+    values = recover_node_values(_omit_keys(file.values, uncertain_keys), _omit_keys(overridden, uncertain_keys))
+    resolution = resolve_by_leaves(
+        *(_select_keys(document, uncertain_keys) for document in (file.values, stored, effective, overridden))
     )
     if accept is Accept.NEITHER:
         values |= {
-            key: value for key, value in settled.values.items() if key not in settled.unresolved or key in stored
+            key: value for key, value in resolution.values.items() if key not in resolution.unresolved or key in stored
         }
     else:
-        taken = {**settled.values, **(settled.node if accept is Accept.NODE else {})}
-        values |= {key: value for key, value in taken.items() if value is not ABSENT}
-    ordered = {key: values[key] for key in dict.fromkeys([*file.values, *values]) if key in values}
-    still_open = settled.unresolved if accept is Accept.NEITHER else {}
-    return NodeValues(ordered, combine_digests(compute_key_digests(ordered, file).items()), still_open)
+        accepted_values = {**resolution.values, **(resolution.node_values if accept is Accept.NODE else {})}
+        values |= {key: value for key, value in accepted_values.items() if value is not ABSENT}
+    ordered_values = {key: values[key] for key in dict.fromkeys([*file.values, *values]) if key in values}
+    digest = combine_digests(compute_key_digests(ordered_values, file).items())
+    return NodeValues(ordered_values, digest, resolution.unresolved if accept is Accept.NEITHER else {})
 
 
-def _select_keys(found: Mapping[str, T], keys: Collection[str]) -> dict[str, T]:
-    return {key: value for key, value in found.items() if key in keys}
+def _select_keys(mapping: Mapping[str, T], keys: Collection[str]) -> dict[str, T]:
+    return {key: value for key, value in mapping.items() if key in keys}
+
+
+def _omit_keys(mapping: Mapping[str, T], keys: Collection[str]) -> dict[str, T]:
+    return {key: value for key, value in mapping.items() if key not in keys}
 
 
 def compute_key_digests(values: Document, file: ParsedFile | None) -> dict[str, str]:
-    """Return the digest of each key of ``values``, taken from the file's where the value is the very same object."""
-    known = {} if file is None else file.key_digests
-    originals = {} if file is None else file.values
+    """Return the digest of each key of ``values``, reusing the file's digest if the value is the same object."""
+    file_digests = {} if file is None else file.key_digests
+    file_values = {} if file is None else file.values
     return {
-        key: known[key] if key in known and value is originals.get(key, ABSENT) else hash_value(value)
+        key: file_digests[key] if key in file_digests and value is file_values.get(key, ABSENT) else hash_value(value)
         for key, value in values.items()
     }
 
 
 @dataclass(frozen=True)
 class Decision:
-    """What is to be done with one document, and what will be remembered of it.
+    """What to do with one document, and what to record about it.
 
-    ``effective`` is what ConfigDB must answer after the upload (digest beside it); ``target`` what the file must
-    hold: the effective data, but for ambiguous keys what it holds now. ``hidden`` names the keys whose content in the
-    file is not the node's own, before and after the write.
+    Attributes:
+        effective: The effective data that ConfigDB must return after the upload.
+        target: The data that the file must hold. It equals ``effective``, except that ambiguous keys are left as they
+            are.
+        overridden: The keys whose content in the file is not the node's own, before or after the write.
     """
 
     node_values: NodeValues
     effective: Mapping[str, Json] = field(repr=False)
     effective_digest: str
     target: Mapping[str, Json] = field(repr=False)
-    write: FileAction
-    hidden: Mapping[str, OverriddenKey] = field(repr=False)
+    file_action: FileAction
+    overridden: Mapping[str, OverriddenKey] = field(repr=False)
 
 
 def decide(
@@ -155,58 +159,69 @@ def decide(
 ) -> Decision:
     """Return the decision for one document.
 
-    ``file`` is None where the node has no such file; ``above`` are the levels over the node's, root first;
-    ``overrides`` the node level's.
+    ``file`` is None if the node has no such file. ``outer_levels`` are the levels above the node's, root first, and
+    ``overrides`` are those at the node's level.
     """
     if file is not None and _is_passthrough(file, node_values, outer_levels, overrides):
         values = node_values.values
-        return Decision(node_values, values, node_values.digest, target=values, write=FileAction.NONE, hidden={})
+        return Decision(
+            node_values, values, node_values.digest, target=values, file_action=FileAction.NONE, overridden={}
+        )
     effective = merge_levels([*outer_levels, (node_values.values, overrides)])
-    found: Document = {} if file is None else file.values
+    file_values: Document = {} if file is None else file.values
     target = effective
     if node_values.ambiguous_keys:
-        target = {key: value for key, value in effective.items() if key not in node_values.unresolved}
-        target |= {key: found[key] for key in node_values.unresolved if key in found}
-    differs = target.keys() != found.keys() or any(not is_same_slot(value, found[key]) for key, value in target.items())
-    created = file is not None and record is not None and record.created
+        target = _omit_keys(effective, node_values.unresolved)
+        target |= {key: file_values[key] for key in node_values.unresolved if key in file_values}
+    is_different = target.keys() != file_values.keys() or any(
+        not is_same_slot(value, file_values[key]) for key, value in target.items()
+    )
+    was_created = file is not None and record is not None and record.created
     if file is None:
-        write = FileAction.CREATE if target else FileAction.NONE
-    elif not target and created:
-        write = FileAction.REMOVE
+        file_action = FileAction.CREATE if target else FileAction.NONE
+    elif not target and was_created:
+        file_action = FileAction.REMOVE
     else:
-        write = FileAction.REPLACE if differs else FileAction.NONE
+        file_action = FileAction.REPLACE if is_different else FileAction.NONE
     return Decision(
         node_values=node_values,
         effective=effective,
         effective_digest=combine_digests(compute_key_digests(effective, file).items()),
         target=target,
-        write=write,
-        hidden=_find_hidden_keys(node_values, found, target),
+        file_action=file_action,
+        overridden=_find_overridden_keys(node_values, file_values, target),
     )
 
 
-def _is_passthrough(file: ParsedFile, meant: NodeValues, above: Sequence[LevelDocuments], overrides: Document) -> bool:
-    """Return whether nothing lies over the file's data or under it: nearly every document, and worth the short way."""
-    return bool(meant.values) and meant.values is file.values and not overrides and not any(map(any, above))
+def _is_passthrough(
+    file: ParsedFile, node_values: NodeValues, outer_levels: Sequence[LevelDocuments], overrides: Document
+) -> bool:
+    """Return whether nothing is merged with the file's data. This is the fast path for most documents."""
+    return (
+        bool(node_values.values)
+        and node_values.values is file.values
+        and not overrides
+        and not any(map(any, outer_levels))
+    )
 
 
-def _find_hidden_keys(meant: NodeValues, found: Document, target: Document) -> dict[str, OverriddenKey]:
-    hidden = dict(meant.unresolved)
-    for key in dict.fromkeys([*meant.values, *found, *target]):
-        if key in meant.unresolved:
+def _find_overridden_keys(node_values: NodeValues, file_values: Document, target: Document) -> dict[str, OverriddenKey]:
+    overridden = dict(node_values.unresolved)
+    for key in dict.fromkeys([*node_values.values, *file_values, *target]):
+        if key in node_values.unresolved:
             continue
-        own = meant.values.get(key, ABSENT)
-        before, after = found.get(key, ABSENT), target.get(key, ABSENT)
-        ours = (before,) if is_same_slot(before, after) else (before, after)
-        if any(not is_same_slot(own, held) for held in ours):
-            hidden[key] = OverriddenKey(own, ours)
-    return hidden
+        node_value = node_values.values.get(key, ABSENT)
+        before, after = file_values.get(key, ABSENT), target.get(key, ABSENT)
+        written_values = (before,) if is_same_slot(before, after) else (before, after)
+        if any(not is_same_slot(node_value, value) for value in written_values):
+            overridden[key] = OverriddenKey(node_value, written_values)
+    return overridden
 
 
-def confirm_hidden_keys(decision: Decision) -> dict[str, OverriddenKey]:
-    """Return what stays hidden once the write is known to be done: the content that was read no longer counts."""
-    hidden = dict(decision.node_values.unresolved)
-    for key, remembered in decision.hidden.items():
-        if key not in hidden and not is_same_slot(remembered.node_value, remembered.written_values[-1]):
-            hidden[key] = OverriddenKey(remembered.node_value, remembered.written_values[-1:])
-    return hidden
+def confirm_overridden_keys(decision: Decision) -> dict[str, OverriddenKey]:
+    """Return the keys that are overridden after a successful write, without the file's previous content."""
+    overridden = dict(decision.node_values.unresolved)
+    for key, state in decision.overridden.items():
+        if key not in overridden and not is_same_slot(state.node_value, state.written_values[-1]):
+            overridden[key] = OverriddenKey(state.node_value, state.written_values[-1:])
+    return overridden

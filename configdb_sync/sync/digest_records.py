@@ -1,12 +1,15 @@
-"""One node's records while it is worked on: in our own database first, then, as digests, in ConfigDB (U18).
+"""Store a node's records in the local database and publish their digests in ConfigDB (U18).
 
-By the digests a new master doesn't take our writing for the node's. They are one document a node, in the data source
-``records`` of the component ``/configdb-sync/<environment>``. For each data source it holds: the digests of its hidden
-keys (what the node means by them, what the file may hold of ours, and the leaves that are ours alone), the types that
-JSON lacks in them, the keys left ambiguous, and the sha256 of a file that was made for an override. Keys that aren't
-hidden need no memory: for them the file is the truth.
+The digests let a new master distinguish overrides in a node's files from the node's own values. Each node has one
+document in the data source ``records`` of the component ``/configdb-sync/<environment>``. For each data source it
+holds:
 
-Beside them is the node's hierarchy, by which lookups from ConfigDB go (``HIERARCHY``).
+- ``hidden``: for each overridden key, the digests of the node's value, of the written values and of their leaves.
+- ``types``: the Ruby types in those keys that JSON cannot express.
+- ``unsettled``: the ambiguous keys.
+- ``created``: the SHA-256 of the file, if it was created for an override.
+
+The same document stores the node's hierarchy under ``HIERARCHY_KEY``, for lookups.
 """
 
 from __future__ import annotations
@@ -14,9 +17,16 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field, replace
 
-from configdb_sync.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent, dumps_canonical, hash_value
+from configdb_sync.common.jsonvalues import (
+    ABSENT,
+    EMPTY_DIGEST,
+    Document,
+    Json,
+    JsonOrAbsent,
+    dumps_canonical,
+    hash_value,
+)
 from configdb_sync.store.records import OverriddenKey, Record, RecordStore
-from configdb_sync.sync.node_work import EMPTY_RECORD
 from configdb_sync.sync.remote_node import RemoteNode
 from configdb_sync.sync.three_way_merge import (
     LeafPath,
@@ -26,200 +36,219 @@ from configdb_sync.sync.three_way_merge import (
     recover_node_value,
 )
 
+EMPTY_RECORD = Record(values_digest=EMPTY_DIGEST, file_digests=(None,))
+"""The record of a document that does not exist. It is never stored."""
+
+NAILGUN_RECORD: Json = {"nailgun": True}
+"""Marks a document that was only ever uploaded from Nailgun, so no run has written to the node's file (U21)."""
+
 
 class RecordWriter:
-    """The records of one node.
+    """Saves and publishes the records of one node.
 
-    ``known`` are our own records, by data source. ``stored`` is what ConfigDB holds of the node (None if it was not
-    asked), ``worked_on`` the data sources of this run: records of others stay in ConfigDB. ``outdated`` ones are
-    written again even without a change, so that they are the newest. ``hierarchy`` is the node's, None if it is
-    unknown: then the one in ConfigDB stays.
+    Args:
+        records: The node's local records, by data source.
+        remote: The node's documents in ConfigDB, or None if they were not read.
+        data_sources: The data sources that this run handles. The published records of others are preserved.
+        outdated_sources: Data sources whose records are saved even if unchanged, so that they become the newest.
+        hierarchy: The node's hierarchy. If None, the one in ConfigDB is preserved.
     """
 
     def __init__(
         self,
-        records: RecordStore,
-        node: str,
-        known: Mapping[str, Record],
-        stored: RemoteNode | None,
-        worked_on: Collection[str],
+        store: RecordStore,
+        node_id: str,
+        records: Mapping[str, Record],
+        remote: RemoteNode | None,
+        data_sources: Collection[str],
         *,
-        outdated: Collection[str] = (),
+        outdated_sources: Collection[str] = (),
         hierarchy: Json = None,
     ) -> None:
-        self._records = records
-        self._node = node
-        self._known = dict(known)
-        self._stored = stored
-        self._worked_on = worked_on
-        self._outdated = set(outdated)
+        self._store = store
+        self._node_id = node_id
+        self._records = dict(records)
+        self._remote = remote
+        self._data_sources = data_sources
+        self._outdated_sources = set(outdated_sources)
         self._hierarchy = hierarchy
-        self._is_published = True if stored is None else stored.has_records or not self._known
+        self._is_published = remote is None or remote.has_records or not self._records
 
     def save(self, records: Mapping[str, Record]) -> None:
-        """Store these records, durably, before the changes that they describe are made. Raises ``StateError``."""
-        gone = [name for name, record in records.items() if record == EMPTY_RECORD and name in self._known]
-        changed = {
+        """Store records durably. Call this before making the changes that they describe. Raises ``StateError``."""
+        removed_names = [name for name, record in records.items() if record == EMPTY_RECORD and name in self._records]
+        changed_records = {
             name: record
             for name, record in records.items()
-            if record != EMPTY_RECORD and (record != self._known.get(name) or name in self._outdated)
+            if record != EMPTY_RECORD and (record != self._records.get(name) or name in self._outdated_sources)
         }
-        self._outdated -= changed.keys()
-        self._records.save(self._node, changed)
-        self._records.delete(self._node, gone)
-        self._known |= changed
-        for name in gone:
-            del self._known[name]
-        self._is_published = self._is_published and not changed and not gone
+        self._outdated_sources -= changed_records.keys()
+        self._store.save(self._node_id, changed_records)
+        self._store.delete(self._node_id, removed_names)
+        self._records |= changed_records
+        for name in removed_names:
+            del self._records[name]
+        self._is_published = self._is_published and not changed_records and not removed_names
 
     def publish(self) -> None:
-        """Store the digests of the records in ConfigDB, for other masters, and the hierarchy, for lookups."""
-        if self._stored is None or (self._is_published and self._hierarchy is None):
+        """Store the records' digests (for other masters) and the hierarchy (for lookups) in ConfigDB."""
+        if self._remote is None or (self._is_published and self._hierarchy is None):
             return
-        kept = {name: serialize_record(record) for name, record in self._known.items()}
-        if self._is_published and not self._stored.is_hierarchy_outdated(self._hierarchy, kept):
+        digest_records = {name: serialize_record(record) for name, record in self._records.items()}
+        if self._is_published and not self._remote.is_hierarchy_outdated(self._hierarchy, digest_records):
             return
-        others = {name: found for name, found in self._stored.get_records().items() if name not in self._worked_on}
-        self._stored.put_records({**others, **kept}, self._hierarchy)
+        other_records = {
+            name: record for name, record in self._remote.get_records().items() if name not in self._data_sources
+        }
+        self._remote.put_records({**other_records, **digest_records}, self._hierarchy)
         self._is_published = True
 
 
-NAILGUN_RECORD: Json = {"nailgun": True}
-"""The record of a document that was uploaded from Nailgun's data alone: nothing of ours is in the node's file (U21)."""
-
-
 @dataclass(frozen=True)
-class HiddenDigests:
-    """A hidden key: digests (hex, None for an absent key) in place of its contents.
+class KeyDigests:
+    """The digests of an ``OverriddenKey``, with None for an absent value.
 
-    ``leaves`` are those of our leaves, by the canonical JSON of the path to each.
+    ``leaves`` has the digests of the leaves that runs wrote, by the canonical JSON of each leaf's path.
     """
 
-    values: str | None
-    written: tuple[str | None, ...]
+    node_value: str | None
+    written_values: tuple[str | None, ...]
     leaves: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
 
     def has_written_leaf(self, path: LeafPath, leaf: Json) -> bool:
-        """Return whether we wrote this leaf there."""
+        """Return whether a run wrote this leaf at this path."""
         return hash_value(leaf) in self.leaves.get(dumps_canonical(list(path)), ())
 
 
 @dataclass(frozen=True)
 class DigestRecord:
-    """A record without its contents. ``created``: the sha256 of a file that was made for an override."""
+    """A record with digests instead of values. ``created`` has the SHA-256 of a file created for an override."""
 
-    overridden: Mapping[str, HiddenDigests]
+    overridden: Mapping[str, KeyDigests]
     types: Mapping[str, Json] = field(default_factory=dict)
     ambiguous_keys: tuple[str, ...] = ()
     created: tuple[str, ...] = ()
 
 
 def serialize_record(record: Record) -> dict[str, Json]:
-    """Return what is kept of a record in ConfigDB, empty members left out."""
-    hidden = {
+    """Return the form of a record that is published in ConfigDB. Empty fields are omitted."""
+    key_digests = {
         key: {
-            "values": _digest_slot(remembered.node_value),
-            "written": [_digest_slot(own) for own in remembered.written_values],
+            "values": _hash_if_present(state.node_value),
+            "written": [_hash_if_present(written_value) for written_value in state.written_values],
             "leaves": {
                 dumps_canonical(list(path)): sorted({hash_value(leaf) for leaf in leaves})
-                for path, leaves in find_written_leaves(remembered).items()
+                for path, leaves in find_written_leaves(state).items()
             },
         }
-        for key, remembered in record.overridden.items()
+        for key, state in record.overridden.items()
     }
-    whole: dict[str, Json] = {
-        "hidden": hidden,
+    fields: dict[str, Json] = {
+        "hidden": key_digests,
         "types": dict(record.marks),
         "unsettled": list(record.ambiguous_keys),
         "created": [sha256 for sha256 in record.file_digests if sha256 is not None] if record.created else [],
     }
-    return {name: value for name, value in whole.items() if value}
+    return {name: value for name, value in fields.items() if value}
 
 
 def parse_digest_record(value: Json) -> DigestRecord | None:
-    """Return what ``to_json`` kept; None if it isn't that (someone else wrote there)."""
+    """Parse the output of ``serialize_record``. Return None for anything else, such as another client's data."""
     if not isinstance(value, dict):
         return None
     try:
-        hidden = {
-            key: HiddenDigests(
-                _checked(kept["values"]),
-                tuple(_checked(own) for own in kept["written"]),
-                {path: tuple(digests) for path, digests in kept["leaves"].items()},
+        overridden = {
+            key: KeyDigests(
+                _parse_digest(fields["values"]),
+                tuple(map(_parse_digest, fields["written"])),
+                {path: tuple(digests) for path, digests in fields["leaves"].items()},
             )
-            for key, kept in value.get("hidden", {}).items()
+            for key, fields in value.get("hidden", {}).items()
         }
-        types, unsettled, created = (value.get(name, []) for name in ("types", "unsettled", "created"))
-        if not all(isinstance(one, str) for one in (*unsettled, *created)):
+        types, ambiguous_keys, file_digests = (value.get(name, []) for name in ("types", "unsettled", "created"))
+        if not all(isinstance(text, str) for text in (*ambiguous_keys, *file_digests)):
             return None
-        return DigestRecord(hidden, dict(types), tuple(unsettled), tuple(created))
+        return DigestRecord(overridden, dict(types), tuple(ambiguous_keys), tuple(file_digests))
     except (AttributeError, KeyError, TypeError, ValueError):
         return None
 
 
 def recover_record(digests: DigestRecord, file: Document | None, stored: Document, sha256: str | None) -> Record:
-    """Return the record with which a master without records of its own continues.
+    """Rebuild a record from its digests, for a master that has no local record.
 
-    A hidden key whose content in the file has a digest that we wrote is ours, and means the stored values. Any other
-    hidden key is settled by its leaves, of which those that we wrote are known. The nodes' own texts are lost.
+    If an overridden key's value in the file matches a written digest, the node's own value is the stored one. Any other
+    overridden key is marked as ambiguous, to be resolved leaf by leaf. The original YAML text cannot be recovered.
     """
-    found: Document = {} if file is None else file
-    hidden: dict[str, OverriddenKey] = {}
-    unsettled = [key for key in digests.ambiguous_keys if key not in digests.overridden]
-    for key, kept in digests.overridden.items():
-        content, values = found.get(key, ABSENT), stored.get(key, ABSENT)
-        if _digest_slot(content) in kept.written:
-            hidden[key] = OverriddenKey(values, (content,))
+    file_values: Document = {} if file is None else file
+    overridden: dict[str, OverriddenKey] = {}
+    ambiguous_keys = [key for key in digests.ambiguous_keys if key not in digests.overridden]
+    for key, key_digests in digests.overridden.items():
+        file_value, stored_value = file_values.get(key, ABSENT), stored.get(key, ABSENT)
+        if _hash_if_present(file_value) in key_digests.written_values:
+            overridden[key] = OverriddenKey(stored_value, (file_value,))
             continue
-        unsettled.append(key)
-        ours = overlay_written_leaves(values, content, kept.has_written_leaf)
-        if ours is not None:
-            hidden[key] = OverriddenKey(values, (ours,))
+        ambiguous_keys.append(key)
+        written_value = overlay_written_leaves(stored_value, file_value, key_digests.has_written_leaf)
+        if written_value is not None:
+            overridden[key] = OverriddenKey(stored_value, (written_value,))
     return Record(
         values_digest="",
         file_digests=(sha256,),
-        overridden=hidden,
+        overridden=overridden,
         marks=digests.types,
         created=sha256 in digests.created,
-        ambiguous_keys=tuple(unsettled),
+        ambiguous_keys=tuple(ambiguous_keys),
     )
 
 
-def reconcile_records(own: Record, digests: DigestRecord, found: Record, file: Document | None) -> Record:
-    """Return the record to continue with if our own and ConfigDB's differ; ``found`` was recovered from the latter.
+def reconcile_records(
+    local_record: Record, digests: DigestRecord, recovered_record: Record, file: Document | None
+) -> Record:
+    """Combine a local record with a different one that was recovered from ConfigDB's digests.
 
-    ConfigDB's is never older than the file: it is stored before a file is written and again after. Ours may be, after a
-    backup was restored or another master was at work. It helps where it has the contents of ConfigDB's digests, and
-    with the nodes' own texts, which are put back only where they fit.
+    The digests are published before and after each write, so they are never older than the file. The local record may
+    be, if a backup was restored or another master has run. It still supplies the values that match the digests, and the
+    original YAML texts, which are restored only where they fit.
 
-    But ConfigDB's may be of another copy of the node's files. So a key in which only ours sees our writing is settled
-    by its leaves: taken for the node's, an override would be frozen.
+    However, the digests may describe another copy of the node's files. A key that only the local record considers
+    overridden is therefore marked as ambiguous. Otherwise the override would become the node's own value for good.
     """
-    content = {} if file is None else file
-    hidden = dict(found.overridden)
-    unsettled = []
-    for key in found.ambiguous_keys:
-        remembered = own.overridden.get(key)
-        if remembered is not None and key in digests.overridden:
-            kept = digests.overridden[key]
-            written = {_digest_slot(one) for one in remembered.written_values}
-            if _digest_slot(remembered.node_value) == kept.values and written >= set(kept.written):
-                hidden[key] = remembered
+    file_values = {} if file is None else file
+    overridden = dict(recovered_record.overridden)
+    ambiguous_keys = []
+    for key in recovered_record.ambiguous_keys:
+        state = local_record.overridden.get(key)
+        if state is not None and key in digests.overridden:
+            key_digests = digests.overridden[key]
+            written_digests = {_hash_if_present(value) for value in state.written_values}
+            if _hash_if_present(state.node_value) == key_digests.node_value and written_digests >= set(
+                key_digests.written_values
+            ):
+                overridden[key] = state
                 if key not in digests.ambiguous_keys:
                     continue
-        unsettled.append(key)
-    for key, remembered in own.overridden.items():
-        slot = content.get(key, ABSENT)
-        if key not in hidden and key not in unsettled and not is_same_slot(recover_node_value(remembered, slot), slot):
-            unsettled.append(key)
-    return replace(found, overridden=hidden, ambiguous_keys=tuple(unsettled), original_texts=own.original_texts)
+        ambiguous_keys.append(key)
+    for key, state in local_record.overridden.items():
+        file_value = file_values.get(key, ABSENT)
+        if (
+            key not in overridden
+            and key not in ambiguous_keys
+            and not is_same_slot(recover_node_value(state, file_value), file_value)
+        ):
+            ambiguous_keys.append(key)
+    return replace(
+        recovered_record,
+        overridden=overridden,
+        ambiguous_keys=tuple(ambiguous_keys),
+        original_texts=local_record.original_texts,
+    )
 
 
-def _digest_slot(slot: JsonOrAbsent) -> str | None:
-    return None if slot is ABSENT else hash_value(slot)
+def _hash_if_present(value: JsonOrAbsent) -> str | None:
+    return None if value is ABSENT else hash_value(value)
 
 
-def _checked(digest: Json) -> str | None:
+def _parse_digest(digest: Json) -> str | None:
     if digest is not None and not isinstance(digest, str):
         raise TypeError(digest)
     return digest

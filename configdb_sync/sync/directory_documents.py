@@ -1,8 +1,8 @@
-"""Documents that hold a whole directory, as fuel-plugin-lcm's uploader fills ConfigDB (U31).
+"""Recognize documents that hold a whole directory, as uploaded by fuel-plugin-lcm (U31).
 
-There a file right in ``/etc/hiera`` is a data source of its own. All files of a directory are one document instead: the
-data source has the directory's name, each key is a file's name without ``.yaml``, and its value is the file's content.
-``docs/decisions/directory-documents.md`` says how such a document is told from a single file's. Pure.
+That uploader creates a data source for each file directly in ``/etc/hiera``, and one for each subdirectory. In a
+directory document, each key is a file's name without ``.yaml`` (its stem) and each value is the file's content. See
+``docs/decisions/directory-documents.md`` for how these documents are distinguished from those of single files.
 """
 
 from __future__ import annotations
@@ -23,11 +23,11 @@ _UNIQUE_FACTS = frozenset({"fqdn", "hostname", "uid"})
 
 @dataclass(frozen=True)
 class OverrideMove:
-    """The override of one file in a directory's document, to be moved to the file's own data source.
+    """A pending move of an override from a directory document to the file's own data source.
 
-    It stands at the key ``stem`` of ``directory`` at the level ``source``; ``content`` goes to ``data_source`` at
-    ``target``. ``left_out``: keys of the file's stored values that it leaves out. As long as it stood for the whole
-    file they were away; an override of single keys can't take any away.
+    The override is the key ``stem`` of ``directory`` at the level ``source``. Its ``content`` goes to ``data_source``
+    at the level ``target``. ``omitted_keys`` are the file's keys that the override lacks. They reappear after the move,
+    because the override no longer replaces the whole file.
     """
 
     directory: str
@@ -40,24 +40,24 @@ class OverrideMove:
 
     @property
     def source_path(self) -> str:
-        """Where it stands: ``/`` or ``/nodes/46/``."""
+        """The current level, such as ``/`` or ``/nodes/46/``."""
         return format_level_path(self.source)
 
     @property
     def target_path(self) -> str:
-        """Where it goes."""
+        """The level after the move."""
         return format_level_path(self.target)
 
     @property
     def intent(self) -> tuple[str, ...]:
-        """What the plan's digest covers of it."""
-        content = hash_document(dict(self.content))
-        return ("move", self.directory, self.stem, self.source_path, self.data_source, self.target_path, content)
+        """The fields that the plan's digest covers."""
+        content_digest = hash_document(dict(self.content))
+        return ("move", self.directory, self.stem, self.source_path, self.data_source, self.target_path, content_digest)
 
 
 @dataclass(frozen=True)
 class StrandedOverride:
-    """An override in a directory's document that stays there and reaches no node, and why."""
+    """An override in a directory document that cannot be moved and therefore reaches no node."""
 
     directory: str
     stem: str
@@ -67,10 +67,12 @@ class StrandedOverride:
 
 @dataclass(frozen=True)
 class DirectoryDocuments:
-    """The directories' documents of one environment, as one node has the directories.
+    """The directory documents of an environment, in relation to one node's files.
 
-    ``names``: the data sources that are directories. ``shared``: data sources whose file is another one on each node, with
-    the facts that name it. ``files``: the node's files.
+    Attributes:
+        names: The data sources that are named after a directory.
+        template_facts: For each data source whose path varies between nodes, the facts in its path.
+        files: The paths of the node's files.
     """
 
     node_map: NodeMap
@@ -79,17 +81,17 @@ class DirectoryDocuments:
     files: frozenset[str]
 
     def get_data_source(self, directory: str, stem: str) -> str | None:
-        """Return the data source of a file of a directory, None if it is none's."""
+        """Return the data source of a file in a directory, or None if the file has none."""
         return self.node_map.get_data_source(f"{directory}/{stem}{SUFFIX}") if stem and "/" not in stem else None
 
     def locate(self, data_source: str) -> tuple[str, str] | None:
-        """Return the directory's document that has a data source's file, and its key there; None if there is none."""
+        """Return the directory document and the key that hold a data source's file, or None."""
         path = self.node_map.get_path(data_source)
         directory, _, file = (path or "").rpartition("/")
         return (directory, file.removesuffix(SUFFIX)) if directory in self.names else None
 
     def is_also_file(self, directory: str) -> bool:
-        """Return whether a directory's name is that of a single file's data source too (``override/configuration``)."""
+        """Return whether a single file's data source has the directory's name, like ``override/configuration``."""
         return self.node_map.get_path(directory) is not None
 
     def has_file(self, directory: str) -> bool:
@@ -101,7 +103,7 @@ class DirectoryDocuments:
         return (self.node_map.get_path(directory) or "").startswith(f"{directory}/")
 
     def is_directory_document(self, directory: str, values: Document) -> bool:
-        """Tell by the values of a document that no record of ours is of whether it holds a directory's files."""
+        """Return whether the values of a document without a record look like the files of a directory."""
         if not self.is_also_file(directory):
             return bool(values)
         if not values or not all(_is_file_content(value) for value in values.values()):
@@ -109,7 +111,7 @@ class DirectoryDocuments:
         return not self._is_file_inside(directory) or all(self._is_node_file(directory, stem) for stem in values)
 
     def _is_node_file(self, directory: str, stem: str) -> bool:
-        """Return whether a key is a file of a directory that has one file for each node: this node's, or another's FQDN."""
+        """Return whether a key names a per-node file: either this node's, or one named after another node's FQDN."""
         return self.get_data_source(directory, stem) is not None or "." in stem
 
     def classify_overrides(
@@ -118,99 +120,96 @@ class DirectoryDocuments:
         level: LevelPath,
         overrides: Document,
         *,
-        uploaded: Document,
-        node: LevelPath,
-        hidden: Collection[str],
+        directory_values: Document,
+        node_levels: LevelPath,
+        shadowed_stems: Collection[str],
     ) -> tuple[list[OverrideMove], list[StrandedOverride]]:
-        """Return what is to be moved of a document's overrides at one level, and what can't be.
+        """Return the movable and the stranded overrides of a document at one level.
 
-        Whatever is neither is the single file's own. ``uploaded`` are the values at the node's level ``node`` if they
-        are a directory's; ``hidden`` are keys that a deeper level has too.
+        All others belong to the single file of the same name. ``directory_values`` are the values at the node's level
+        if they hold a directory. ``shadowed_stems`` are the keys that a deeper level also has.
         """
         moves: list[OverrideMove] = []
-        held: list[StrandedOverride] = []
+        stranded_overrides: list[StrandedOverride] = []
+        level_path = format_level_path(level)
         for stem, content in overrides.items():
             data_source = self.get_data_source(directory, stem)
             if data_source is None:
-                if self._is_stranded(directory, stem, content, uploaded):
-                    held.append(
-                        StrandedOverride(
-                            directory,
-                            stem,
-                            format_level_path(level),
-                            f"no data source is the file {directory}/{stem}{SUFFIX}",
-                        )
-                    )
+                if self._is_stranded(directory, stem, content, directory_values):
+                    message = f"the file {directory}/{stem}{SUFFIX} is not a data source"
+                    stranded_overrides.append(StrandedOverride(directory, stem, level_path, message))
                 continue
-            target, why = self._choose_target(data_source, level, node, hidden=stem in hidden)
+            target, reason = self._choose_target(data_source, level, node_levels, is_shadowed=stem in shadowed_stems)
             if not isinstance(content, dict):
-                why = "it isn't a mapping, as a file's content is"
+                reason = "its value is not a mapping"
             elif not content:
-                why = "it makes the file empty, which an override of single keys can't do"
-            if why or not isinstance(content, dict):
-                held.append(StrandedOverride(directory, stem, format_level_path(level), why or ""))
+                reason = "it empties the file, which overrides of single keys cannot do"
+            if reason:
+                stranded_overrides.append(StrandedOverride(directory, stem, level_path, reason))
                 continue
-            before = uploaded.get(stem)
-            left_out = tuple(key for key in before if key not in content) if isinstance(before, dict) else ()
-            moves.append(OverrideMove(directory, stem, data_source, level, target, content, left_out))
-        return moves, held
+            omitted_keys = tuple(key for key in normalize_content(directory_values.get(stem)) if key not in content)
+            moves.append(OverrideMove(directory, stem, data_source, level, target, content, omitted_keys))
+        return moves, stranded_overrides
 
-    def _is_stranded(self, directory: str, stem: str, content: Json, uploaded: Document) -> bool:
-        if not self.is_also_file(directory) or stem in uploaded:
+    def _is_stranded(self, directory: str, stem: str, content: Json, directory_values: Document) -> bool:
+        if not self.is_also_file(directory) or stem in directory_values:
             return True
         if self._is_file_inside(directory):
             return isinstance(content, dict) and "." in stem
-        return not self.has_file(directory) and (bool(uploaded) or isinstance(content, dict))
+        return not self.has_file(directory) and (bool(directory_values) or isinstance(content, dict))
 
     def _choose_target(
-        self, data_source: str, level: LevelPath, node: LevelPath, *, hidden: bool
+        self, data_source: str, level: LevelPath, node_levels: LevelPath, *, is_shadowed: bool
     ) -> tuple[LevelPath, str | None]:
-        """Return the level that an override goes to, and why it can't go there."""
+        """Return the level to move an override to, and the reason if it cannot be moved."""
         facts = self.template_facts.get(data_source, ())
-        if level == node or not facts:
+        if level == node_levels or not facts:
             return level, None
-        # Over the nodes' level this data source is the file of each node; the override is for the one it names.
+        # At an outer level this data source would reach every node, but the override is only for the node that it
+        # names.
         if not _UNIQUE_FACTS & set(facts):
-            return node, f"several nodes have the file; override {data_source} for each of them"
-        return node, "the override at the node's own level hides it" if hidden else None
+            return node_levels, f"several nodes share the file; override {data_source} for each of them"
+        return node_levels, "it is shadowed by the node's own level" if is_shadowed else None
 
 
 def detect_directory_documents(
-    mapped: NodeMap, sources: Iterable[DataSource], files: Collection[str], definitions: Collection[str]
+    node_map: NodeMap, sources: Iterable[DataSource], files: Collection[str], definitions: Collection[str]
 ) -> DirectoryDocuments | None:
-    """Return the directories' documents that an environment has, by the names of its data sources; None if it has none.
+    """Return an environment's directory documents, or None if it has none.
 
-    The sign is a data source that is a directory on this node and can't be a file: we never make one. Where one is, other
-    data sources with a directory's name may hold a directory too.
+    They are detected by a data source that is named after one of the node's directories and cannot be a file, since
+    this package never creates one. If there is one, any data source with a directory's name may hold a directory.
     """
-    directories = {path.rpartition("/")[0] for path in [*mapped.sources.values(), *files]} | mapped.families
+    directories = {path.rpartition("/")[0] for path in [*node_map.sources.values(), *files]} | node_map.families
     names = frozenset(name for name in definitions if name in directories)
-    if not any(mapped.get_path(name) is None for name in names):
+    if not any(node_map.get_path(name) is None for name in names):
         return None
-    shared = {source.name: source.template.facts for source in sources if not source.is_family}
-    return DirectoryDocuments(mapped, names, {name: facts for name, facts in shared.items() if facts}, frozenset(files))
+    path_facts = {source.name: source.template.facts for source in sources if not source.is_family}
+    return DirectoryDocuments(
+        node_map, names, {name: facts for name, facts in path_facts.items() if facts}, frozenset(files)
+    )
 
 
 def normalize_content(value: Json) -> dict[str, Json]:
-    """Return the content of a file in a directory's document; an empty file stands there as null or false."""
+    """Return the content of a file in a directory document, where an empty file is stored as null or false."""
     return value if isinstance(value, dict) else {}
 
 
 def restore_symbols(values: Document, file: Document, marks: Mapping[str, Json]) -> dict[str, Json]:
-    """Return stored values; those that equal the file's, but in Ruby's own JSON form, are replaced by the file's.
+    """Return the stored values, replacing those that differ from the file's only in how Symbols are written.
 
-    Ruby's JSON has the name of a Symbol without its colon; ``marks`` says where the file has Symbols.
+    Ruby's JSON drops the colon of a Symbol. ``marks`` are the file's type marks, which locate its Symbols.
     """
-    found = dict(values)
+    restored_values = dict(values)
     for key, mark in marks.items():
-        kinds = mark if isinstance(mark, dict) else {}
-        plain_key = _to_ruby_json(restore_key_type(key, kinds.get("key")))
+        type_marks = mark if isinstance(mark, dict) else {}
+        plain_key = _to_ruby_json(restore_key_type(key, type_marks.get("key")))
         if plain_key in values and is_json_equal(
-            values[plain_key], _to_ruby_json(restore_types(file[key], kinds.get("value")))
+            values[plain_key], _to_ruby_json(restore_types(file[key], type_marks.get("value")))
         ):
-            del found[plain_key]
-            found[key] = file[key]
-    return found
+            del restored_values[plain_key]
+            restored_values[key] = file[key]
+    return restored_values
 
 
 def _to_ruby_json(value: Value) -> Json:

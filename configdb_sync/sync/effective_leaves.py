@@ -1,4 +1,4 @@
-"""A data source at a place, leaf by leaf: what the node meant, what is laid over it, and what it gets (U10, U16).
+"""Compare a data source's values, overrides and effective data leaf by leaf (U10, U16).
 
 This only compares documents. Whether an override has an effect is decided in ``overrides.states``.
 """
@@ -18,7 +18,7 @@ from configdb_sync.sync.three_way_merge import is_same_slot
 
 @dataclass(frozen=True)
 class StoredLevel:
-    """The two documents at one level; ``place`` is ``/`` or ``/nodes/46/``."""
+    """The two documents at one level. ``path`` is the level's path, such as ``/`` or ``/nodes/46/``."""
 
     path: str
     values: Document = field(repr=False)
@@ -27,8 +27,11 @@ class StoredLevel:
 
 @dataclass(frozen=True)
 class Leaf:
-    """One leaf (a mapping is one only if it is empty, a list always) on the three sides; ``ABSENT`` where a side has
-    none. ``place``: the level that gives the effective value; ``over``: that of the override, None without one."""
+    """One leaf in the values, the overrides and the effective data, each ``ABSENT`` if the leaf is missing there.
+
+    Lists and empty mappings are leaves. ``level`` is the level that provides the effective value, and
+    ``override_level`` that of the override, if any.
+    """
 
     path: Path
     values: JsonOrAbsent = field(repr=False)
@@ -46,16 +49,20 @@ class Leaf:
 def read_levels(
     client: ConfigDBClient, environment: int, levels: LevelPath, definition: int
 ) -> tuple[list[StoredLevel], dict[str, Json]]:
-    """Return the documents from the root down to a place, and the effective data there as the server gives it.
+    """Return the documents from the root down to ``levels``, and the server's effective data there.
 
     Raises ``ConfigDBError``.
     """
-    found = []
+    stored_levels = []
     for depth in range(len(levels) + 1):
-        here = levels[:depth]
-        values = client.get_values(environment, here, definition)
-        found.append(StoredLevel(format_level_path(here), values, client.get_overrides(environment, here, definition)))
-    return found, client.get_effective(environment, levels, definition)
+        level_path = levels[:depth]
+        values = client.get_values(environment, level_path, definition)
+        stored_levels.append(
+            StoredLevel(
+                format_level_path(level_path), values, client.get_overrides(environment, level_path, definition)
+            )
+        )
+    return stored_levels, client.get_effective(environment, levels, definition)
 
 
 def list_leaves(levels: Sequence[StoredLevel], effective: Document) -> list[Leaf]:
@@ -63,34 +70,38 @@ def list_leaves(levels: Sequence[StoredLevel], effective: Document) -> list[Leaf
     values = level_merge.merge_levels((level.values, {}) for level in levels)
     origins = level_merge.merge_with_origins((level.path, level.values, level.overrides) for level in levels)
     overrides = level_merge.merge_with_origins((level.path, {}, level.overrides) for level in levels)
-    result = []
+    leaves = []
     for key in dict.fromkeys([*effective, *values, *overrides]):
         block, override_level = overrides.get(key, (ABSENT, None))
         _, effective_level = origins.get(key, (ABSENT, None))
         rows = _walk((key,), values.get(key, ABSENT), block, effective.get(key, ABSENT))
-        result += [Leaf(*row, effective_level, override_level) for row in rows]
-    return sorted(result, key=lambda leaf: (not leaf.is_overridden, leaf.override_level is None))
+        leaves += [Leaf(*row, effective_level, override_level) for row in rows]
+    return sorted(leaves, key=lambda leaf: (not leaf.is_overridden, leaf.override_level is None))
 
 
 def _walk(
-    path: Path, one: JsonOrAbsent, other: JsonOrAbsent, last: JsonOrAbsent
+    path: Path, value: JsonOrAbsent, override: JsonOrAbsent, effective: JsonOrAbsent
 ) -> Iterator[tuple[Path, JsonOrAbsent, JsonOrAbsent, JsonOrAbsent]]:
-    there = [side for side in (one, other, last) if side is not ABSENT]
-    if there and all(isinstance(side, dict) and side for side in there):
-        for key in dict.fromkeys(key for side in (last, one, other) if isinstance(side, dict) for key in side):
-            sides = [side.get(key, ABSENT) if isinstance(side, dict) else ABSENT for side in (one, other, last)]
+    present_sides = [side for side in (value, override, effective) if side is not ABSENT]
+    if present_sides and all(isinstance(side, dict) and side for side in present_sides):
+        for key in dict.fromkeys(
+            key for side in (effective, value, override) if isinstance(side, dict) for key in side
+        ):
+            sides = [
+                side.get(key, ABSENT) if isinstance(side, dict) else ABSENT for side in (value, override, effective)
+            ]
             yield from _walk((*path, key), *sides)
     else:
-        yield path, one, other, last
+        yield path, value, override, effective
 
 
 def serialize_leaf(leaf: Leaf, masker: Masker) -> dict[str, Json]:
-    """Return a leaf as JSON values, secrets masked; a side that has nothing is left out."""
+    """Return a leaf as JSON with secrets masked. Absent values are omitted."""
     sides = {"values": leaf.values, "override": leaf.override, "effective": leaf.effective}
-    shown = {name: masker.mask(leaf.path, value) for name, value in sides.items() if value is not ABSENT}
+    masked_sides = {name: masker.mask(leaf.path, value) for name, value in sides.items() if value is not ABSENT}
     return {
         "key": list(leaf.path),
-        **shown,
+        **masked_sides,
         "overridden": leaf.is_overridden,
         "level": leaf.level,
         "override_level": leaf.override_level,

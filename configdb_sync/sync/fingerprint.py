@@ -1,8 +1,8 @@
-"""Recognises nodes with nothing to do by digests alone: nothing is parsed, nothing is fetched. Pure.
+"""Recognize unchanged nodes by digests alone, without parsing files or fetching documents.
 
-A node's *state* is one digest over all that a decision on it rests on: its files, what ConfigDB holds at its level and
-above (by the digests that the embedded server gives), the settings, the version of the product. As long as the state is
-the one in which a run left the node in sync, there is nothing to do. ``docs/decisions/unchanged-nodes.md``.
+A node's state is one digest of all inputs to its decisions: its files, the ETags at its level and above, the settings
+and the package version. While the state equals the one in which a run left the node in sync, there is nothing to do.
+See ``docs/decisions/unchanged-nodes.md``.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ from configdb_sync.overrides.warnings import OverrideWarning
 
 @dataclass(frozen=True)
 class NodeFingerprint:
-    """A node with nothing to do: its state, and what a plan shows of it without examining it again."""
+    """The state of a node that is in sync, and the data needed to plan it without examining it again."""
 
     state: str
     node: Node
@@ -36,13 +36,13 @@ class NodeFingerprint:
     warnings: tuple[OverrideWarning, ...]
 
 
-def encode_fingerprint(quiet: NodeFingerprint) -> bytes:
-    """Return it as bytes; ``decode`` gives it back."""
-    return compress_json(asdict(quiet))
+def encode_fingerprint(fingerprint: NodeFingerprint) -> bytes:
+    """Serialize a fingerprint for the database."""
+    return compress_json(asdict(fingerprint))
 
 
 def decode_fingerprint(body: bytes) -> NodeFingerprint | None:
-    """Return the fingerprint that ``encode`` stored, or None if it has another version's format."""
+    """Deserialize a fingerprint. Return None if another version stored it in a different format."""
     try:
         return msgspec.convert(decompress_json(body), NodeFingerprint)
     except msgspec.ValidationError:
@@ -50,31 +50,31 @@ def decode_fingerprint(body: bytes) -> NodeFingerprint | None:
 
 
 def compute_files_digest(
-    read: NodeSnapshot, levels: Sequence[tuple[str, str]], data_sources: Sequence[str | Mapping[str, Any]]
+    snapshot: NodeSnapshot, levels: Sequence[tuple[str, str]], data_sources: Sequence[str | Mapping[str, Any]]
 ) -> str | None:
-    """Return the part of the state that the node and the settings give; None for a node with unreadable files."""
-    if read.errors:
+    """Return a digest of the node's files and the settings, or None if some files are unreadable."""
+    if snapshot.errors:
         return None
     settings = [
         __version__,
         [list(level) for level in levels],
         [entry if isinstance(entry, str) else dict(entry) for entry in data_sources],
     ]
-    files = {path: [file.sha256, file.target] for path, file in read.files.items()}
-    whole: list[Any] = [settings, files]
-    if read.hiera_yaml is not None:
-        whole.append(hashlib.sha256(read.hiera_yaml).hexdigest())
-    return hashlib.sha256(dumps_canonical(whole).encode("ascii")).hexdigest()
+    files = {path: [file.sha256, file.target] for path, file in snapshot.files.items()}
+    inputs: list[Any] = [settings, files]
+    if snapshot.hiera_yaml is not None:
+        inputs.append(hashlib.sha256(snapshot.hiera_yaml).hexdigest())
+    return hashlib.sha256(dumps_canonical(inputs).encode("ascii")).hexdigest()
 
 
-def compute_state_digest(files: str, etags: Sequence[Mapping[int, Etags]]) -> str:
-    """Return a node's state; ``etags`` are those of each level over the node's and of its own, root first."""
-    shown = [
+def compute_state_digest(files_digest: str, etags: Sequence[Mapping[int, Etags]]) -> str:
+    """Return a node's state digest. ``etags`` are those of each level from the root down to the node's."""
+    level_digests = [
         {
-            str(definition): [found.values, found.overrides, found.effective]
-            for definition, found in level.items()
-            if {found.values, found.overrides, found.effective} != {EMPTY_DIGEST}
+            str(definition): [digests.values, digests.overrides, digests.effective]
+            for definition, digests in level.items()
+            if {digests.values, digests.overrides, digests.effective} != {EMPTY_DIGEST}
         }
         for level in etags
     ]
-    return hashlib.sha256(dumps_canonical([files, shown]).encode("ascii")).hexdigest()
+    return hashlib.sha256(dumps_canonical([files_digest, level_digests]).encode("ascii")).hexdigest()

@@ -1,8 +1,8 @@
-"""Find and remove what ConfigDB and the product's database still hold about nodes that are gone.
+"""Find and delete the data that ConfigDB and the local database still hold about removed nodes.
 
-A node may come back with its old files, or move to another environment. The overrides in those files must not be taken
-for its own values (U18), so the records of such files always stay, with the node's own values of the overridden keys.
-Outer levels and other environments are never touched.
+A node may come back with its old files, or move to another environment. The overrides in those files must not be
+mistaken for its own values (U18), so their records are always kept, along with the node's own values of the overridden
+keys. Outer levels and other environments are never touched.
 """
 
 from __future__ import annotations
@@ -42,8 +42,9 @@ class Census:
     """The nodes that exist now.
 
     Attributes:
-        source: The directory that was listed (``Nodes.place``), or None if Nailgun, which knows all nodes, was asked.
-        is_partial: The directory was not chosen by the user, so it is evidence only for nodes that came from it alone.
+        source: The location of the directory that was listed, or None if the list came from Nailgun.
+        is_partial: The user did not choose the directory, so it proves only the removal of nodes that were synced from
+            nowhere else.
     """
 
     nodes: Sequence[Node]
@@ -54,14 +55,15 @@ class Census:
 
 @dataclass(frozen=True)
 class StaleDocument:
-    """One data source of a node that is gone.
+    """One data source of a removed node.
 
     Attributes:
         value_count: The number of top-level keys to remove from the values.
-        raw_keys: The keys that have raw overrides. ``last_change`` says who wrote them, if the server knows.
-        retained_keys: The keys that may be overridden in the node's file. Their values and the file's record stay.
+        raw_keys: The keys that have raw overrides.
+        last_change: Who wrote the raw overrides, if the server knows.
+        retained_keys: The keys that may be overridden in the node's file. Their values and the file's record are kept.
         has_record: There is a record of the file to remove.
-        digests: By kind, the digests of the stored documents that have something to remove.
+        digests: The digests of the stored documents that have something to remove, by kind.
     """
 
     data_source: str
@@ -75,9 +77,9 @@ class StaleDocument:
 
 @dataclass(frozen=True)
 class RemovedNode:
-    """A node that is gone. It has no ``node.levels`` if none of ConfigDB's documents are its own.
+    """A node that no longer exists. ``node.levels`` is empty if it has no documents of its own in ConfigDB.
 
-    ``sources`` are those whose records are removed with it. ``other_sources`` were not asked, and keep theirs.
+    The records from ``sources`` are removed with it. Those from ``other_sources``, which were not checked, are kept.
     """
 
     node: Node
@@ -94,7 +96,7 @@ class RemovedNode:
 
 @dataclass(frozen=True)
 class ForgetResult:
-    """The nodes that are gone. ``forgotten`` has the IDs of those that were removed, and is None for a preview."""
+    """The removed nodes. ``forgotten_ids`` lists those whose data was deleted, and is None for a preview."""
 
     nodes: tuple[RemovedNode, ...]
     is_environment_gone: bool
@@ -104,7 +106,7 @@ class ForgetResult:
 
 
 class NodeCollector:
-    """Forgets the nodes that a census lacks. Take the census, and remove, while holding the environment's lock."""
+    """Forgets the nodes that are missing from a census. Hold the environment's lock from the census onward."""
 
     def __init__(self, manager: OverrideManager, database: Database, census: Census) -> None:
         self._manager = manager
@@ -117,81 +119,89 @@ class NodeCollector:
         self._fqdns = load_fqdns(database, self._environment_id)
 
     def find(self, names: Sequence[str] = ()) -> ForgetResult:
-        """Return the named nodes, or all that are gone. Raises ``SettingsError`` for a node that may still exist."""
+        """Return the named nodes, or all removed ones. Raises ``SettingsError`` for a node that may still exist."""
         rules = self._manager.read_rules().rules
         candidates = self._select_candidates(names) if names else self._list_candidates()
         indexed_ids = {node.id for node in self._manager.inventory.nodes}
         nodes, unproven_ids = [], []
         for candidate in candidates:
-            gone = self._inspect(candidate, rules)
-            has_data = any(document.digests or document.has_record for document in gone.documents)
-            has_name_only = any(not self._records[candidate.id][source] for source in gone.sources)
-            if not (has_data or has_name_only or gone.rules or candidate.id in indexed_ids):
+            removed_node = self._inspect(candidate, rules)
+            has_data = any(document.digests or document.has_record for document in removed_node.documents)
+            has_name_only = any(not self._records[candidate.id][source] for source in removed_node.sources)
+            if not (has_data or has_name_only or removed_node.rules or candidate.id in indexed_ids):
                 continue
-            if self._census.is_partial and (not gone.sources or set(gone.other_sources) - {NAILGUN_LOCATION}):
+            if self._census.is_partial and (
+                not removed_node.sources or set(removed_node.other_sources) - {NAILGUN_LOCATION}
+            ):
                 unproven_ids.append(candidate.id)
             else:
-                nodes.append(gone)
+                nodes.append(removed_node)
         notes = []
         if unproven_ids:
             message = f"the last sync's directory cannot show that these nodes are gone: {format_names(unproven_ids)}"
-            error = SettingsError(message, hint="give --from DIR or --nailgun URL")
+            error = SettingsError(message, hint="pass a `source` or set `nailgun`")
             if names:
                 raise error
             notes.append(str(error))
-        if names and (unknown_ids := {node.id for node in candidates} - {gone.node.id for gone in nodes}):
+        if names and (
+            unknown_ids := {node.id for node in candidates} - {removed_node.node.id for removed_node in nodes}
+        ):
             raise SettingsError(
                 f"there is nothing to forget about node {format_names(sorted(unknown_ids))}",
                 hint="see `configdb-sync node list`",
             )
         if not self._client.get_capabilities().supports_level_listing:
-            notes.append("this server can't list nodes: only nodes in this product's own records are checked")
+            notes.append("this server cannot list nodes, so only nodes with local records were checked")
         return ForgetResult(tuple(nodes), self._census.is_environment_gone, tuple(notes))
 
     def forget(self, names: Sequence[str] = (), *, remove_overrides: bool) -> ForgetResult:
-        """Remove what ``find`` returns. A node with overrides stays whole unless ``remove_overrides`` is set."""
+        """Delete the data of the nodes that ``find`` returns. Nodes with overrides need ``remove_overrides``."""
         result = self.find(names)
-        kept_ids = [gone.node.id for gone in result.nodes if gone.has_overrides and not remove_overrides]
-        if names and kept_ids:
+        skipped_ids = [
+            removed_node.node.id for removed_node in result.nodes if removed_node.has_overrides and not remove_overrides
+        ]
+        if names and skipped_ids:
             raise SettingsError(
-                f"node {format_names(kept_ids)} still has overrides",
-                hint="move them with `configdb-sync node replace`, or add --remove-overrides",
+                f"node {format_names(skipped_ids)} still has overrides",
+                hint="move them with `configdb-sync node replace`, or pass `remove_overrides`",
             )
-        nodes = [gone for gone in result.nodes if gone.node.id not in kept_ids]
-        # Rules go first: without the node's data they would look like rules for a node that is yet to come.
-        if rules := {rule for gone in nodes for rule in gone.rules}:
+        nodes = [removed_node for removed_node in result.nodes if removed_node.node.id not in skipped_ids]
+        # Remove the rules first. Without the node's data, they would look like rules for a future node.
+        if rules := {rule for removed_node in nodes for rule in removed_node.rules}:
             self._manager.change(ChangeRequest("forget", lambda current: set(current.rules) - rules, _REASON))
-            nodes = [self._inspect(gone.node, ()) if gone.rules else gone for gone in nodes]
-        errors = [error for gone in nodes for error in self._remove_node(gone)]
+            nodes = [
+                self._inspect(removed_node.node, ()) if removed_node.rules else removed_node for removed_node in nodes
+            ]
+        errors = [error for removed_node in nodes for error in self._remove_node(removed_node)]
         failed_ids = {error.node for error in errors}
-        forgotten = tuple(gone.node.id for gone in nodes if gone.node.id not in failed_ids)
-        return replace(result, forgotten_ids=forgotten, errors=tuple(errors))
+        forgotten_ids = tuple(removed_node.node.id for removed_node in nodes if removed_node.node.id not in failed_ids)
+        return replace(result, forgotten_ids=forgotten_ids, errors=tuple(errors))
 
     def _select_candidates(self, names: Sequence[str]) -> list[Node]:
         candidates = self._list_candidates()
-        known = {node.id: node for node in (*self._census.nodes, *candidates, *self._manager.inventory.nodes)}
-        inventory = replace(self._manager.inventory, nodes=tuple(known.values()))
-        selected = []
+        nodes_by_id = {node.id: node for node in (*self._census.nodes, *candidates, *self._manager.inventory.nodes)}
+        inventory = replace(self._manager.inventory, nodes=tuple(nodes_by_id.values()))
+        selected_nodes = []
         for node_id in dict.fromkeys(map(inventory.resolve_id, names)):
             if any(node.id == node_id for node in self._census.nodes):
                 raise SettingsError(f"node {node_id} still exists", hint="remove it from the environment first")
-            selected += [node for node in candidates if node.id == node_id] or [Node(node_id)]
-        return selected
+            selected_nodes += [node for node in candidates if node.id == node_id] or [Node(node_id)]
+        return selected_nodes
 
     def _list_candidates(self) -> list[Node]:
         """Return the absent nodes. A level that belongs to no known node counts as a node with its value as the ID."""
         inventory, addresses = self._manager.inventory, self._manager.inventory.addresses
         present_ids = {node.id for node in self._census.nodes}
-        vacant = {path[-1][1]: path for path in inventory.vacant_levels if path[-1][0] == addresses.node_level}
+        vacant_levels = {path[-1][1]: path for path in inventory.vacant_levels if path[-1][0] == addresses.node_level}
         nodes = {node.id: node for node in inventory.nodes if node.id not in present_ids}
         for node_id in sorted(self._records.keys() - present_ids - nodes.keys()):
             fqdn = next(reversed(self._fqdns.get(node_id, ())), None)
-            nodes[node_id] = Node(node_id, vacant.pop(addresses.get_level_value(node_id, fqdn) or "", ()), fqdn)
+            nodes[node_id] = Node(node_id, vacant_levels.pop(addresses.get_level_value(node_id, fqdn) or "", ()), fqdn)
         candidates = [replace(node, levels=()) if self._is_occupied(node.levels) else node for node in nodes.values()]
         # After a change of the level templates, an old level may be named like a node that exists.
         candidates += [
             Node(format_level_path(path) if value in present_ids else value, path)
-            for value, path in vacant.items()
+            for value, path in vacant_levels.items()
             if not self._is_occupied(path)
         ]
         return sorted(candidates, key=lambda node: natural_sort_key(node.id))
@@ -203,27 +213,30 @@ class NodeCollector:
     def _occupied_values(self) -> set[str]:
         """The level values of the nodes that exist. A replacement may have inherited one with the old node's FQDN."""
         inventory = self._manager.inventory
-        stored = {node.id: node.levels[-1][1] for node in inventory.nodes}
-        occupied = set()
+        indexed_values = {node.id: node.levels[-1][1] for node in inventory.nodes}
+        occupied_values = set()
         for node in self._census.nodes:
-            derived = [
+            derived_values = [
                 inventory.addresses.get_level_value(node.id, fqdn)
                 for fqdn in (node.fqdn, *self._fqdns.get(node.id, ()))
             ]
-            values = {value for value in (stored.get(node.id), *derived) if value}
+            values = {value for value in (indexed_values.get(node.id), *derived_values) if value}
             if not values:
                 raise SettingsError(
                     f"node {node.id} exists but has not been synced, so any stored data may belong to it",
                     hint="run `configdb-sync sync` first",
                 )
-            occupied |= values
-        return occupied
+            occupied_values |= values
+        return occupied_values
 
     @cached_property
     def _last_changes(self) -> dict[tuple[str, str], OverrideSummary]:
         if not self._client.get_capabilities().supports_history:
             return {}
-        return {(note.data_source, note.level_path): note for note in self._client.list_overrides(self._environment_id)}
+        return {
+            (summary.data_source, summary.level_path): summary
+            for summary in self._client.list_overrides(self._environment_id)
+        }
 
     def _inspect(self, node: Node, rules: Collection[Rule]) -> RemovedNode:
         all_sources = sorted(self._records.get(node.id, ()))
@@ -240,7 +253,7 @@ class NodeCollector:
         cache = DocumentCache(self._client, self._environment_id)
         etags = self._client.get_etags(self._environment_id, node.levels) if node.levels else None
 
-        def read(name: str) -> tuple[Document, Document]:
+        def read_documents(name: str) -> tuple[Document, Document]:
             definition = self._storage.definitions.get(name)
             if definition is None or not node.levels:
                 return {}, {}
@@ -249,71 +262,75 @@ class NodeCollector:
             )
 
         local_records = self._records.get(node.id, {})
-        stored_records, ledger_document = read(RECORDS_DATA_SOURCE)
+        stored_records, ledger_document = read_documents(RECORDS_DATA_SOURCE)
         ledger = Ledger.from_document(ledger_document)
         for name in sorted(
             {*self._storage.data_sources, *stored_records}.union(*local_records.values()) - {HIERARCHY_KEY}
         ):
-            values, overrides = read(name)
+            values, overrides = read_documents(name)
             records: list[Record | DigestRecord | None] = [by_name.get(name) for by_name in local_records.values()]
             records.append(parse_digest_record(stored_records.get(name)))
-            retained = {key for record in records if record for key in (*record.overridden, *record.ambiguous_keys)}
+            retained_keys = {
+                key for record in records if record for key in (*record.overridden, *record.ambiguous_keys)
+            }
             # Without its ID, the rest of a base document no longer counts as a node.
-            retained.discard("uid")
-            removable = values.keys() - retained
+            retained_keys.discard("uid")
+            removable_keys = values.keys() - retained_keys
             digests = {OVERRIDES: hash_document(overrides)} if overrides else {}
-            if removable:
+            if removable_keys:
                 digests[VALUES] = hash_document(values)
             is_recorded = name in stored_records or any(name in local_records[source] for source in sources)
             if digests or is_recorded:
                 raw_keys = tuple(key for key, block in overrides.items() if not ledger.owns(name, key, block))
                 yield StaleDocument(
                     data_source=name,
-                    value_count=len(removable),
+                    value_count=len(removable_keys),
                     raw_keys=raw_keys,
                     last_change=self._last_changes.get((name, format_level_path(node.levels[-1:])))
                     if raw_keys
                     else None,
-                    retained_keys=tuple(sorted(retained)),
-                    has_record=is_recorded and not retained,
+                    retained_keys=tuple(sorted(retained_keys)),
+                    has_record=is_recorded and not retained_keys,
                     digests=digests,
                 )
 
-    def _remove_node(self, gone: RemovedNode) -> list[ConfigDBSyncError]:
+    def _remove_node(self, removed_node: RemovedNode) -> list[ConfigDBSyncError]:
         """Remove a node's documents and, if none of them fails, its records. Return the failures."""
         errors = []
-        for document in gone.documents:
+        for document in removed_node.documents:
             try:
                 for kind in document.digests:
-                    self._clear_document(gone.node.levels, document, kind)
+                    self._clear_document(removed_node.node.levels, document, kind)
             except ConfigDBSyncError as error:
-                errors.append(error.with_context(node=gone.node.id, data_source=document.data_source))
+                errors.append(error.with_context(node=removed_node.node.id, data_source=document.data_source))
         if not errors:
-            self._remove_records(gone)
+            self._remove_records(removed_node)
         return errors
 
     def _clear_document(self, levels: LevelPath, document: StaleDocument, kind: str) -> None:
         def clear(stored: Document) -> dict[str, Json]:
             if hash_document(stored) != document.digests[kind]:
-                raise ConflictError(f"someone changed its {kind} meanwhile; they were kept", hint="run again")
+                raise ConflictError(f"the {kind} were changed concurrently and were not removed", hint="run again")
             return _keep_keys(stored, document.retained_keys if kind == VALUES else ())
 
         self._manager.check_writable(document.data_source)
         changes.rewrite(self._client, self._locate(levels, document.data_source), clear, kind=kind, reason=_REASON)
 
-    def _remove_records(self, gone: RemovedNode) -> None:
+    def _remove_records(self, removed_node: RemovedNode) -> None:
         # The ledger outlives the blocks, which would otherwise turn into raw overrides. The index and the local
         # records go last, because they lead the next attempt to the node if this one is interrupted.
-        node = gone.node
+        node = removed_node.node
         if RECORDS_DATA_SOURCE in self._storage.definitions:
             if node.levels:
                 self._storage.update_ledger(node.levels, lambda ledger: Ledger(copied=ledger.copied))
-                retained = [document.data_source for document in gone.documents if document.retained_keys]
+                retained_sources = [
+                    document.data_source for document in removed_node.documents if document.retained_keys
+                ]
                 address = self._locate(node.levels, RECORDS_DATA_SOURCE)
-                changes.rewrite(self._client, address, lambda records: _keep_keys(records, retained))
+                changes.rewrite(self._client, address, lambda records: _keep_keys(records, retained_sources))
             remove_from_index(self._client, self._locate((), RECORDS_DATA_SOURCE), [node.id])
-        names = [document.data_source for document in gone.documents if document.has_record]
-        delete_node_records(self._database, self._environment_id, node.id, gone.sources, names)
+        names = [document.data_source for document in removed_node.documents if document.has_record]
+        delete_node_records(self._database, self._environment_id, node.id, removed_node.sources, names)
 
     def _locate(self, levels: LevelPath, data_source: str) -> DocumentAddress:
         definition = self._storage.definitions[data_source]

@@ -1,4 +1,4 @@
-"""When a run must not begin more work: too little time left (U2, F5), a lost lock, or an unavailable server."""
+"""Stop a run when time runs short (U2, F5), its lock is lost, or the server is unavailable."""
 
 from __future__ import annotations
 
@@ -11,17 +11,17 @@ from configdb_sync.common.clock import Clock
 from configdb_sync.errors import AccessError, ConfigDBSyncError, OutOfTimeError, StateError, UnavailableError
 
 STAGE_LIMIT_SECONDS = 280.0
-"""Seconds that a run has by default when Fuel calls it: on 9.0 and 9.1 Astute kills it after 300."""
+"""The default time limit of a deployment task. Astute kills the task after 300 seconds on Fuel 9.0 and 9.1."""
 
 _RESERVE_SECONDS = 5.0
 _SAFETY_FACTOR = 1.5
 
 
 class Deadline:
-    """The time that a run has, and how long its steps have taken so far. Safe for several threads.
+    """Tracks a run's remaining time and the duration of its steps. Thread-safe.
 
-    A step is begun only if the time left suffices for ``_TRUST`` times the longest of its kind, and a reserve for
-    the report. ``guards`` are asked before each step too and may raise (a lost lock).
+    A step starts only if there is time for ``_SAFETY_FACTOR`` times the longest earlier step of its kind, plus a
+    reserve for the report. ``guards`` are called before each step and may raise, for example if the lock is lost.
     """
 
     def __init__(self, clock: Clock, limit: float | None = None, guards: tuple[Callable[[], None], ...] = ()) -> None:
@@ -33,32 +33,32 @@ class Deadline:
         self._lock = threading.Lock()
 
     def with_guard(self, guard: Callable[[], None]) -> Deadline:
-        """Return the same time with one more guard."""
-        found = Deadline(self._clock, None, (*self._guards, guard))
-        found._expires_at, found._limit = self._expires_at, self._limit
-        return found
+        """Return a deadline with the same expiry time and an additional guard."""
+        deadline = Deadline(self._clock, None, (*self._guards, guard))
+        deadline._expires_at, deadline._limit = self._expires_at, self._limit
+        return deadline
 
     @property
     def remaining_seconds(self) -> float:
-        """Seconds until the limit; infinite without one."""
+        """Seconds until the limit, or infinity if there is none."""
         return self._expires_at - self._clock.monotonic()
 
     @property
     def reserve_seconds(self) -> float:
-        """Seconds kept for the report."""
+        """Seconds reserved for the report."""
         return 0.0 if self._limit is None else min(_RESERVE_SECONDS, self._limit / 10)
 
     @property
     def hard_timeout(self) -> float | None:
-        """Seconds until the report must be given whatever is still at work; None without a limit."""
+        """Seconds until the report must be printed even if a step hangs, or None if there is no limit."""
         return None if self._limit is None else max(0.0, self.remaining_seconds - self.reserve_seconds / 2)
 
-    def clamp_wait(self, asked: float) -> float:
-        """Return how long the run may wait for another: what was asked for, less if the time is shorter."""
-        return max(0.0, min(asked, self.remaining_seconds - self.reserve_seconds))
+    def clamp_wait(self, seconds: float) -> float:
+        """Shorten a wait so that it ends before the deadline."""
+        return max(0.0, min(seconds, self.remaining_seconds - self.reserve_seconds))
 
     def check(self, kind: str) -> None:
-        """Raise ``OutOfTimeError`` if no step of this kind may be begun; whatever a guard raises."""
+        """Call the guards, then raise ``OutOfTimeError`` if there is no time for a step of this kind."""
         for guard in self._guards:
             guard()
         if self.remaining_seconds < self.reserve_seconds + _SAFETY_FACTOR * self._longest_step_seconds.get(kind, 0.0):
@@ -66,30 +66,31 @@ class Deadline:
 
     @contextmanager
     def time_step(self, kind: str) -> Iterator[None]:
-        """Do one step, and remember how long it took. Raises as ``check`` before it is begun."""
+        """Call ``check``, then measure the duration of the enclosed step."""
         self.check(kind)
-        began = self._clock.monotonic()
+        start_time = self._clock.monotonic()
         try:
             yield
         finally:
-            took = self._clock.monotonic() - began
+            duration = self._clock.monotonic() - start_time
             with self._lock:
-                self._longest_step_seconds[kind] = max(took, self._longest_step_seconds.get(kind, 0.0))
+                self._longest_step_seconds[kind] = max(duration, self._longest_step_seconds.get(kind, 0.0))
 
     def build_error(self) -> OutOfTimeError:
-        """Return the error that says so."""
+        """Return the error for a run that is out of time."""
         limit = "" if self._limit is None else f" of {self._limit:g} s"
         return OutOfTimeError(
             f"the time limit{limit} is too short for the next step",
-            hint="run again, which continues with the rest, or set a longer --time-limit",
+            hint="run again to continue with the remaining nodes, or increase `time_limit`",
         )
 
 
 class CircuitBreaker:
-    """Counts failures in a row, over all threads of a run.
+    """Decides which failures stop the whole run. Thread-safe.
 
-    One document that the server chokes on is that document's failure; several in a row without any success
-    mean that the server is away. Refused credentials will be refused again, and without records nothing may be written.
+    A single failed request affects only its document, but several in a row mean that the server is unavailable.
+    Rejected credentials stop the run at once, and so does a database error, since no file may be written without a
+    record.
     """
 
     def __init__(self, limit: int = 3) -> None:
@@ -98,17 +99,17 @@ class CircuitBreaker:
         self._lock = threading.Lock()
 
     def record_success(self) -> None:
-        """Note that something was done with ConfigDB's help."""
+        """Reset the count of consecutive failures."""
         with self._lock:
             self._consecutive_failures = 0
 
     def record_failure(self, error: ConfigDBSyncError) -> None:
-        """Note a failure; raise the error itself if the run is to stop for it."""
+        """Count a failure, and raise ``error`` if it must stop the run."""
         if isinstance(error, AccessError | StateError):
             raise error
         if isinstance(error, UnavailableError):
             with self._lock:
                 self._consecutive_failures += 1
-                stop = self._consecutive_failures >= self._limit
-            if stop:
+                should_stop = self._consecutive_failures >= self._limit
+            if should_stop:
                 raise error

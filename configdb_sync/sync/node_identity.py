@@ -1,8 +1,7 @@
-"""Who a node is, by its base files and the settings: checked against where it was found (U4); its levels and data
-sources (U7). Pure.
+"""Identify a node by its base files (U4), and determine its levels and data sources (U7).
 
-A run must not write anything that changes the answer (U18). Otherwise the next run would refuse the node, and could not
-take the override away again.
+A run must not write anything that changes a node's identity (U18). The next run would reject the node, and so could
+never remove the override.
 """
 
 from __future__ import annotations
@@ -24,35 +23,36 @@ from configdb_sync.sync.run_options import RunOptions
 
 @dataclass(frozen=True)
 class NodeIdentifier:
-    """What a run's options, and Nailgun where it is asked, make of nodes' base files."""
+    """Checks and interprets the facts of nodes, using the run's options and, if available, Nailgun's roster."""
 
     options: RunOptions
     roster: Roster | None = None
 
-    def check(self, read: NodeSnapshot, facts: NodeFacts, layout: Layout) -> None:
+    def check(self, snapshot: NodeSnapshot, facts: NodeFacts, layout: Layout) -> None:
         """Raise ``NodeError`` or ``EnvironmentMismatchError`` if the facts contradict where the node was found."""
-        where = " and ".join(layout.base_files)
-        if facts.uid != read.node_id:
+        base_files = " and ".join(layout.base_files)
+        if facts.uid != snapshot.node_id:
             raise NodeError(
-                f"its facts say uid {facts.uid}, but it was found as node {read.node_id}",
-                hint="nothing of it was touched; put its own files there",
-                file=where,
+                f"the node's files have uid {facts.uid}, but they were read from node {snapshot.node_id}",
+                hint="restore the node's own files; nothing was changed",
+                file=base_files,
             )
         if facts.environment != self.options.environment:
             raise EnvironmentMismatchError(
-                f"it belongs to environment {facts.environment} (fact deployment_id), not {self.options.environment}",
-                hint=f"use --env {facts.environment}",
-                file=where,
+                f"the node belongs to environment {facts.environment} (fact deployment_id),"
+                f" not {self.options.environment}",
+                hint=f"sync it with `configdb-sync sync --env {facts.environment}`",
+                file=base_files,
             )
         if self.roster is not None:
             self.roster.check(facts.uid, facts.fqdn)
 
     def list_data_sources(self, layout: Layout, base: Mapping[str, Json]) -> tuple[DataSource, ...]:
-        """Return the data sources of a node with these base files; ``SettingsError`` for an entry that is wrong."""
+        """Return the data sources of a node with these facts. Raises ``SettingsError`` for an invalid entry."""
         return list_data_sources(layout, base, self.options.data_sources)
 
     def identify(self, layout: Layout, base: Mapping[str, Document]) -> tuple[NodeFacts, LevelPath, tuple[str, ...]]:
-        """Return who a node with these base files is, its place in ConfigDB, and the names of its data sources."""
+        """Return the facts, the levels and the data source names of a node with these base files."""
         facts = extract_facts(layout, base)
         names = tuple(source.name for source in self.list_data_sources(layout, facts.scope))
         return facts, self.options.addresses.resolve_facts(facts.scope), names
@@ -60,38 +60,37 @@ class NodeIdentifier:
 
 @dataclass(frozen=True)
 class IdentityGuard:
-    """Keeps a run from changing who a node is. ``base``: the values of its base files, by path. ``identity``: returns
-    what must stay the same, or raises."""
+    """Prevents a run from changing a node's identity.
+
+    ``base`` has the values of the node's base files, by path. ``identify`` computes the identity from such values.
+    """
 
     layout: Layout
     base: Mapping[str, Document] = field(repr=False)
     identify: Callable[[Mapping[str, Document]], object]
 
     def check(self, path: str, decision: Decision) -> None:
-        """Raise ``NodeFileError`` if what is to be written would make the node look like another one.
-
-        What the node itself means by its files is what counts, not what an override made of them.
-        """
-        if decision.write is FileAction.CREATE and would_change_layout(path, self.layout):
+        """Raise ``NodeFileError`` if the write would change the identity that the node's own values give it."""
+        if decision.file_action is FileAction.CREATE and would_change_layout(path, self.layout):
             raise NodeFileError(
-                "there are overrides for it, but with this file the node would look like one of another Fuel release;"
-                " the file was not created",
-                hint="remove them, and override a file that the node has instead",
+                "the file has overrides but was not created, because it would make the node look like one of"
+                " another Fuel release",
+                hint="remove these overrides, and override a file that the node has instead",
             )
         if (
-            decision.write is not FileAction.NONE
+            decision.file_action is not FileAction.NONE
             and path in self.base
             and not self._is_identity_preserved(path, decision)
         ):
             raise NodeFileError(
-                "an override changes what identifies the node (uid, deployment_id, fqdn, hostname, a hierarchy"
-                " level or the list of data sources); the file was left alone",
+                "the file was not written, because an override changes the node's identity (uid, deployment_id, fqdn,"
+                " hostname, a hierarchy level or the list of data sources)",
                 hint="remove the override",
             )
 
     def _is_identity_preserved(self, path: str, decision: Decision) -> bool:
         try:
-            after = self.identify({**self.base, path: decision.target})
-            return after == self.identify({**self.base, path: decision.node_values.values})
+            new_identity = self.identify({**self.base, path: decision.target})
+            return new_identity == self.identify({**self.base, path: decision.node_values.values})
         except ConfigDBSyncError:
             return False

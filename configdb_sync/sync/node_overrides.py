@@ -26,7 +26,7 @@ _ORPHAN_HINT = "use `configdb-sync node replace` or `configdb-sync node forget`"
 
 
 class RunRules:
-    """The rules as one run sees them. Expiry is judged once, at ``now``, for all nodes. Thread-safe."""
+    """The override rules for one run. Expiry is evaluated at ``now`` for all nodes. Thread-safe."""
 
     def __init__(self, storage: OverrideStorage, masker: Masker, now: datetime) -> None:
         self._storage = storage
@@ -46,7 +46,7 @@ class RunRules:
             check_rules_exist(self.rule_set, ledger)
             return self.rule_set
 
-    def catch_up(self, storage: OverrideStorage, written: Rendering, revision: int, sources: Collection[str]) -> None:
+    def catch_up(self, storage: OverrideStorage, rendering: Rendering, revision: int, sources: Collection[str]) -> None:
         """Render a node again if another master changed the rules before ``revision`` was rendered for it.
 
         That master may have found nothing to write, as when it renews an expired rule whose block is still stored.
@@ -54,25 +54,25 @@ class RunRules:
         """
         with self._lock:
             self._reload(storage)
-            latest = self.rule_set
-        if latest.revision != revision:
-            ledger = storage.read_ledger(written.data.node.levels)
-            check_rules_exist(latest, ledger)
-            data = replace(written.data, rendered=written.overrides, ledger=ledger)
-            storage.write_rendering(render(data, latest.rules, self.now), latest.revision, sources)
+            rule_set = self.rule_set
+        if rule_set.revision != revision:
+            ledger = storage.read_ledger(rendering.data.node.levels)
+            check_rules_exist(rule_set, ledger)
+            data = replace(rendering.data, rendered=rendering.overrides, ledger=ledger)
+            storage.write_rendering(render(data, rule_set.rules, self.now), rule_set.revision, sources)
 
     def _reload(self, storage: OverrideStorage) -> None:
-        latest = storage.read_rules()
-        if latest.revision != self.rule_set.revision:
-            self.rule_set, self.masker = latest, latest.extend_masker(self.masker)
+        rule_set = storage.read_rules()
+        if rule_set.revision != self.rule_set.revision:
+            self.rule_set, self.masker = rule_set, rule_set.extend_masker(self.masker)
 
     def compute_digest(self, node: Node, rule_set: RuleSet | None = None) -> str:
-        """Return a digest of the rules in force on a node, for its fingerprint."""
+        """Return a digest of the rules that apply to a node, for its fingerprint."""
         rules = select_rules((rule_set or self.rule_set).rules, node, self.now)
         return hash_value([rule.effect_digest for rule in rules])
 
 
-def track_stale_values(data: NodeData, previous: Documents, records: Mapping[str, Record]) -> Ledger:
+def track_stale_values(data: NodeData, stored_values: Documents, records: Mapping[str, Record]) -> Ledger:
     """Return the node's ledger, updated with what this run's uploads reveal.
 
     Args:
@@ -83,40 +83,40 @@ def track_stale_values(data: NodeData, previous: Documents, records: Mapping[str
     for override in data.raw:
         source = override.address.data_source
         if override.hidden_by is None:
-            held_back.update(find_held_back(data, override, previous.get(source, data.values[source])))
-    copied = {copy for copy in data.ledger.copied if is_present(copy, data.values)}
-    for source in filter(is_input_source, records) if GLOBALS in previous else ():
-        for top_key, hidden in records[source].overridden.items():
-            for block in hidden.written_values:
-                for key in find_changed_paths(hidden.node_value, block, (top_key,)):
+            held_back.update(find_held_back(data, override, stored_values.get(source, data.values[source])))
+    copies = {copy for copy in data.ledger.copied if is_present(copy, data.values)}
+    for source in filter(is_input_source, records) if GLOBALS in stored_values else ():
+        for top_key, state in records[source].overridden.items():
+            for block in state.written_values:
+                for key in find_changed_paths(state.node_value, block, (top_key,)):
                     value = get_value(block, key[1:])
-                    copied.update(find_copies(source, key, value, previous[GLOBALS], data.values[GLOBALS]))
-    return replace(data.ledger, held_back=frozenset(held_back), copied=frozenset(copied))
+                    copies.update(find_copies(source, key, value, stored_values[GLOBALS], data.values[GLOBALS]))
+    return replace(data.ledger, held_back=frozenset(held_back), copied=frozenset(copies))
 
 
 def find_orphans(
     storage: OverrideStorage,
     inventory: Inventory,
     rules: RunRules,
-    present: Collection[Node],
+    examined_nodes: Collection[Node],
     node_ids: Collection[str],
 ) -> Iterator[OverrideWarning]:
     """Yield a warning for the overrides of each node that is not in the environment.
 
-    ``node_ids`` are all of the environment's nodes, and ``present`` those that the run examined.
+    ``node_ids`` are all of the environment's nodes, and ``examined_nodes`` those that the run examined.
     """
     for rule in rules.rule_set.rules:
         if rule.scope.kind == "node" and rule.scope.name not in node_ids and not rule.is_expired(rules.now):
             message = f"{rule} reaches no node; {_ORPHAN_HINT}"
             yield OverrideWarning(WarningKind.ORPHANED, rule.key, message, rule.scope, rule.data_source)
     addresses = inventory.addresses
-    values = {node.id: node.levels[-1][1] for node in (*inventory.nodes, *present)}
-    occupied = {values.get(node_id) or addresses.get_level_value(node_id, None) for node_id in node_ids}
-    if None in occupied:
+    level_values = {node.id: node.levels[-1][1] for node in (*inventory.nodes, *examined_nodes)}
+    occupied_values = {level_values.get(node_id) or addresses.get_level_value(node_id, None) for node_id in node_ids}
+    if None in occupied_values:
         return  # Any raw override might belong to the node whose level is unknown.
     for levels in (*(node.levels for node in inventory.nodes), *inventory.vacant_levels):
         name, value = levels[-1]
-        if name == addresses.node_level and value not in occupied:
+        if name == addresses.node_level and value not in occupied_values:
             keys = sorted({(override.address.key,) for override in storage.read_raw_overrides(levels)})
             if keys:
                 subject = f"the raw overrides of {format_names(map(format_key, keys))} at {format_level_path(levels)}"

@@ -1,4 +1,4 @@
-"""What ``node`` hands over to ``apply``: a node's work, and each file's new content and record."""
+"""The values that ``planner`` passes to ``apply``, and the preparation of each file's new content and record."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Protocol
 
-from configdb_sync.common.jsonvalues import EMPTY_DIGEST, Json, dumps
+from configdb_sync.common.jsonvalues import Json, dumps
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.hiera.documents import HieraDocument
 from configdb_sync.hiera.writer import Rewrite, merge_original_texts, render_new_file, rewrite_document
@@ -17,7 +17,8 @@ from configdb_sync.overrides.rendering import Rendering
 from configdb_sync.overrides.rules import NO_RULES, RuleSet
 from configdb_sync.store.approvals import UnsafeChange
 from configdb_sync.store.records import Record, RecordStore
-from configdb_sync.sync.decision import Accept, Decision, FileAction, NodeValues, confirm_hidden_keys
+from configdb_sync.sync.decision import Decision, FileAction, NodeValues, confirm_overridden_keys
+from configdb_sync.sync.digest_records import RecordWriter
 from configdb_sync.sync.directory_documents import OverrideMove
 from configdb_sync.sync.limits import CircuitBreaker, Deadline
 from configdb_sync.sync.node_overrides import RunRules
@@ -29,9 +30,9 @@ from configdb_sync.sync.run_options import RunOptions
 
 @dataclass(frozen=True)
 class SourceDocument:
-    """What is known of one document before ConfigDB is asked.
+    """One document as read from the source, before it is compared with ConfigDB.
 
-    ``unrecorded``: values of this node were uploaded, and no record of it is left anywhere.
+    ``has_lost_record`` means that the file may contain overrides although no record of it exists.
     """
 
     data_source: str
@@ -44,10 +45,11 @@ class SourceDocument:
 
 @dataclass(frozen=True)
 class DocumentWork:
-    """One document with the decision on it and all that carrying it out takes.
+    """One document, the decision on it, and the data needed to apply that decision.
 
-    ``aside``: keys of its overrides that are files of a directory (``directory_documents``), which the decision
-    leaves out. ``inherited_marks``: the type marks of blocks that rendering copied from another file.
+    Attributes:
+        directory_keys: Override keys that name files of a directory (U31). The decision ignores them.
+        inherited_marks: The type marks of blocks that rendering copied from another file.
     """
 
     data_source: str
@@ -63,12 +65,17 @@ class DocumentWork:
 
 @dataclass(frozen=True)
 class NodeWork:
-    """One node's plan, its documents, the data sources that ConfigDB must have for it, and our records as they are.
+    """One node's plan and the data needed to apply it.
 
-    ``outdated``: the data sources of which another environment has newer records. ``fresh``: nothing was ever uploaded
-    of this node. ``files``: the digest of its files if the run may remember the node's fingerprint. ``moves``:
-    overrides to be moved out of directories' documents before anything else. ``hierarchy``: the node's, as JSON, None if
-    it is unknown. ``rendering``: the result of applying ``rule_set``, or None if no override concerns the node.
+    Attributes:
+        data_sources: The data sources that must exist in ConfigDB.
+        records: The node's local records before the run.
+        outdated_sources: The data sources for which another environment has newer records.
+        is_new: Nothing has been uploaded for this node yet.
+        files_digest: The digest of the node's files, if the run may store a fingerprint.
+        moves: Overrides to move out of directory documents before anything else is done.
+        hierarchy: The node's hierarchy as JSON, or None if it is unknown.
+        rendering: The result of applying ``rule_set``, or None if the node has no overrides.
     """
 
     plan: NodePlan
@@ -76,7 +83,7 @@ class NodeWork:
     documents: tuple[DocumentWork, ...] = ()
     data_sources: tuple[str, ...] = ()
     records: Mapping[str, Record] = field(default_factory=dict, repr=False)
-    outdated: frozenset[str] = frozenset()
+    outdated_sources: frozenset[str] = frozenset()
     is_new: bool = False
     files_digest: str | None = None
     moves: tuple[OverrideMove, ...] = ()
@@ -85,29 +92,39 @@ class NodeWork:
     rendering: Rendering | None = None
 
 
-class UploadSource(Protocol):
-    """A source of documents other than the nodes' own files: what it gives is uploaded, and no file is written."""
+class DocumentSource(Protocol):
+    """Turns what is read from a node into documents, and declares what a run may do with them."""
 
-    def files(self, read: NodeSnapshot, run: RunContext) -> NodeSnapshot:
-        """Return what was read of a node with one file for each document."""
+    @property
+    def supports_writes(self) -> bool:
+        """Whether the documents are real files, which receive the effective data and may contain overrides."""
 
-    def parse(self, file: NodeFile) -> HieraDocument:
-        """Return a file's document. Raises ``DocumentError``."""
+    @property
+    def supports_fingerprints(self) -> bool:
+        """Whether a node can be skipped if its snapshot and ConfigDB's documents are unchanged."""
 
-    def meant(self, examined: SourceDocument, remote: RemoteNode, accept: Accept) -> tuple[NodeValues, tuple[str, ...]]:
-        """Return what is to be uploaded of a document, and notes for the plan."""
+    @property
+    def supports_takeover(self) -> bool:
+        """Whether directory documents can be split into the data sources of their files (U31)."""
 
-    def begin_records(self, work: NodeWork) -> None:
-        """Let ConfigDB note, before anything is uploaded, where the documents come from."""
+    def prepare_snapshot(self, snapshot: NodeSnapshot, context: RunContext, /) -> NodeSnapshot:
+        """Return a snapshot that has one file for each document."""
+
+    def parse(self, file: NodeFile, /) -> HieraDocument:
+        """Parse a file. Raises ``DocumentError``."""
+
+    def derive_values(
+        self, source: SourceDocument, remote: RemoteNode, context: RunContext, /
+    ) -> tuple[NodeValues, tuple[str, ...]]:
+        """Return the values to upload for a document, and notes for the plan."""
+
+    def store_baseline_records(self, work: NodeWork, record_writer: RecordWriter, /) -> None:
+        """Store records before a first upload. Values without any record would look as if records were lost (U18)."""
 
 
 @dataclass(frozen=True)
 class RunContext:
-    """What all nodes of one run share.
-
-    ``allowed``: unsafe changes that the user let through. ``roster``: what Nailgun knows of the nodes, None without
-    Nailgun. ``source``: where documents come from, None for the nodes' own files.
-    """
+    """The state that all nodes of one run share. ``roster`` is None if Nailgun is not configured."""
 
     client: ConfigDBClient
     nodes: Nodes
@@ -116,90 +133,87 @@ class RunContext:
     options: RunOptions
     deadline: Deadline
     rules: RunRules
+    source: DocumentSource
     breaker: CircuitBreaker = field(default_factory=CircuitBreaker)
-    approved: frozenset[UnsafeChange] = frozenset()
+    approved_changes: frozenset[UnsafeChange] = frozenset()
     roster: Roster | None = None
-    source: UploadSource | None = None
 
 
 @dataclass(frozen=True)
 class PreparedWrite:
-    """One document made ready: the record while its write is unconfirmed, the one after it, and the new content."""
+    """A file's new content, and the records to store before and after it is written."""
 
     pending_record: Record
     confirmed_record: Record
     content: bytes | None = field(repr=False)
 
 
-EMPTY_RECORD = Record(values_digest=EMPTY_DIGEST, file_digests=(None,))
-"""The record of a document that isn't there: not worth a row."""
-
-
-def prepare_write(document: DocumentWork) -> PreparedWrite:
-    """Return a document made ready to be written. Raises ``DocumentError`` if Ruby could not read what is meant."""
-    decision, before = document.decision, document.record
-    rewrite = _render_file(document)
-    now = None if document.file is None else document.file.sha256
-    then = now
-    if decision.write is not FileAction.NONE:
-        then = None if rewrite is None else hashlib.sha256(rewrite.raw).hexdigest()
-    old = {} if before is None or document.file is None else dict(before.original_texts)
-    kept = old if decision.write is FileAction.NONE else {} if rewrite is None else dict(rewrite.original_texts)
-    hidden = confirm_hidden_keys(decision)
-    done = Record(
+def prepare_write(work: DocumentWork) -> PreparedWrite:
+    """Render a document's file and records. Raises ``DocumentError`` if Ruby could not read the target data."""
+    decision, action = work.decision, work.decision.file_action
+    rewrite = _render_file(work)
+    old_digest = None if work.file is None else work.file.sha256
+    old_texts = {} if work.record is None or work.file is None else dict(work.record.original_texts)
+    if action is FileAction.NONE:
+        new_digest, new_texts = old_digest, old_texts
+    elif rewrite is None:
+        new_digest, new_texts = None, {}
+    else:
+        new_digest, new_texts = hashlib.sha256(rewrite.raw).hexdigest(), dict(rewrite.original_texts)
+    overridden = confirm_overridden_keys(decision)
+    is_created = action is FileAction.CREATE or (action is not FileAction.REMOVE and _was_created(work))
+    confirmed_record = Record(
         values_digest=decision.node_values.digest,
-        file_digests=(then,),
-        overridden=hidden,
-        original_texts=kept,
-        marks=_collect_type_marks(document, hidden),
-        created=not decision.node_values.values
-        and (
-            decision.write is FileAction.CREATE or (decision.write is not FileAction.REMOVE and _was_created(document))
-        ),
+        file_digests=(new_digest,),
+        overridden=overridden,
+        original_texts=new_texts if overridden else {},
+        marks=_collect_type_marks(work, overridden),
+        created=is_created and not decision.node_values.values,
         ambiguous_keys=decision.node_values.ambiguous_keys,
     )
-    if not done.overridden:
-        done = replace(done, original_texts={})
-    pending = done
-    if decision.write is not FileAction.NONE:
-        # Killed before the file is written, the old text is still what brings the node's own back.
-        pending = replace(
-            done,
-            file_digests=(now, then),
-            overridden=decision.hidden,
-            original_texts=merge_original_texts(old, kept),
-            marks=_collect_type_marks(document, decision.hidden),
-            created=done.created or _was_created(document),
+    pending_record = confirmed_record
+    if action is not FileAction.NONE:
+        # The run may be killed before or after the write, so this record must describe both versions of the file.
+        pending_record = replace(
+            confirmed_record,
+            file_digests=(old_digest, new_digest),
+            overridden=decision.overridden,
+            original_texts=merge_original_texts(old_texts, new_texts),
+            marks=_collect_type_marks(work, decision.overridden),
+            created=confirmed_record.created or _was_created(work),
         )
-    return PreparedWrite(pending, done, None if rewrite is None else rewrite.raw)
+    return PreparedWrite(pending_record, confirmed_record, None if rewrite is None else rewrite.raw)
 
 
-def _render_file(document: DocumentWork) -> Rewrite | None:
-    decision = document.decision
-    if decision.write is FileAction.CREATE:
-        return Rewrite(render_new_file(decision.target, document.inherited_marks), {})
-    if decision.write is FileAction.REPLACE and document.document is not None:
-        kept = {} if document.record is None else document.record.original_texts
-        marks = {} if document.record is None else document.record.marks
-        return rewrite_document(document.document, decision.target, kept, {**marks, **document.inherited_marks})
+def _render_file(work: DocumentWork) -> Rewrite | None:
+    decision = work.decision
+    if decision.file_action is FileAction.CREATE:
+        return Rewrite(render_new_file(decision.target, work.inherited_marks), {})
+    if decision.file_action is FileAction.REPLACE and work.document is not None:
+        original_texts = {} if work.record is None else work.record.original_texts
+        marks = {} if work.record is None else work.record.marks
+        return rewrite_document(work.document, decision.target, original_texts, {**marks, **work.inherited_marks})
     return None
 
 
-def _was_created(document: DocumentWork) -> bool:
-    return document.file is not None and document.record is not None and document.record.created
+def _was_created(work: DocumentWork) -> bool:
+    return work.file is not None and work.record is not None and work.record.created
 
 
-def _collect_type_marks(document: DocumentWork, hidden: Collection[str]) -> Mapping[str, Json]:
-    """The types of the node's own values under hidden keys: as remembered, else as they are before they are hidden."""
-    remembered = {} if document.record is None else document.record.marks
-    found = {} if document.document is None else document.document.get_type_marks()
-    return {key: mark for key, mark in {**found, **remembered}.items() if key in hidden}
+def _collect_type_marks(work: DocumentWork, overridden_keys: Collection[str]) -> Mapping[str, Json]:
+    """Return the type marks of the node's own values of overridden keys. Recorded marks win over the file's."""
+    recorded_marks = {} if work.record is None else work.record.marks
+    file_marks = {} if work.document is None else work.document.get_type_marks()
+    return {key: mark for key, mark in {**file_marks, **recorded_marks}.items() if key in overridden_keys}
 
 
-def encode_upload(document: DocumentWork) -> bytes:
-    """Return the JSON text of the values to be sent."""
-    values, file = document.decision.node_values.values, document.document
-    unchanged = file is not None and list(values) == list(file.values)
-    if file is not None and unchanged and all(value is file.values[key] for key, value in values.items()):
-        return file.to_json_bytes()
+def encode_upload(work: DocumentWork) -> bytes:
+    """Return the values to upload as JSON, reusing the file's cached encoding if they are the file's values."""
+    values, document = work.decision.node_values.values, work.document
+    if (
+        document is not None
+        and list(values) == list(document.values)
+        and all(value is document.values[key] for key, value in values.items())
+    ):
+        return document.to_json_bytes()
     return dumps(dict(values)).encode("ascii")

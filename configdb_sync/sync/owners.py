@@ -1,4 +1,4 @@
-"""The owners of an environment's data sources, for a run; the tenant registry is behind this interface (T, S8)."""
+"""The interface between a run and the tenant registry (T, S8)."""
 
 from __future__ import annotations
 
@@ -7,42 +7,42 @@ from typing import Protocol
 
 
 class Owners(Protocol):
-    """The owners of data sources. What changes something is called by ``sync`` alone, never by ``plan``."""
+    """Tracks which tenants own the data sources. ``plan`` calls only the read-only methods."""
 
-    def get_home_tenant(self, environment: int, recorded: str | None, setting: str) -> str:
-        """Return the tenant to which new data sources of an environment go.
+    def get_home_tenant(self, environment: int, recorded_tenant: str | None, default_tenant: str) -> str:
+        """Return the tenant that receives an environment's new data sources.
 
-        ``recorded``: as our own records in ConfigDB have it; ``setting``: where nothing else holds.
+        ``recorded_tenant`` is the one in ConfigDB's records, and ``default_tenant`` the one in the settings.
         """
 
-    def check(self, environment: int, data_source: str, home: str) -> None:
-        """Raise ``ConfigDBSyncError`` if a data source can't be worked on now: its tenant is marked for deletion."""
+    def check(self, environment: int, data_source: str, home_tenant: str) -> None:
+        """Raise ``ConfigDBSyncError`` if the data source's tenant is marked for deletion."""
 
-    def register_definitions(self, environment: int, home: str, definitions: Mapping[str, int]) -> None:
-        """Take note of the home, and of the definitions in its component."""
+    def register_definitions(self, environment: int, home_tenant: str, definitions: Mapping[str, int]) -> None:
+        """Register the home tenant and the definitions in its component."""
 
-    def mark_run_started(self, environment: int, run: str) -> None:
-        """Report that a run is at work (BUILD)."""
+    def mark_run_started(self, environment: int, run_id: str) -> None:
+        """Set the status of the environment's data sources to BUILD."""
 
     def mark_run_finished(self, environment: int) -> None:
-        """Report how each data source does after a run (ACTIVE, ERROR)."""
+        """Set the status of each data source to ACTIVE or ERROR, depending on the run's outcome."""
 
 
 class NoOwners:
-    """Knows no tenants: the setting holds, everything may be worked on."""
+    """An implementation of ``Owners`` for runs without a tenant registry."""
 
-    def get_home_tenant(self, environment: int, recorded: str | None, setting: str) -> str:
-        """Return what is recorded, else the setting."""
-        return recorded or setting
+    def get_home_tenant(self, environment: int, recorded_tenant: str | None, default_tenant: str) -> str:
+        """Return the recorded tenant, or else the default."""
+        return recorded_tenant or default_tenant
 
-    def check(self, environment: int, data_source: str, home: str) -> None:
-        """Let it through."""
+    def check(self, environment: int, data_source: str, home_tenant: str) -> None:
+        """Allow every data source."""
 
-    def register_definitions(self, environment: int, home: str, definitions: Mapping[str, int]) -> None:
-        """Forget it."""
+    def register_definitions(self, environment: int, home_tenant: str, definitions: Mapping[str, int]) -> None:
+        """Do nothing."""
 
-    def mark_run_started(self, environment: int, run: str) -> None:
-        """Tell nobody."""
+    def mark_run_started(self, environment: int, run_id: str) -> None:
+        """Do nothing."""
 
     def mark_run_finished(self, environment: int) -> None:
-        """Tell nobody."""
+        """Do nothing."""

@@ -1,7 +1,7 @@
-"""A plan as a value: what a run would upload and write, by node and data source, with counts and a digest (U20).
+"""The plan of a run: what it would upload and write, by node and data source (U20).
 
-It holds digests and changed leaves (masked), never documents or secrets, so it may be kept and shown. A run can be
-bound to a plan: it is compared before the run begins, and again for each node (``ExpectedPlan``, S07).
+A plan holds only digests and masked changes, so it is safe to store and display. A run can be pinned to a plan, which
+is then checked before the run starts and again for each node (``ExpectedPlan``, S07).
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from dataclasses import dataclass
 
 from configdb_sync.common.jsonvalues import dumps_canonical
 from configdb_sync.common.names import natural_sort_key
-from configdb_sync.errors import ConfigDBSyncError, PlanChangedError, UnsafeError
+from configdb_sync.errors import ConfigDBSyncError, PlanChangedError
 from configdb_sync.inventory.nodes import Node
 from configdb_sync.overrides.warnings import OverrideWarning
 from configdb_sync.store.approvals import UnsafeChange, hash_unsafe_changes
@@ -23,7 +23,14 @@ from configdb_sync.sync.directory_documents import OverrideMove, StrandedOverrid
 
 @dataclass(frozen=True)
 class Digests:
-    """What one document's decision rests on and leads to: digests of documents, sha256 of the file (None: no file)."""
+    """The digests of a document before and after a change.
+
+    Attributes:
+        file: The SHA-256 of the file, or None if it does not exist.
+        stored: The values in ConfigDB before the upload.
+        values: The values to upload.
+        target: The effective data after the change.
+    """
 
     file: str | None
     stored: str
@@ -34,11 +41,12 @@ class Digests:
 
 @dataclass(frozen=True)
 class DocumentChange:
-    """What is to happen with one document of one node.
+    """The planned change to one document of one node.
 
-    ``first``: ConfigDB holds nothing of it yet. ``upload``: how the stored values change, empty if they don't;
-    ``write``: what becomes of the file, with ``written`` saying how its data changes. ``renders``: the overrides that
-    are rendered from rules change.
+    Attributes:
+        value_changes: How the values in ConfigDB change.
+        file_changes: How the data in the file changes.
+        updates_overrides: The overrides that are rendered from rules change.
     """
 
     data_source: str
@@ -52,21 +60,27 @@ class DocumentChange:
 
     @property
     def uploads_values(self) -> bool:
-        """Whether values are to be sent."""
+        """Whether the values are uploaded."""
         return self.digests.stored != self.digests.values
 
     @property
     def intent(self) -> tuple[str | None, ...]:
-        """What the plan's digest covers of it: equal intents do the same to the same."""
+        """The fields that the plan's digest covers. Equal intents make the same change to the same data."""
         return (self.data_source, self.path, self.file_action.value, *vars(self.digests).values())
 
 
 @dataclass(frozen=True)
 class NodePlan:
-    """What is to happen with one node. ``problems`` are the documents (or the node) that can't be worked on.
+    """The plan for one node.
 
-    ``moves`` and ``held``: overrides in directories' documents that are to be moved, and that stay (``directory_documents``).
-    ``skipped``: the node was not examined, and ``notes`` says why. ``details``: its names and roles, if known.
+    Attributes:
+        node: The node's ID.
+        undeclared_files: Files that belong to no data source and are ignored.
+        problems: The errors that prevent the node or some of its documents from being synced.
+        moves: The overrides to move out of directory documents (U31).
+        stranded_overrides: The overrides that have to stay in directory documents.
+        is_skipped: The node was not examined. ``notes`` has the reason.
+        inventory_node: The node's names and roles, if they are known.
     """
 
     node: str
@@ -83,10 +97,15 @@ class NodePlan:
     is_skipped: bool = False
     inventory_node: Node | None = None
 
+    @property
+    def has_changes(self) -> bool:
+        """Whether anything is uploaded, written or moved for this node."""
+        return bool(self.changes or self.moves)
+
 
 @dataclass(frozen=True)
 class EnvironmentChange:
-    """What is to be made in ConfigDB before values can be: nothing where all fields are empty."""
+    """What must be created in ConfigDB before values can be uploaded. False if nothing is missing."""
 
     creates_environment: bool
     component: str
@@ -98,10 +117,7 @@ class EnvironmentChange:
 
 @dataclass(frozen=True)
 class Plan:
-    """What a run would do. Its digest covers files, ConfigDB's documents and what is intended; no time, no run.
-
-    ``warnings`` concern overrides that belong to none of the nodes.
-    """
+    """What a run would do. ``warnings`` are about overrides that belong to none of the nodes."""
 
     environment: int
     environment_change: EnvironmentChange
@@ -116,52 +132,54 @@ class Plan:
 
     @property
     def uploads(self) -> int:
-        """How many documents are to be sent."""
+        """The number of documents to upload."""
         return sum(change.uploads_values for _, change in self.iter_changes())
 
     @property
     def writes(self) -> int:
-        """How many files are to be written, created or removed."""
+        """The number of files to write, create or remove."""
         return sum(change.file_action is not FileAction.NONE for _, change in self.iter_changes())
 
     @property
     def has_changes(self) -> bool:
-        """Whether there is anything to do at all."""
-        return bool(self.environment_change) or any(node.changes or node.moves for node in self.nodes)
+        """Whether the run would change anything."""
+        return bool(self.environment_change) or any(node.has_changes for node in self.nodes)
 
     @property
     def problems(self) -> tuple[ConfigDBSyncError, ...]:
-        """All that stands in the way of some node or document."""
+        """The problems of all nodes."""
         return tuple(problem for node in self.nodes for problem in node.problems)
 
     @property
     def unsafe_changes(self) -> tuple[UnsafeChange, ...]:
-        """All that the safety gate withholds."""
+        """The changes that are withheld as unsafe."""
         return tuple(change for node in self.nodes for change in node.unsafe_changes)
 
     @property
     def unsafe_digest(self) -> str | None:
-        """The digest that lets exactly the withheld changes through; None if none is withheld."""
+        """The digest that approves exactly the withheld changes, or None if there are none."""
         return hash_unsafe_changes(self.unsafe_changes) if self.unsafe_changes else None
 
     @property
     def digest(self) -> str:
-        """The plan's digest (16 hex digits)."""
+        """16 hex digits that identify the changes and the data they start from. They do not depend on the time."""
         rows: list[list[str | None]] = [[node.node, *change.intent] for node, change in self.iter_changes()]
         rows += [[node.node, *move.intent] for node in self.nodes for move in node.moves]
-        held = sorted([change.node, change.data_source, change.before, change.after] for change in self.unsafe_changes)
-        whole = [
+        unsafe_rows = sorted(
+            [change.node, change.data_source, change.before, change.after] for change in self.unsafe_changes
+        )
+        content = [
             self.environment,
             self.environment_change.creates_environment,
             sorted(self.environment_change.data_sources),
             sorted(rows, key=dumps_canonical),
-            held,
+            unsafe_rows,
         ]
-        return hashlib.sha256(dumps_canonical(whole).encode("ascii")).hexdigest()[:16]
+        return hashlib.sha256(dumps_canonical(content).encode("ascii")).hexdigest()[:16]
 
 
 def sort_node_plans(nodes: Iterable[NodePlan]) -> tuple[NodePlan, ...]:
-    """Return node plans by identity, numbers as numbers."""
+    """Sort node plans by node ID in natural order."""
     return tuple(sorted(nodes, key=lambda node: natural_sort_key(node.node)))
 
 
@@ -170,47 +188,36 @@ Intent = tuple[str | None, ...]
 
 @dataclass(frozen=True)
 class ExpectedPlan:
-    """What is to happen with each node by the plan, and nothing else. ``let_through`` are withheld changes of it that
-    were allowed since."""
+    """The changes that a pinned run may make, by node ID.
+
+    ``approved_documents`` are the (node ID, data source) pairs whose changes the plan withheld but which are approved.
+    """
 
     intents: Mapping[str, frozenset[Intent]]
     approved_documents: frozenset[tuple[str, str]]
 
     def check(self, plan: NodePlan) -> None:
-        """Raise ``PlanChangedError`` if not exactly what was planned would happen with the node now."""
+        """Raise ``PlanChangedError`` if the node's current plan differs from the expected one."""
         if _collect_intents(plan, self.approved_documents) != self.intents.get(plan.node, frozenset()):
             raise PlanChangedError(
-                f"node {plan.node}: its files or ConfigDB's documents changed after the plan was made;"
-                " it was left alone, and no further node was begun",
-                hint="look at `configdb-sync plan` again",
+                f"node {plan.node}: its files or its documents in ConfigDB changed after the plan was created;"
+                " this node and the remaining ones were not synced",
+                hint="review the new plan with `configdb-sync plan`",
             )
 
 
-def pin_plan(plan: Plan, digest: str, allowed: Collection[UnsafeChange]) -> ExpectedPlan:
-    """Return what is to happen by the plan. Raises ``PlanChangedError`` if its digest is another."""
+def pin_plan(plan: Plan, digest: str, approved_changes: Collection[UnsafeChange]) -> ExpectedPlan:
+    """Return the changes that a run must keep to. Raises ``PlanChangedError`` if the plan has a different digest."""
     if plan.digest != digest:
         raise PlanChangedError(
-            f"the run would now do something else than the plan with digest {digest[:40]}; nothing was done",
-            hint=f"look at `configdb-sync plan` again; its digest is {plan.digest}",
+            f"the plan no longer has the digest {digest[:40]}; nothing was changed",
+            hint=f"review the new plan with `configdb-sync plan`; its digest is {plan.digest}",
         )
-    let_through = frozenset((change.node, change.data_source) for change in allowed)
-    return ExpectedPlan({node.node: _collect_intents(node, let_through) for node in plan.nodes}, let_through)
+    approved_documents = frozenset((change.node, change.data_source) for change in approved_changes)
+    intents = {node.node: _collect_intents(node, approved_documents) for node in plan.nodes}
+    return ExpectedPlan(intents, approved_documents)
 
 
-def _collect_intents(plan: NodePlan, let_through: Collection[tuple[str, str]]) -> frozenset[Intent]:
-    changes = {change.intent for change in plan.changes if (plan.node, change.data_source) not in let_through}
-    return frozenset(changes | {move.intent for move in plan.moves})
-
-
-def let_through(plan: Plan, digest: str) -> frozenset[UnsafeChange]:
-    """Return the plan's unsafe changes if the digest names just these, else raise ``UnsafeError`` (``--force``)."""
-    if plan.unsafe_digest != digest:
-        raise UnsafeError(
-            f"the unsafe changes are not those of digest {digest[:40]}; nothing was done"
-            if plan.unsafe_changes
-            else f"nothing is withheld now, so digest {digest[:40]} allows nothing",
-            hint=f"look at `configdb-sync plan`; its digest is {plan.unsafe_digest}"
-            if plan.unsafe_changes
-            else "run without --force",
-        )
-    return frozenset(plan.unsafe_changes)
+def _collect_intents(plan: NodePlan, approved_documents: Collection[tuple[str, str]]) -> frozenset[Intent]:
+    intents = {change.intent for change in plan.changes if (plan.node, change.data_source) not in approved_documents}
+    return frozenset(intents | {move.intent for move in plan.moves})

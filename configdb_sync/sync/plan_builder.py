@@ -40,11 +40,15 @@ class PlanBuilder:
     stranded_overrides: tuple[StrandedOverride, ...] = ()
 
     @classmethod
-    def from_map(cls, node: str, fqdn: str | None, mapped: NodeMap) -> PlanBuilder:
-        """Return a builder with the notes and faults from mapping the node's files to data sources."""
-        notes = [f"{name}: {note}" for name, note in mapped.notes.items()]
+    def from_map(cls, node_id: str, fqdn: str | None, node_map: NodeMap) -> PlanBuilder:
+        """Return a builder that starts with the notes and errors from mapping the node's files to data sources."""
+        notes = [f"{name}: {note}" for name, note in node_map.notes.items()]
         return cls(
-            node, fqdn, mapped.undeclared, notes, [fault.with_context(node=node) for fault in mapped.errors.values()]
+            node_id,
+            fqdn,
+            node_map.undeclared,
+            notes,
+            [error.with_context(node=node_id) for error in node_map.errors.values()],
         )
 
     def build(self) -> NodePlan:
@@ -54,34 +58,34 @@ class PlanBuilder:
 
 
 def describe_change(
-    examined: SourceDocument, remote: RemoteNode, before_digest: str, decision: Decision, masker: Masker
+    source: SourceDocument, remote: RemoteNode, stored_digest: str, decision: Decision, masker: Masker
 ) -> DocumentChange:
-    """Return the plan's entry for a document. ``before_digest`` is the digest of its stored values."""
-    name, meant = examined.data_source, decision.node_values
-    upload: tuple[LeafChange, ...] = ()
-    written: tuple[LeafChange, ...] = ()
-    first = before_digest == EMPTY_DIGEST
-    if before_digest != meant.digest:
-        upload = (
-            diff_new_document(meant.values, masker)
-            if first
-            else diff_documents(remote.get_raw_values(name), meant.values, masker)
+    """Return the plan's entry for a document."""
+    name, node_values = source.data_source, decision.node_values
+    value_changes: tuple[LeafChange, ...] = ()
+    file_changes: tuple[LeafChange, ...] = ()
+    is_first_upload = stored_digest == EMPTY_DIGEST
+    if stored_digest != node_values.digest:
+        value_changes = (
+            diff_new_document(node_values.values, masker)
+            if is_first_upload
+            else diff_documents(remote.get_raw_values(name), node_values.values, masker)
         )
-    if decision.write is not FileAction.NONE:
-        file_values = {} if examined.document is None else examined.document.values
-        written = diff_documents(file_values, decision.target, masker)
+    if decision.file_action is not FileAction.NONE:
+        file_values = {} if source.document is None else source.document.values
+        file_changes = diff_documents(file_values, decision.target, masker)
     return DocumentChange(
         data_source=name,
-        path=examined.path,
-        is_first_upload=first,
-        value_changes=upload,
-        file_action=decision.write,
-        file_changes=written,
+        path=source.path,
+        is_first_upload=is_first_upload,
+        value_changes=value_changes,
+        file_action=decision.file_action,
+        file_changes=file_changes,
         digests=Digests(
-            file=None if examined.file is None else examined.file.sha256,
-            stored=before_digest,
+            file=None if source.file is None else source.file.sha256,
+            stored=stored_digest,
             effective_before=remote.get_effective_digest(name),
-            values=meant.digest,
+            values=node_values.digest,
             target=decision.effective_digest,
         ),
     )

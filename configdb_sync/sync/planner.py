@@ -1,11 +1,11 @@
-"""Examines one node: from its files to a decision on each of its documents. Nothing is changed anywhere."""
+"""Decide what to do with each document of a node. Planning changes nothing."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
-from functools import cached_property, partial
+from functools import partial
 from typing import NamedTuple, TypeVar
 
 from configdb_sync.common.jsonvalues import EMPTY_DIGEST, Json
@@ -13,7 +13,7 @@ from configdb_sync.common.names import LevelPath
 from configdb_sync.errors import ConfigDBSyncError, DocumentError, NodeError
 from configdb_sync.hiera import hierarchy
 from configdb_sync.hiera.data_sources import SUFFIX, NodeMap, map_node
-from configdb_sync.hiera.documents import HieraDocument, HieraReader
+from configdb_sync.hiera.documents import HieraDocument
 from configdb_sync.hiera.layers import LayerBuilder
 from configdb_sync.hiera.layouts import NodeFacts, detect_layout, extract_facts
 from configdb_sync.inventory.nodes import Node
@@ -35,8 +35,6 @@ from configdb_sync.sync.decision import (
     FileAction,
     NodeValues,
     decide,
-    derive_node_values,
-    needs_stored_values,
 )
 from configdb_sync.sync.diff import add_provenance
 from configdb_sync.sync.directory_documents import detect_directory_documents
@@ -46,7 +44,7 @@ from configdb_sync.sync.node_overrides import track_stale_values
 from configdb_sync.sync.node_work import DocumentWork, NodeWork, RunContext, SourceDocument
 from configdb_sync.sync.plan import DocumentChange, NodePlan
 from configdb_sync.sync.plan_builder import PlanBuilder, describe_change
-from configdb_sync.sync.record_recovery import OtherEnvironments, RecordResolver, is_changed_externally
+from configdb_sync.sync.record_recovery import ForeignRecords, OtherEnvironments, RecordResolver, is_changed_externally
 from configdb_sync.sync.remote_node import RemoteNode, TakeoverNode
 from configdb_sync.sync.run_options import Stage
 from configdb_sync.sync.safety_checks import build_ambiguous_error, build_unsafe_error, find_unsafe_change
@@ -56,73 +54,75 @@ T = TypeVar("T")
 
 @dataclass(frozen=True)
 class _NodeInputs:
-    """What is known of a node as a whole."""
+    """The inputs that all documents of one node share. ``base_documents`` are the files with its facts, by path."""
 
-    read: NodeSnapshot
-    base: Mapping[str, HieraDocument] = field(repr=False)
+    snapshot: NodeSnapshot
+    base_documents: Mapping[str, HieraDocument] = field(repr=False)
     guard: IdentityGuard
     records: RecordResolver = field(repr=False)
     remote: RemoteNode
     plan: PlanBuilder
 
-    @cached_property
+    @property
     def has_lost_records(self) -> bool:
-        """Whether values of the node were uploaded, and no record of it is left anywhere."""
+        """Whether the node has values in ConfigDB but no records."""
         return self.records.is_unknown_node and self.remote.has_values
 
 
-class _SourceValues(NamedTuple):
-    """A document that the run works on, and the node's own values in it."""
+class _LoadedDocument(NamedTuple):
+    """A document and the node's own values in it."""
 
-    examined: SourceDocument
+    source: SourceDocument
     node_values: NodeValues
 
 
 class NodePlanner:
-    """Examines the nodes of one run. Safe for several threads."""
+    """Plans the nodes of one run. Thread-safe."""
 
-    def __init__(self, run: RunContext) -> None:
-        self._context = run
-        self._reader = HieraReader()
-        self._fingerprints = run.records.load_fingerprints()
-        self._identifier = NodeIdentifier(run.options, run.roster)
-        self._other_environments = OtherEnvironments(run.client, run.options.environment)
+    def __init__(self, context: RunContext) -> None:
+        self._context = context
+        self._fingerprints = context.records.load_fingerprints()
+        self._identifier = NodeIdentifier(context.options, context.roster)
+        self._other_environments = OtherEnvironments(context.client, context.options.environment)
 
-    def plan_node(self, read: NodeSnapshot | NodeError) -> NodeWork:
-        """Return what is to be done with a node.
+    def plan_node(self, snapshot: NodeSnapshot | NodeError) -> NodeWork:
+        """Return the work for one node.
 
-        What is wrong with the node or one of its documents is in the plan's problems; what concerns the whole run
-        is raised (``CircuitBreaker``).
+        Errors of the node or its documents become problems in its plan. Errors that stop the whole run are raised;
+        see ``CircuitBreaker``.
         """
-        if isinstance(read, NodeError):
-            return NodeWork(NodePlan(read.node or "?", problems=(read,)))
-        if isinstance(read, SkippedNode):
-            plan = NodePlan(read.node_id, read.fqdn, notes=(f"skipped: {read.reason}",), is_skipped=True)
+        if isinstance(snapshot, NodeError):
+            return NodeWork(NodePlan(snapshot.node or "?", problems=(snapshot,)))
+        if isinstance(snapshot, SkippedNode):
+            plan = NodePlan(snapshot.node_id, snapshot.fqdn, notes=(f"skipped: {snapshot.reason}",), is_skipped=True)
             return NodeWork(plan)
         try:
-            return self._plan_node(read)
+            return self._plan_node(snapshot)
         except ConfigDBSyncError as error:
             self._context.breaker.record_failure(error)
-            return NodeWork(NodePlan(read.node_id, problems=(error.with_context(node=read.node_id),)))
+            return NodeWork(NodePlan(snapshot.node_id, problems=(error.with_context(node=snapshot.node_id),)))
 
     def _open_remote(self, levels: LevelPath) -> RemoteNode:
         return RemoteNode(self._context.client, self._context.remote, self._context.options.environment, levels)
 
-    def _plan_from_fingerprint(self, read: NodeSnapshot, files: str) -> tuple[NodeWork | None, RemoteNode | None]:
-        """Return a node's work if its fingerprint says that there is none, and what was read of ConfigDB for that."""
-        run, body = self._context, self._fingerprints.get(read.node_id)
-        fingerprint = None if body is None else decode_fingerprint(body)
-        if fingerprint is None or fingerprint.rules_digest != run.rules.compute_digest(fingerprint.node):
+    def _plan_from_fingerprint(self, node_id: str, files_digest: str) -> tuple[NodeWork | None, RemoteNode | None]:
+        """Return empty work if the node's fingerprint still matches, and the ``RemoteNode`` if one was opened."""
+        context, encoded_fingerprint = self._context, self._fingerprints.get(node_id)
+        fingerprint = None if encoded_fingerprint is None else decode_fingerprint(encoded_fingerprint)
+        if fingerprint is None or fingerprint.rules_digest != context.rules.compute_digest(fingerprint.node):
             return None, None
         remote = self._open_remote(fingerprint.node.levels)
-        if not run.remote.can_sync(fingerprint.required_sources) or remote.compute_state(files) != fingerprint.state:
+        if (
+            not context.remote.can_sync(fingerprint.required_sources)
+            or remote.compute_state(files_digest) != fingerprint.state
+        ):
             return None, remote
-        if run.roster is not None:
-            run.roster.check(read.node_id, fingerprint.node.fqdn)
-        run.remote.claim_level(fingerprint.node.levels, read.node_id)
-        run.remote.require(fingerprint.required_sources)
+        if context.roster is not None:
+            context.roster.check(node_id, fingerprint.node.fqdn)
+        context.remote.claim_level(fingerprint.node.levels, node_id)
+        context.remote.require(fingerprint.required_sources)
         plan = NodePlan(
-            read.node_id,
+            node_id,
             fingerprint.node.fqdn,
             unchanged_sources=fingerprint.unchanged_sources,
             undeclared_files=fingerprint.undeclared_files,
@@ -132,85 +132,91 @@ class NodePlanner:
         )
         return NodeWork(plan, remote), remote
 
-    def _plan_node(self, read: NodeSnapshot) -> NodeWork:
-        run, options = self._context, self._context.options
-        files: str | None = None
+    def _plan_node(self, snapshot: NodeSnapshot) -> NodeWork:
+        context, options, node_id = self._context, self._context.options, snapshot.node_id
+        snapshot = context.source.prepare_snapshot(snapshot, context)
+        files_digest: str | None = None
         remote: RemoteNode | None = None
-        if run.source is not None:
-            read = run.source.files(read, run)
-        elif options.stage is None:
-            files = compute_files_digest(read, options.levels, options.data_sources)
-        if files is not None:
-            work, remote = self._plan_from_fingerprint(read, files)
+        if context.source.supports_fingerprints and options.stage is None:
+            files_digest = compute_files_digest(snapshot, options.levels, options.data_sources)
+        if files_digest is not None:
+            work, remote = self._plan_from_fingerprint(node_id, files_digest)
             if work is not None:
                 return work
-        paths = {*read.files, *(path for path in read.errors if not path.endswith("/"))}
+
+        paths = {*snapshot.files, *(path for path in snapshot.errors if not path.endswith("/"))}
         layout = detect_layout(paths)
-        base = {path: self._parse_base_file(read, path) for path in layout.base_files}
-        values = {path: document.values for path, document in base.items()}
-        facts = extract_facts(layout, values)
-        self._identifier.check(read, facts, layout)
-        sources = self._identifier.list_data_sources(layout, facts.scope)
-        mapped = map_node(sources, facts.scope, paths)
+        base_documents = {path: self._parse_base_file(snapshot, path) for path in layout.base_files}
+        base_values = {path: document.values for path, document in base_documents.items()}
+        facts = extract_facts(layout, base_values)
+        self._identifier.check(snapshot, facts, layout)
+        data_sources = self._identifier.list_data_sources(layout, facts.scope)
+        node_map = map_node(data_sources, facts.scope, paths)
         levels = options.addresses.resolve_facts(facts.scope)
-        run.remote.claim_level(levels, read.node_id)
+        context.remote.claim_level(levels, node_id)
         if remote is None or remote.levels != levels:
             remote = self._open_remote(levels)
-        plan = PlanBuilder.from_map(read.node_id, facts.fqdn, mapped)
-        own, elsewhere = run.records.load(read.node_id), run.records.load_from_other_environments(read.node_id)
-        if run.source is None:
-            directories = detect_directory_documents(mapped, sources, paths, run.remote.data_sources)
+
+        plan = PlanBuilder.from_map(node_id, facts.fqdn, node_map)
+        local_records = context.records.load(node_id)
+        foreign_records = context.records.load_from_other_environments(node_id)
+        if context.source.supports_takeover:
+            directories = detect_directory_documents(node_map, data_sources, paths, context.remote.data_sources)
             if directories is not None:
-                remote = TakeoverNode(remote, directories, own or remote.get_records())
+                remote = TakeoverNode(remote, directories, local_records or remote.get_records())
                 plan.moves, plan.stranded_overrides = remote.moves, remote.stranded
                 plan.notes += remote.notes
-        order = _read_hierarchy(read, plan)
-        records = RecordResolver(own, elsewhere, remote, order)
-        if run.source is None:
-            records = replace(records, others=self._other_environments.of_node(levels, facts.scope).of)
-        guard = IdentityGuard(layout, values, partial(self._identifier.identify, layout))
-        node = _NodeInputs(read, base, guard, records, remote, plan)
-        wanted = tuple(dict.fromkeys([*mapped.sources, *(move.data_source for move in plan.moves)]))
-        run.remote.require(wanted)
-        rule_set, rendering, documents = self._plan_documents(node, mapped, facts)
-        fresh = records.is_unknown_node and not node.has_lost_records
+        node_hierarchy = _read_hierarchy(snapshot, plan)
+        records = RecordResolver(local_records, foreign_records, remote, node_hierarchy)
+        if context.source.supports_writes:
+            foreign_digests = ForeignRecords(self._other_environments, levels, facts.scope)
+            records = replace(records, find_foreign_digests=foreign_digests.find)
+        guard = IdentityGuard(layout, base_values, partial(self._identifier.identify, layout))
+        node = _NodeInputs(snapshot, base_documents, guard, records, remote, plan)
+
+        required_sources = tuple(dict.fromkeys([*node_map.sources, *(move.data_source for move in plan.moves)]))
+        context.remote.require(required_sources)
+        rule_set, rendering, documents = self._plan_documents(node, node_map, facts)
         return NodeWork(
-            plan.build(),
-            remote,
-            documents,
-            wanted,
-            own,
-            frozenset(elsewhere),
-            fresh,
-            files,
-            plan.moves,
-            order,
-            rule_set,
-            rendering,
+            plan=plan.build(),
+            remote=remote,
+            documents=documents,
+            data_sources=required_sources,
+            records=local_records,
+            outdated_sources=frozenset(foreign_records),
+            is_new=records.is_unknown_node and not node.has_lost_records,
+            files_digest=files_digest,
+            moves=plan.moves,
+            hierarchy=node_hierarchy,
+            rule_set=rule_set,
+            rendering=rendering,
         )
 
     def _plan_documents(
-        self, node: _NodeInputs, mapped: NodeMap, facts: NodeFacts
+        self, node: _NodeInputs, node_map: NodeMap, facts: NodeFacts
     ) -> tuple[RuleSet, Rendering | None, tuple[DocumentWork, ...]]:
-        """Find the node's own values in all documents, render the rules on them, and decide on each document."""
+        """Derive the node's own values in all documents, render the rules on them, and decide on each document."""
         plan = node.plan
-        source_paths = self._list_paths(node, mapped)
-        readable = self._try_each(node, source_paths, partial(self._read_source, node))
-        own_base = {source.examined.path: source.node_values.values for source in readable.values() if source}
+        source_paths = self._list_paths(node, node_map)
+        loaded_documents = self._try_each(node, source_paths, partial(self._load_document, node))
+        own_values = {loaded.source.path: loaded.node_values.values for loaded in loaded_documents.values() if loaded}
         with suppress(NodeError):
             # Roles come from Fuel's values, so that a rule cannot change which rules apply.
-            facts = extract_facts(node.guard.layout, {**node.guard.base, **own_base})
+            facts = extract_facts(node.guard.layout, {**node.guard.base, **own_values})
         plan.inventory_node = Node.from_facts(facts, node.remote.levels)
-        rule_set, rendering = self._render(node, plan.inventory_node, {**mapped.sources, **source_paths}, readable)
-        decided = self._try_each(
-            node,
-            {name: source_paths[name] for name in readable},
-            lambda name, _: None if (source := readable[name]) is None else self._decide(node, source, rendering),
+        rule_set, rendering = self._render(
+            node, plan.inventory_node, {**node_map.sources, **source_paths}, loaded_documents
         )
-        documents = tuple(document for document in decided.values() if document)
+
+        def plan_document(name: str, _path: str) -> DocumentWork | None:
+            loaded = loaded_documents[name]
+            return None if loaded is None else self._decide(node, loaded, rendering)
+
+        work_by_source = self._try_each(node, {name: source_paths[name] for name in loaded_documents}, plan_document)
+        documents = tuple(work for work in work_by_source.values() if work)
         # An override is only moved together with its file.
-        plan.moves = tuple(move for move in plan.moves if move.data_source in decided)
-        if rendering is not None and self._context.source is None:
+        plan.moves = tuple(move for move in plan.moves if move.data_source in work_by_source)
+        if rendering is not None and self._context.source.supports_writes:
             documents = tuple(_inherit_type_marks(rendering, documents))
             plan.warnings += self._check_overrides(rendering, rule_set, documents)
         return rule_set, rendering, documents
@@ -228,80 +234,67 @@ class NodePlanner:
                 self._context.breaker.record_success()
         return results
 
-    def _read_source(self, node: _NodeInputs, name: str, path: str) -> _SourceValues | None:
-        """Return a document with the node's own values in it, or None if this run must leave it alone."""
-        read, remote = node.read, node.remote
-        self._context.remote.check_owner(name)
+    def _load_document(self, node: _NodeInputs, name: str, path: str) -> _LoadedDocument | None:
+        """Parse a document and derive the node's own values. Return None if this run must skip it."""
+        context, snapshot, remote = self._context, node.snapshot, node.remote
+        context.remote.check_owner(name)
         remote.check_conflicts(name)
-        fault = read.find_error(path)
-        if fault is not None:
-            raise fault
-        if self._context.options.stage is Stage.PRE and path not in read.files:
+        read_error = snapshot.find_error(path)
+        if read_error is not None:
+            raise read_error
+        if context.options.stage is Stage.PRE and path not in snapshot.files:
             # The deployment may still write the file (U2).
             if remote.get_values_digest(name) != EMPTY_DIGEST or remote.get_effective_digest(name) != EMPTY_DIGEST:
-                node.plan.notes.append(f"{path}: the file doesn't exist yet; it is left to the stage main")
+                node.plan.notes.append(f"{path}: the file does not exist yet; the main stage will handle it")
             return None
         if remote.is_directory_only(name):
             return None
-        document = node.base.get(path) or self._parse_file(read, path)
-        unrecorded = node.has_lost_records
+        document = node.base_documents.get(path) or self._parse_file(snapshot, path)
+        has_lost_record = node.has_lost_records
         if name not in node.records.local and document is not None:
-            unrecorded = remote.has_lost_record(
-                name, document, unknown=node.records.is_unknown_node, unrecorded=unrecorded
-            )
-        examined = SourceDocument(name, path, read.files.get(path), document, None, unrecorded)
-        examined = node.records.attach_record(examined)
-        if self._context.source is None:
-            self._probe_effective(examined, remote)
-            meant = self._meant(examined, remote)
-        else:
-            meant, notes = self._context.source.meant(examined, remote, self._context.options.accept)
-            node.plan.notes += notes
+            has_lost_record = remote.has_lost_record(name, document, is_unknown_node=node.records.is_unknown_node)
+        source = SourceDocument(name, path, snapshot.files.get(path), document, None, has_lost_record)
+        source = node.records.attach_record(source)
+        node_values, notes = context.source.derive_values(source, remote, context)
+        node.plan.notes += notes
         # Fetch these now, so that a failure counts against this document alone.
         remote.get_outer_levels(name)
         remote.get_overrides(name)
-        return _SourceValues(examined, meant)
-
-    def _probe_effective(self, examined: SourceDocument, remote: RemoteNode) -> None:
-        """Let a server without digests say by the effective data alone whether there is anything to do, if it can."""
-        name, document, record = examined.data_source, examined.document, examined.record
-        if record is None:
-            remote.probe_effective(name, None)
-        elif document is not None and record.is_plain and document.digest == record.values_digest:
-            # Effective data does not reveal an override that equals the node's value, but rendering must know of it.
-            rule_set = self._context.rules.rule_set
-            has_rules = any(rule.key[0] in document.values for rule in rule_set.rules)
-            has_blocks = rule_set.revision and any(block.data_source == name for block in remote.ledger.blocks)
-            remote.probe_effective(name, None if has_rules or has_blocks else record.values_digest)
+        return _LoadedDocument(source, node_values)
 
     def _render(
-        self, node: _NodeInputs, details: Node, names: Collection[str], readable: Mapping[str, _SourceValues | None]
+        self,
+        node: _NodeInputs,
+        inventory_node: Node,
+        names: Collection[str],
+        loaded_documents: Mapping[str, _LoadedDocument | None],
     ) -> tuple[RuleSet, Rendering | None]:
         """Render the rules on the values that this run uploads. The rendering is None if nothing is overridden."""
         rules, remote = self._context.rules, node.remote
-        sources = {name: source for name, source in readable.items() if source}
-        records = {name: source.examined.record for name, source in sources.items() if source.examined.record}
+        documents = {name: loaded for name, loaded in loaded_documents.items() if loaded}
+        records = {name: loaded.source.record for name, loaded in documents.items() if loaded.source.record}
         has_overrides = any(record.overridden for record in records.values()) or any(
-            remote.get_overrides(name) or any(overrides for _, overrides in remote.get_outer_levels(name))
-            for name in sources
+            map(remote.has_overrides, documents)
         )
         ledger = remote.ledger if has_overrides or rules.rule_set.revision or remote.has_etags else Ledger()
         rule_set = rules.refresh(ledger)
-        if not has_overrides and ledger == Ledger() and not select_rules(rule_set.rules, details, rules.now):
+        if not has_overrides and ledger == Ledger() and not select_rules(rule_set.rules, inventory_node, rules.now):
             return rule_set, None
-        # A document that this run cannot read still decides where rules go, so its stored values stand in for it.
+        # A document that this run cannot read still decides where rules go, so its stored values are used instead.
         values = {
-            name: sources[name].node_values.values if name in sources else remote.get_values(name) for name in names
+            name: documents[name].node_values.values if name in documents else remote.get_values(name) for name in names
         }
-        base_values = {path.removesuffix(SUFFIX): document.values for path, document in node.base.items()}
-        own_hierarchy = hierarchy.from_json(node.records.hierarchy or remote.hierarchy)
-        order = LayerBuilder(self._context.options.data_sources).order_sources(values | base_values, own_hierarchy)
+        base_values = {path.removesuffix(SUFFIX): document.values for path, document in node.base_documents.items()}
+        node_hierarchy = hierarchy.from_json(node.records.hierarchy or remote.hierarchy)
+        order = LayerBuilder(self._context.options.data_sources).order_sources(values | base_values, node_hierarchy)
         stacks = {name: [*remote.get_outer_levels(name), (values[name], remote.get_overrides(name))] for name in names}
-        data = NodeData.from_documents(details, order.hierarchy, stacks, ledger)
-        uploads = [
-            name for name, source in sources.items() if source.node_values.digest != remote.get_values_digest(name)
-        ]
-        ledger = track_stale_values(data, {name: remote.get_values(name) for name in uploads}, records)
+        data = NodeData.from_documents(inventory_node, order.hierarchy, stacks, ledger)
+        replaced_values = {
+            name: remote.get_values(name)
+            for name, loaded in documents.items()
+            if loaded.node_values.digest != remote.get_values_digest(name)
+        }
+        ledger = track_stale_values(data, replaced_values, records)
         return rule_set, render(replace(data, ledger=ledger), rule_set.rules, rules.now)
 
     def _check_overrides(
@@ -311,93 +304,96 @@ class NodePlanner:
         yield from check_expiry(rendering, rule_set.rules, files, self._context.rules.now)
         yield from check_states(rendering)
         yield from check_stale_values(rendering)
-        # In the stage `pre`, the globals task is still to come.
+        # In the pre stage, Fuel's globals task has not run yet.
         if GLOBALS in files and self._context.options.stage is not Stage.PRE:
             yield from check_globals_inputs(files, {work.data_source: work.decision.target for work in documents})
 
-    def _list_paths(self, node: _NodeInputs, mapped: NodeMap) -> dict[str, str]:
-        """Return the node's data sources and files, with those that an override may create here."""
-        if self._context.source is not None:
-            return {name: path for name, path in mapped.sources.items() if path in node.read.files}
-        paths = dict(mapped.sources)
+    def _list_paths(self, node: _NodeInputs, node_map: NodeMap) -> dict[str, str]:
+        """Return the path of each of the node's data sources, including files that an override may create."""
+        if not self._context.source.supports_writes:
+            return {name: path for name, path in node_map.sources.items() if path in node.snapshot.files}
+        paths = dict(node_map.sources)
         for name in (*self._context.remote.data_sources, *node.remote.move_targets):
-            path = None if name in paths else mapped.get_path(name)
+            path = None if name in paths else node_map.get_path(name)
             if path is not None:
                 paths[name] = path
         return paths
 
-    def _parse_base_file(self, read: NodeSnapshot, path: str) -> HieraDocument:
-        if path in read.errors:
-            raise NodeError(f"its facts can't be read: {read.errors[path].message}", file=path)
-        document = self._parse_file(read, path)
+    def _parse_base_file(self, snapshot: NodeSnapshot, path: str) -> HieraDocument:
+        if path in snapshot.errors:
+            raise NodeError(f"cannot read the node's facts: {snapshot.errors[path].message}", file=path)
+        document = self._parse_file(snapshot, path)
         if document is None:
-            raise NodeError(f"it has no {path}, so its facts are unknown", file=path)
+            raise NodeError(f"the node has no {path}, so its facts are unknown", file=path)
         return document
 
-    def _parse_file(self, read: NodeSnapshot, path: str) -> HieraDocument | None:
-        file, source = read.files.get(path), self._context.source
+    def _parse_file(self, snapshot: NodeSnapshot, path: str) -> HieraDocument | None:
+        file = snapshot.files.get(path)
         if file is None:
             return None
         try:
-            return self._reader.read(file.content) if source is None else source.parse(file)
+            return self._context.source.parse(file)
         except DocumentError as error:
-            raise error.with_context(node=read.node_id, file=path) from error
+            raise error.with_context(node=snapshot.node_id, file=path) from error
 
-    def _decide(self, node: _NodeInputs, source: _SourceValues, rendering: Rendering | None) -> DocumentWork:
-        run, remote, plan = self._context, node.remote, node.plan
-        examined, meant = source
-        name, document = examined.data_source, examined.document
-        record = examined.record if run.source is None else None
-        before_digest = remote.get_values_digest(name)
+    def _decide(self, node: _NodeInputs, loaded: _LoadedDocument, rendering: Rendering | None) -> DocumentWork:
+        context, remote, plan = self._context, node.remote, node.plan
+        source, node_values = loaded
+        name, document = source.data_source, source.document
+        record = source.record if context.source.supports_writes else None
+        stored_digest = remote.get_values_digest(name)
         overrides = remote.get_overrides(name)
-        renders = rendering is not None and rendering.is_changed(name)
-        if rendering is not None and renders:
+        updates_overrides = rendering is not None and rendering.is_changed(name)
+        if rendering is not None and updates_overrides:
             overrides = rendering.update_document(name, overrides)
-        decision = decide(document, meant, remote.get_outer_levels(name), overrides, record)
-        if run.source is None:
-            node.guard.check(examined.path, decision)
+        decision = decide(document, node_values, remote.get_outer_levels(name), overrides, record)
+        if context.source.supports_writes:
+            node.guard.check(source.path, decision)
+            plan.notes += _list_file_notes(loaded, stored_digest)
         elif document is not None:
             # There is no file to write: assume that it holds what is uploaded, whatever the overrides are.
-            decision = replace(decision, write=FileAction.NONE, target=document.values, hidden={})
-        plan.problems += [build_ambiguous_error(examined, key, plan.node) for key in meant.ambiguous_keys]
-        if run.source is None:
-            if record is not None and is_changed_externally(before_digest, meant.digest, record):
-                plan.notes.append(f"{name}: someone else changed its values in ConfigDB; the node's own replace them")
-            if document is not None:
-                plan.notes += [f"{examined.path}: {warning}" for warning in document.warnings]
+            decision = replace(decision, file_action=FileAction.NONE, target=document.values, overridden={})
+        plan.problems += [
+            build_ambiguous_error(source, key, plan.node, context.options.environment)
+            for key in node_values.ambiguous_keys
+        ]
         change = None
-        if before_digest != meant.digest or decision.write is not FileAction.NONE or renders:
-            change = describe_change(examined, remote, before_digest, decision, run.rules.masker)
+        if stored_digest != node_values.digest or decision.file_action is not FileAction.NONE or updates_overrides:
+            change = describe_change(source, remote, stored_digest, decision, context.rules.masker)
             if rendering is not None:
-                change = replace(
-                    change, file_changes=add_provenance(change.file_changes, name, rendering), updates_overrides=renders
-                )
+                file_changes = add_provenance(change.file_changes, name, rendering)
+                change = replace(change, file_changes=file_changes, updates_overrides=updates_overrides)
             if document is not None:
                 self._check_safety(node, change, document, decision)
             plan.changes.append(change)
         else:
             plan.unchanged_sources.append(name)
         return DocumentWork(
-            name, examined.path, examined.file, document, decision, record, change, remote.get_directory_keys(name)
+            name, source.path, source.file, document, decision, record, change, remote.get_directory_keys(name)
         )
-
-    def _meant(self, examined: SourceDocument, remote: RemoteNode) -> NodeValues:
-        name, document, record = examined.data_source, examined.document, examined.record
-        needs = needs_stored_values(document, record) and (record is not None or examined.has_lost_record)
-        stored, effective = (remote.get_values(name), remote.get_effective(name)) if needs else (None, {})
-        return derive_node_values(document, record, stored, effective, self._context.options.accept)
 
     def _check_safety(
         self, node: _NodeInputs, change: DocumentChange, document: HieraDocument, decision: Decision
     ) -> None:
-        before = node.remote.get_values(change.data_source) if change.uploads_values else {}
-        share = self._context.options.unsafe_share
-        unsafe = find_unsafe_change(
-            node.plan.node, change, decision, file_values=document.values, stored=before, share=share
+        unsafe_change = find_unsafe_change(
+            node.plan.node,
+            change,
+            decision,
+            file_values=document.values,
+            stored_values=node.remote.get_values(change.data_source) if change.uploads_values else {},
+            max_share=self._context.options.unsafe_share,
         )
-        if unsafe is not None and unsafe not in self._context.approved:
-            node.plan.unsafe_changes.append(unsafe)
-            raise build_unsafe_error(unsafe)
+        if unsafe_change is not None and unsafe_change not in self._context.approved_changes:
+            node.plan.unsafe_changes.append(unsafe_change)
+            raise build_unsafe_error(unsafe_change)
+
+
+def _list_file_notes(loaded: _LoadedDocument, stored_digest: str) -> Iterator[str]:
+    source, node_values = loaded
+    if source.record is not None and is_changed_externally(stored_digest, node_values.digest, source.record):
+        yield f"{source.data_source}: someone else changed its values in ConfigDB; the node's values replace them"
+    if source.document is not None:
+        yield from (f"{source.path}: {warning}" for warning in source.document.warnings)
 
 
 def _inherit_type_marks(rendering: Rendering, documents: Sequence[DocumentWork]) -> Iterator[DocumentWork]:
@@ -406,18 +402,18 @@ def _inherit_type_marks(rendering: Rendering, documents: Sequence[DocumentWork])
     for work in documents:
         marks = {}
         for key in work.decision.target.keys() - work.decision.node_values.values.keys():
-            base = find_base_source(rendering.data, get_blocks(rendering.data.values, key), work.data_source)
-            if base in files and (mark := files[base].get_type_marks().get(key)):
+            base_source = find_base_source(rendering.data, get_blocks(rendering.data.values, key), work.data_source)
+            if base_source in files and (mark := files[base_source].get_type_marks().get(key)):
                 marks[key] = mark
         yield replace(work, inherited_marks=marks) if marks else work
 
 
-def _read_hierarchy(read: NodeSnapshot, plan: PlanBuilder) -> Json:
-    """Return the hierarchy of the node's ``hiera.yaml``; None if there is none to go by, which the plan notes."""
-    if read.hiera_yaml is None:
+def _read_hierarchy(snapshot: NodeSnapshot, plan: PlanBuilder) -> Json:
+    """Return the hierarchy in the node's ``hiera.yaml``, or None. An invalid file is noted in the plan."""
+    if snapshot.hiera_yaml is None:
         return None
     try:
-        return hierarchy.to_json(hierarchy.parse(read.hiera_yaml))
+        return hierarchy.to_json(hierarchy.parse(snapshot.hiera_yaml))
     except DocumentError as error:
-        plan.notes.append(f"lookups don't follow its hiera.yaml: {error.message}")
+        plan.notes.append(f"lookups ignore the node's hiera.yaml: {error.message}")
         return None

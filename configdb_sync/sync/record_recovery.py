@@ -1,7 +1,6 @@
-"""Which record applies to a document (U18): our own, the one of ConfigDB's digests, or another environment's.
+"""Choose the record of a document from the local one, ConfigDB's digests and those of other environments (U18).
 
-Other environments are asked for documents that neither we nor ConfigDB remember here: a node that came from another
-environment brought that one's overrides along.
+Other environments matter because a node that was moved here may still have their overrides in its files.
 """
 
 from __future__ import annotations
@@ -34,22 +33,24 @@ from configdb_sync.sync.three_way_merge import is_same_slot, recover_node_value
 
 @dataclass(frozen=True)
 class RecordResolver:
-    """What is remembered of one node, by data source.
+    """The available records of one node, by data source.
 
-    ``own`` are our records of it in this environment, ``elsewhere`` newer ones of other environments, ``stored`` what
-    ConfigDB has; ``hierarchy`` is the node's, which it may keep beside them. ``others`` returns the digests of a
-    document's records in other environments, with the values there.
+    Attributes:
+        local: The local records in this environment.
+        foreign: Newer local records from other environments.
+        hierarchy: The node's hierarchy, which ConfigDB stores in the same document as the digests.
+        find_foreign_digests: Returns the digest record and the values of a data source in each other environment.
     """
 
     local: Mapping[str, Record]
     foreign: Mapping[str, Record]
     remote: RemoteNode
     hierarchy: Json = None
-    others: Callable[[str], Iterable[tuple[DigestRecord, Document]]] = lambda _: ()
+    find_foreign_digests: Callable[[str], Iterable[tuple[DigestRecord, Document]]] = lambda _: ()
 
     @functools.cached_property
     def is_unknown_node(self) -> bool:
-        """Whether nothing is remembered of the node in this environment."""
+        """Whether the node has no records in this environment."""
         return not self.local and not self.remote.get_records()
 
     @functools.cached_property
@@ -62,169 +63,187 @@ class RecordResolver:
     def _is_restored(self) -> bool:
         return any(record.restored for record in self.local.values())
 
-    def attach_record(self, subject: SourceDocument) -> SourceDocument:
-        """Return the subject with the record to go on with."""
-        own, elsewhere = self.local.get(subject.data_source), self.foreign.get(subject.data_source)
-        subject = replace(subject, record=own if self._is_in_sync else _choose_record(own, subject, self.remote))
-        subject = _distrust_restored_record(subject, self.remote, restored=self._is_restored)
-        file, document = subject.file, subject.document
+    def attach_record(self, source: SourceDocument) -> SourceDocument:
+        """Return a copy of the document with the record that applies to it."""
+        local_record, foreign_record = self.local.get(source.data_source), self.foreign.get(source.data_source)
+        record = local_record if self._is_in_sync else _choose_record(local_record, source, self.remote)
+        source = replace(source, record=record)
+        if self._is_restored:
+            source = _distrust_restored_record(source, self.remote)
+        file, document = source.file, source.document
         if file is None or document is None:
-            return _disown_rewritten_file(subject)
-        if elsewhere is not None and (own is None or file.sha256 not in own.file_digests):
-            subject = _merge_foreign_record(subject, elsewhere, file.sha256)
-        if own is None and (elsewhere is None or elsewhere.restored):
-            for digests, values in self.others(subject.data_source):
-                subject = _merge_foreign_record(
-                    subject, _recover_foreign_record(digests, document.values, values, file.sha256), file.sha256
-                )
-        return _disown_rewritten_file(subject)
+            return _disown_rewritten_file(source)
+        if foreign_record is not None and (local_record is None or file.sha256 not in local_record.file_digests):
+            source = _merge_foreign_record(source, foreign_record, file.sha256)
+        if local_record is None and (foreign_record is None or foreign_record.restored):
+            for digests, values in self.find_foreign_digests(source.data_source):
+                recovered_record = _recover_foreign_record(digests, document.values, values, file.sha256)
+                source = _merge_foreign_record(source, recovered_record, file.sha256)
+        return _disown_rewritten_file(source)
 
 
-def _choose_record(own: Record | None, subject: SourceDocument, stored: RemoteNode) -> Record | None:
-    """Return the record to go on with, where our own ones and ConfigDB's of the node aren't the same."""
-    kept = stored.get_records().get(subject.data_source)
-    digests = parse_digest_record(kept)
-    if digests is None or (own is not None and (kept == NAILGUN_RECORD or is_json_equal(serialize_record(own), kept))):
-        return own
-    file = None if subject.document is None else subject.document.values
-    values = stored.get_values(subject.data_source) if digests.overridden else {}
-    found = recover_record(digests, file, values, None if subject.file is None else subject.file.sha256)
-    return found if own is None else reconcile_records(own, digests, found, file)
+def _choose_record(local_record: Record | None, source: SourceDocument, remote: RemoteNode) -> Record | None:
+    """Return a document's record when the node's local records differ from those published in ConfigDB."""
+    published_record = remote.get_records().get(source.data_source)
+    digests = parse_digest_record(published_record)
+    if digests is None:
+        return local_record
+    if local_record is not None and (
+        published_record == NAILGUN_RECORD or is_json_equal(serialize_record(local_record), published_record)
+    ):
+        return local_record
+    file_values = None if source.document is None else source.document.values
+    stored_values = remote.get_values(source.data_source) if digests.overridden else {}
+    record = recover_record(digests, file_values, stored_values, None if source.file is None else source.file.sha256)
+    return record if local_record is None else reconcile_records(local_record, digests, record, file_values)
 
 
-def _distrust_restored_record(subject: SourceDocument, stored: RemoteNode, *, restored: bool) -> SourceDocument:
-    """Return the subject of a node whose records a backup brought back (``restored``).
+def _distrust_restored_record(source: SourceDocument, remote: RemoteNode) -> SourceDocument:
+    """Adjust the record of a node whose records were restored from a backup.
 
-    In a file that isn't as its record says, what is new may be the node's word or an override that was written after
-    the backup: all its keys are left to be settled by their leaves. So they are where there is no record.
+    If the file has changed since the backup or has no record, a new value may be either the node's own or a later
+    override. All of its keys are then resolved leaf by leaf.
     """
-    record, document = subject.record, subject.document
-    if not restored or document is None or subject.file is None:
-        return subject
+    record, document = source.record, source.document
+    if document is None or source.file is None:
+        return source
     if record is None:
-        return replace(subject, has_lost_record=True)
-    if not record.restored or subject.file.sha256 in record.file_digests:
-        return subject
-    keys = dict.fromkeys([*document.values, *stored.get_values(subject.data_source)])
-    return replace(subject, record=replace(record, ambiguous_keys=tuple(keys)))
+        return replace(source, has_lost_record=True)
+    if not record.restored or source.file.sha256 in record.file_digests:
+        return source
+    keys = dict.fromkeys([*document.values, *remote.get_values(source.data_source)])
+    return replace(source, record=replace(record, ambiguous_keys=tuple(keys)))
 
 
-def _merge_foreign_record(subject: SourceDocument, former: Record, sha256: str) -> SourceDocument:
-    """Return the subject of a file (with this digest) that lay in another environment before, with that one's record.
+def _merge_foreign_record(source: SourceDocument, foreign_record: Record, sha256: str) -> SourceDocument:
+    """Take into account the record from an environment that the node was in before. ``sha256`` is the file's digest.
 
-    If the file is as that environment left it, it is what the record says. Else the keys that still show its
-    writing, and those that were ambiguous there, are ambiguous: the node may have taken its files along, or have been
-    installed again with such values. So are those that show the writing of this environment from before.
+    If the file is exactly as that environment left it, the foreign record applies. Otherwise the node either kept its
+    files or was reinstalled with the same values. Keys that still look overridden by either environment, and keys that
+    were ambiguous in the other one, then become ambiguous.
 
-    A record that came of digests alone names no files: it may be the older one of the two.
+    A foreign record that was recovered from digests has no file digests, and may be older than the local record.
     """
-    record, found = subject.record, {} if subject.document is None else subject.document.values
-    if sha256 in former.file_digests:
-        return replace(subject, record=replace(former, values_digest="" if record is None else record.values_digest))
-    known = record or Record(values_digest="", file_digests=(sha256,))
-    here, there = _find_overridden_keys(known, found), _find_overridden_keys(former, found)
-    doubtful = {
-        key: OverriddenKey(hidden.node_value, ())
-        for key, hidden in {**there, **(here if former.file_digests else {})}.items()
-        if key not in here or (former.file_digests and not _has_same_node_value(here[key], there.get(key)))
+    file_values = {} if source.document is None else source.document.values
+    if sha256 in foreign_record.file_digests:
+        values_digest = "" if source.record is None else source.record.values_digest
+        return replace(source, record=replace(foreign_record, values_digest=values_digest))
+    record = source.record or Record(values_digest="", file_digests=(sha256,))
+    local_states = _find_overridden_keys(record, file_values)
+    foreign_states = _find_overridden_keys(foreign_record, file_values)
+    is_foreign_newer = bool(foreign_record.file_digests)
+    ambiguous_states = {
+        key: OverriddenKey(state.node_value, ())
+        for key, state in {**foreign_states, **(local_states if is_foreign_newer else {})}.items()
+        if key not in local_states
+        or (is_foreign_newer and not _has_same_node_value(local_states[key], foreign_states.get(key)))
     }
-    if not doubtful:
-        return subject
-    keys = dict.fromkeys([*(found if subject.has_lost_record else ()), *known.ambiguous_keys, *doubtful])
-    kept, hidden = {**known.original_texts, **former.original_texts}, {**known.overridden, **doubtful}
-    return replace(subject, record=replace(known, overridden=hidden, original_texts=kept, ambiguous_keys=tuple(keys)))
+    if not ambiguous_states:
+        return source
+    keys = dict.fromkeys([*(file_values if source.has_lost_record else ()), *record.ambiguous_keys, *ambiguous_states])
+    merged_record = replace(
+        record,
+        overridden={**record.overridden, **ambiguous_states},
+        original_texts={**record.original_texts, **foreign_record.original_texts},
+        ambiguous_keys=tuple(keys),
+    )
+    return replace(source, record=merged_record)
 
 
 def _recover_foreign_record(digests: DigestRecord, file: Document, values: Document, sha256: str) -> Record:
-    """Return the record that another environment's digests and values tell of a file that lay there.
+    """Rebuild another environment's record of a file from its digests and stored values.
 
-    Digests don't tell whether the file is as that environment left it, unless it was made for an override.
+    The digests cannot prove that the file is unchanged, unless the file was created for an override.
     """
-    found = recover_record(digests, file, values, sha256)
-    hidden = {
+    record = recover_record(digests, file, values, sha256)
+    unverifiable_states = {
         key: OverriddenKey(values.get(key, ABSENT), ())
-        for key in found.ambiguous_keys
+        for key in record.ambiguous_keys
         if _is_unverifiable(digests, key)
     }
     return replace(
-        found,
-        file_digests=found.file_digests if found.created else (),
-        overridden={**hidden, **found.overridden},
-        ambiguous_keys=tuple(key for key in found.ambiguous_keys if key in hidden),
+        record,
+        file_digests=record.file_digests if record.created else (),
+        overridden={**unverifiable_states, **record.overridden},
+        ambiguous_keys=tuple(key for key in record.ambiguous_keys if key in unverifiable_states),
     )
 
 
 def _is_unverifiable(digests: DigestRecord, key: str) -> bool:
-    # Of an override that only leaves things out no leaf is known.
+    # An override that only removes keys has no leaves to recognize it by.
     return key in digests.ambiguous_keys or not digests.overridden[key].leaves
 
 
-def _find_overridden_keys(record: Record, found: Document) -> dict[str, OverriddenKey]:
-    """Return the hidden keys of a record in whose content there is our writing, or may be."""
+def _find_overridden_keys(record: Record, file_values: Document) -> dict[str, OverriddenKey]:
+    """Return the record's overridden keys whose value in the file may still contain an override."""
     return {
-        key: hidden
-        for key, hidden in record.overridden.items()
-        if key in found
-        and not is_same_slot(hidden.node_value, found[key])
-        and (key in record.ambiguous_keys or not is_same_slot(recover_node_value(hidden, found[key]), found[key]))
+        key: state
+        for key, state in record.overridden.items()
+        if key in file_values
+        and not is_same_slot(state.node_value, file_values[key])
+        and (
+            key in record.ambiguous_keys
+            or not is_same_slot(recover_node_value(state, file_values[key]), file_values[key])
+        )
     }
 
 
-def _has_same_node_value(one: OverriddenKey, other: OverriddenKey | None) -> bool:
-    return other is not None and is_same_slot(one.node_value, other.node_value)
+def _has_same_node_value(state: OverriddenKey, other: OverriddenKey | None) -> bool:
+    return other is not None and is_same_slot(state.node_value, other.node_value)
 
 
-def _disown_rewritten_file(subject: SourceDocument) -> SourceDocument:
-    """Return the subject, whose file is the node's if we made it and the node wrote it since (U23)."""
-    record, file = subject.record, subject.file
+def _disown_rewritten_file(source: SourceDocument) -> SourceDocument:
+    """Clear the record's ``created`` flag if the node has rewritten a file that a run created (U23)."""
+    record, file = source.record, source.file
     if record is None or not record.created or (file is not None and file.sha256 in record.file_digests):
-        return subject
-    return replace(subject, record=replace(record, created=False))
+        return source
+    return replace(source, record=replace(record, created=False))
 
 
-def is_changed_externally(stored: str, meant: str, record: Record) -> bool:
-    """Tell by its digest whether the stored document is neither what we sent last nor what we are to send."""
-    return bool(record.values_digest) and stored not in {record.values_digest, meant, EMPTY_DIGEST}
+def is_changed_externally(stored_digest: str, node_digest: str, record: Record) -> bool:
+    """Return whether the stored values match neither the last upload nor the node's current values."""
+    return bool(record.values_digest) and stored_digest not in {record.values_digest, node_digest, EMPTY_DIGEST}
 
 
 class OtherEnvironments:
-    """The other environments as one run sees them. Safe for several threads; each thing is read once.
+    """Reads what other environments have recorded about this run's nodes. Thread-safe.
 
-    Every method raises ``ConfigDBError`` as the client does.
+    The list of environments is fetched on first use and cached. Methods raise ``ConfigDBError``.
     """
 
-    def __init__(self, client: ConfigDBClient, environment: int) -> None:
+    def __init__(self, client: ConfigDBClient, environment_id: int) -> None:
         self._client = client
-        self._environment = environment
+        self._environment_id = environment_id
         self._lock = threading.Lock()
 
-    def of_node(self, levels: LevelPath, facts: Mapping[str, Json]) -> NodeElsewhere:
-        """Return what they keep of the node at these levels, with these facts; nothing is asked yet."""
-        return NodeElsewhere(self, levels, facts)
-
     @functools.cached_property
-    def _others(self) -> tuple[_OtherEnvironment, ...]:
-        """The other environments that keep records."""
-        environments = [one for one in self._client.list_environments() if one.id != self._environment]
-        components = {one.id: one for one in self._client.list_components()} if environments else {}
-        found = []
-        for environment in environments:
-            names = {one.name: one for one in map(components.get, environment.components) if one is not None}
-            own = names.pop(format_records_component_name(environment.id), None)
-            records = (
-                None if own is None else next((one for one in own.definitions if one.name == RECORDS_DATA_SOURCE), None)
-            )
-            if records is not None:
-                known = {one.name: one for component in names.values() for one in component.definitions}
-                found.append(_OtherEnvironment(self._client, environment, records, known))
-        return tuple(found)
+    def _environments(self) -> tuple[_OtherEnvironment, ...]:
+        """The other environments that have a records data source."""
+        all_environments = self._client.list_environments()
+        candidates = [environment for environment in all_environments if environment.id != self._environment_id]
+        components = {component.id: component for component in self._client.list_components()} if candidates else {}
+        environments = []
+        for environment in candidates:
+            definitions: dict[str, Definition] = {}
+            records_definition = None
+            for component in filter(None, map(components.get, environment.components)):
+                component_definitions = {definition.name: definition for definition in component.definitions}
+                if component.name == format_records_component_name(environment.id):
+                    records_definition = component_definitions.get(RECORDS_DATA_SOURCE)
+                else:
+                    definitions |= component_definitions
+            if records_definition is not None:
+                environments.append(_OtherEnvironment(self._client, environment, records_definition, definitions))
+        return tuple(environments)
 
-    def with_node(self, levels: LevelPath, facts: Mapping[str, Json]) -> Iterator[tuple[_OtherEnvironment, LevelPath]]:
-        """Yield the environments that have documents of a node, with its place there."""
+    def locate_node(self, levels: LevelPath, facts: Mapping[str, Json]) -> list[tuple[_OtherEnvironment, LevelPath]]:
+        """Return each environment that may have documents of a node, with the node's levels in it."""
         with self._lock:
-            others = self._others
-            places = [(other, other.place(levels, facts)) for other in others]
-        yield from ((other, place) for other, place in places if place is not None)
+            return [
+                (environment, foreign_levels)
+                for environment in self._environments
+                if (foreign_levels := environment.locate_node(levels, facts)) is not None
+            ]
 
 
 class _OtherEnvironment:
@@ -232,81 +251,90 @@ class _OtherEnvironment:
         self,
         client: ConfigDBClient,
         environment: StoredEnvironment,
-        records: Definition,
-        known: Mapping[str, Definition],
+        records_definition: Definition,
+        definitions: Mapping[str, Definition],
     ) -> None:
         self._client = client
         self._environment = environment
-        self._records = records
-        self._known = known
+        self._records_definition = records_definition
+        self._definitions = definitions
         self._level_values: dict[str, tuple[str, ...]] = {}
 
     @functools.cached_property
-    def _noted(self) -> tuple[Addresses, ...] | None:
-        """Its levels, each for itself, as runs noted them; None if they didn't."""
-        noted = read_recorded_levels(self._client.get_values(self._environment.id, (), self._records.id))
-        return None if noted is None else tuple(Addresses(self._environment.id, (level,)) for level in noted)
+    def _level_templates(self) -> tuple[Addresses, ...] | None:
+        """One ``Addresses`` for each recorded level template, or None if no templates were recorded."""
+        levels = read_recorded_levels(self.get_records(()))
+        return None if levels is None else tuple(Addresses(self._environment.id, (level,)) for level in levels)
 
-    def _told(self, levels: LevelPath, facts: Mapping[str, Json]) -> dict[str, str]:
-        """Return the values that its levels have for a node that has these levels elsewhere, as far as facts tell."""
-        if self._noted is None:
+    def _resolve_levels(self, levels: LevelPath, facts: Mapping[str, Json]) -> dict[str, str]:
+        """Return the node's value of each level in this environment, omitting those that its facts cannot fill in."""
+        if self._level_templates is None:
             return dict(levels)
-        found: dict[str, str] = {}
-        for level in self._noted:
+        values_by_level: dict[str, str] = {}
+        for template in self._level_templates:
             with contextlib.suppress(NodeError):
-                found |= level.resolve_facts({**facts, "deployment_id": self._environment.id})
-        return found
+                values_by_level |= template.resolve_facts({**facts, "deployment_id": self._environment.id})
+        return values_by_level
 
-    def place(self, levels: LevelPath, facts: Mapping[str, Json]) -> LevelPath | None:
-        """Return the place of a node that has these levels elsewhere; None if nothing is stored of it here."""
-        known, place = self._told(levels, facts), []
-        name = next(iter(self._environment.levels[-1:]), None)
-        node = None if name is None else known.get(name)
-        if name is None or node is None:
+    def locate_node(self, levels: LevelPath, facts: Mapping[str, Json]) -> LevelPath | None:
+        """Translate a node's levels to this environment. Return None if nothing is stored for the node here."""
+        values_by_level = self._resolve_levels(levels, facts)
+        if not self._environment.levels:
             return None
-        for outer in self._environment.levels[:-1]:
-            # A document of the last level is the same whatever values the levels over it have.
-            value = known.get(outer) or next(iter(self._values_of(outer)), None)
+        *outer_names, node_level = self._environment.levels
+        node_value = values_by_level.get(node_level)
+        if node_value is None:
+            return None
+        outer_levels = []
+        for name in outer_names:
+            # Any value will do: a node's document is identified by the innermost level alone.
+            value = values_by_level.get(name) or next(iter(self._list_level_values(name)), None)
             if value is None:
                 return None
-            place.append((outer, value))
-        there = not self._client.get_capabilities().supports_level_listing or node in self._values_of(name)
-        return (*place, (name, node)) if there else None
+            outer_levels.append((name, value))
+        if self._can_list_levels and node_value not in self._list_level_values(node_level):
+            return None
+        return (*outer_levels, (node_level, node_value))
 
-    def _values_of(self, level: str) -> tuple[str, ...]:
-        if not self._client.get_capabilities().supports_level_listing:
+    @property
+    def _can_list_levels(self) -> bool:
+        return self._client.get_capabilities().supports_level_listing
+
+    def _list_level_values(self, level: str) -> tuple[str, ...]:
+        if not self._can_list_levels:
             return ()
         if level not in self._level_values:
             self._level_values[level] = self._client.list_level_values(self._environment.id, level)
         return self._level_values[level]
 
-    def kept(self, place: LevelPath) -> dict[str, Json]:
-        """Return the digests of a node's records, by data source."""
-        return self._client.get_values(self._environment.id, place, self._records.id)
+    def get_records(self, levels: LevelPath) -> dict[str, Json]:
+        """Return the records document at a level."""
+        return self._client.get_values(self._environment.id, levels, self._records_definition.id)
 
-    def values(self, place: LevelPath, data_source: str) -> dict[str, Json]:
-        """Return a node's values."""
-        definition = self._known.get(data_source)
-        return {} if definition is None else self._client.get_values(self._environment.id, place, definition.id)
+    def get_values(self, levels: LevelPath, data_source: str) -> dict[str, Json]:
+        """Return the values of a data source at a level."""
+        definition = self._definitions.get(data_source)
+        return {} if definition is None else self._client.get_values(self._environment.id, levels, definition.id)
 
 
-class NodeElsewhere:
-    """What the other environments keep of one node. Used by one thread."""
+class ForeignRecords:
+    """The digest records of one node in other environments, fetched on first use. Not thread-safe."""
 
-    def __init__(self, elsewhere: OtherEnvironments, levels: LevelPath, facts: Mapping[str, Json]) -> None:
-        self._elsewhere = elsewhere
+    def __init__(self, environments: OtherEnvironments, levels: LevelPath, facts: Mapping[str, Json]) -> None:
+        self._environments = environments
         self._levels = levels
         self._facts = facts
 
     @functools.cached_property
-    def _kept(self) -> list[tuple[_OtherEnvironment, LevelPath, dict[str, Json]]]:
+    def _records(self) -> list[tuple[_OtherEnvironment, LevelPath, dict[str, Json]]]:
         return [
-            (other, place, other.kept(place)) for other, place in self._elsewhere.with_node(self._levels, self._facts)
+            (environment, levels, environment.get_records(levels))
+            for environment, levels in self._environments.locate_node(self._levels, self._facts)
         ]
 
-    def of(self, data_source: str) -> Iterator[tuple[DigestRecord, Document]]:
-        """Yield the digests of our record of a document, and its values, of each that has something of ours in it."""
-        for other, place, kept in self._kept:
-            digests = parse_digest_record(kept.get(data_source))
+    def find(self, data_source: str) -> Iterator[tuple[DigestRecord, Document]]:
+        """Yield the digest record and the stored values from each environment that wrote to the data source's file."""
+        for environment, levels, records in self._records:
+            digests = parse_digest_record(records.get(data_source))
             if digests is not None and (digests.overridden or digests.ambiguous_keys or digests.created):
-                yield digests, other.values(place, data_source)
+                yield digests, environment.get_values(levels, data_source)

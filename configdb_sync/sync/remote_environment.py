@@ -1,4 +1,4 @@
-"""What one environment has in ConfigDB: its levels and data sources, and the making of what it lacks (U6)."""
+"""Read an environment's levels and data sources from ConfigDB, and create those that are missing (U6)."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ from configdb_sync.sync.run_options import RunOptions
 
 
 class RemoteEnvironment:
-    """The environment in ConfigDB as one run sees it. Safe for several threads; one of them at a time makes things."""
+    """One run's view of an environment in ConfigDB. Thread-safe."""
 
     def __init__(self, client: ConfigDBClient, options: RunOptions, owners: Owners | None = None) -> None:
         self._client = client
@@ -38,103 +38,107 @@ class RemoteEnvironment:
         self._recorded_levels: Levels | None = None
         self._default_tenant = self._tenant = options.tenant
         self._owners: Owners = owners or NoOwners()
-        self._registered: dict[str, int] | None = None
+        self._registered_definitions: dict[str, int] | None = None
         self._component_names: dict[int, str] = {}
         self._records_id: int | None = None
         self._root_records: Document = {}
         self._records_unsupported = False
         self._lock = threading.Lock()
         self.move_lock = threading.Lock()
-        """Held while an override is moved: a document over the nodes' is changed for all of them."""
+        """Held while an override is moved, because documents at outer levels are shared by all nodes."""
         self._environment: StoredEnvironment | None = None
         self._definitions: dict[str, Definition] = {}
         self._creation_errors: dict[str, ConfigDBError] = {}
-        self._absent_at_start = False
+        self._was_missing = False
         self._is_newly_created = False
-        self._missing_at_start: set[str] = set()
+        self._missing_sources: set[str] = set()
         self._outer_levels: dict[tuple[LevelPath, int], LevelDocuments] = {}
-        self._claimed: dict[str, str] = {}
+        self._level_owners: dict[str, str] = {}
         self._etags: dict[LevelPath, dict[int, Etags] | None] = {}
 
     def load(self) -> None:
-        """Read the environment.
-
-        Raises ``EnvironmentMismatchError`` if it has levels that the settings don't know; ``ConfigDBError``.
-        """
+        """Read the environment. Raises ``EnvironmentMismatchError`` if its levels differ from the settings."""
         self._environment = self._client.get_environment(self._environment_id)
-        self._absent_at_start = self._environment is None
+        self._was_missing = self._environment is None
         if self._environment is None:
             self._tenant = self._owners.get_home_tenant(self._environment_id, None, self._default_tenant)
             return
-        found = self._environment.levels
-        if found != self._level_names[: len(found)] and not self._client.has_levels(
-            self._environment, self._level_names
-        ):
+        stored_names = self._environment.levels
+        is_prefix = stored_names == self._level_names[: len(stored_names)]
+        if not is_prefix and not self._client.has_levels(self._environment, self._level_names):
             raise EnvironmentMismatchError(
-                f"environment {self._environment_id} in ConfigDB has the hierarchy levels {_format_level_names(found)},"
-                f" the settings say {_format_level_names(self._level_names)}; nothing was changed",
-                hint="name its levels with --levels, outermost first (nodes=%{uid} is the default)",
+                f"environment {self._environment_id} has the hierarchy levels {_format_level_names(stored_names)},"
+                f" but the settings have {_format_level_names(self._level_names)}; nothing was changed",
+                hint="set `levels` to the environment's levels, outermost first; the default is nodes=%{uid}",
             )
         self._load_definitions(self._environment)
-        recorded = None
+        recorded_tenant = None
         if self._records_id is not None:
-            told = self._client.get_values(self._environment_id, (), self._records_id)
-            self._root_records = told
-            recorded = told["tenant"] if isinstance(told.get("tenant"), str) else None
-            self._check_templates(addresses.read_recorded_levels(told))
-        self._tenant = self._owners.get_home_tenant(self._environment_id, recorded, self._default_tenant)
+            self._root_records = self._client.get_values(self._environment_id, (), self._records_id)
+            if isinstance(self._root_records.get("tenant"), str):
+                recorded_tenant = self._root_records["tenant"]
+            self._check_templates(addresses.read_recorded_levels(self._root_records))
+        self._tenant = self._owners.get_home_tenant(self._environment_id, recorded_tenant, self._default_tenant)
 
-    def _check_templates(self, recorded: Levels | None) -> None:
-        """Refuse other templates than the environment's nodes are kept by: no node would find its overrides (U6)."""
-        self._recorded_levels = recorded
-        if recorded is not None and not self._addresses.starts_with(recorded):
+    def _check_templates(self, recorded_levels: Levels | None) -> None:
+        """Reject level templates that differ from the recorded ones, since nodes would lose their overrides (U6)."""
+        self._recorded_levels = recorded_levels
+        if recorded_levels is not None and not self._addresses.starts_with(recorded_levels):
             raise EnvironmentMismatchError(
-                f"environment {self._environment_id} keeps its nodes at {addresses.format_levels(recorded)},"
-                f" the settings say {addresses.format_levels(self._addresses.levels)}; nothing was changed",
-                hint=f"use --levels '{addresses.format_levels(recorded)}'; to begin again at other places, first run"
-                f" `configdb-sync config del --env {self._environment_id} -r {RECORDS_DATA_SOURCE} --key levels`",
+                f"environment {self._environment_id} stores its nodes at {addresses.format_levels(recorded_levels)},"
+                f" but the settings have {addresses.format_levels(self._addresses.levels)}; nothing was changed",
+                hint=f"set `levels` to '{addresses.format_levels(recorded_levels)}'; to start over with new levels,"
+                f" run `configdb-sync config del --env {self._environment_id} -r {RECORDS_DATA_SOURCE} --key levels`",
             )
 
     def _record_levels(self) -> None:
-        """Note the templates where commands and later runs find them, unless they are the default, and always were."""
+        """Store the level templates for later runs and commands. The default templates need no record."""
         levels = self._addresses.levels
-        noted = levels == DEFAULT_LEVELS if self._recorded_levels is None else len(self._recorded_levels) == len(levels)
-        if self._records_id is None or noted:
+        is_recorded = (
+            levels == DEFAULT_LEVELS if self._recorded_levels is None else len(self._recorded_levels) == len(levels)
+        )
+        if self._records_id is None or is_recorded:
             return
         root = DocumentAddress(self._environment_id, (), RECORDS_DATA_SOURCE, self._records_id, innermost=False)
         changes.rewrite(self._client, root, lambda records: addresses.record_levels(records, levels))
         self._recorded_levels = levels
 
     def _load_definitions(self, environment: StoredEnvironment, components: Sequence[Component] | None = None) -> None:
-        listed = self._client.list_components() if components is None else components
-        definitions = self._client.get_definitions(environment, listed)
-        self._component_names = {component.id: component.name for component in listed}
-        own = definitions.get(RECORDS_DATA_SOURCE)
-        if own is not None and self._get_component_name(own) == format_records_component_name(self._environment_id):
-            self._records_id = own.id
-            definitions = {name: found for name, found in definitions.items() if name != RECORDS_DATA_SOURCE}
+        all_components = self._client.list_components() if components is None else components
+        definitions = self._client.get_definitions(environment, all_components)
+        self._component_names = {component.id: component.name for component in all_components}
+        records_definition = definitions.get(RECORDS_DATA_SOURCE)
+        if records_definition is not None and self._get_component_name(
+            records_definition
+        ) == format_records_component_name(self._environment_id):
+            self._records_id = records_definition.id
+            definitions = {name: definition for name, definition in definitions.items() if name != RECORDS_DATA_SOURCE}
         self._definitions = definitions
 
     def _get_component_name(self, definition: Definition) -> str | None:
         return None if definition.component_id is None else self._component_names.get(definition.component_id)
 
     def check_owner(self, data_source: str) -> None:
-        """Raise ``ConfigDBSyncError`` if a data source's tenant is marked for deletion: it isn't worked on then."""
+        """Raise ``ConfigDBSyncError`` if the data source's tenant is marked for deletion."""
         self._owners.check(self._environment_id, data_source, self._tenant)
 
     def register(self) -> None:
-        """Let the registry know the environment's home and the data sources in its component, if it is there."""
+        """Register the environment's home tenant and the data sources in its component, if the environment exists."""
         if self._environment is None:
             return
-        name = self._get_home_component()
-        ours = {one.name: one.id for one in self._definitions.values() if self._get_component_name(one) == name}
-        if ours != self._registered:
-            self._owners.register_definitions(self._environment_id, self._tenant, ours)
-            self._registered = ours
+        component_name = self._get_home_component()
+        definition_ids = {
+            definition.name: definition.id
+            for definition in self._definitions.values()
+            if self._get_component_name(definition) == component_name
+        }
+        if definition_ids != self._registered_definitions:
+            self._owners.register_definitions(self._environment_id, self._tenant, definition_ids)
+            self._registered_definitions = definition_ids
 
     @property
     def records_id(self) -> int | None:
-        """The definition that holds our own records; None if the environment has none (by now)."""
+        """The ID of the records data source, or None if the environment does not have one yet."""
         return self._records_id
 
     @property
@@ -144,7 +148,7 @@ class RemoteEnvironment:
 
     @property
     def overrides(self) -> OverrideStorage:
-        """The storage of rules and rendered overrides, with the data sources that exist by now."""
+        """The storage of rules and rendered overrides, for the data sources that currently exist."""
         definitions = {name: definition.id for name, definition in self._definitions.items()}
         if self._records_id is not None:
             definitions[RECORDS_DATA_SOURCE] = self._records_id
@@ -159,95 +163,96 @@ class RemoteEnvironment:
 
     @property
     def exists(self) -> bool:
-        """Whether the environment is in ConfigDB by now."""
+        """Whether the environment currently exists in ConfigDB."""
         return self._environment is not None
 
     def has_levels(self, levels: LevelPath) -> bool:
-        """Whether the environment has all these levels by now; nothing is stored below the last that it has."""
+        """Return whether the environment's hierarchy is deep enough for these levels."""
         return self._environment is not None and len(levels) <= len(self._environment.levels)
 
     def may_have_documents(self, levels: LevelPath) -> bool:
-        """Whether a document may be stored at these levels; none is in an environment that this run has just made.
+        """Return whether documents may exist at these levels.
 
-        What others store there meanwhile is found when the effective data is compared with the prediction (U20).
+        An environment that this run created is assumed to be empty. If another client writes to it meanwhile, the
+        verification of the effective data detects that (U20).
         """
         return self.has_levels(levels) and not self._is_newly_created
 
     def note_concurrent_writer(self) -> None:
-        """Ask about the nodes that follow even if this run made the environment: others write here."""
+        """Stop assuming that a newly created environment is empty, because another client writes to it."""
         with self._lock:
             self._is_newly_created = False
             self._etags.clear()
 
     @property
     def data_sources(self) -> tuple[str, ...]:
-        """The data sources that the environment has by now."""
+        """The names of the environment's current data sources."""
         return tuple(self._definitions)
 
     def is_innermost(self, levels: LevelPath) -> bool:
-        """Return whether a level is that of single nodes."""
+        """Return whether the levels identify a single node."""
         return 0 < len(levels) == len(self._level_names)
 
     def get_definition_id(self, data_source: str) -> int | None:
-        """Return the id of a data source's resource definition, None if the environment has none of that name."""
-        found = self._definitions.get(data_source)
-        return None if found is None else found.id
+        """Return the ID of a data source's resource definition, or None if there is none."""
+        definition = self._definitions.get(data_source)
+        return None if definition is None else definition.id
 
-    def claim_level(self, levels: LevelPath, node: str) -> None:
-        """Take the place of a node in the hierarchy; ``NodeError`` if another node of this run has it already.
+    def claim_level(self, levels: LevelPath, node_id: str) -> None:
+        """Reserve a node's level for this run. Raises ``NodeError`` if another node has reserved it.
 
-        A document belongs to the value of its innermost level, whatever the levels over it are: two nodes there would
-        overwrite each other's.
+        ConfigDB identifies a document by its innermost level alone, so two nodes with the same value would overwrite
+        each other's documents.
         """
         name, value = levels[-1]
         with self._lock:
-            owner = self._claimed.setdefault(value, node)
-        if owner != node:
+            owner_id = self._level_owners.setdefault(value, node_id)
+        if owner_id != node_id:
             raise NodeError(
-                f"its hierarchy level {name} is {value!r}, as that of node {owner}: both would share one document",
-                hint="the last level of --levels must differ for each node, as nodes=%{uid} does",
+                f"hierarchy level {name} is {value!r} for both this node and node {owner_id}; they would share data",
+                hint="the last level in `levels` must be unique for each node, like nodes=%{uid}",
             )
 
     def require(self, data_sources: Iterable[str]) -> None:
-        """Note data sources that nodes have or may get, for ``change``."""
+        """Add the data sources that do not exist yet to ``planned_change``."""
         with self._lock:
-            self._missing_at_start.update(name for name in data_sources if name not in self._definitions)
+            self._missing_sources.update(name for name in data_sources if name not in self._definitions)
 
     @property
     def planned_change(self) -> EnvironmentChange:
-        """What the environment lacked of all that was wanted; one of which nothing is wanted isn't made."""
-        wanted = self._absent_at_start and bool(self._missing_at_start)
-        return EnvironmentChange(wanted, self._get_home_component(), tuple(sorted(self._missing_at_start)))
+        """What must be created in ConfigDB. An environment is created only if it needs a data source."""
+        creates_environment = self._was_missing and bool(self._missing_sources)
+        return EnvironmentChange(creates_environment, self._get_home_component(), tuple(sorted(self._missing_sources)))
 
     @property
     def applied_change(self) -> EnvironmentChange:
-        """What of ``change`` is there by now."""
-        made = tuple(sorted(name for name in self._missing_at_start if name in self._definitions))
-        return EnvironmentChange(self._absent_at_start and self.exists, self._get_home_component(), made)
+        """The part of ``planned_change`` that has been created so far."""
+        created_sources = tuple(sorted(name for name in self._missing_sources if name in self._definitions))
+        return EnvironmentChange(self._was_missing and self.exists, self._get_home_component(), created_sources)
 
     def create_missing(self, data_sources: Collection[str]) -> None:
-        """Make the environment and the tenant's data sources where they are missing.
+        """Create the environment and the tenant's data sources if they are missing. Raises ``ConfigDBError``.
 
-        What the server can't add is remembered: ``refusal`` tells. Raises ``ConfigDBError`` as the client.
+        If the server cannot add a data source, the error is saved for ``get_creation_error``.
         """
         with self._lock:
-            missing = [
+            missing_sources = [
                 name for name in data_sources if name not in self._definitions and name not in self._creation_errors
             ]
-            missing = [name for name in missing if self._has_active_owner(name)]
+            missing_sources = [name for name in missing_sources if self._has_active_owner(name)]
             if self._environment is None:
-                self._create_environment(missing)
+                self._create_environment(missing_sources)
             elif len(self._environment.levels) < len(self._level_names):
                 self._environment = self._client.extend_levels(self._environment, self._level_names)
             if self._records_id is None and not self._records_unsupported:
                 self._add_records_component(self._get_environment())
-            if missing and any(name not in self._definitions for name in missing):
-                self._add_data_sources(self._get_environment(), missing)
+            if missing_sources and any(name not in self._definitions for name in missing_sources):
+                self._add_data_sources(self._get_environment(), missing_sources)
             self._record_levels()
             self.register()
 
     def can_sync(self, data_sources: Iterable[str]) -> bool:
-        """Return whether no data source's tenant is marked for deletion."""
+        """Return whether all of the data sources belong to tenants that are not marked for deletion."""
         return all(self._has_active_owner(name) for name in data_sources)
 
     def _has_active_owner(self, data_source: str) -> bool:
@@ -258,7 +263,7 @@ class RemoteEnvironment:
         return True
 
     def get_creation_error(self, data_source: str) -> ConfigDBError | None:
-        """Return why the server can't hold a data source, None if it can."""
+        """Return the error that prevented the creation of a data source, if any."""
         return self._creation_errors.get(data_source)
 
     def _get_environment(self) -> StoredEnvironment:
@@ -290,9 +295,9 @@ class RemoteEnvironment:
         except ConfigDBError as error:
             self._creation_errors |= dict.fromkeys(data_sources, error)
             return
-        there = {definition.name for definition in component.definitions}
+        existing_names = {definition.name for definition in component.definitions}
         for name in data_sources:
-            if name not in there:
+            if name not in existing_names:
                 try:
                     self._client.add_definition(component.id, name)
                 except ConfigDBError as error:
@@ -300,8 +305,7 @@ class RemoteEnvironment:
         self._load_definitions(self._get_environment())
 
     def _add_records_component(self, environment: StoredEnvironment) -> None:
-        # A server that can't attach a component to an existing environment keeps none: then only this master's own
-        # records hold.
+        # If the server cannot attach a component to an existing environment, only the local records are used.
         try:
             component = self._client.create_component(
                 format_records_component_name(self._environment_id), [RECORDS_DATA_SOURCE]
@@ -312,15 +316,15 @@ class RemoteEnvironment:
             self._records_unsupported = True
 
     def filter_etags(self, levels: LevelPath, etags: Mapping[int, Etags]) -> Mapping[int, Etags]:
-        """Return a level's digests without the environment's own records, which change for other nodes' sake."""
+        """Return a level's ETags without the environment-wide records, which change whenever any node is added."""
         if self._records_id is None or self._records_id not in etags:
             return etags
-        records = etags[self._records_id] if levels else Etags(EMPTY_DIGEST, EMPTY_DIGEST, EMPTY_DIGEST)
-        return {**etags, self._records_id: Etags(records.values, records.overrides, EMPTY_DIGEST)}
+        records_etags = etags[self._records_id] if levels else Etags(EMPTY_DIGEST, EMPTY_DIGEST, EMPTY_DIGEST)
+        return {**etags, self._records_id: Etags(records_etags.values, records_etags.overrides, EMPTY_DIGEST)}
 
     def get_outer_etags(self, levels: LevelPath) -> list[Mapping[int, Etags]] | None:
-        """Return the filtered digests of each level above the node's, root first, or None if the server has none."""
-        found: list[Mapping[int, Etags]] = []
+        """Return the filtered ETags of each level above the node's, root first, or None if the server has none."""
+        outer_etags: list[Mapping[int, Etags]] = []
         for depth in range(len(levels)):
             with self._lock:
                 if levels[:depth] not in self._etags:
@@ -328,11 +332,11 @@ class RemoteEnvironment:
                 etags = self._etags[levels[:depth]]
             if etags is None:
                 return None
-            found.append(self.filter_etags(levels[:depth], etags))
-        return found
+            outer_etags.append(self.filter_etags(levels[:depth], etags))
+        return outer_etags
 
     def get_outer_levels(self, definition: int, levels: LevelPath) -> tuple[LevelDocuments, ...]:
-        """Return the levels over the node's for one data source, root first; each is read once a run."""
+        """Return a data source's documents at the levels above the node's, root first. They are cached for the run."""
         return tuple(self._read_level(levels[:depth], definition) for depth in range(len(levels)))
 
     def _read_level(self, levels: LevelPath, definition: int) -> LevelDocuments:
@@ -342,8 +346,8 @@ class RemoteEnvironment:
             if levels not in self._etags:
                 self._etags[levels] = self._client.get_etags(self._environment_id, levels)
             etags = self._etags[levels]
-            known = None if etags is None else etags.get(definition)
-            if known is not None and known.values == known.overrides == EMPTY_DIGEST:
+            document_etags = None if etags is None else etags.get(definition)
+            if document_etags is not None and document_etags.values == document_etags.overrides == EMPTY_DIGEST:
                 return {}, {}
             if (levels, definition) not in self._outer_levels:
                 self._outer_levels[levels, definition] = (

@@ -1,7 +1,4 @@
-"""What a run has done, as a value, and the exit code that follows from it (U14).
-
-``RunProgress`` makes a report at any moment of a run, for another thread too.
-"""
+"""The report of a run, and the exit code that follows from it (U14)."""
 
 from __future__ import annotations
 
@@ -35,11 +32,11 @@ from configdb_sync.sync.plan import DocumentChange, EnvironmentChange, NodePlan,
 
 @dataclass(frozen=True)
 class NodeReport:
-    """What was done with one node: its plan, which of the data sources in it were sent and written, and which
-    overrides were ``moved``.
+    """The outcome for one node: its plan, and the parts of it that were applied.
 
-    ``unchanged``: its fingerprint for the next run, if it is in sync. ``bytes``: how many were sent as values, and
-    written into files.
+    Attributes:
+        fingerprint: Lets the next run skip the node. None unless the node is in sync.
+        transferred_bytes: The total size of the uploaded values and the written files.
     """
 
     plan: NodePlan
@@ -52,7 +49,7 @@ class NodeReport:
 
     @property
     def journal_entry(self) -> RunNode:
-        """What the journal keeps of it."""
+        """The summary that the run's journal stores."""
         outcome = FAILED if self.problems else DONE
         return RunNode(
             self.plan.node, outcome, len(self.uploaded_sources), len(self.written_sources), len(self.problems)
@@ -60,28 +57,36 @@ class NodeReport:
 
     @property
     def applied_changes(self) -> tuple[DocumentChange, ...]:
-        """The plan's changes without what wasn't done of them."""
-        failed = {problem.data_source for problem in self.problems}
-        found = []
+        """The plan's changes, reduced to what was actually uploaded and written."""
+        failed_sources = {problem.data_source for problem in self.problems}
+        changes = []
         for change in self.plan.changes:
-            sent, written = change.data_source in self.uploaded_sources, change.data_source in self.written_sources
-            found.append(
+            was_uploaded, was_written = (
+                change.data_source in self.uploaded_sources,
+                change.data_source in self.written_sources,
+            )
+            changes.append(
                 replace(
                     change,
-                    digests=change.digests if sent else replace(change.digests, values=change.digests.stored),
-                    file_action=change.file_action if written else FileAction.NONE,
-                    updates_overrides=change.updates_overrides and failed.isdisjoint({None, change.data_source}),
+                    digests=change.digests if was_uploaded else replace(change.digests, values=change.digests.stored),
+                    file_action=change.file_action if was_written else FileAction.NONE,
+                    updates_overrides=change.updates_overrides
+                    and failed_sources.isdisjoint({None, change.data_source}),
                 )
             )
-        return tuple(found)
+        return tuple(changes)
 
 
 @dataclass(frozen=True)
 class Report:
-    """What a run did. ``stopped``: what ended it before all nodes were worked on.
+    """The outcome of a run.
 
-    ``change`` is what was made of the environment, ``lacked`` what was to be made (None: the same).
-    ``warnings`` concern the overrides of the environment as a whole.
+    Attributes:
+        environment_change: What the run created in ConfigDB.
+        planned_change: What the run had to create. None means the same as ``environment_change``.
+        fatal_error: The error that stopped the run before all nodes were processed.
+        unattempted_nodes: The IDs of the nodes that were not processed because of that error.
+        warnings: Warnings about overrides that concern the whole environment.
     """
 
     run_id: str
@@ -98,28 +103,33 @@ class Report:
 
     @property
     def uploads(self) -> int:
-        """How many documents were sent."""
+        """The number of uploaded documents."""
         return sum(len(node.uploaded_sources) for node in self.nodes)
 
     @property
     def writes(self) -> int:
-        """How many files were written, created or removed."""
+        """The number of files that were written, created or removed."""
         return sum(len(node.written_sources) for node in self.nodes)
 
     @property
     def transferred_bytes(self) -> int:
-        """How many bytes were sent as values, and written into files."""
+        """The total size of the uploaded values and the written files."""
         return sum(node.transferred_bytes for node in self.nodes)
 
     @property
+    def is_idle(self) -> bool:
+        """Whether the run succeeded and had nothing to change."""
+        return not (self.problems or self.environment_change or any(node.plan.has_changes for node in self.nodes))
+
+    @property
     def problems(self) -> tuple[ConfigDBSyncError, ...]:
-        """Everything that went wrong, what stopped the run first."""
-        stopped = () if self.fatal_error is None else (self.fatal_error,)
-        return (*stopped, *(problem for node in self.nodes for problem in node.problems))
+        """All errors, starting with the fatal one."""
+        fatal_errors = () if self.fatal_error is None else (self.fatal_error,)
+        return (*fatal_errors, *(problem for node in self.nodes for problem in node.problems))
 
     @property
     def totals(self) -> dict[str, int | str]:
-        """What the journal counts of it."""
+        """The counts and the digest that the run's journal stores."""
         return {
             "nodes": len(self.nodes),
             "uploads": self.uploads,
@@ -131,20 +141,20 @@ class Report:
 
     @property
     def unsafe_changes(self) -> tuple[UnsafeChange, ...]:
-        """What the safety gate withheld."""
+        """The changes that were withheld as unsafe."""
         return tuple(change for node in self.nodes for change in node.plan.unsafe_changes)
 
     @property
     def unsafe_digest(self) -> str | None:
-        """The digest that lets exactly the withheld changes through; None if none is withheld."""
+        """The digest that approves exactly the withheld changes, or None if there are none."""
         return hash_unsafe_changes(self.unsafe_changes) if self.unsafe_changes else None
 
     @property
     def plan_digest(self) -> str:
-        """The digest that a plan of the same nodes, made just before, would have had."""
-        lacked = self.environment_change if self.planned_change is None else self.planned_change
+        """The digest that a plan of the same nodes would have had just before the run."""
+        change = self.environment_change if self.planned_change is None else self.planned_change
         nodes = tuple(node.plan for node in self.nodes)
-        return Plan(self.environment, lacked, nodes).digest
+        return Plan(self.environment, change, nodes).digest
 
     @property
     def exit_code(self) -> ExitCode:
@@ -161,18 +171,18 @@ _EXIT_PRIORITY: tuple[tuple[type[ConfigDBSyncError], ExitCode], ...] = (
     (PlanChangedError, ExitCode.CHANGED),
     (OutOfTimeError, ExitCode.OUT_OF_TIME),
 )
-"""What the operator must act on first, whatever else went wrong."""
+"""The errors that determine the exit code, most urgent first."""
 
 
 def get_run_exit_code(problems: Sequence[ConfigDBSyncError], *, successful_nodes: int) -> ExitCode:
-    """Return the exit code for all that went wrong in a run: the class that the operator must act on first."""
+    """Return the exit code for a run's errors, based on the one that the operator must fix first."""
     if not problems:
         return ExitCode.OK
-    for kind, code in _EXIT_PRIORITY:
-        if any(isinstance(problem, kind) for problem in problems):
+    for error_class, code in _EXIT_PRIORITY:
+        if any(isinstance(problem, error_class) for problem in problems):
             return code
-    mismatched = [problem for problem in problems if isinstance(problem, EnvironmentMismatchError)]
-    if mismatched and len(mismatched) == len(problems) and not successful_nodes:
+    mismatch_errors = [problem for problem in problems if isinstance(problem, EnvironmentMismatchError)]
+    if mismatch_errors and len(mismatch_errors) == len(problems) and not successful_nodes:
         return ExitCode.ENVIRONMENT
     if all(isinstance(problem, UnsafeError) for problem in problems):
         return ExitCode.UNSAFE
@@ -180,71 +190,80 @@ def get_run_exit_code(problems: Sequence[ConfigDBSyncError], *, successful_nodes
 
 
 def get_plan_exit_code(plan: Plan, *, report_drift: bool = False) -> ExitCode:
-    """Return the exit code of a plan that was shown; DRIFT if it has something to do and ``tell_drift``."""
-    done = sum(not node.problems for node in plan.nodes)
-    found = get_run_exit_code(plan.problems, successful_nodes=done)
-    return ExitCode.DRIFT if found is ExitCode.OK and report_drift and plan.has_changes else found
+    """Return a plan's exit code. With ``report_drift``, a plan with changes and no problems returns ``DRIFT``."""
+    successful_nodes = sum(not node.problems for node in plan.nodes)
+    exit_code = get_run_exit_code(plan.problems, successful_nodes=successful_nodes)
+    return ExitCode.DRIFT if exit_code is ExitCode.OK and report_drift and plan.has_changes else exit_code
 
 
 class RunProgress:
-    """Collects the nodes' reports of one run."""
+    """Collects the reports of a run's nodes. Another thread may build a report from them at any time."""
 
-    def __init__(self, run: str, environment: int, clock: Clock, stage: str | None = None) -> None:
-        self._run = run
+    def __init__(self, run_id: str, environment: int, clock: Clock, stage: str | None = None) -> None:
+        self._run_id = run_id
         self._environment = environment
         self._stage = stage
         self._clock = clock
-        self._started, self._start_monotonic = clock.now(), clock.monotonic()
+        self._started_at, self._start_monotonic = clock.now(), clock.monotonic()
         self._node_ids: tuple[str, ...] = ()
         self._get_applied_change: Callable[[], EnvironmentChange] = lambda: EnvironmentChange(False, "", ())
         self._get_planned_change = self._get_applied_change
-        self._attempted: set[str] = set()
+        self._attempted_ids: set[str] = set()
         self._reports: list[NodeReport] = []
-        self._stopped: ConfigDBSyncError | None = None
+        self._fatal_error: ConfigDBSyncError | None = None
         self._lock = threading.Lock()
         self.warnings: tuple[OverrideWarning, ...] = ()
 
     def start(
-        self, identities: Sequence[str], made: Callable[[], EnvironmentChange], lacked: Callable[[], EnvironmentChange]
+        self,
+        node_ids: Sequence[str],
+        get_applied_change: Callable[[], EnvironmentChange],
+        get_planned_change: Callable[[], EnvironmentChange],
     ) -> None:
-        """Take note of the nodes to work on; ``made``, ``lacked``: what of the environment was created, was missing."""
-        self._node_ids, self._get_applied_change, self._get_planned_change = tuple(identities), made, lacked
+        """Set the nodes to process, and the functions that return the applied and planned environment changes."""
+        self._node_ids, self._get_applied_change, self._get_planned_change = (
+            tuple(node_ids),
+            get_applied_change,
+            get_planned_change,
+        )
 
-    def add_node(self, identity: str, report: NodeReport) -> None:
-        """Take note of a node that was worked on."""
+    def add_node(self, node_id: str, report: NodeReport) -> None:
+        """Add the report of a finished node."""
         with self._lock:
-            self._attempted.add(identity)
+            self._attempted_ids.add(node_id)
             self._reports.append(report)
 
     def stop(self, error: ConfigDBSyncError) -> None:
-        """Take note of what ends the run before its end; the first such error counts."""
+        """Record the error that stops the run. Only the first one is kept."""
         with self._lock:
-            self._stopped = self._stopped or error
+            self._fatal_error = self._fatal_error or error
 
     @property
-    def stopped(self) -> ConfigDBSyncError | None:
-        """What ended the run before its end."""
-        return self._stopped
+    def fatal_error(self) -> ConfigDBSyncError | None:
+        """The error that stopped the run, if any."""
+        return self._fatal_error
 
     @property
     def reports(self) -> tuple[NodeReport, ...]:
-        """What was done so far."""
+        """The reports of the nodes that have finished."""
         with self._lock:
             return tuple(self._reports)
 
     def build_report(self) -> Report:
-        """Return the report of what was done so far."""
+        """Return a report of the work done so far."""
         reports = sorted(self.reports, key=lambda report: natural_sort_key(report.plan.node))
-        left = sorted((name for name in self._node_ids if name not in self._attempted), key=natural_sort_key)
+        remaining_ids = sorted(
+            (node_id for node_id in self._node_ids if node_id not in self._attempted_ids), key=natural_sort_key
+        )
         return Report(
-            run_id=self._run,
+            run_id=self._run_id,
             environment=self._environment,
-            started_at=self._started,
+            started_at=self._started_at,
             seconds=self._clock.monotonic() - self._start_monotonic,
             environment_change=self._get_applied_change(),
             nodes=tuple(reports),
-            fatal_error=self._stopped,
-            unattempted_nodes=tuple(left) if self._stopped else (),
+            fatal_error=self._fatal_error,
+            unattempted_nodes=tuple(remaining_ids) if self._fatal_error else (),
             stage=self._stage,
             planned_change=self._get_planned_change(),
             warnings=self.warnings,
@@ -252,10 +271,10 @@ class RunProgress:
 
 
 class ProgressListener(Protocol):
-    """Shows the progress of a run."""
+    """Receives the progress of a run."""
 
     def on_start(self, nodes: int) -> None:
-        """Begin to show the progress of a run over so many nodes."""
+        """Handle the start of a run over this many nodes."""
 
-    def on_node_done(self, node: str, problems: int) -> None:
-        """Show that a node is done, with so many problems."""
+    def on_node_done(self, node: str, problems: int, *, has_changes: bool) -> None:
+        """Handle a finished node, given its ID, its number of problems, and whether it needed changes."""

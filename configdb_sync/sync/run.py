@@ -1,6 +1,6 @@
-"""The flow of a run, in this one place: lock, read, examine, apply, report, remember (``docs/lifecycle.md``).
+"""The flow of a run: lock, read, plan, apply, report and record. See ``docs/lifecycle.md``.
 
-Nodes are read one after the other and worked on in parallel; few are in memory at a time (U13).
+Nodes are read in sequence and processed in parallel, so only a few are in memory at a time (U13).
 """
 
 from __future__ import annotations
@@ -24,33 +24,37 @@ from configdb_sync.nailgun.roster import Roster
 from configdb_sync.nodes.node_files import Nodes, NodeSnapshot
 from configdb_sync.overrides.legacy import LegacyStore
 from configdb_sync.overrides.warnings import OverrideWarning
-from configdb_sync.store.approvals import Approvals, UnsafeChange, hash_unsafe_changes
+from configdb_sync.store.approvals import Approvals, UnsafeChange
 from configdb_sync.store.database import Database
 from configdb_sync.store.findings import RESOLVED_BY_RUNS, FindingKind, FindingStore
 from configdb_sync.store.lease import lock_environment
 from configdb_sync.store.records import RecordStore, load_fqdns
 from configdb_sync.store.runs import INTERRUPTED, Problem, RunInfo, RunJournal
 from configdb_sync.sync.apply import apply_node
+from configdb_sync.sync.file_source import FileSource
 from configdb_sync.sync.fingerprint import encode_fingerprint
 from configdb_sync.sync.limits import Deadline
 from configdb_sync.sync.node_overrides import RunRules, find_orphans
-from configdb_sync.sync.node_work import RunContext, UploadSource
+from configdb_sync.sync.node_work import DocumentSource, RunContext
 from configdb_sync.sync.owners import NoOwners, Owners
-from configdb_sync.sync.plan import ExpectedPlan, NodePlan, Plan, let_through, pin_plan, sort_node_plans
+from configdb_sync.sync.plan import NodePlan, Plan, pin_plan, sort_node_plans
 from configdb_sync.sync.planner import NodePlanner
 from configdb_sync.sync.remote_environment import RemoteEnvironment
 from configdb_sync.sync.render.formats import render_for_storage
 from configdb_sync.sync.report import NodeReport, ProgressListener, Report, RunProgress
 from configdb_sync.sync.run_options import RunOptions, Stage
 
+T = TypeVar("T")
+
 
 @dataclass(frozen=True)
 class Run:
-    """One run over the nodes of an environment; ``plan`` and ``sync`` do the same up to the first change.
+    """One run over the nodes of an environment. ``plan`` and ``sync`` are identical until the first change.
 
-    ``log``: notes each finished node, and gives the order in which to work. ``deadline``: None for no time limit.
-    ``roster``: what Nailgun knows of the nodes, None without Nailgun. ``source``: where documents come from, None for
-    the nodes' own files.
+    Attributes:
+        journal: Records each finished node and determines the order of the nodes.
+        deadline: None for no time limit.
+        roster: Nailgun's list of nodes, or None if Nailgun is not configured.
     """
 
     run_id: str
@@ -65,157 +69,148 @@ class Run:
     deadline: Deadline | None = None
     owners: Owners = field(default_factory=NoOwners)
     roster: Roster | None = None
-    source: UploadSource | None = None
+    source: DocumentSource = field(default_factory=FileSource)
 
     @property
     def statuses(self) -> Mapping[str, str] | None:
-        """Nailgun's statuses of the nodes, by identity, as they were before the run (U14); None without Nailgun."""
+        """Nailgun's status of each node before the run, by node ID (U14). None if Nailgun is not configured."""
         return None if self.roster is None else self.roster.statuses
 
     def plan(self) -> Plan:
-        """Return what a run would do now; nothing is changed anywhere (U20).
+        """Return what a sync would do now, without changing anything (U20).
 
-        Raises ``SettingsError`` if the nodes can't be listed, ``EnvironmentMismatchError`` if the environment has other
-        levels than the settings, ``ConfigDBError`` if ConfigDB is away or refuses, ``OutOfTimeError``.
+        Raises ``SettingsError`` if the nodes cannot be listed, ``EnvironmentMismatchError`` if the environment's levels
+        differ from the settings, ``ConfigDBError`` and ``OutOfTimeError``.
         """
-        node_ids = list(self.nodes.list_ids())
-        run, identities = self._prepare(node_ids)
-        examiner = NodePlanner(run)
+        all_node_ids = list(self.nodes.list_ids())
+        context, node_ids = self._prepare(all_node_ids)
+        planner = NodePlanner(context)
         plans: list[NodePlan] = []
 
-        def planned(read: NodeSnapshot | NodeError) -> NodePlan:
-            return examiner.plan_node(read).plan
+        def plan_node(snapshot: NodeSnapshot | NodeError) -> NodePlan:
+            return planner.plan_node(snapshot).plan
 
-        for identity, outcome in process_nodes(self.nodes, identities, planned, run.deadline, self.options.parallel):
+        for node_id, outcome in process_nodes(self.nodes, node_ids, plan_node, context.deadline, self.options.parallel):
             if isinstance(outcome, ConfigDBSyncError):
                 raise outcome
-            self.listener.on_node_done(identity, len(outcome.problems))
+            self.listener.on_node_done(node_id, len(outcome.problems), has_changes=outcome.has_changes)
             plans.append(outcome)
-        warnings = self._find_orphans(run, plans, node_ids) + self._check_legacy(run)
-        return Plan(self.options.environment, run.remote.planned_change, sort_node_plans(plans), warnings)
+        warnings = self._find_orphans(context, plans, all_node_ids) + self._check_legacy(context)
+        return Plan(self.options.environment, context.remote.planned_change, sort_node_plans(plans), warnings)
 
-    def sync(self, progress: RunProgress | None = None, approved: frozenset[UnsafeChange] = frozenset()) -> Report:
-        """Carry the run out and return what was done; ``progress`` collects the same meanwhile.
+    def sync(
+        self, progress: RunProgress | None = None, approved_changes: frozenset[UnsafeChange] = frozenset()
+    ) -> Report:
+        """Sync the nodes and return the report. ``progress`` collects it as the nodes finish.
 
-        ``approved`` are unsafe changes that someone let through. Raises what ``plan`` raises if it happens before any
-        node was worked on, ``PlanChangedError`` and ``UnsafeError`` if the plan isn't the one that the options name;
-        later failures are in the report.
+        Before the first node is processed, this raises the same errors as ``plan``, and ``PlanChangedError`` if the
+        plan does not have the digest in the options. Later failures are part of the report.
         """
-        stage = None if self.options.stage is None else self.options.stage.value
-        progress = progress or RunProgress(self.run_id, self.options.environment, self.clock, stage)
-        allowed, expected = self._agreed(approved)
-        identities = list(self.nodes.list_ids())
-        run, identities = self._prepare(
-            identities if self.journal is None else self.journal.order_nodes(identities), allowed
-        )
-        examiner = NodePlanner(run)
-        progress.start(identities, lambda: run.remote.applied_change, lambda: run.remote.planned_change)
-        progress.warnings = self._check_legacy(run)
-        run.remote.register()
-        self.owners.mark_run_started(self.options.environment, self.run_id)
+        options = self.options
+        stage = None if options.stage is None else options.stage.value
+        progress = progress or RunProgress(self.run_id, options.environment, self.clock, stage)
+        expected_plan = None
+        if options.plan_digest is not None:
+            expected_plan = pin_plan(self.plan(), options.plan_digest, approved_changes)
+        node_ids = list(self.nodes.list_ids())
+        if self.journal is not None:
+            node_ids = self.journal.order_nodes(node_ids)
+        context, node_ids = self._prepare(node_ids, approved_changes)
+        planner = NodePlanner(context)
+        progress.start(node_ids, lambda: context.remote.applied_change, lambda: context.remote.planned_change)
+        progress.warnings = self._check_legacy(context)
+        context.remote.register()
+        self.owners.mark_run_started(options.environment, self.run_id)
         failpoints.hit("run-started")
 
-        def synced(read: NodeSnapshot | NodeError) -> NodeReport:
-            work = examiner.plan_node(read)
-            if expected is not None:
-                expected.check(work.plan)
-            return apply_node(run, work)
+        def sync_node(snapshot: NodeSnapshot | NodeError) -> NodeReport:
+            work = planner.plan_node(snapshot)
+            if expected_plan is not None:
+                expected_plan.check(work.plan)
+            return apply_node(context, work)
 
-        for identity, outcome in process_nodes(self.nodes, identities, synced, run.deadline, self.options.parallel):
+        for node_id, outcome in process_nodes(self.nodes, node_ids, sync_node, context.deadline, options.parallel):
             if isinstance(outcome, ConfigDBSyncError):
                 progress.stop(outcome)
                 continue
-            self.listener.on_node_done(identity, len(outcome.problems))
-            progress.add_node(identity, outcome)
+            self.listener.on_node_done(node_id, len(outcome.problems), has_changes=outcome.plan.has_changes)
+            progress.add_node(node_id, outcome)
             if not outcome.plan.is_skipped and self.journal is not None:
-                self.journal.record_node(
-                    outcome.journal_entry, [Problem(one.data_source, one.message) for one in outcome.problems]
-                )
+                problems = [Problem(error.data_source, error.message) for error in outcome.problems]
+                self.journal.record_node(outcome.journal_entry, problems)
         plans = [report.plan for report in progress.reports]
-        self._update_inventory(run, plans, progress)
+        self._update_inventory(context, plans, progress)
         fingerprints = {
-            one.plan.node: encode_fingerprint(one.fingerprint)
-            for one in progress.reports
-            if one.fingerprint is not None
+            report.plan.node: encode_fingerprint(report.fingerprint)
+            for report in progress.reports
+            if report.fingerprint is not None
         }
-        run.records.save_fingerprints(fingerprints)
-        run.records.save_fqdns({plan.node: plan.fqdn for plan in plans if plan.fqdn})
+        context.records.save_fingerprints(fingerprints)
+        context.records.save_fqdns({plan.node: plan.fqdn for plan in plans if plan.fqdn})
         failpoints.hit("run-done")
         return progress.build_report()
 
-    def _update_inventory(self, run: RunContext, plans: list[NodePlan], progress: RunProgress) -> None:
-        if isinstance(progress.stopped, ConfigDBError | BusyError):
+    def _update_inventory(self, context: RunContext, plans: list[NodePlan], progress: RunProgress) -> None:
+        if isinstance(progress.fatal_error, ConfigDBError | BusyError):
             return
+        nodes = [plan.inventory_node for plan in plans if plan.inventory_node]
         try:
-            run.remote.index_nodes(
-                [plan.inventory_node for plan in plans if plan.inventory_node], self.options.data_sources
-            )
+            context.remote.index_nodes(nodes, self.options.data_sources)
         except ConfigDBError as error:
             progress.stop(error)
 
-    def _agreed(self, approved: frozenset[UnsafeChange]) -> tuple[frozenset[UnsafeChange], ExpectedPlan | None]:
-        """Return the unsafe changes to let through and the plan to keep to, by a plan made now if either needs one."""
-        options = self.options
-        if options.allowed_unsafe is None and options.plan_digest is None:
-            return approved, None
-        plan = self.plan()
-        allowed = approved
-        if options.allowed_unsafe is not None:
-            allowed |= let_through(plan, options.allowed_unsafe)
-        if options.plan_digest is None:
-            return allowed, None
-        return allowed, pin_plan(plan, options.plan_digest, allowed)
-
     def _prepare(
-        self, identities: list[str], allowed: frozenset[UnsafeChange] = frozenset()
+        self, node_ids: list[str], approved_changes: frozenset[UnsafeChange] = frozenset()
     ) -> tuple[RunContext, list[str]]:
+        """Load the environment. Return the run's context and the selected ``node_ids`` in their original order."""
         options = self.options
-        selected = {node.id for node in select_nodes([*map(Node, identities)], options.nodes)}
-        identities = [identity for identity in identities if identity in selected]
+        selected_ids = {node.id for node in select_nodes([*map(Node, node_ids)], options.nodes)}
+        node_ids = [node_id for node_id in node_ids if node_id in selected_ids]
         remote = RemoteEnvironment(self.client, options, self.owners)
         remote.load()
-        records = RecordStore(self.database, self.nodes.location, options.environment, self.run_id)
-        deadline = Deadline(self.clock) if self.deadline is None else self.deadline
-        self.listener.on_start(len(identities))
-        run = RunContext(
-            self.client,
-            self.nodes,
-            remote,
-            records,
-            options,
-            deadline,
-            RunRules(remote.overrides, self.masker, self.clock.now()),
-            approved=allowed,
-            roster=self.roster,
+        self.listener.on_start(len(node_ids))
+        context = RunContext(
+            client=self.client,
+            nodes=self.nodes,
+            remote=remote,
+            records=RecordStore(self.database, self.nodes.location, options.environment, self.run_id),
+            options=options,
+            deadline=Deadline(self.clock) if self.deadline is None else self.deadline,
+            rules=RunRules(remote.overrides, self.masker, self.clock.now()),
             source=self.source,
+            approved_changes=approved_changes,
+            roster=self.roster,
         )
-        return run, identities
+        return context, node_ids
 
-    def _check_legacy(self, run: RunContext) -> tuple[OverrideWarning, ...]:
-        return LegacyStore(run.remote.overrides, self.database).find_warnings(run.remote.root_records)
+    def _check_legacy(self, context: RunContext) -> tuple[OverrideWarning, ...]:
+        return LegacyStore(context.remote.overrides, self.database).find_warnings(context.remote.root_records)
 
-    def _find_orphans(self, run: RunContext, plans: list[NodePlan], node_ids: list[str]) -> tuple[OverrideWarning, ...]:
-        if not run.remote.exists:
+    def _find_orphans(
+        self, context: RunContext, plans: list[NodePlan], node_ids: list[str]
+    ) -> tuple[OverrideWarning, ...]:
+        if not context.remote.exists:
             return ()
         options = self.options
         fqdns = load_fqdns(self.database, options.environment)
         inventory = load_inventory(
             self.client, options.environment, levels=options.levels, data_sources=options.data_sources, fqdns=fqdns
         )
-        examined = [plan.inventory_node for plan in plans if plan.inventory_node]
-        return tuple(find_orphans(run.remote.overrides, inventory, run.rules, examined, node_ids))
+        examined_nodes = [plan.inventory_node for plan in plans if plan.inventory_node]
+        return tuple(find_orphans(context.remote.overrides, inventory, context.rules, examined_nodes, node_ids))
 
 
 @dataclass(frozen=True)
 class RunSession:
-    """One run and its surroundings.
+    """Adds the environment's lock, the journal and the approvals to a run.
 
-    ``directory`` is the state directory, where the lock lies. ``wait``: seconds to wait for another run, at most. ``keep``:
-    how many runs of the environment are remembered.
+    Attributes:
+        wait_seconds: How long to wait for another run to release the lock.
+        keep_runs: How many runs of the environment to keep in the history.
     """
 
     run: Run
-    about: RunInfo
+    info: RunInfo
     state_directory: Path
     deadline: Deadline
     progress: RunProgress
@@ -223,7 +218,7 @@ class RunSession:
     keep_runs: int = 50
 
     def sync(self) -> Report:
-        """Carry the run out and remember it. Raises ``BusyError`` if another one is at work, and as ``Run.sync``."""
+        """Execute and record the run. Raises ``BusyError`` if the lock is not released, and what ``Run.sync`` raises."""
         with self._lock_environment() as deadline:
             journal = self._open_journal()
             journal.begin()
@@ -232,139 +227,138 @@ class RunSession:
                     self.progress, self._load_approved_changes(deadline)
                 )
             except ConfigDBSyncError as error:
-                self.progress.stop(error)
-                code = get_exit_code(error)
-                journal.abort(code.name, code, render_for_storage(self.progress.build_report()))
-                self._notify_owners()
+                exit_code = get_exit_code(error)
+                self._abort(journal, error, exit_code.name, exit_code)
                 raise
             except BaseException:
-                self.progress.stop(ConfigDBSyncError("it was interrupted"))
-                journal.abort(INTERRUPTED, ExitCode.INTERNAL, render_for_storage(self.progress.build_report()))
-                self._notify_owners()
+                self._abort(journal, ConfigDBSyncError("the run was interrupted"), INTERRUPTED, ExitCode.INTERNAL)
                 raise
-            self._record_outcome(report)
+            self._update_approvals(report)
+            self._resolve_findings(report)
             self._finish(journal, report)
             return report
 
     def save_partial_report(self, report: Report) -> None:
-        """Remember a run that hadn't ended when its time was up; the process ends now."""
+        """Record a run that has timed out, just before the process exits."""
         self._finish(self._open_journal(), report)
 
     @contextmanager
     def _lock_environment(self) -> Iterator[Deadline]:
-        """Hold the environment's lock and lease; a step that the deadline lets begin has both."""
+        """Hold the environment's lock and lease. Yield a deadline that checks the lease before each step."""
         run = self.run
         with lock_environment(
             run.database,
             self.state_directory,
             run.options.environment,
             holder=run.run_id,
-            host=self.about.host,
+            host=self.info.host,
             wait=self.deadline.clamp_wait(self.wait_seconds),
             clock=run.clock,
         ) as lease:
             yield self.deadline.with_guard(lease.check)
 
     def _open_journal(self) -> RunJournal:
-        return RunJournal(self.run.database, self.about, self.run.clock, all_nodes=not self.run.options.nodes)
+        return RunJournal(self.run.database, self.info, self.run.clock, all_nodes=not self.run.options.nodes)
 
     def _load_approved_changes(self, deadline: Deadline) -> frozenset[UnsafeChange]:
-        """Return the changes that someone approved; a digest that no run has shown yet is looked for in a plan."""
+        """Return the approved unsafe changes. A digest that no run has reported yet is matched against a new plan."""
         approvals, environment = Approvals(self.run.database, self.run.clock), self.run.options.environment
-        changes, digests = approvals.list_approved(environment)
-        if digests:
-            unsafe = replace(self.run, deadline=deadline).plan().unsafe_changes
-            if unsafe and hash_unsafe_changes(unsafe) in digests:
-                approvals.attach_changes(environment, unsafe)
-                changes |= frozenset(unsafe)
+        changes, unmatched_digests = approvals.list_approved(environment)
+        if unmatched_digests:
+            plan = replace(self.run, deadline=deadline).plan()
+            if plan.unsafe_digest in unmatched_digests:
+                approvals.attach_changes(environment, plan.unsafe_changes)
+                changes |= frozenset(plan.unsafe_changes)
         return changes
 
-    def _record_outcome(self, report: Report) -> None:
+    def _update_approvals(self, report: Report) -> None:
         approvals, environment = Approvals(self.run.database, self.run.clock), self.run.options.environment
-        changed = {
+        changed_documents = {
             (node.plan.node, name) for node in report.nodes for name in (*node.uploaded_sources, *node.written_sources)
         }
-        failed = {(node.plan.node, problem.data_source) for node in report.nodes for problem in node.problems}
-        approvals.consume(environment, report.run_id, frozenset(changed - failed))
+        failed_documents = {(node.plan.node, problem.data_source) for node in report.nodes for problem in node.problems}
+        approvals.consume(environment, report.run_id, frozenset(changed_documents - failed_documents))
         approvals.withhold(environment, report.run_id, report.unsafe_changes)
-        whole = {""} if report.exit_code is ExitCode.OK else set()
-        in_sync = {node.plan.node for node in report.nodes if not node.problems and not node.plan.is_skipped}
+
+    def _resolve_findings(self, report: Report) -> None:
+        synced_ids = {node.plan.node for node in report.nodes if not node.problems and not node.plan.is_skipped}
         # The value of an expired rule stays in every file that this run left out.
-        is_complete = self.run.options.stage is not Stage.PRE and in_sync.issuperset(self.run.nodes.list_ids())
+        is_complete = self.run.options.stage is not Stage.PRE and synced_ids.issuperset(self.run.nodes.list_ids())
         kinds = RESOLVED_BY_RUNS if is_complete else RESOLVED_BY_RUNS - {FindingKind.OVERRIDE_EXPIRED}
-        FindingStore(self.run.database, self.run.clock).resolve(environment, kinds, whole | in_sync)
+        if report.exit_code is ExitCode.OK:
+            synced_ids.add("")  # Findings about the whole environment have an empty node ID.
+        FindingStore(self.run.database, self.run.clock).resolve(self.run.options.environment, kinds, synced_ids)
 
     def _finish(self, journal: RunJournal, report: Report) -> None:
         journal.finish(
             report.exit_code, report.totals, render_for_storage(report), self.run.nodes.list_ids(), self.keep_runs
         )
-        self._notify_owners()
-
-    def _notify_owners(self) -> None:
         self.run.owners.mark_run_finished(self.run.options.environment)
 
-
-T = TypeVar("T")
+    def _abort(self, journal: RunJournal, error: ConfigDBSyncError, outcome: str, exit_code: ExitCode) -> None:
+        self.progress.stop(error)
+        journal.abort(outcome, exit_code, render_for_storage(self.progress.build_report()))
+        self.run.owners.mark_run_finished(self.run.options.environment)
 
 
 def process_nodes(
     nodes: Nodes,
-    identities: Sequence[str],
-    work: Callable[[NodeSnapshot | NodeError], T],
+    node_ids: Sequence[str],
+    process: Callable[[NodeSnapshot | NodeError], T],
     deadline: Deadline,
     parallel: int,
 ) -> Iterator[tuple[str, T | ConfigDBSyncError]]:
-    """Do ``work`` on every node, ``parallel`` of them at once; yield each outcome as it comes.
+    """Call ``process`` for each node in ``parallel`` threads, and yield each node's ID and outcome as it finishes.
 
-    An error that ``work`` raises is yielded, and no further node is begun; so is the end of the time.
+    If ``process`` raises or the deadline is reached, the error is yielded and no more nodes are started.
     """
-    running: dict[Future[T], str] = {}
+    futures: dict[Future[T], str] = {}
 
-    def paced(read: NodeSnapshot | NodeError) -> T:
+    def process_timed(snapshot: NodeSnapshot | NodeError) -> T:
         with deadline.time_step("node"):
-            return work(read)
+            return process(snapshot)
 
     with ThreadPoolExecutor(parallel, thread_name_prefix="node") as pool:
-        for read in _read_until_deadline(nodes, identities, deadline):
-            if isinstance(read, (OutOfTimeError, BusyError)):
-                yield "", read
+        for snapshot in _read_until_deadline(nodes, node_ids, deadline):
+            if isinstance(snapshot, (OutOfTimeError, BusyError)):
+                yield "", snapshot
                 break
-            identity = (read.node or "") if isinstance(read, NodeError) else read.node_id
-            running[pool.submit(paced, read)] = identity
-            stop = False
-            if len(running) > parallel:
-                for name, outcome in _collect_finished(running):
-                    stop = stop or isinstance(outcome, ConfigDBSyncError)
-                    yield name, outcome
-            if stop:
+            node_id = (snapshot.node or "") if isinstance(snapshot, NodeError) else snapshot.node_id
+            futures[pool.submit(process_timed, snapshot)] = node_id
+            should_stop = False
+            if len(futures) > parallel:
+                for finished_id, outcome in _collect_finished(futures):
+                    should_stop = should_stop or isinstance(outcome, ConfigDBSyncError)
+                    yield finished_id, outcome
+            if should_stop:
                 break
-        while running:
-            yield from _collect_finished(running)
+        while futures:
+            yield from _collect_finished(futures)
 
 
 def _read_until_deadline(
-    nodes: Nodes, identities: Sequence[str], deadline: Deadline
+    nodes: Nodes, node_ids: Sequence[str], deadline: Deadline
 ) -> Iterator[NodeSnapshot | NodeError | OutOfTimeError | BusyError]:
-    """Yield what is read of each node, or at last why no further one is."""
-    reads = iter(nodes.read(identities))
-    for _ in identities:
+    """Yield each node's snapshot. If the deadline or the lock forbids another node, yield that error and stop."""
+    snapshots = iter(nodes.read(node_ids))
+    for _ in node_ids:
         try:
             deadline.check("node")
         except (OutOfTimeError, BusyError) as error:
             yield error
             return
-        found = next(reads, None)
-        if found is None:
+        snapshot = next(snapshots, None)
+        if snapshot is None:
             return
-        yield found
+        yield snapshot
 
 
-def _collect_finished(running: dict[Future[T], str]) -> Iterator[tuple[str, T | ConfigDBSyncError]]:
-    done, _ = wait(running, return_when=FIRST_COMPLETED)
-    for future in done:
-        identity = running.pop(future)
+def _collect_finished(futures: dict[Future[T], str]) -> Iterator[tuple[str, T | ConfigDBSyncError]]:
+    finished_futures, _ = wait(futures, return_when=FIRST_COMPLETED)
+    for future in finished_futures:
+        node_id = futures.pop(future)
         error = future.exception()
         if isinstance(error, ConfigDBSyncError):
-            yield identity, error
+            yield node_id, error
         else:
-            yield identity, future.result()
+            yield node_id, future.result()

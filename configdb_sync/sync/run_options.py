@@ -1,4 +1,4 @@
-"""What a run is asked to do."""
+"""The options of a run."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from configdb_sync.sync.decision import Accept
 
 
 class Stage(Enum):
-    """The plugin's three tasks: before the deployment, in it, after it."""
+    """The plugin's three tasks, which run before, during and after a deployment."""
 
     PRE = "pre"
     MAIN = "main"
@@ -24,14 +24,17 @@ class Stage(Enum):
 
 @dataclass(frozen=True)
 class RunOptions:
-    """What a run is to do, apart from the peers it works with.
+    """The options of a run.
 
-    ``environment`` is the number that the facts must give (U4). ``nodes``: node IDs to work on, empty for
-    all. ``levels``: the hierarchy, outermost first, as (level name, template with placeholders); the last one is the
-    node's. ``data_sources``: entries that add to the default list (U7). ``parallel``: nodes worked on at once.
-    ``unsafe_share``: the share of its keys (0 to 1) that a document may lose in one run. ``allowed_unsafe``: digest of
-    the unsafe changes to let through (``--force``). ``plan_digest``: digest of the plan that alone may be carried out.
-    ``stage``: which of Fuel's three tasks this is, None for a run by hand.
+    Attributes:
+        environment: The environment's ID, which the facts of each node must confirm (U4).
+        nodes: The IDs of the nodes to process. Empty means all.
+        levels: The hierarchy as (level name, template) pairs, from the outermost level to the node's.
+        data_sources: Entries to add to the default list of data sources (U7).
+        parallel: The number of nodes to process at once.
+        unsafe_share: The share of its keys, from 0 to 1, that a document may lose without approval.
+        plan_digest: If set, apply only the plan with this digest.
+        stage: The deployment task that started the run, or None for a manual run.
     """
 
     environment: int
@@ -42,16 +45,15 @@ class RunOptions:
     parallel: int = 4
     accept: Accept = Accept.NEITHER
     unsafe_share: float = 0.5
-    allowed_unsafe: str | None = None
     plan_digest: str | None = None
     stage: Stage | None = None
 
     def check(self) -> None:
-        """Raise ``SettingsError`` for what is wrong whatever the nodes are: each of them would say so else."""
+        """Raise ``SettingsError`` for invalid options, which would otherwise be reported once for each node."""
         check_entries(self.data_sources)
         self.addresses.validate()
 
     @cached_property
     def addresses(self) -> Addresses:
-        """Where the environment's nodes are in ConfigDB."""
+        """Maps the environment's nodes to their levels in ConfigDB."""
         return Addresses(self.environment, self.levels)

@@ -1,4 +1,4 @@
-"""Which changes are withheld: those that are too large (F5, S01), and those of unknown origin. Pure."""
+"""Detect changes that must be withheld because they remove too much (F5, S01) or have an unknown origin."""
 
 from __future__ import annotations
 
@@ -12,63 +12,65 @@ from configdb_sync.sync.node_work import SourceDocument
 from configdb_sync.sync.plan import DocumentChange
 
 
-def find_excessive_loss(before: Document, after: Document, share: float) -> tuple[str, ...]:
-    """Return the keys that ``after`` lacks if they are too many: all of them, or more than ``share`` of ``before``."""
-    lost = tuple(key for key in before if key not in after)
-    if lost and (not after or len(lost) > share * len(before)):
-        return lost
+def find_excessive_loss(before: Document, after: Document, max_share: float) -> tuple[str, ...]:
+    """Return the removed keys if they are all keys or more than ``max_share`` of them, else an empty tuple."""
+    removed_keys = tuple(key for key in before if key not in after)
+    if removed_keys and (not after or len(removed_keys) > max_share * len(before)):
+        return removed_keys
     return ()
 
 
 def find_unsafe_change(
-    node: str,
+    node_id: str,
     change: DocumentChange,
     decision: Decision,
     *,
     file_values: Document,
-    stored: Mapping[str, Json],
-    share: float,
+    stored_values: Mapping[str, Json],
+    max_share: float,
 ) -> UnsafeChange | None:
-    """Return what would take too much away, from ConfigDB or from the file; None if nothing does.
+    """Return an ``UnsafeChange`` if the change removes too many keys from ConfigDB or from the file.
 
-    ``found`` is the file's data, ``stored`` what ConfigDB holds (empty if nothing is sent), ``share`` what a document
-    may lose of its keys. Keys that only an override had put there aren't lost.
+    ``stored_values`` is empty if nothing is uploaded. Keys that only an override added to the file do not count.
     """
-    lost, of = find_excessive_loss(stored, decision.node_values.values, share), len(stored)
-    if not lost:
-        own = {
+    removed_keys = find_excessive_loss(stored_values, decision.node_values.values, max_share)
+    total_keys = len(stored_values)
+    if not removed_keys:
+        own_values = {
             key: value
             for key, value in file_values.items()
-            if key not in decision.hidden or decision.hidden[key].node_value is not ABSENT
+            if key not in decision.overridden or decision.overridden[key].node_value is not ABSENT
         }
-        lost, of = find_excessive_loss(own, decision.target, share), len(own)
-    if not lost:
+        removed_keys, total_keys = find_excessive_loss(own_values, decision.target, max_share), len(own_values)
+    if not removed_keys:
         return None
     return UnsafeChange(
-        node,
+        node_id,
         change.data_source,
         change.path,
-        lost,
-        of,
-        f"{change.digests.file} {change.digests.stored}",
-        f"{change.digests.values} {change.digests.target}",
+        removed_keys,
+        total_keys,
+        before=f"{change.digests.file} {change.digests.stored}",
+        after=f"{change.digests.values} {change.digests.target}",
     )
 
 
-def build_unsafe_error(unsafe: UnsafeChange) -> UnsafeError:
-    """Return the error of a change that the safety gate withholds."""
+def build_unsafe_error(change: UnsafeChange) -> UnsafeError:
+    """Return the error for a change that is withheld as unsafe."""
+    keys = ", ".join(change.removed_keys[:5]) + (", ..." if len(change.removed_keys) > 5 else "")
     return UnsafeError(
-        f"{unsafe.reason} ({', '.join(unsafe.removed_keys[:5])}{', ...' if len(unsafe.removed_keys) > 5 else ''}); withheld",
-        hint="look at it with `configdb-sync plan`; to allow it, use `configdb-sync approve` with the digest shown",
+        f"withheld a change that {change.reason} ({keys})",
+        hint="review it with `configdb-sync plan`, then allow it with `configdb-sync approve DIGEST`",
     )
 
 
-def build_ambiguous_error(subject: SourceDocument, key: str, node: str) -> AmbiguousError:
-    """Return the error of a key for which it is unknown whose value is the newer one."""
+def build_ambiguous_error(source: SourceDocument, key: str, node_id: str, environment_id: int) -> AmbiguousError:
+    """Return the error for a key whose newer value may be either the node's or ConfigDB's."""
+    command = f"configdb-sync sync --env {environment_id} --node {node_id}"
     return AmbiguousError(
-        f"the file and ConfigDB disagree on {key!r}, and it is unknown who changed it; neither was changed",
-        hint="run again with --accept-node or --accept-configdb",
-        node=node,
-        file=subject.path,
-        data_source=subject.data_source,
+        f"the file and ConfigDB disagree on {key!r}, and it is unknown which is newer; neither was changed",
+        hint=f"choose a side with `{command} --accept-node` or `{command} --accept-configdb`",
+        node=node_id,
+        file=source.path,
+        data_source=source.data_source,
     )

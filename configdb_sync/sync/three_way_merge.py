@@ -1,9 +1,8 @@
-"""What a node meant: its file now, seen past what earlier runs wrote into it (U18). Pure.
+"""Recover a node's own values from a file that earlier runs wrote overrides to (U18).
 
-A *key* here is a top-level key of a document: ConfigDB merges those whole, so an override hides whole keys and
-only hidden keys need a memory. For each of them a record holds what the node meant (``values``) and what the
-file held when our last run ended (``ours``; two contents while a write is unconfirmed). For every other key the
-file is the truth.
+ConfigDB merges whole top-level keys, so only overridden top-level keys need to be recorded. For each of them, the
+record has the node's own value and the value that the last run left in the file (two values while a write is
+unconfirmed). For all other keys the file is authoritative.
 """
 
 from __future__ import annotations
@@ -17,73 +16,86 @@ from configdb_sync.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent
 from configdb_sync.store.records import OverriddenKey
 
 LeafPath: TypeAlias = tuple[str, ...]
-"""Where a leaf stands: the keys above it."""
+"""The keys that lead to a leaf."""
 
 
-def is_same_slot(one: JsonOrAbsent, other: JsonOrAbsent) -> bool:
-    """Return whether two slots hold the same: both absent, or values that are ``same``."""
-    if one is ABSENT or other is ABSENT:
-        return one is other
-    return is_json_equal(one, other)
+def is_same_slot(first: JsonOrAbsent, second: JsonOrAbsent) -> bool:
+    """Return whether two values are equal, or both ``ABSENT``."""
+    if first is ABSENT or second is ABSENT:
+        return first is second
+    return is_json_equal(first, second)
 
 
-def recover_node_values(file: Document, hidden: Mapping[str, OverriddenKey]) -> dict[str, Json]:
-    """Return what the node means by its file, in the file's key order; keys that only a hidden value has come last."""
-    meant: dict[str, Json] = {}
-    for key, found in file.items():
-        value = recover_node_value(hidden[key], found) if key in hidden else found
+def recover_node_values(file: Document, overridden: Mapping[str, OverriddenKey]) -> dict[str, Json]:
+    """Return the node's own values in the file's key order. Keys that an override removed from the file come last."""
+    node_values: dict[str, Json] = {}
+    for key, file_value in file.items():
+        value = recover_node_value(overridden[key], file_value) if key in overridden else file_value
         if value is not ABSENT:
-            meant[key] = value
-    for key, remembered in hidden.items():
+            node_values[key] = value
+    for key, state in overridden.items():
         if key not in file:
-            value = recover_node_value(remembered, ABSENT)
+            value = recover_node_value(state, ABSENT)
             if value is not ABSENT:
-                meant[key] = value
-    return meant
+                node_values[key] = value
+    return node_values
 
 
-def recover_node_value(hidden: OverriddenKey, found: JsonOrAbsent) -> JsonOrAbsent:
-    """Return what the node means by one hidden key that its file now gives as ``found``."""
-    if any(is_same_slot(own, found) for own in hidden.written_values):
-        return hidden.node_value
-    if found is ABSENT:
+def recover_node_value(state: OverriddenKey, file_value: JsonOrAbsent) -> JsonOrAbsent:
+    """Return the node's own value of an overridden key, given its current value in the file."""
+    if any(is_same_slot(written_value, file_value) for written_value in state.written_values):
+        return state.node_value
+    if file_value is ABSENT:
         return ABSENT
-    # A content that is just what the node means hides nothing: a change of it is wholly the node's.
-    shown = [
-        own
-        for own in hidden.written_values
-        if not is_same_slot(own, hidden.node_value) and _has_written_leaf(own, hidden.node_value, found)
+    # A written value that equals the node's own overrides nothing, so any change to it was made by the node.
+    surviving_writes = [
+        written_value
+        for written_value in state.written_values
+        if not is_same_slot(written_value, state.node_value)
+        and _has_written_leaf(written_value, state.node_value, file_value)
     ]
-    return _merge(hidden.node_value, shown, found) if shown else found
+    return _merge(state.node_value, surviving_writes, file_value) if surviving_writes else file_value
 
 
-def _merge(values: JsonOrAbsent, ours: Sequence[JsonOrAbsent], found: JsonOrAbsent) -> JsonOrAbsent:
-    if any(is_same_slot(own, found) for own in ours):
-        return values
-    mappings = [own for own in ours if isinstance(own, dict)]
-    if not isinstance(found, dict) or not mappings:
-        return found
-    base = values if isinstance(values, dict) else {}
+def _merge(node_value: JsonOrAbsent, written_values: Sequence[JsonOrAbsent], file_value: JsonOrAbsent) -> JsonOrAbsent:
+    """Apply the node's edits, which turned one of ``written_values`` into ``file_value``, to ``node_value``."""
+    if any(is_same_slot(written_value, file_value) for written_value in written_values):
+        return node_value
+    written_mappings = [written_value for written_value in written_values if isinstance(written_value, dict)]
+    if not isinstance(file_value, dict) or not written_mappings:
+        return file_value
+    base = node_value if isinstance(node_value, dict) else {}
     merged: dict[str, Json] = {}
-    for key in [*base, *(key for key in found if key not in base)]:
-        value = _merge(base.get(key, ABSENT), [own.get(key, ABSENT) for own in mappings], found.get(key, ABSENT))
+    for key in [*base, *(key for key in file_value if key not in base)]:
+        value = _merge(
+            base.get(key, ABSENT),
+            [written_value.get(key, ABSENT) for written_value in written_mappings],
+            file_value.get(key, ABSENT),
+        )
         if value is not ABSENT:
             merged[key] = value
-    if not merged and found and not isinstance(values, dict):
-        return values
+    if not merged and file_value and not isinstance(node_value, dict):
+        return node_value
     return merged
 
 
-def _has_written_leaf(own: JsonOrAbsent, values: JsonOrAbsent, found: JsonOrAbsent) -> bool:
-    """Return whether ``found`` still shows a leaf that was ours alone: one of ``own`` that ``values`` doesn't have.
+def _has_written_leaf(written_value: JsonOrAbsent, node_value: JsonOrAbsent, file_value: JsonOrAbsent) -> bool:
+    """Return whether ``file_value`` still has a leaf that only ``written_value`` had.
 
-    Where ``own`` has no such leaf (an override that only leaves things out) all its leaves count.
+    If there is no such leaf, because the override only removes keys, every leaf of ``written_value`` counts.
     """
-    leaves = dict(_iter_leaves(own))
-    theirs = dict(_iter_leaves(values))
-    marks = {path: leaf for path, leaf in leaves.items() if path not in theirs or not is_json_equal(theirs[path], leaf)}
-    shown = dict(_iter_leaves(found))
-    return any(path in shown and is_json_equal(shown[path], leaf) for path, leaf in (marks or leaves).items())
+    written_leaves = dict(_iter_leaves(written_value))
+    node_leaves = dict(_iter_leaves(node_value))
+    override_leaves = {
+        path: leaf
+        for path, leaf in written_leaves.items()
+        if path not in node_leaves or not is_json_equal(node_leaves[path], leaf)
+    }
+    file_leaves = dict(_iter_leaves(file_value))
+    return any(
+        path in file_leaves and is_json_equal(file_leaves[path], leaf)
+        for path, leaf in (override_leaves or written_leaves).items()
+    )
 
 
 def _iter_leaves(value: JsonOrAbsent, path: LeafPath = ()) -> Iterator[tuple[LeafPath, Json]]:
@@ -96,11 +108,11 @@ def _iter_leaves(value: JsonOrAbsent, path: LeafPath = ()) -> Iterator[tuple[Lea
         yield path, value
 
 
-def find_written_leaves(hidden: OverriddenKey) -> dict[LeafPath, list[Json]]:
-    """Return the leaves that show our writing in a hidden key: those of ``ours`` that ``values`` doesn't have."""
+def find_written_leaves(state: OverriddenKey) -> dict[LeafPath, list[Json]]:
+    """Return the leaves that runs wrote to an overridden key and that the node's own value does not have."""
     leaves: dict[LeafPath, list[Json]] = {}
-    for written in hidden.written_values:
-        for path, leaf in _find_new_leaves(hidden.node_value, written):
+    for written_value in state.written_values:
+        for path, leaf in _find_new_leaves(state.node_value, written_value):
             leaves.setdefault(path, []).append(leaf)
     return leaves
 
@@ -116,63 +128,74 @@ def _find_new_leaves(before: JsonOrAbsent, after: JsonOrAbsent, path: LeafPath =
 
 
 def overlay_written_leaves(
-    values: JsonOrAbsent, content: JsonOrAbsent, is_ours: Callable[[LeafPath, Json], bool]
+    node_value: JsonOrAbsent, file_value: JsonOrAbsent, was_written: Callable[[LeafPath, Json], bool]
 ) -> JsonOrAbsent | None:
-    """Return ``values`` with those leaves of ``content`` in it that ``is_ours`` knows; None if it knows none."""
-    shown = [(path, leaf) for path, leaf in _iter_leaves(content) if is_ours(path, leaf)]
-    result = values
-    for path, leaf in shown:
-        result = _replace_leaf(result, path, leaf)
-    return result if shown else None
+    """Return ``node_value`` with the leaves of ``file_value`` that a run wrote, or None if there are none."""
+    written_leaves = [(path, leaf) for path, leaf in _iter_leaves(file_value) if was_written(path, leaf)]
+    merged_value = node_value
+    for path, leaf in written_leaves:
+        merged_value = _replace_leaf(merged_value, path, leaf)
+    return merged_value if written_leaves else None
 
 
 def _replace_leaf(value: JsonOrAbsent, path: LeafPath, leaf: Json) -> Json:
     if not path:
         return leaf
-    inner = value if isinstance(value, dict) else {}
-    return {**inner, path[0]: _replace_leaf(inner.get(path[0], ABSENT), path[1:], leaf)}
+    mapping = value if isinstance(value, dict) else {}
+    return {**mapping, path[0]: _replace_leaf(mapping.get(path[0], ABSENT), path[1:], leaf)}
 
 
 @dataclass(frozen=True)
 class LeafResolution:
-    """What can be said of a node's values without knowing what we wrote last.
+    """The node's values, as far as they can be determined without a reliable record.
 
-    ``values`` are what ConfigDB's side means by each key. In ``open`` are the keys that have a leaf of neither side:
-    ``node`` is what the node's side means by them, ``open`` what to remember of them.
+    Attributes:
+        values: The value of each key if ConfigDB is right.
+        node_values: The value of each ambiguous key if the node is right.
+        unresolved: The state to record for each ambiguous key.
     """
 
     values: Mapping[str, Json]
-    node: Mapping[str, JsonOrAbsent]
+    node_values: Mapping[str, JsonOrAbsent]
     unresolved: Mapping[str, OverriddenKey]
 
     @property
     def ambiguous_keys(self) -> tuple[str, ...]:
-        """The keys that are open."""
+        """The keys with a leaf of unknown origin."""
         return tuple(self.unresolved)
 
 
 def resolve_by_leaves(
-    file: Document, stored: Document, effective: Document, known: Mapping[str, OverriddenKey] = MappingProxyType({})
+    file: Document,
+    stored: Document,
+    effective: Document,
+    overridden: Mapping[str, OverriddenKey] = MappingProxyType({}),
 ) -> LeafResolution:
-    """Judge a file by what ConfigDB holds of it, leaf by leaf; ``known`` is what is remembered of open keys.
+    """Compare a file with ConfigDB's documents leaf by leaf. ``overridden`` is the recorded state of its keys.
 
-    A leaf that equals the stored value, the effective one or one that we are known to have written is settled: it
-    stands for the stored value (where nothing is stored, for the value remembered). A key with any other leaf is
-    ambiguous, and only that leaf is: if the user decides for the node, it is taken, and the settled ones stay.
+    A leaf that equals the stored value, the effective value or a value that a run wrote resolves to the stored value,
+    or to the recorded one if nothing is stored. Any other leaf makes its key ambiguous. If the user then accepts the
+    node's side, only such leaves are taken from the file.
     """
     values: dict[str, Json] = {}
-    node: dict[str, JsonOrAbsent] = {}
-    still_open: dict[str, OverriddenKey] = {}
-    for key in dict.fromkeys([*file, *stored, *known]):
-        found, before, shown = (document.get(key, ABSENT) for document in (file, stored, effective))
-        remembered = known.get(key, OverriddenKey(before, ()))
-        if before is ABSENT:
-            before = remembered.node_value
-        ours = [shown, *(own for own in remembered.written_values if not is_same_slot(own, shown))]
-        theirs = _merge(before, [before, *ours], found)
-        if before is not ABSENT:
-            values[key] = before
-        if not is_same_slot(theirs, before):
-            node[key] = theirs
-            still_open[key] = OverriddenKey(before, tuple(own for own in ours if not is_same_slot(own, before)))
-    return LeafResolution(values, node, still_open)
+    node_values: dict[str, JsonOrAbsent] = {}
+    unresolved: dict[str, OverriddenKey] = {}
+    for key in dict.fromkeys([*file, *stored, *overridden]):
+        file_value, stored_value, effective_value = (
+            document.get(key, ABSENT) for document in (file, stored, effective)
+        )
+        state = overridden.get(key, OverriddenKey(stored_value, ()))
+        if stored_value is ABSENT:
+            stored_value = state.node_value
+        written_values = [
+            effective_value,
+            *(value for value in state.written_values if not is_same_slot(value, effective_value)),
+        ]
+        node_value = _merge(stored_value, [stored_value, *written_values], file_value)
+        if stored_value is not ABSENT:
+            values[key] = stored_value
+        if not is_same_slot(node_value, stored_value):
+            node_values[key] = node_value
+            override_values = tuple(value for value in written_values if not is_same_slot(value, stored_value))
+            unresolved[key] = OverriddenKey(stored_value, override_values)
+    return LeafResolution(values, node_values, unresolved)

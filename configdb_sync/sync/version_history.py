@@ -1,4 +1,4 @@
-"""Earlier versions of documents, from the server or, if it keeps none, from the product's own records (U17)."""
+"""Read earlier versions of documents from the server or, if it keeps none, from the local database (U17)."""
 
 from __future__ import annotations
 
@@ -22,95 +22,96 @@ from configdb_sync.store.versions import (
 
 
 class HistoryProvider(Protocol):
-    """The versions of documents; ``kind`` is ``values`` or ``overrides``. Raises the client's errors."""
+    """Provides the versions of documents. ``kind`` is ``values`` or ``overrides``. Methods raise ``ConfigDBError``."""
 
-    def list_versions(self, place: DocumentAddress, kind: str) -> list[DocumentVersion]:
-        """Return the versions that are kept of a document, newest first."""
+    def list_versions(self, address: DocumentAddress, kind: str) -> list[DocumentVersion]:
+        """Return a document's versions, newest first."""
 
-    def get_version(self, place: DocumentAddress, kind: str, number: int) -> dict[str, Json]:
-        """Return a document as it was in one version; ``MissingError`` if that isn't kept."""
+    def get_version(self, address: DocumentAddress, kind: str, number: int) -> dict[str, Json]:
+        """Return the content of one version. Raises ``UnknownNameError`` if the version is not available."""
 
 
 @dataclass(frozen=True)
 class ServerHistory:
-    """Those that the server keeps."""
+    """The versions that the server keeps."""
 
     client: ConfigDBClient
 
-    def list_versions(self, place: DocumentAddress, kind: str) -> list[DocumentVersion]:
-        """As ``Histories``."""
-        return self.client.list_versions(place.env, place.levels, place.definition, kind)
+    def list_versions(self, address: DocumentAddress, kind: str) -> list[DocumentVersion]:
+        """Return a document's versions, newest first."""
+        return self.client.list_versions(address.env, address.levels, address.definition, kind)
 
-    def get_version(self, place: DocumentAddress, kind: str, number: int) -> dict[str, Json]:
-        """As ``Histories``."""
-        return self.client.get_version(place.env, place.levels, place.definition, kind, number)
+    def get_version(self, address: DocumentAddress, kind: str, number: int) -> dict[str, Json]:
+        """Return the content of one version."""
+        return self.client.get_version(address.env, address.levels, address.definition, kind, number)
 
 
 @dataclass(frozen=True)
 class LocalHistory:
-    """Those of the changes that the product made, and of what it found changed by others.
+    """The locally recorded versions: the changes that this package made, and the external changes that it noticed.
 
-    Raises also ``StateError``, and ``UnsupportedError`` for the product's own records in ConfigDB.
+    Methods also raise ``StateError``, and ``UnsupportedError`` for the records data source.
     """
 
     client: ConfigDBClient
     store: VersionStore
 
-    def list_versions(self, place: DocumentAddress, kind: str) -> list[DocumentVersion]:
-        """As ``Histories``."""
-        return self._read_versions(place, kind)[0]
+    def list_versions(self, address: DocumentAddress, kind: str) -> list[DocumentVersion]:
+        """Return a document's versions, newest first."""
+        return self._read_versions(address, kind)[0]
 
-    def get_version(self, place: DocumentAddress, kind: str, number: int) -> dict[str, Json]:
-        """As ``Histories``."""
-        versions, present = self._read_versions(place, kind)
+    def get_version(self, address: DocumentAddress, kind: str, number: int) -> dict[str, Json]:
+        """Return the content of one version."""
+        versions, current_content = self._read_versions(address, kind)
         if number not in {version.number for version in versions}:
-            raise _not_kept(place, kind, number)
-        kept = self.store.get_content(build_document_key(self.client.base_url, place, kind), number)
-        return present if kept is None else kept
-
-    def _read_versions(self, place: DocumentAddress, kind: str) -> tuple[list[DocumentVersion], dict[str, Json]]:
-        """Return the versions and the present document, which is the newest of them."""
-        if place.data_source == RECORDS_DATA_SOURCE:
-            raise UnsupportedError(
-                f"{RECORDS_DATA_SOURCE} holds the product's own records; no versions are kept of them here"
+            raise UnknownNameError(
+                f"version {number} of the {kind} of {address.data_source} at {address.level_text} is not available",
+                hint=f"list the versions with `configdb-sync history list --data-source {address.data_source}`",
             )
-        present = changes.read(self.client, place, kind)
-        kept = [
-            DocumentVersion(**one._asdict())
-            for one in self.store.list_versions(build_document_key(self.client.base_url, place, kind))
-        ]
-        return include_current_version(kept, hash_document(present), self.store.now()), present
+        content = self.store.get_content(build_document_key(self.client.base_url, address, kind), number)
+        return current_content if content is None else content
 
-
-def _not_kept(place: DocumentAddress, kind: str, number: int) -> UnknownNameError:
-    return UnknownNameError(
-        f"version {number} of the {kind} of {place.data_source} at {place.level_text} isn't kept",
-        hint="`configdb-sync history list --data-source NAME` lists the versions that are",
-    )
+    def _read_versions(self, address: DocumentAddress, kind: str) -> tuple[list[DocumentVersion], dict[str, Json]]:
+        """Return a document's versions and its current content, which is the newest version."""
+        if address.data_source == RECORDS_DATA_SOURCE:
+            raise UnsupportedError(
+                f"{RECORDS_DATA_SOURCE} is an internal data source and has no history on this server"
+            )
+        content = changes.read(self.client, address, kind)
+        rows = self.store.list_versions(build_document_key(self.client.base_url, address, kind))
+        versions = [DocumentVersion(**row._asdict()) for row in rows]
+        return include_current_version(versions, hash_document(content), self.store.now()), content
 
 
 def get_history_provider(client: ConfigDBClient, store: VersionStore) -> HistoryProvider:
-    """Return the histories that there are of a server's documents."""
+    """Return the server's history if it keeps one, else the local history."""
     return ServerHistory(client) if client.keeps_versions else LocalHistory(client, store)
 
 
-def include_current_version(versions: Sequence[DocumentVersion], found: str, now: float) -> list[DocumentVersion]:
-    """Return versions, newest first, with the document that is there now (digest ``found``) in front if it is another
-    one than the newest's; ``now`` in seconds since the epoch."""
+def include_current_version(
+    versions: Sequence[DocumentVersion], current_digest: str, now: float
+) -> list[DocumentVersion]:
+    """Prepend a version for the current document if its digest differs from that of the newest version.
+
+    ``versions`` are ordered newest first. ``now`` is in seconds since the epoch.
+    """
     newest = versions[0] if versions else None
-    if not is_external_change(None if newest is None else newest.digest, found):
+    if not is_external_change(None if newest is None else newest.digest, current_digest):
         return list(versions)
     number = 1 if newest is None else newest.number + 1
-    return [DocumentVersion(number, format_epoch_time(now), found, comment=EXTERNAL_CHANGE_COMMENT), *versions]
+    return [
+        DocumentVersion(number, format_epoch_time(now), current_digest, comment=EXTERNAL_CHANGE_COMMENT),
+        *versions,
+    ]
 
 
-def build_document_key(server: str, place: DocumentAddress, kind: str) -> DocumentKey:
-    """Return what the versions of a document of a server (by its address) are found by."""
-    return DocumentKey(server, place.env, place.level_text, place.data_source, kind)
+def build_document_key(server: str, address: DocumentAddress, kind: str) -> DocumentKey:
+    """Return the key under which a document's versions are stored locally. ``server`` is the server's URL."""
+    return DocumentKey(server, address.env, address.level_text, address.data_source, kind)
 
 
 def create_recorder(store: VersionStore, server: str, writer: ChangeAuthor) -> ChangeObserver:
-    """Return what records the changes that a writer makes on a server."""
+    """Return an observer that records each change to a server's documents in the local history."""
 
     def record(change: DocumentEdit) -> None:
         key = build_document_key(server, change.address, change.kind)

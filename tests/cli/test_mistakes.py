@@ -230,7 +230,6 @@ MISTAKES: list[tuple[str, ExitCode, str, str, str]] = [
     ("history show abc", USAGE, "run", "'abc'", "`configdb-sync history list` lists them"),
     ("approve xyz", ExitCode.UNSAFE, "digest", "'xyz'", "12 digits"),
     ("sync --env 1 --from TOP/cloud --digest 123", ExitCode.CHANGED, "digest", "123", "`configdb-sync plan`"),
-    ("sync --env 1 --from TOP/cloud --force 123", ExitCode.UNSAFE, "digest", "123", "without --force"),
     ("history undo 9", USAGE, "change", "9", "history list"),
     ("history undo last", USAGE, "change", "recorded", "history list"),
     ("history undo 1 --to 1", USAGE, "ID", "--to", "--data-source"),

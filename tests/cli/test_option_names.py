@@ -16,7 +16,6 @@ KINDS = {
     "--remove": {"KEY", "flag"},  # a key for override set; node forget only previews without it
     "--from": {"mcollective|DIR|nailgun", "mcollective|DIR", "DIR"},  # where nodes are read, as far as the command can
     "--since": {"DURATION", "TIME"},  # of runs how long ago, of the audit from when
-    "--force": {"DIGEST", "flag"},  # sync names the unsafe changes; override apply has no digest
 }
 """Options that take different things, with why."""
 THINGS = {
@@ -24,7 +23,7 @@ THINGS = {
     "NAME=VALUE": {"--level"},
     "VERSION": {"--old", "--new", "--to"},
     "DURATION": {"--for", "--expiring", "--interval", "--jitter", "--run-age", "--since"},
-    "DIGEST": {"--digest", "--force"},
+    "DIGEST": {"--digest"},
     "N[,M]": {"--env"},
     "LIST": {"--node", "--role", "--data-sources", "--writable", "--failure-policy", "--drivers"},
 }

@@ -188,7 +188,7 @@ def test_records_and_order_do_not_disturb_each_other(product: Product, trees: Pa
 def test_one_that_is_no_use_is_noted_and_harms_nothing(product: Product, trees: Path, content: str, said: str) -> None:
     (trees / "node-2/etc/hiera.yaml").write_text(content)
     report = sync(product, trees)
-    assert "lookups don't follow its hiera.yaml" in notes(report, "2")
+    assert "lookups ignore the node's hiera.yaml" in notes(report, "2")
     assert said in notes(report, "2")
     assert notes(report, "1") == ""
     assert (debug(product, 1), debug(product, 2)) == ("false", "false")

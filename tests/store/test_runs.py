@@ -76,7 +76,7 @@ def test_a_run_is_remembered_with_its_report(begin: Begin, past: RunStore) -> No
     assert [(one.node, one.outcome) for one in past.list_nodes("req-1")] == [("1", "done"), ("2", "failed")]
     shown = past.get_report("req-1")
     assert shown is not None
-    assert shown["json"]["nodes"][1]["problems"][0]["what"] == "broken"
+    assert shown["json"]["nodes"][1]["problems"][0]["message"] == "broken"
     assert shown["text"][-1].startswith("Run req-1:")
     assert shown["markdown"][0] == "## Run `req-1` on environment 5"
 

@@ -111,7 +111,7 @@ class LcmCloud:
         before = snapshot_contents(self.trees)
         self.product.pop_writes()
         report = self.sync_json()
-        assert (report["exit"], report["uploads"], report["writes"]) == (0, 0, 0), report
+        assert (report["exit_code"], report["uploads"], report["writes"]) == (0, 0, 0), report
         assert not any(node["moves"] or node["problems"] for node in report["nodes"])
         assert self.product.pop_writes() == []
         assert snapshot_contents(self.trees) == before

@@ -12,7 +12,14 @@ from hypothesis import strategies as st
 from configdb_sync.common.jsonvalues import Json, hash_document, hash_value
 from configdb_sync.configdb.level_merge import merge_levels
 from configdb_sync.store.records import Record, decode_record, encode_record
-from configdb_sync.sync.decision import Accept, Decision, FileAction, confirm_hidden_keys, decide, derive_node_values
+from configdb_sync.sync.decision import (
+    Accept,
+    Decision,
+    FileAction,
+    confirm_overridden_keys,
+    decide,
+    derive_node_values,
+)
 
 
 @dataclass(frozen=True)
@@ -48,7 +55,7 @@ def record_of(decision: Decision, *, created: bool = False) -> Record:
     return Record(
         values_digest=decision.node_values.digest,
         file_digests=("x",),
-        overridden=confirm_hidden_keys(decision),
+        overridden=confirm_overridden_keys(decision),
         created=created,
         ambiguous_keys=decision.node_values.ambiguous_keys,
     )
@@ -58,20 +65,20 @@ def test_a_first_sync_uploads_the_file_and_writes_nothing() -> None:
     decision = look({"a": 1, "b": {"c": 2}}, {})
     assert decision.node_values.values == {"a": 1, "b": {"c": 2}}
     assert decision.node_values.digest == hash_document({"a": 1, "b": {"c": 2}})
-    assert decision.write is FileAction.NONE
-    assert not decision.hidden
+    assert decision.file_action is FileAction.NONE
+    assert not decision.overridden
 
 
 def test_an_override_is_written_and_remembered_as_ours() -> None:
     decision = look({"a": 1, "b": 2}, {"a": 9}, record=record_of(look({"a": 1, "b": 2}, {})))
-    assert decision.write is FileAction.REPLACE
+    assert decision.file_action is FileAction.REPLACE
     assert decision.target == {"a": 9, "b": 2}
     again = look({"a": 9, "b": 2}, {"a": 9}, record=record_of(decision))
     assert again.node_values.values == {"a": 1, "b": 2}
-    assert again.write is FileAction.NONE
+    assert again.file_action is FileAction.NONE
     back = look({"a": 9, "b": 2}, {}, record=record_of(again))
     assert back.target == {"a": 1, "b": 2}
-    assert back.write is FileAction.REPLACE
+    assert back.file_action is FileAction.REPLACE
 
 
 def test_a_nodes_value_beats_an_override_above_it_as_the_server_has_it() -> None:
@@ -80,12 +87,12 @@ def test_a_nodes_value_beats_an_override_above_it_as_the_server_has_it() -> None
 
 def test_a_missing_file_means_nothing_and_is_made_only_for_an_override() -> None:
     assert look(None, {}, stored={"a": 1}).node_values.values == {}
-    assert look(None, {}).write is FileAction.NONE
+    assert look(None, {}).file_action is FileAction.NONE
     made = look(None, {"a": 1})
-    assert made.write is FileAction.CREATE
+    assert made.file_action is FileAction.CREATE
     assert made.target == {"a": 1}
     gone = look({"a": 1}, {}, record=record_of(made, created=True))
-    assert gone.write is FileAction.REMOVE
+    assert gone.file_action is FileAction.REMOVE
     assert gone.node_values.values == {}
 
 
@@ -94,7 +101,7 @@ def test_a_file_that_we_made_and_the_node_then_wrote_into_is_the_nodes() -> None
     decision = look({"a": 1, "own": 2}, {}, record=made)
     assert decision.node_values.values == {"own": 2}
     assert decision.target == {"own": 2}
-    assert decision.write is FileAction.REPLACE
+    assert decision.file_action is FileAction.REPLACE
 
 
 def test_an_ambiguous_key_stays_on_both_sides_and_the_rest_goes_on() -> None:
@@ -102,7 +109,7 @@ def test_an_ambiguous_key_stays_on_both_sides_and_the_rest_goes_on() -> None:
     assert decision.node_values.ambiguous_keys == ("a",)
     assert decision.node_values.values == {"a": 1, "b": 2}
     assert decision.target == {"b": 9, "a": 5}
-    assert decision.write is FileAction.NONE
+    assert decision.file_action is FileAction.NONE
     later = look({"a": 5, "b": 9}, {}, record=record_of(decision), stored={"a": 1, "b": 2})
     assert later.node_values.ambiguous_keys == ("a",)
     assert later.target == {"b": 2, "a": 5}
@@ -119,11 +126,11 @@ def test_the_user_settles_an_ambiguous_key() -> None:
     stored = {"a": 1, "gone": 3}
     node = look({"a": 5, "new": 2}, {}, stored=stored, accept=Accept.NODE)
     assert node.node_values.values == {"a": 5, "new": 2}
-    assert node.write is FileAction.NONE
+    assert node.file_action is FileAction.NONE
     configdb = look({"a": 5, "new": 2}, {}, stored=stored, accept=Accept.CONFIGDB)
     assert configdb.node_values.values == stored
     assert configdb.target == stored
-    assert configdb.write is FileAction.REPLACE
+    assert configdb.file_action is FileAction.REPLACE
 
 
 def data(low: int) -> st.SearchStrategy[dict[str, Any]]:
@@ -163,7 +170,7 @@ def test_overrides_never_freeze_whatever_comes_when(
             assert decision.node_values.values == own
             assert decision.target == merge_levels([(own, overrides)])
             stored = dict(decision.node_values.values)
-            record = decode_record(encode_record(replace(record_of(decision), overridden=decision.hidden)))
+            record = decode_record(encode_record(replace(record_of(decision), overridden=decision.overridden)))
             if step != "killed before writing":
                 file = dict(decision.target)
             if step == "run":
@@ -184,15 +191,15 @@ def test_an_ambiguous_key_is_judged_again_until_someone_decides() -> None:
     again = look({"a": 5, "b": 7}, {}, record=record, stored=stored)
     assert (again.node_values.ambiguous_keys, dict(again.node_values.values)) == (("a",), {"a": 1, "b": 7})
     assert again.target == {"a": 5, "b": 7}
-    assert again.write is FileAction.NONE
+    assert again.file_action is FileAction.NONE
     node = look({"a": 5, "b": 1}, {}, record=record, stored=stored, accept=Accept.NODE)
-    assert (node.node_values.ambiguous_keys, dict(node.node_values.values), node.write) == (
+    assert (node.node_values.ambiguous_keys, dict(node.node_values.values), node.file_action) == (
         (),
         {"a": 5, "b": 1},
         FileAction.NONE,
     )
     configdb = look({"a": 5, "b": 1}, {}, record=record, stored=stored, accept=Accept.CONFIGDB)
-    assert (dict(configdb.target), configdb.write) == (stored, FileAction.REPLACE)
+    assert (dict(configdb.target), configdb.file_action) == (stored, FileAction.REPLACE)
     # The node brought it back by itself: there is nothing to be asked any more.
     back = look({"a": 1, "b": 1}, {}, record=record, stored=stored)
-    assert (back.node_values.ambiguous_keys, back.write) == ((), FileAction.NONE)
+    assert (back.node_values.ambiguous_keys, back.file_action) == ((), FileAction.NONE)

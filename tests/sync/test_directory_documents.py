@@ -84,7 +84,9 @@ OVERRIDES: list[tuple[str, str, Any, str]] = [
 def test_overrides_at_the_nodes_level(directory: str, stem: str, content: Any, expected: str) -> None:
     found = of()
     assert found is not None
-    moves, held = found.classify_overrides(directory, NODE, {stem: content}, uploaded={}, node=NODE, hidden=())
+    moves, held = found.classify_overrides(
+        directory, NODE, {stem: content}, directory_values={}, node_levels=NODE, shadowed_stems=()
+    )
     told = [move.data_source for move in moves] + ["held" for _ in held]
     assert told == ([] if expected == "own" else [expected])
     assert all(move.source == move.target == NODE for move in moves)
@@ -94,10 +96,17 @@ def test_where_the_node_has_the_single_file_its_overrides_are_its_own() -> None:
     found = of("override/configuration.yaml")
     assert found is not None
     overrides = {"nobodys": {"a": 1}, "cluster": {"a": 1}}
-    moves, held = found.classify_overrides("override/configuration", NODE, overrides, uploaded={}, node=NODE, hidden=())
+    moves, held = found.classify_overrides(
+        "override/configuration", NODE, overrides, directory_values={}, node_levels=NODE, shadowed_stems=()
+    )
     assert ([move.stem for move in moves], held) == (["cluster"], [])
     _, held = found.classify_overrides(
-        "override/configuration", NODE, overrides, uploaded={"nobodys": {"a": 0}}, node=NODE, hidden=()
+        "override/configuration",
+        NODE,
+        overrides,
+        directory_values={"nobodys": {"a": 0}},
+        node_levels=NODE,
+        shadowed_stems=(),
     )
     assert [one.stem for one in held] == ["nobodys"]
 
@@ -107,9 +116,13 @@ def test_over_the_nodes_only_a_file_of_one_node_goes_down_to_it() -> None:
     assert found is not None
     fqdn = "node-1.example.com"
     for directory, stem, target in (("plugins", "ldap", ()), ("override/node", fqdn, NODE)):
-        moves, held = found.classify_overrides(directory, (), {stem: {"a": 1}}, uploaded={}, node=NODE, hidden=())
+        moves, held = found.classify_overrides(
+            directory, (), {stem: {"a": 1}}, directory_values={}, node_levels=NODE, shadowed_stems=()
+        )
         assert ([move.target for move in moves], held) == ([target], [])
-    moves, held = found.classify_overrides("override/node", (), {fqdn: {"a": 1}}, uploaded={}, node=NODE, hidden={fqdn})
+    moves, held = found.classify_overrides(
+        "override/node", (), {fqdn: {"a": 1}}, directory_values={}, node_levels=NODE, shadowed_stems={fqdn}
+    )
     assert (moves, [one.stem for one in held]) == ([], [fqdn])
 
 
@@ -118,7 +131,7 @@ def test_what_an_override_leaves_out_is_told() -> None:
     assert found is not None
     uploaded = {"ldap": {"a": 1, "b": 2}}
     [move], _ = found.classify_overrides(
-        "plugins", NODE, {"ldap": {"a": 2}}, uploaded=uploaded, node=NODE, hidden=uploaded
+        "plugins", NODE, {"ldap": {"a": 2}}, directory_values=uploaded, node_levels=NODE, shadowed_stems=uploaded
     )
     assert move.omitted_keys == ("b",)
 

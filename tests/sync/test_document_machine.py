@@ -23,8 +23,8 @@ from configdb_sync.hiera.documents import HieraReader
 from configdb_sync.nodes.node_files import NodeFile
 from configdb_sync.store.records import Record, decode_record, encode_record
 from configdb_sync.sync.decision import Accept, Decision, FileAction, decide, derive_node_values, needs_stored_values
-from configdb_sync.sync.digest_records import DigestRecord, parse_digest_record, serialize_record
-from configdb_sync.sync.node_work import EMPTY_RECORD, DocumentWork, PreparedWrite, SourceDocument, prepare_write
+from configdb_sync.sync.digest_records import EMPTY_RECORD, DigestRecord, parse_digest_record, serialize_record
+from configdb_sync.sync.node_work import DocumentWork, PreparedWrite, SourceDocument, prepare_write
 from configdb_sync.sync.record_recovery import RecordResolver
 from configdb_sync.sync.remote_node import RemoteNode
 from tests.sync.editing import EMPTY_FILE, add_comments, create_restyler, reverse_blocks
@@ -195,7 +195,7 @@ class OneDocument(RuleBasedStateMachine):
         digest = "" if content is None else hashlib.sha256(content).hexdigest()
         file = None if content is None else NodeFile("globals.yaml", "/x", content, digest, 0o640, 0, 0)
         stored = self.here
-        records = RecordResolver(*self.record_of(), cast(RemoteNode, stored), others=self.others)
+        records = RecordResolver(*self.record_of(), cast(RemoteNode, stored), find_foreign_digests=self.others)
         strange = records.is_unknown_node and stored.has_values
         subject = SourceDocument(NAME, "globals.yaml", file, document, None, strange)
         record = records.attach_record(subject).record
@@ -236,9 +236,9 @@ class OneDocument(RuleBasedStateMachine):
         self.remember(prepared.pending_record)
         if stop == "before the write":
             return decision
-        if decision.write is FileAction.REMOVE:
+        if decision.file_action is FileAction.REMOVE:
             self.raw = None
-        elif decision.write is not FileAction.NONE and prepared.content is not None:
+        elif decision.file_action is not FileAction.NONE and prepared.content is not None:
             self.raw = prepared.content.decode()
         if stop != "before the confirmation":
             self.remember(prepared.confirmed_record)

@@ -1,1 +1,1 @@
-"""How plans, reports and other results of runs are shown: as text, Markdown and JSON."""
+"""Render plans and reports as text, Markdown and JSON."""

@@ -1,7 +1,7 @@
-"""Plans and reports as Markdown for a ticket: whatever comes from outside stands in code spans (U20).
+"""Render plans and reports as Markdown, for example for a ticket (U20).
 
-A code span is the one place where Markdown (CommonMark, GitHub's) gives no character a meaning: no HTML, link, mention
-or heading can be made by a key, a value or a file's name.
+All untrusted text goes into code spans. No character has a special meaning there in CommonMark or on GitHub, so a key,
+value or file name cannot inject HTML, a link, a mention or a heading.
 """
 
 from __future__ import annotations
@@ -24,6 +24,7 @@ from configdb_sync.sync.render.wording import (
     format_count,
     format_leaf_change,
     format_override_moves,
+    format_upload_size,
     format_warnings,
 )
 from configdb_sync.sync.report import Report
@@ -35,16 +36,16 @@ _MAX_CODE_LENGTH = 300
 
 
 def format_code(text: str) -> str:
-    """Return text as a code span that holds exactly it, on one line."""
-    shown = sanitize_line(text, _MAX_CODE_LENGTH) or " "
-    longest = max(map(len, re.findall("`+", shown)), default=0)
-    fence = "`" * (longest + 1)
-    padding = " " if shown.strip(" ") and (shown[0] in "` " or shown[-1] in "` ") else ""
-    return f"{fence}{padding}{shown}{padding}{fence}"
+    """Return a single-line code span that displays the text literally."""
+    content = sanitize_line(text, _MAX_CODE_LENGTH) or " "
+    max_backticks = max(map(len, re.findall("`+", content)), default=0)
+    fence = "`" * (max_backticks + 1)
+    padding = " " if content.strip(" ") and (content[0] in "` " or content[-1] in "` ") else ""
+    return f"{fence}{padding}{content}{padding}{fence}"
 
 
 def render_plan_markdown(plan: Plan, *, brief: bool = False) -> Iterator[str]:
-    """Yield the lines of a plan; ``brief``: the same change or note of many nodes once, else by node."""
+    """Yield the lines of a plan. With ``brief``, identical changes are grouped instead of listed by node."""
     yield f"## Plan for environment {plan.environment}"
     yield ""
     yield (
@@ -64,21 +65,22 @@ def render_report_markdown(report: Report) -> Iterator[str]:
     yield ""
     yield (
         f"{format_count(len(report.nodes), 'node')}, {format_count(report.uploads, 'document')} uploaded,"
-        f" {format_count(report.writes, 'file')} written in {report.seconds:.1f} s; begun"
-        f" {report.started_at.isoformat(' ', 'seconds')}. Outcome {format_code(report.exit_code.name)}: {format_code(summarize_outcome(report))}"
+        f" {format_count(report.writes, 'file')} written in {report.seconds:.1f} s;"
+        f" started at {report.started_at.isoformat(' ', 'seconds')}."
+        f" Outcome {format_code(report.exit_code.name)}: {format_code(summarize_outcome(report))}"
     )
     yield from _render_environment_change(report.environment_change)
-    done = [
+    applied_plans = [
         replace(node.plan, changes=tuple(filter(_has_effect, node.applied_changes)), moves=node.applied_moves)
         for node in report.nodes
     ]
-    yield from _render_nodes(done)
-    yield from _render_section("Notes", append_node_ids(find_shared_notes(done)))
+    yield from _render_nodes(applied_plans)
+    yield from _render_section("Notes", append_node_ids(find_shared_notes(applied_plans)))
     if report.unattempted_nodes:
         yield ""
-        yield f"Not worked on: {', '.join(map(format_code, report.unattempted_nodes))}"
-    yield from _render_section("Warnings", format_warnings(done, report.warnings))
-    yield from _render_footer(done, report.problems, report.unsafe_digest)
+        yield f"Not processed: {', '.join(map(format_code, report.unattempted_nodes))}"
+    yield from _render_section("Warnings", format_warnings(applied_plans, report.warnings))
+    yield from _render_footer(applied_plans, report.problems, report.unsafe_digest)
 
 
 def _has_effect(change: DocumentChange) -> bool:
@@ -87,17 +89,17 @@ def _has_effect(change: DocumentChange) -> bool:
 
 def _render_environment_change(change: EnvironmentChange) -> Iterator[str]:
     if change:
-        what = "Makes the environment" if change.creates_environment else "Adds"
+        action = "Creates the environment" if change.creates_environment else "Adds"
         names = ", ".join(map(format_code, change.data_sources))
         yield ""
-        yield f"{what} in ConfigDB: data sources {names} in component {format_code(change.component)}"
+        yield f"{action} in ConfigDB: data sources {names} in component {format_code(change.component)}"
 
 
 def _render_nodes(nodes: Sequence[NodePlan]) -> Iterator[str]:
-    shared = find_shared_notes(nodes)
-    notes = {node.node: [note for note in collect_notes(node) if note not in shared] for node in nodes}
-    changed = [node for node in nodes if node.changes or notes[node.node]]
-    for node in changed[:MAX_NODES]:
+    shared_notes = find_shared_notes(nodes)
+    notes = {node.node: [note for note in collect_notes(node) if note not in shared_notes] for node in nodes}
+    listed_nodes = [node for node in nodes if node.changes or notes[node.node]]
+    for node in listed_nodes[:MAX_NODES]:
         yield ""
         yield f"### Node {format_code(node.node)}{f' ({format_code(node.fqdn)})' if node.fqdn else ''}"
         yield ""
@@ -105,9 +107,9 @@ def _render_nodes(nodes: Sequence[NodePlan]) -> Iterator[str]:
             yield from _render_document_change(change)
         for note in notes[node.node]:
             yield f"- note: {format_code(note)}"
-    if len(changed) > MAX_NODES:
+    if len(listed_nodes) > MAX_NODES:
         yield ""
-        yield f"... and {format_count(len(changed) - MAX_NODES, 'more node')}."
+        yield f"... and {format_count(len(listed_nodes) - MAX_NODES, 'more node')}."
 
 
 def _render_groups(nodes: Sequence[NodePlan]) -> Iterator[str]:
@@ -118,16 +120,15 @@ def _render_groups(nodes: Sequence[NodePlan]) -> Iterator[str]:
         yield f"Nodes {format_code(format_names(group.nodes))}"
         yield ""
         changes = group.ranked_changes
-        for text, names in changes[:MAX_CHANGES]:
-            yield f"- {format_code(text)}{f', nodes {format_code(format_names(names))}' if names else ''}"
+        for text, node_ids in changes[:MAX_CHANGES]:
+            yield f"- {format_code(text)}{f', nodes {format_code(format_names(node_ids))}' if node_ids else ''}"
         if len(changes) > MAX_CHANGES:
             yield f"- ... and {len(changes) - MAX_CHANGES} more"
 
 
 def _render_document_change(change: DocumentChange) -> Iterator[str]:
     if change.uploads_values:
-        keys = format_count(len(change.value_changes), "key" if change.is_first_upload else "change")
-        yield f"- {format_code(change.data_source)}: upload {keys}{', the first time' if change.is_first_upload else ''}"
+        yield f"- {format_code(change.data_source)}: upload {format_upload_size(change)}"
         if not change.is_first_upload:
             yield from _render_leaf_changes(change.value_changes)
     if change.file_action is not FileAction.NONE:
@@ -145,11 +146,11 @@ def _render_leaf_changes(changes: Sequence[LeafChange]) -> Iterator[str]:
 def _render_footer(
     nodes: Sequence[NodePlan], problems: Sequence[ConfigDBSyncError], unsafe_digest: str | None
 ) -> Iterator[str]:
-    yield from _render_section("Overrides moved out of directories' documents", format_override_moves(nodes))
+    yield from _render_section("Overrides moved out of directory documents", format_override_moves(nodes))
     yield from _render_section("Problems", [str(problem) for problem in problems])
     if unsafe_digest:
         yield ""
-        yield f"Withheld as unsafe; {format_code(f'configdb-sync approve {unsafe_digest}')} allows exactly these changes."
+        yield f"Withheld as unsafe. To allow exactly these changes, run `configdb-sync approve {unsafe_digest}`."
 
 
 def _render_section(title: str, lines: Sequence[str]) -> Iterator[str]:

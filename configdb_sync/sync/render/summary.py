@@ -1,4 +1,4 @@
-"""A plan of many nodes in brief: the same change of many nodes once, with the nodes (U20). Pure."""
+"""Summarize a plan by grouping the changes that several nodes have in common (U20)."""
 
 from __future__ import annotations
 
@@ -11,14 +11,14 @@ from configdb_sync.sync.plan import DocumentChange, NodePlan
 from configdb_sync.sync.render.wording import format_leaf_change
 
 RENDER_ACTION = "update the rendered overrides in ConfigDB"
-WRITE_ACTIONS = {FileAction.REPLACE: "write", FileAction.CREATE: "write the new file", FileAction.REMOVE: "remove"}
+WRITE_ACTIONS = {FileAction.REPLACE: "write", FileAction.CREATE: "create", FileAction.REMOVE: "remove"}
 
 
 @dataclass
 class ChangeGroup:
-    """What is to happen with one document of ``nodes``: ``name`` is its data source or file, ``action`` what is done.
+    """One action on one data source or file, with the IDs of the nodes that it applies to.
 
-    ``changes``: the text of each change with its nodes.
+    ``changes`` maps the text of each change to the IDs of the nodes that have it.
     """
 
     name: str
@@ -26,21 +26,21 @@ class ChangeGroup:
     nodes: list[str] = field(default_factory=list)
     changes: dict[str, list[str]] = field(default_factory=dict)
 
-    def add(self, node: str, changes: Iterable[LeafChange]) -> None:
+    def add(self, node_id: str, changes: Iterable[LeafChange]) -> None:
         """Add a node with its changes."""
-        self.nodes.append(node)
+        self.nodes.append(node_id)
         for text in dict.fromkeys(map(format_leaf_change, changes)):
-            self.changes.setdefault(text, []).append(node)
+            self.changes.setdefault(text, []).append(node_id)
 
     @property
     def ranked_changes(self) -> list[tuple[str, list[str]]]:
-        """The changes, those of the most nodes first; of all of the group's nodes without naming them."""
-        ranked = sorted(self.changes.items(), key=lambda change: -len(change[1]))
-        return [(text, [] if len(nodes) == len(self.nodes) else nodes) for text, nodes in ranked]
+        """The changes with their node IDs, most common first. The list is empty if all nodes have the change."""
+        changes = sorted(self.changes.items(), key=lambda change: -len(change[1]))
+        return [(text, [] if len(node_ids) == len(self.nodes) else node_ids) for text, node_ids in changes]
 
 
 def group_changes(nodes: Iterable[NodePlan]) -> list[ChangeGroup]:
-    """Return what is to happen with the nodes, by document and action, in the order in which they come."""
+    """Group the nodes' changes by document and action, in order of first appearance."""
     groups: dict[tuple[str, str], ChangeGroup] = {}
     for node in nodes:
         for document in node.changes:
@@ -51,7 +51,7 @@ def group_changes(nodes: Iterable[NodePlan]) -> list[ChangeGroup]:
 
 def _list_actions(document: DocumentChange) -> Iterator[tuple[str, str, Sequence[LeafChange]]]:
     if document.uploads_values and document.is_first_upload:
-        yield document.data_source, "upload, the first time", ()
+        yield document.data_source, "first upload", ()
     elif document.uploads_values:
         yield document.data_source, "upload", document.value_changes
     if document.updates_overrides and document.file_action is FileAction.NONE:

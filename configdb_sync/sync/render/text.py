@@ -1,7 +1,4 @@
-"""Plans, reports, past runs and what is left of removed nodes, as text for people (U14, U17, U20).
-
-Short lines, no secrets; the last line says what to do.
-"""
+"""Render plans and reports as plain text, without secrets (U14, U20)."""
 
 from __future__ import annotations
 
@@ -24,6 +21,7 @@ from configdb_sync.sync.render.wording import (
     format_leaf_change,
     format_node_ids,
     format_override_moves,
+    format_upload_size,
     format_warnings,
 )
 from configdb_sync.sync.report import Report
@@ -34,28 +32,26 @@ _COMPLETED_WRITE_ACTIONS = {FileAction.REPLACE: "wrote", FileAction.CREATE: "cre
 
 
 def render_plan_text(plan: Plan, *, brief: bool = False) -> Iterator[str]:
-    """Yield the lines of a plan; ``brief``: the same change or note of many nodes once, else by node."""
+    """Yield the lines of a plan. With ``brief``, identical changes are grouped instead of listed by node."""
     yield (
         f"Plan for environment {plan.environment}: {format_count(len(plan.nodes), 'node')},"
         f" {format_count(plan.uploads, 'document')} to upload, {format_count(plan.writes, 'file')} to write"
     )
     yield from _render_environment_change(plan.environment_change, "will create", "will add")
-    shared = find_shared_notes(plan.nodes, 1 if brief else 2)
+    shared_notes = find_shared_notes(plan.nodes, 1 if brief else 2)
     if brief:
-        yield from render_groups(group_changes(plan.nodes))
+        yield from _render_groups(group_changes(plan.nodes))
     else:
         for node in plan.nodes:
-            if _has_details(node, shared):
+            if _has_details(node, shared_notes):
                 yield ""
                 yield _format_node_heading(node)
                 for change in node.changes:
                     yield from _render_document_change(change, "upload", WRITE_ACTIONS)
-                yield from _render_notes(node, shared)
-    yield from _render_unchanged_nodes([node for node in plan.nodes if _is_unchanged(node, shared)])
-    yield from _render_section("Notes:", append_node_ids(shared))
-    yield from _render_section(
-        "Overrides to be moved out of directories' documents:", format_override_moves(plan.nodes)
-    )
+                yield from _render_notes(node, shared_notes)
+    yield from _render_unchanged_nodes([node for node in plan.nodes if _is_unchanged(node, shared_notes)])
+    yield from _render_section("Notes:", append_node_ids(shared_notes))
+    yield from _render_section("Overrides to move out of directory documents:", format_override_moves(plan.nodes))
     yield from _render_section("Warnings:", format_warnings(plan.nodes, plan.warnings))
     yield from _render_section(f"Problems ({len(plan.problems)}):", list(map(str, plan.problems)))
     yield ""
@@ -64,87 +60,110 @@ def render_plan_text(plan: Plan, *, brief: bool = False) -> Iterator[str]:
     yield f"Digest of this plan: {plan.digest}"
 
 
-def render_report_text(report: Report) -> Iterator[str]:
-    """Yield the lines of a run's report; the last one says what to do if anything is left to do."""
+def render_report_text(report: Report, *, brief: bool = False) -> Iterator[str]:
+    """Yield the lines of a report, ending with the outcome. With ``brief``, an idle run has at most three lines."""
     yield (
-        f"Synchronised environment {report.environment}: {format_count(len(report.nodes), 'node')},"
+        f"Synchronized environment {report.environment}: {format_count(len(report.nodes), 'node')},"
         f" {format_count(report.uploads, 'document')} uploaded, {format_count(report.writes, 'file')} written"
         f" in {report.seconds:.1f} s"
     )
+    yield from _render_idle_summary(report) if brief and report.is_idle else _render_report_details(report)
+    yield f"Run {report.run_id}: {summarize_outcome(report)}"
+
+
+def _render_idle_summary(report: Report) -> Iterator[str]:
+    """Yield at most one line, which shows the first warning and counts the other warnings and the notes."""
+    plans = [node.plan for node in report.nodes]
+    warnings = [
+        *append_node_ids(find_shared_notes((plan for plan in plans if plan.is_skipped), 1)),
+        *format_warnings(plans, report.warnings),
+        *format_override_moves(plans),
+    ]
+    notes = find_shared_notes((plan for plan in plans if not plan.is_skipped), 1)
+    counts = {"more warning": len(warnings[1:]), "note": len(notes)}
+    omitted_text = " and ".join(format_count(count, noun) for noun, count in counts.items() if count)
+    sentences = [f"Warning: {sanitize_line(warnings[0])}"] if warnings else []
+    if omitted_text:
+        sentences.append(f"Not shown: {omitted_text}; see `configdb-sync plan --env {report.environment}`")
+    if sentences:
+        yield ". ".join(sentences)
+
+
+def _render_report_details(report: Report) -> Iterator[str]:
     yield from _render_environment_change(report.environment_change, "created", "added")
-    shared = find_shared_notes(node.plan for node in report.nodes)
-    unchanged = [node.plan for node in report.nodes if _is_unchanged(node.plan, shared) and not node.problems]
+    shared_notes = find_shared_notes(node.plan for node in report.nodes)
     for node in report.nodes:
-        if _has_details(node.plan, shared):
+        if _has_details(node.plan, shared_notes):
             yield ""
             yield _format_node_heading(node.plan)
             for change in node.applied_changes:
                 yield from _render_document_change(change, "uploaded", _COMPLETED_WRITE_ACTIONS)
-            yield from _render_notes(node.plan, shared)
-    yield from _render_unchanged_nodes(unchanged)
-    yield from _render_section("Notes:", append_node_ids(shared))
-    done = [replace(node.plan, moves=node.applied_moves) for node in report.nodes]
-    yield from _render_section("Overrides moved out of directories' documents:", format_override_moves(done))
-    yield from _render_section("Warnings:", format_warnings(done, report.warnings))
+            yield from _render_notes(node.plan, shared_notes)
+    yield from _render_unchanged_nodes(
+        [node.plan for node in report.nodes if _is_unchanged(node.plan, shared_notes) and not node.problems]
+    )
+    yield from _render_section("Notes:", append_node_ids(shared_notes))
+    applied_plans = [replace(node.plan, moves=node.applied_moves) for node in report.nodes]
+    yield from _render_section("Overrides moved out of directory documents:", format_override_moves(applied_plans))
+    yield from _render_section("Warnings:", format_warnings(applied_plans, report.warnings))
     yield from _render_section(f"Problems ({len(report.problems)}):", list(map(str, report.problems)))
     if report.unattempted_nodes:
-        yield f"Not worked on: {format_names(report.unattempted_nodes)}"
+        yield f"Not processed: {format_names(report.unattempted_nodes)}"
     if report.unsafe_digest:
         yield _format_approval_hint(report.unsafe_digest)
     yield ""
-    yield f"Run {report.run_id}: {summarize_outcome(report)}"
 
 
 def summarize_outcome(report: Report) -> str:
-    """Return the outcome in one sentence."""
-    failed = [node.plan.node for node in report.nodes if node.problems]
+    """Return a short description of a run's outcome."""
     if not report.problems:
         return "all in sync."
     if report.fatal_error is not None:
-        return f"stopped before its end: {sanitize_line(report.fatal_error.message)}. It is safe to run it again."
-    nodes = f"{format_count(len(failed), 'node')} with problems ({format_names(failed)})"
-    return f"{nodes}, the others are in sync. It is safe to run it again."
-
-
-def _format_approval_hint(digest: str) -> str:
+        return f"stopped early: {sanitize_line(report.fatal_error.message)}. It is safe to run it again."
+    failed_ids = [node.plan.node for node in report.nodes if node.problems]
     return (
-        f"Withheld as unsafe; to allow exactly these changes: configdb-sync sync --force {digest}"
-        f" (or, for the next run, configdb-sync approve {digest})"
+        f"{format_count(len(failed_ids), 'node')} with problems ({format_names(failed_ids)});"
+        " the others are in sync. It is safe to run it again."
     )
 
 
-def _render_environment_change(change: EnvironmentChange, creates: str, adds: str) -> Iterator[str]:
+def _format_approval_hint(digest: str) -> str:
+    return f"Withheld as unsafe. To allow exactly these changes, run `configdb-sync approve {digest}` and then sync."
+
+
+def _render_environment_change(change: EnvironmentChange, create_verb: str, add_verb: str) -> Iterator[str]:
     names = ", ".join(change.data_sources)
     if change.creates_environment:
-        yield f"ConfigDB: {creates} environment, component {change.component}, data sources {names}"
+        yield f"ConfigDB: {create_verb} environment, component {change.component}, data sources {names}"
     elif change.data_sources:
-        yield f"ConfigDB: {adds} data sources {names} (component {change.component})"
+        yield f"ConfigDB: {add_verb} data sources {names} (component {change.component})"
 
 
-def _has_details(node: NodePlan, shared: Collection[str]) -> bool:
-    return bool(node.changes) or any(note not in shared for note in collect_notes(node))
+def _has_details(node: NodePlan, shared_notes: Collection[str]) -> bool:
+    return bool(node.changes) or any(note not in shared_notes for note in collect_notes(node))
 
 
-def _is_unchanged(node: NodePlan, shared: Collection[str]) -> bool:
-    return not _has_details(node, shared) and not node.problems and not node.moves
+def _is_unchanged(node: NodePlan, shared_notes: Collection[str]) -> bool:
+    return not _has_details(node, shared_notes) and not node.problems and not node.moves
 
 
 def _format_node_heading(node: NodePlan) -> str:
     return sanitize_line(f"node {node.node} ({node.fqdn})" if node.fqdn else f"node {node.node}")
 
 
-def _render_document_change(change: DocumentChange, upload: str, writes: Mapping[FileAction, str]) -> Iterator[str]:
+def _render_document_change(
+    change: DocumentChange, upload_verb: str, write_verbs: Mapping[FileAction, str]
+) -> Iterator[str]:
+    name = sanitize_line(change.data_source)
     if change.uploads_values:
-        if change.is_first_upload:
-            yield f"  {sanitize_line(change.data_source)}: {upload} {format_count(len(change.value_changes), 'key')}, the first time"
-        else:
-            yield f"  {sanitize_line(change.data_source)}: {upload} {format_count(len(change.value_changes), 'change')}"
+        yield f"  {name}: {upload_verb} {format_upload_size(change)}"
+        if not change.is_first_upload:
             yield from _render_leaf_changes(change.value_changes)
-    if change.updates_overrides and change.file_action is FileAction.NONE:
-        yield f"  {sanitize_line(change.data_source)}: {RENDER_ACTION}"
     if change.file_action is not FileAction.NONE:
-        yield f"  {sanitize_line(change.path)}: {writes[change.file_action]}"
+        yield f"  {sanitize_line(change.path)}: {write_verbs[change.file_action]}"
         yield from _render_leaf_changes(change.file_changes)
+    elif change.updates_overrides:
+        yield f"  {name}: {RENDER_ACTION}"
 
 
 def _render_leaf_changes(changes: Sequence[LeafChange]) -> Iterator[str]:
@@ -154,20 +173,19 @@ def _render_leaf_changes(changes: Sequence[LeafChange]) -> Iterator[str]:
         yield f"    ... and {len(changes) - MAX_CHANGES} more"
 
 
-def _render_notes(node: NodePlan, shared: Collection[str]) -> Iterator[str]:
+def _render_notes(node: NodePlan, shared_notes: Collection[str]) -> Iterator[str]:
     for note in collect_notes(node):
-        if note not in shared:
+        if note not in shared_notes:
             yield f"  note: {sanitize_line(note)}"
 
 
-def render_groups(groups: Iterable[ChangeGroup]) -> Iterator[str]:
-    """Yield the lines of what is to happen, by document and action, each with its nodes."""
+def _render_groups(groups: Iterable[ChangeGroup]) -> Iterator[str]:
     for group in groups:
         yield ""
         yield f"{sanitize_line(group.name)}: {group.action} ({format_node_ids(group.nodes)})"
         changes = group.ranked_changes
-        for text, names in changes[:MAX_CHANGES]:
-            yield f"    {text}{f' ({format_node_ids(names)})' if names else ''}"
+        for text, node_ids in changes[:MAX_CHANGES]:
+            yield f"    {text}{f' ({format_node_ids(node_ids)})' if node_ids else ''}"
         if len(changes) > MAX_CHANGES:
             yield f"    ... and {len(changes) - MAX_CHANGES} more"
 
@@ -185,7 +203,7 @@ def _render_section(title: str, lines: Sequence[str]) -> Iterator[str]:
         for line in lines[:MAX_SECTION_LINES]:
             yield f"  {sanitize_line(line)}"
         if len(lines) > MAX_SECTION_LINES:
-            yield f"  ... and {len(lines) - MAX_SECTION_LINES} more; --report FILE has them all"
+            yield f"  ... and {len(lines) - MAX_SECTION_LINES} more; the JSON output lists all of them"
 
 
 def format_run(run: StoredRun) -> str:

@@ -1,4 +1,4 @@
-"""Small pieces of text that every rendering uses. Pure."""
+"""Text fragments shared by the renderers."""
 
 from __future__ import annotations
 
@@ -10,78 +10,85 @@ from configdb_sync.hiera.keys import format_key
 from configdb_sync.overrides.warnings import OverrideWarning
 from configdb_sync.sync.diff import LeafChange
 from configdb_sync.sync.directory_documents import OverrideMove
-from configdb_sync.sync.plan import NodePlan
+from configdb_sync.sync.plan import DocumentChange, NodePlan
 
 _MAX_PROVENANCE_LENGTH = 200
 
 
 def format_count(number: int, noun: str) -> str:
-    """Return ``1 node``, ``2 nodes``."""
+    """Return a number with a noun, such as ``1 node`` or ``2 nodes``."""
     return f"{number} {noun}" if number == 1 else f"{number} {noun}s"
 
 
 def format_printable_key(path: Sequence[str]) -> str:
-    """Return the name of a key, as ``--key`` takes it, on one line: ``rabbit.user`` or ``a."b.c"``."""
+    """Return a key in Puppet's syntax on one line, such as ``rabbit.user`` or ``a."b.c"``."""
     return sanitize_line(format_key(path))
 
 
 def format_leaf_change(change: LeafChange) -> str:
-    """Return one change in one line: ``~ debug: false -> true``, and who overrides it, until when and why."""
-    sides = " -> ".join(side for side in (change.before, change.after) if side is not None)
-    about = (
-        ""
-        if change.provenance is None
-        else f" (override {sanitize_line(str(change.provenance), _MAX_PROVENANCE_LENGTH)})"
-    )
-    return f"{change.sign} {format_printable_key(change.path)}: {sides}{about}"
+    """Return a line such as ``~ debug: false -> true``, followed by the rule that causes the change, if any."""
+    values = " -> ".join(text for text in (change.before, change.after) if text is not None)
+    line = f"{change.sign} {format_printable_key(change.path)}: {values}"
+    if change.provenance is not None:
+        line += f" (override {sanitize_line(str(change.provenance), _MAX_PROVENANCE_LENGTH)})"
+    return line
+
+
+def format_upload_size(change: DocumentChange) -> str:
+    """Return ``3 changes``, or ``120 keys (first upload)``."""
+    count = len(change.value_changes)
+    return f"{format_count(count, 'key')} (first upload)" if change.is_first_upload else format_count(count, "change")
 
 
 def collect_notes(node: NodePlan) -> list[str]:
-    """Return all that is noted of a node."""
-    left = [f"not a data source, left alone: {', '.join(node.undeclared_files)}"] if node.undeclared_files else []
-    return [*node.notes, *left]
+    """Return a node's notes, including one about its undeclared files."""
+    notes = list(node.notes)
+    if node.undeclared_files:
+        notes.append(f"not a data source, ignored: {', '.join(node.undeclared_files)}")
+    return notes
 
 
 def find_shared_notes(nodes: Iterable[NodePlan], min_nodes: int = 2) -> dict[str, list[str]]:
-    """Return the notes that at least this many nodes have, with the nodes."""
-    where: dict[str, list[str]] = defaultdict(list)
+    """Return the notes that at least ``min_nodes`` nodes have, with the IDs of those nodes."""
+    node_ids_by_note: dict[str, list[str]] = defaultdict(list)
     for node in nodes:
         for note in dict.fromkeys(collect_notes(node)):
-            where[note].append(node.node)
-    return {note: names for note, names in where.items() if len(names) >= min_nodes}
+            node_ids_by_note[note].append(node.node)
+    return {note: node_ids for note, node_ids in node_ids_by_note.items() if len(node_ids) >= min_nodes}
 
 
-def format_node_ids(names: Sequence[str]) -> str:
-    """Return ``node 7``, or ``nodes 1, 2, ... (12)``."""
-    return f"node{'' if len(names) == 1 else 's'} {format_names(names)}"
+def format_node_ids(node_ids: Sequence[str]) -> str:
+    """Return ``node 7`` or ``nodes 1, 2, ... (12)``."""
+    return f"node{'' if len(node_ids) == 1 else 's'} {format_names(node_ids)}"
 
 
 def append_node_ids(lines: Mapping[str, Sequence[str]]) -> list[str]:
-    """Return each line with the nodes that it is about."""
-    return [f"{text} ({format_node_ids(names)})" for text, names in lines.items()]
+    """Append to each line the IDs of the nodes that it concerns."""
+    return [f"{text} ({format_node_ids(node_ids)})" for text, node_ids in lines.items()]
 
 
-def format_override_moves(nodes: Iterable[NodePlan]) -> list[str]:
-    """Return a line for each override in a directory's document: where it moves to, or why it stays; with the nodes."""
-    listed = list(nodes)
-    where: dict[str, list[str]] = defaultdict(list)
-    moved = {(move.directory, move.stem, move.source_path) for node in listed for move in node.moves}
-    for node in listed:
+def format_override_moves(nodes: Sequence[NodePlan]) -> list[str]:
+    """Return a line for each override in a directory document, with its destination or the reason why it stays."""
+    node_ids: dict[str, list[str]] = defaultdict(list)
+    move_origins = {(move.directory, move.stem, move.source_path) for node in nodes for move in node.moves}
+    for node in nodes:
         for move in node.moves:
-            where[_format_move(move)].append(node.node)
-        for held in node.stranded_overrides:
-            # What one node can't place may be another's.
-            if (held.directory, held.stem, held.level_path) not in moved:
-                text = f"{format_printable_key([held.directory, held.stem])} at {held.level_path} stays, and reaches no node: {held.reason}"
-                where[text].append(node.node)
-    return append_node_ids(where)
+            node_ids[_format_move(move)].append(node.node)
+        for override in node.stranded_overrides:
+            # An override that matches no file of one node may belong to another node.
+            if (override.directory, override.stem, override.level_path) not in move_origins:
+                key = format_printable_key([override.directory, override.stem])
+                text = f"{key} at {override.level_path} cannot be moved and reaches no node: {override.reason}"
+                node_ids[text].append(node.node)
+    return append_node_ids(node_ids)
 
 
 def _format_move(move: OverrideMove) -> str:
-    at = f" at {move.target_path}" if move.target != move.source else ""
-    text = f"{format_printable_key([move.directory, move.stem])} at {move.source_path} -> {move.data_source}{at}"
+    text = f"{format_printable_key([move.directory, move.stem])} at {move.source_path} -> {move.data_source}"
+    if move.target != move.source:
+        text += f" at {move.target_path}"
     if move.omitted_keys:
-        text += f"; it leaves out {', '.join(map(repr, move.omitted_keys))}, which the file then has again"
+        text += f" (which restores {', '.join(map(repr, move.omitted_keys))} in the file)"
     return f"{text}: {', '.join(map(repr, move.content))}"
 
 

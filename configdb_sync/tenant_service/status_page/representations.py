@@ -17,6 +17,7 @@ from configdb_sync.store.findings import WatchRound
 from configdb_sync.store.runs import RunNode, StoredRun
 from configdb_sync.store.sync_states import NodeRow, SyncState
 from configdb_sync.sync.effective_leaves import Leaf, serialize_leaf
+from configdb_sync.sync.render.outputs import ReportOutput
 from configdb_sync.tenant_service import representations
 from configdb_sync.tenant_service.status_page.queries import EnvironmentSummary, NodeMatrix, SourceOwner, VersionChanges
 from configdb_sync.tenants.paths import ResourcePath
@@ -119,16 +120,18 @@ def run_view(
     found = _run_item(run, failed, scope)
     if scope is not None:
         return found | {"done": [of_node(node) | {"outcome": node.outcome} for node in nodes]}
-    reported = {} if report is None else report["json"]
+    reported = report["json"] if report and ReportOutput.from_stored(report["json"]) else {}
     problems = [problem for node in reported.get("nodes", ()) for problem in node["problems"]]
-    unsafe = [{"node": node["node"], **one} for node in reported.get("nodes", ()) for one in node.get("unsafe", ())]
+    unsafe = [
+        {"node": node["node"], **one} for node in reported.get("nodes", ()) for one in node.get("unsafe_changes", ())
+    ]
     return found | {
         "done": [of_node(node) | vars(node) for node in nodes],
-        "stopped": reported.get("stopped"),
+        "stopped": reported.get("fatal_error"),
         "trouble": problems,
         "withheld": unsafe,
         "withheld_digest": reported.get("unsafe_digest"),
-        "not_attempted": reported.get("not_attempted", []),
+        "not_attempted": reported.get("unattempted_nodes", []),
     }
 
 

@@ -1,0 +1,69 @@
+"""The default source of documents: the nodes' own Hiera files."""
+
+from __future__ import annotations
+
+from configdb_sync.common.jsonvalues import EMPTY_DIGEST
+from configdb_sync.hiera.documents import HieraDocument, HieraReader
+from configdb_sync.nodes.node_files import NodeFile, NodeSnapshot
+from configdb_sync.overrides.rules import RuleSet
+from configdb_sync.store.records import Record
+from configdb_sync.sync.decision import NodeValues, derive_node_values, needs_stored_values
+from configdb_sync.sync.digest_records import RecordWriter
+from configdb_sync.sync.node_work import NodeWork, RunContext, SourceDocument
+from configdb_sync.sync.remote_node import RemoteNode
+
+
+class FileSource:
+    """A ``DocumentSource`` for YAML files that are read from the nodes or from a directory. Thread-safe."""
+
+    supports_writes = True
+    supports_fingerprints = True
+    supports_takeover = True
+
+    def __init__(self) -> None:
+        self._reader = HieraReader()
+
+    def prepare_snapshot(self, snapshot: NodeSnapshot, _context: RunContext, /) -> NodeSnapshot:
+        """Return the snapshot unchanged, since each file already is one document."""
+        return snapshot
+
+    def parse(self, file: NodeFile) -> HieraDocument:
+        """Parse a YAML file. Raises ``DocumentError``."""
+        return self._reader.read(file.content)
+
+    def derive_values(
+        self, source: SourceDocument, remote: RemoteNode, context: RunContext
+    ) -> tuple[NodeValues, tuple[str, ...]]:
+        """Return the file's values without the overrides that earlier runs wrote to it (U18)."""
+        name, document, record = source.data_source, source.document, source.record
+        _probe_effective(source, remote, context.rules.rule_set)
+        may_contain_overrides = record is not None or source.has_lost_record
+        if may_contain_overrides and needs_stored_values(document, record):
+            stored, effective = remote.get_values(name), remote.get_effective(name)
+            return derive_node_values(document, record, stored, effective, context.options.accept), ()
+        return derive_node_values(document, record, None, {}), ()
+
+    def store_baseline_records(self, work: NodeWork, record_writer: RecordWriter) -> None:
+        """Store a record of each file of a new node, so that the next run does not assume they were lost (U18)."""
+        if not work.is_new or not any(document.change for document in work.documents):
+            return
+        records = {
+            document.data_source: document.record
+            or Record(values_digest=EMPTY_DIGEST, file_digests=(document.file.sha256,))
+            for document in work.documents
+            if document.file is not None
+        }
+        record_writer.save(records)
+        record_writer.publish()
+
+
+def _probe_effective(source: SourceDocument, remote: RemoteNode, rule_set: RuleSet) -> None:
+    """Save requests to a server without ETags if the document is probably empty or unchanged."""
+    name, document, record = source.data_source, source.document, source.record
+    if record is None:
+        remote.probe_effective(name, None)
+    elif document is not None and record.is_plain and document.digest == record.values_digest:
+        # Effective data does not reveal an override that equals the node's value, but rendering must know about it.
+        has_rules = any(rule.key[0] in document.values for rule in rule_set.rules)
+        has_blocks = rule_set.revision and any(block.data_source == name for block in remote.ledger.blocks)
+        remote.probe_effective(name, None if has_rules or has_blocks else record.values_digest)

@@ -1,0 +1,291 @@
+"""The JSON form of plans and reports (U14, U20). Unlike the text form, it omits no node and no change."""
+
+from __future__ import annotations
+
+import functools
+from dataclasses import replace
+from typing import Any, Self
+
+import msgspec
+from msgspec import UNSET, Struct, UnsetType
+
+from configdb_sync.errors import ConfigDBSyncError
+from configdb_sync.overrides.rules import Provenance
+from configdb_sync.overrides.warnings import OverrideWarning
+from configdb_sync.store.approvals import UnsafeChange
+from configdb_sync.sync.decision import FileAction
+from configdb_sync.sync.diff import LeafChange
+from configdb_sync.sync.directory_documents import OverrideMove, StrandedOverride
+from configdb_sync.sync.plan import DocumentChange, EnvironmentChange, NodePlan, Plan
+from configdb_sync.sync.report import NodeReport, Report, get_plan_exit_code
+
+
+class ProblemOutput(Struct, frozen=True):
+    """An error. ``kind`` is the name of its class without the ``Error`` suffix."""
+
+    kind: str
+    message: str
+    hint: str | None
+    node: str | None
+    data_source: str | None
+    file: str | None
+    phase: str | None
+    request_id: str | None
+
+    @classmethod
+    def from_error(cls, error: ConfigDBSyncError) -> Self:
+        """Convert an error."""
+        return cls(
+            kind=type(error).__name__.removesuffix("Error"),
+            message=error.message,
+            hint=error.hint,
+            node=error.node,
+            data_source=error.data_source,
+            file=error.file,
+            phase=error.phase,
+            request_id=error.request_id,
+        )
+
+
+class EnvironmentChangeOutput(Struct, frozen=True):
+    """The environment and the data sources that are created in ConfigDB."""
+
+    creates_environment: bool
+    component: str
+    data_sources: list[str]
+
+
+class RunWarningOutput(Struct, frozen=True):
+    """A warning about an override."""
+
+    kind: str
+    key: list[str]
+    message: str
+
+
+class LeafChangeOutput(Struct, frozen=True):
+    """A changed key. ``before`` and ``after`` are masked and shortened texts, or null if the key is absent.
+
+    ``override`` describes the rule that causes the change, if any.
+    """
+
+    key: list[str]
+    before: str | None
+    after: str | None
+    override: Provenance | UnsetType = UNSET
+
+
+class DocumentChangeOutput(Struct, frozen=True):
+    """The changes to one document's values in ConfigDB and to its file."""
+
+    data_source: str
+    file: str
+    is_first_upload: bool
+    uploads_values: bool
+    value_changes: list[LeafChangeOutput]
+    file_action: FileAction
+    file_changes: list[LeafChangeOutput]
+    updates_overrides: bool
+
+
+class UnsafeChangeOutput(Struct, frozen=True):
+    """A change that is withheld because it removes too many keys."""
+
+    data_source: str
+    file: str
+    removed_keys: list[str]
+    total_keys: int
+
+
+class OverrideMoveOutput(Struct, frozen=True):
+    """An override that moves from a key of a directory document to its file's own data source."""
+
+    directory: str
+    key: str
+    level: str
+    data_source: str
+    target_level: str
+    keys: list[str]
+    omitted_keys: list[str]
+
+
+class StrandedOverrideOutput(Struct, frozen=True):
+    """An override in a directory document that cannot be moved and reaches no node."""
+
+    directory: str
+    key: str
+    level: str
+    reason: str
+
+
+class NodePlanOutput(Struct, frozen=True):
+    """The plan for one node."""
+
+    node: str
+    fqdn: str | None
+    documents: list[DocumentChangeOutput]
+    unchanged_sources: list[str]
+    undeclared_files: list[str]
+    notes: list[str]
+    problems: list[ProblemOutput]
+    unsafe_changes: list[UnsafeChangeOutput]
+    warnings: list[RunWarningOutput]
+    moves: list[OverrideMoveOutput]
+    stranded_overrides: list[StrandedOverrideOutput]
+
+
+class NodeReportOutput(NodePlanOutput, frozen=True):
+    """The outcome for one node. ``documents`` are as planned; ``moves`` are only those that succeeded."""
+
+    uploaded_sources: list[str]
+    written_sources: list[str]
+
+
+class PlanOutput(Struct, frozen=True):
+    """What a sync would do."""
+
+    environment: int
+    digest: str
+    unsafe_digest: str | None
+    uploads: int
+    writes: int
+    environment_change: EnvironmentChangeOutput
+    nodes: list[NodePlanOutput]
+    warnings: list[RunWarningOutput]
+    exit_code: int
+
+    @classmethod
+    def from_plan(cls, plan: Plan) -> Self:
+        """Convert a plan."""
+        return cls(
+            environment=plan.environment,
+            digest=plan.digest,
+            unsafe_digest=plan.unsafe_digest,
+            uploads=plan.uploads,
+            writes=plan.writes,
+            environment_change=_convert_environment_change(plan.environment_change),
+            nodes=[_convert_node_plan(node) for node in plan.nodes],
+            warnings=[_convert_warning(warning) for warning in plan.warnings],
+            exit_code=int(get_plan_exit_code(plan)),
+        )
+
+
+class ReportOutput(Struct, frozen=True):
+    """What a sync did. ``started_at`` is in ISO 8601 format."""
+
+    run: str
+    environment: int
+    started_at: str
+    stage: str | None
+    duration_seconds: float
+    uploads: int
+    writes: int
+    digest: str
+    unsafe_digest: str | None
+    environment_change: EnvironmentChangeOutput
+    nodes: list[NodeReportOutput]
+    fatal_error: ProblemOutput | None
+    unattempted_nodes: list[str]
+    warnings: list[RunWarningOutput]
+    exit_code: int
+
+    @classmethod
+    def from_report(cls, report: Report) -> Self:
+        """Convert a report."""
+        return cls(
+            run=report.run_id,
+            environment=report.environment,
+            started_at=report.started_at.isoformat(timespec="seconds"),
+            stage=report.stage,
+            duration_seconds=round(report.seconds, 3),
+            uploads=report.uploads,
+            writes=report.writes,
+            digest=report.plan_digest,
+            unsafe_digest=report.unsafe_digest,
+            environment_change=_convert_environment_change(report.environment_change),
+            nodes=[_convert_node_report(node) for node in report.nodes],
+            fatal_error=None if report.fatal_error is None else ProblemOutput.from_error(report.fatal_error),
+            unattempted_nodes=list(report.unattempted_nodes),
+            warnings=[_convert_warning(warning) for warning in report.warnings],
+            exit_code=int(report.exit_code),
+        )
+
+    @classmethod
+    def from_stored(cls, fields: Any) -> Self | None:
+        """Parse the ``json`` member of a stored report. Return None if an earlier version stored another format."""
+        try:
+            return msgspec.convert(fields, cls)
+        except msgspec.ValidationError:
+            return None
+
+
+@functools.lru_cache(maxsize=4096)  # Most changes are the same on all nodes, so sharing them saves memory.
+def convert_leaf_change(change: LeafChange) -> LeafChangeOutput:
+    """Return the JSON form of a changed key."""
+    return LeafChangeOutput(list(change.path), change.before, change.after, change.provenance or UNSET)
+
+
+def _convert_environment_change(change: EnvironmentChange) -> EnvironmentChangeOutput:
+    return EnvironmentChangeOutput(change.creates_environment, change.component, list(change.data_sources))
+
+
+def _convert_node_plan(plan: NodePlan) -> NodePlanOutput:
+    return NodePlanOutput(
+        node=plan.node,
+        fqdn=plan.fqdn,
+        documents=[_convert_document_change(change) for change in plan.changes],
+        unchanged_sources=list(plan.unchanged_sources),
+        undeclared_files=list(plan.undeclared_files),
+        notes=list(plan.notes),
+        problems=[ProblemOutput.from_error(error) for error in plan.problems],
+        unsafe_changes=[_convert_unsafe_change(change) for change in plan.unsafe_changes],
+        warnings=[_convert_warning(warning) for warning in plan.warnings],
+        moves=[_convert_move(move) for move in plan.moves],
+        stranded_overrides=[_convert_stranded_override(override) for override in plan.stranded_overrides],
+    )
+
+
+def _convert_node_report(report: NodeReport) -> NodeReportOutput:
+    plan = replace(report.plan, problems=report.problems, moves=report.applied_moves)
+    return NodeReportOutput(
+        **msgspec.structs.asdict(_convert_node_plan(plan)),
+        uploaded_sources=list(report.uploaded_sources),
+        written_sources=list(report.written_sources),
+    )
+
+
+def _convert_document_change(change: DocumentChange) -> DocumentChangeOutput:
+    return DocumentChangeOutput(
+        data_source=change.data_source,
+        file=change.path,
+        is_first_upload=change.is_first_upload,
+        uploads_values=change.uploads_values,
+        value_changes=[convert_leaf_change(leaf) for leaf in change.value_changes],
+        file_action=change.file_action,
+        file_changes=[convert_leaf_change(leaf) for leaf in change.file_changes],
+        updates_overrides=change.updates_overrides,
+    )
+
+
+def _convert_unsafe_change(change: UnsafeChange) -> UnsafeChangeOutput:
+    return UnsafeChangeOutput(change.data_source, change.path, list(change.removed_keys), change.total_keys)
+
+
+def _convert_warning(warning: OverrideWarning) -> RunWarningOutput:
+    return RunWarningOutput(warning.kind.value, list(warning.key), warning.message)
+
+
+def _convert_move(move: OverrideMove) -> OverrideMoveOutput:
+    return OverrideMoveOutput(
+        directory=move.directory,
+        key=move.stem,
+        level=move.source_path,
+        data_source=move.data_source,
+        target_level=move.target_path,
+        keys=list(move.content),
+        omitted_keys=list(move.omitted_keys),
+    )
+
+
+def _convert_stranded_override(override: StrandedOverride) -> StrandedOverrideOutput:
+    return StrandedOverrideOutput(override.directory, override.stem, override.level_path, override.reason)
