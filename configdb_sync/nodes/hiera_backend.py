@@ -48,7 +48,7 @@ class RemovalRequest:
     @property
     def arguments(self) -> tuple[str, str, str]:
         """The arguments of the Ruby program that follow the root directory."""
-        return str(self.environment), "yes" if self.explicit_nodes else "no", "look" if self.dry_run else "remove"
+        return str(self.environment), "yes" if self.explicit_nodes else "no", "dry-run" if self.dry_run else "remove"
 
 
 @dataclass(frozen=True)
@@ -70,8 +70,8 @@ class _RemovalReport(msgspec.Struct):
     """The JSON that the Ruby program prints."""
 
     environment: int | None
-    paths: tuple[str, ...] = msgspec.field(name="found")
-    operator_config: str | None = msgspec.field(name="own")
+    paths: tuple[str, ...]
+    operator_config: str | None
     error: str | None
 
 

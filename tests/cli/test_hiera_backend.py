@@ -32,7 +32,7 @@ class Bus(SequentialRpc):
         self.asked.append(identity)
         if identity not in self.environments:
             return NoReply(identity, "no reply")
-        answer = {"environment": self.environments[identity], "found": ["/x"], "own": None, "error": None}
+        answer = {"environment": self.environments[identity], "paths": ["/x"], "operator_config": None, "error": None}
         line = f"configdb-sync 1 {json.dumps(answer)}\n".encode()
         return Reply(identity, {"stdout": line, "stderr": b"", "exit_code": 0})
 

@@ -163,13 +163,15 @@ def read_ruby_word_list(file: str, constant: str) -> list[str]:
 
 
 def test_the_hiera_backend_has_the_same_names() -> None:
-    """``names.rb`` lists the paths with placeholders, and the literal names that those patterns would also match."""
+    """The backend lists the paths with placeholders, and the literal names that those patterns would also match."""
     sources = {
         source.name: source.path
         for source in (*DEFAULT_DATA_SOURCES[Layout.FUEL9], *DEFAULT_DATA_SOURCES[Layout.FUEL10])
     }
     ruby_patterns = re.findall(
-        r"^ +'(.+)' => '(.+)',?$", (BACKEND_DIRECTORY / "names.rb").read_text(encoding="utf-8"), re.MULTILINE
+        r"^ +'(.+)' => '(.+)',?$",
+        (BACKEND_DIRECTORY / "data_source_names.rb").read_text(encoding="utf-8"),
+        re.MULTILINE,
     )
     patterns = {re.sub(r"%\{[^}]*\}", "*", path): name for name, path in sources.items() if "%{" in path}
     assert dict(ruby_patterns) == patterns
@@ -180,7 +182,7 @@ def test_the_hiera_backend_has_the_same_names() -> None:
             for pattern, other_name in patterns.items()
         )
 
-    literal_names = read_ruby_word_list("names.rb", "LITERAL")
+    literal_names = read_ruby_word_list("data_source_names.rb", "LITERAL_NAMES")
     assert sorted(literal_names) == sorted(name for name in sources if matches_other_pattern(name))
 
 
@@ -193,4 +195,4 @@ def test_the_hiera_backend_knows_the_same_base_files() -> None:
     assert files == [[path.removesuffix(".yaml") for path in reversed(layout.base_files)] for layout in Layout]
     for layout in Layout:
         source_names = {source.name for source in DEFAULT_DATA_SOURCES[layout]}
-        assert set(read_ruby_word_list("setup/node.rb", "FILES")) < source_names
+        assert set(read_ruby_word_list("setup/node.rb", "FILE_ONLY_SOURCES")) < source_names

@@ -11,7 +11,7 @@ import yaml
 
 from configdb_sync.errors import DocumentError
 from configdb_sync.hiera.hierarchy import parse
-from tests.hiera_backend.backend import require, run_ruby
+from tests.hiera_backend.backend import require_programs, run_ruby
 
 FUEL_HIERA_YAML = """---
 :backends:
@@ -42,7 +42,7 @@ def test_fuel_hierarchy() -> None:
 
 
 def test_generated_hierarchies_match_hiera_3(tmp_path: Path) -> None:
-    require("ruby", "hiera")
+    require_programs("ruby", "hiera")
     fragments = ["a", "b/c", "%{fqdn}", "%{::fqdn}", "%{none}", "%{}", "/", "x%{none}", "%{facts.os}", ""]
     scope: dict[str, Any] = {"fqdn": "node-1.x", "facts": {"os": "debian"}}
     # Puppet's scope also resolves "::name", so the oracle's scope gets that key too.

@@ -1,10 +1,11 @@
-"""U24: a lookup answers as Puppet's Hiera 5 does, on made-up layers and on the real environments."""
+"""Our lookups return the same values as Puppet and Hiera, for generated and real data (U24)."""
 
 from __future__ import annotations
 
 import json
 import random
 from collections.abc import Mapping, Sequence
+from itertools import product
 from pathlib import Path
 from typing import Any
 
@@ -15,135 +16,104 @@ from configdb_sync.common.jsonvalues import dumps_canonical
 from configdb_sync.hiera.documents import HieraReader
 from configdb_sync.hiera.hierarchy import Hierarchy
 from configdb_sync.hiera.lookup import HieraLookupError, Layer, MergeStrategy, lookup, parse_key
-from tests.hiera_backend.backend import HERE, MODULES, require, run_ruby
-from tests.hiera_backend.real import RealNode, nodes_of
+from tests.hiera_backend.backend import require_programs, run_hiera3, run_hiera5
+from tests.hiera_backend.real_nodes import RealNode, iter_real_nodes
 from tests.support import fixtures
 
-MERGES = tuple(MergeStrategy)
-TEXTS = ("a", "b", "", "%{fqdn}", "x-%{::fqdn}-%{none}", "%{nested.a.1}", "%{literal('%')}{x}", "%{lookup('t')}")
+MERGE_NAMES = [merge.value for merge in MergeStrategy]
+STRINGS = ("a", "b", "", "%{fqdn}", "x-%{::fqdn}-%{none}", "%{nested.a.1}", "%{literal('%')}{x}", "%{lookup('t')}")
 SCOPE = {"fqdn": "node-1.example.com", "empty": "", "nested": {"a": ["x", "y"]}}
+KEYS = ["k", "k.a", "k.a.b", "k.1", "k.a.0", "l", '"l.m"', "missing", "k.b.c", "t"]
 
 
-def ours(documents: Sequence[Mapping[str, Any]], key: str, merge: MergeStrategy) -> dict[str, Any]:
-    """Return the answer in the oracle's form; what an error says is our own."""
-    return ours_of([Layer(str(place), document) for place, document in enumerate(documents)], key, merge)
-
-
-def ours_of(layers: Sequence[Layer], key: str, merge: MergeStrategy) -> dict[str, Any]:
-    """Return the answer from layers."""
+def look_up(layers: Sequence[Layer], key: str, merge: MergeStrategy) -> dict[str, Any]:
+    """Return the result of our lookup in the format of ``hiera5.rb``."""
     try:
-        answer = lookup(parse_key(key), layers, merge, SCOPE)
+        result = lookup(parse_key(key), layers, merge, SCOPE)
     except HieraLookupError:
-        return {"raised": ""}
-    return {"value": answer.value} if answer.exists else {}
+        return {"raised": True}
+    return {"value": result.value} if result.exists else {}
 
 
-def puppets(
-    work: Path, cases: Sequence[tuple[Sequence[Mapping[str, Any]], Sequence[str]]]
-) -> list[list[dict[str, Any]]]:
-    """Return Puppet's answers for each case (documents, keys): by merge, then key."""
-    environments = work / "environments"
-    asked = []
-    for place, (documents, keys) in enumerate(cases):
-        directory = environments / f"case{place}"
-        (directory / "data").mkdir(parents=True)
-        for number, document in enumerate(documents):
-            (directory / "data" / f"{number}.yaml").write_text(json.dumps(document))
-        paths = [*(f"{number}.yaml" for number in range(len(documents))), "absent.yaml"]
-        entry = {"name": "files", "data_hash": "yaml_data", "datadir": "data", "paths": paths}
-        (directory / "hiera.yaml").write_text(yaml.safe_dump({"version": 5, "hierarchy": [entry]}))
-        asked.append({"one": f"case{place}", "facts": SCOPE, "keys": keys, "merges": [merge.value for merge in MERGES]})
-    whole = {"environments": str(environments), "modules": str(MODULES), "work": str(work), "cases": asked}
-    found: list[list[dict[str, Any]]] = run_ruby(HERE / "lookups5.rb", {**whole, "answers": True})
-    return [[{"raised": ""} if "raised" in one else one for one in case] for case in found]
+def assert_matches_puppet(layers: Sequence[Layer], keys: Sequence[str], puppet_results: Sequence[Any]) -> None:
+    for (merge, key), expected in zip(product(MergeStrategy, keys), puppet_results, strict=True):
+        assert dumps_canonical(look_up(layers, key, merge)) == dumps_canonical(expected), (merge, key)
 
 
-def compare(work: Path, cases: Sequence[tuple[Sequence[Mapping[str, Any]], Sequence[str]]]) -> int:
-    """Compare all answers; return how many there were."""
-    count = 0
-    for (documents, keys), found in zip(cases, puppets(work, cases), strict=True):
-        asked = [(merge, key) for merge in MERGES for key in keys]
-        for (merge, key), theirs in zip(asked, found, strict=True):
-            mine = ours(documents, key, merge)
-            assert dumps_canonical(mine) == dumps_canonical(theirs), (merge, key, documents)
-            count += 1
-    return count
+def create_puppet_case(work_dir: Path, name: str, documents: Sequence[Mapping[str, Any]]) -> dict[str, Any]:
+    """Create a Puppet environment with these documents as its hierarchy."""
+    directory = work_dir / "environments" / name
+    (directory / "data").mkdir(parents=True)
+    paths = [f"{index}.yaml" for index in range(len(documents))]
+    for path, document in zip(paths, documents, strict=True):
+        (directory / "data" / path).write_text(json.dumps(document))
+    entry = {"name": "files", "data_hash": "yaml_data", "datadir": "data", "paths": [*paths, "absent.yaml"]}
+    (directory / "hiera.yaml").write_text(yaml.safe_dump({"version": 5, "hierarchy": [entry]}))
+    return {"environment": name, "facts": SCOPE, "keys": KEYS, "merges": MERGE_NAMES}
 
 
-def value(draw: random.Random, depth: int = 0) -> Any:
-    """Return a value as settings have them: small, so that merges meet."""
-    kind = draw.randrange(12 if depth < 3 else 8)
+def generate_value(rng: random.Random, depth: int = 0) -> Any:
+    """Generate a value from a small vocabulary, so that the layers often overlap."""
+    kind = rng.randrange(12 if depth < 3 else 8)
     if kind < 8:
-        return draw.choice([None, True, False, 0, 1, 1.0, *TEXTS])
+        return rng.choice([None, True, False, 0, 1, 1.0, *STRINGS])
     if kind < 10:
-        return [value(draw, depth + 1) for _ in range(draw.randrange(4))]
-    return {draw.choice("abc"): value(draw, depth + 1) for _ in range(draw.randrange(4))}
+        return [generate_value(rng, depth + 1) for _ in range(rng.randrange(4))]
+    return {rng.choice("abc"): generate_value(rng, depth + 1) for _ in range(rng.randrange(4))}
 
 
-def test_any_layers_are_looked_up_as_puppet_does(tmp_path: Path) -> None:
-    require("ruby", "puppet")
-    cases = []
-    keys = ["k", "k.a", "k.a.b", "k.1", "k.a.0", "l", '"l.m"', "missing", "k.b.c", "t"]
-    for seed in range(80):
-        draw = random.Random(seed)
-        documents = [
-            {key: value(draw) for key in ("k", "l", "l.m") if draw.random() < 0.7} | {"t": draw.choice(TEXTS[:4])}
-            for _ in range(draw.randrange(1, 5))
-        ]
-        cases.append((documents, keys))
-    assert compare(tmp_path, cases) == len(cases) * len(keys) * len(MERGES)
+def generate_documents(rng: random.Random) -> list[dict[str, Any]]:
+    return [
+        {key: generate_value(rng) for key in ("k", "l", "l.m") if rng.random() < 0.7} | {"t": rng.choice(STRINGS[:4])}
+        for _ in range(rng.randrange(1, 5))
+    ]
+
+
+@pytest.mark.needs("puppet")
+def test_generated_layers_match_puppet(tmp_path: Path) -> None:
+    require_programs("ruby", "puppet")
+    hierarchies = [generate_documents(random.Random(seed)) for seed in range(80)]
+    cases = [create_puppet_case(tmp_path, f"case{seed}", documents) for seed, documents in enumerate(hierarchies)]
+    for documents, puppet_results in zip(hierarchies, run_hiera5(tmp_path, cases), strict=True):
+        layers = [Layer(str(index), document) for index, document in enumerate(documents)]
+        assert_matches_puppet(layers, KEYS, puppet_results)
 
 
 @pytest.fixture(scope="module")
-def real(tmp_path_factory: pytest.TempPathFactory) -> list[tuple[RealNode, list[Layer]]]:
-    """The nodes of the real environments with their layers in Hiera's order."""
-    top = tmp_path_factory.mktemp("real")
+def real_nodes(tmp_path_factory: pytest.TempPathFactory) -> list[tuple[RealNode, list[Layer]]]:
+    """The nodes of the real environments, with their layers in Hiera's order."""
+    root = tmp_path_factory.mktemp("real")
     reader = HieraReader()
-    found = []
-    for number in (37, 13, 16, 7):
-        for node in nodes_of(number, fixtures.copy_environment(number, top / f"env-{number}")):
-            paths = Hierarchy(tuple(node.levels("%{::fqdn}"))).resolve_paths({"fqdn": node.facts["fqdn"]})
-            files = [node.hiera / f"{path}.yaml" for path in paths]
+    nodes = []
+    for env_id in (37, 13, 16, 7):
+        for node in iter_real_nodes(env_id, fixtures.copy_environment(env_id, root / f"env-{env_id}")):
+            paths = Hierarchy(tuple(node.list_levels("%{::fqdn}"))).resolve_paths({"fqdn": node.facts["fqdn"]})
+            files = [node.datadir / f"{path}.yaml" for path in paths]
             layers = [Layer(file.stem, reader.read(file.read_bytes()).values) for file in files if file.is_file()]
-            found.append((node, layers))
-    return found
+            nodes.append((node, layers))
+    return nodes
 
 
-def test_every_key_of_the_real_environments_is_answered_as_puppet_does(
-    real: list[tuple[RealNode, list[Layer]]], tmp_path: Path
-) -> None:
-    require("ruby", "puppet")
-    environments = tmp_path / "environments"
-    merges = [merge.value for merge in MERGES]
-    cases = [
-        node.hiera5(tmp_path / f"{node.environment}-{node.uid}", environments, merges, url="http://none")
-        for node, _ in real
-    ]
-    whole = {"environments": str(environments), "modules": str(MODULES), "work": str(tmp_path / "puppet")}
-    found = run_ruby(HERE / "lookups5.rb", {**whole, "cases": cases, "answers": True})
+@pytest.mark.needs("puppet")
+def test_real_keys_match_puppet(real_nodes: list[tuple[RealNode, list[Layer]]], tmp_path: Path) -> None:
+    require_programs("ruby", "puppet")
+    cases = [node.create_hiera5_case(tmp_path, MERGE_NAMES) for node, _ in real_nodes]
+    results_by_node = run_hiera5(tmp_path, cases)
+    for (node, layers), puppet_results in zip(real_nodes, results_by_node, strict=True):
+        assert_matches_puppet(layers, node.keys, puppet_results)
+    assert sum(map(len, results_by_node)) > 5000
+
+
+def test_real_keys_match_hiera_3(real_nodes: list[tuple[RealNode, list[Layer]]], tmp_path: Path) -> None:
+    """``hiera_hash`` with Fuel's ``merge_behavior: deeper`` corresponds to the ``deep`` strategy."""
+    require_programs("ruby", "hiera")
+    cases = [node.create_hiera3_case(tmp_path) for node, _ in real_nodes]
+    strategies = {"priority": MergeStrategy.FIRST, "hash": MergeStrategy.DEEP}
     count = 0
-    for (node, layers), theirs in zip(real, found, strict=True):
-        asked = [(merge, key) for merge in MERGES for key in node.keys]
-        for (merge, key), answer in zip(asked, theirs, strict=True):
-            expected = {"raised": ""} if "raised" in answer else answer
-            assert dumps_canonical(ours_of(layers, key, merge)) == dumps_canonical(expected), (node.uid, merge, key)
-            count += 1
-    assert count > 5000
-
-
-def test_every_key_of_the_real_environments_is_answered_as_hiera_3_does(
-    real: list[tuple[RealNode, list[Layer]]], tmp_path: Path
-) -> None:
-    """``hiera_hash`` with Fuel's ``merge_behavior: deeper`` is the merge behaviour ``deep``."""
-    require("ruby", "hiera")
-    cases = [node.hiera3(tmp_path / f"{node.environment}-{node.uid}", url="http://none") for node, _ in real]
-    found = run_ruby(HERE / "lookups3.rb", {"answers": cases})
-    merges = {"priority": MergeStrategy.FIRST, "hash": MergeStrategy.DEEP, "array": MergeStrategy.UNIQUE}
-    count = 0
-    for (node, layers), theirs in zip(real, found, strict=True):
-        for key, kind, answer in theirs:
-            if kind != "array" and answer != "raised":
-                mine = ours_of(layers, key, merges[kind])["value"]
-                assert dumps_canonical(mine) == dumps_canonical(answer), (node.uid, kind, key)
+    for (node, layers), hiera_results in zip(real_nodes, run_hiera3(cases), strict=True):
+        for key, resolution_type, expected in hiera_results:
+            if resolution_type in strategies and expected != "raised":
+                actual = look_up(layers, key, strategies[resolution_type])["value"]
+                assert dumps_canonical(actual) == dumps_canonical(expected), (node.uid, resolution_type, key)
                 count += 1
     assert count > 2000

@@ -1,4 +1,4 @@
-"""The backend's Ruby: its own code call by call, Hiera 3 and Puppet with it, and the settings that they read."""
+"""Helpers that run the backend's Ruby code, either directly or inside Hiera 3 and Puppet."""
 
 from __future__ import annotations
 
@@ -16,54 +16,53 @@ import pytest
 import yaml
 
 ROOT = Path(__file__).resolve().parents[2]
-HERE = Path(__file__).resolve().parent
+SCRIPTS_DIR = Path(__file__).resolve().parent
 MODULES = ROOT / "deployment_scripts/puppet"
 LIBRARY = MODULES / "configdb/lib"
-LIMIT_S = 240
+TIMEOUT_SECONDS = 240
 
 
-def require(*programs: str) -> None:
-    """Skip the test where one of the programs isn't here, or is where Ruby doesn't find its library."""
+def require_programs(*programs: str) -> None:
+    """Skip the test unless each program is installed and Ruby can load its library."""
     for program in programs:
-        if shutil.which(program) is None or not _usable(program):
+        if shutil.which(program) is None or not _can_load_library(program):
             pytest.skip(f"{program} is not installed here for ruby")
 
 
 @functools.cache
-def _usable(program: str) -> bool:
-    library = "json" if program == "ruby" else program
-    done = subprocess.run(["ruby", "-r", library, "-e", ""], check=False, capture_output=True, timeout=LIMIT_S)
-    return done.returncode == 0
+def _can_load_library(program: str) -> bool:
+    command = ["ruby", "-r", "json" if program == "ruby" else program, "-e", ""]
+    return subprocess.run(command, check=False, capture_output=True, timeout=TIMEOUT_SECONDS).returncode == 0
 
 
 class Driver:
-    """Asks one Ruby process."""
+    """A client for ``driver.rb``."""
 
     def __init__(self, process: subprocess.Popen[str]) -> None:
         self._process = process
 
-    def __call__(self, call: str, **asked: Any) -> dict[str, Any]:
-        """Return ``{"ok": ..., "said": [warnings]}`` or ``{"error": class, "text": ..., "said": ...}``."""
+    def __call__(self, call: str, **arguments: Any) -> dict[str, Any]:
+        """Return ``{"ok": value, "warnings": [...]}`` or ``{"error": class, "message": ..., "warnings": [...]}``."""
         assert self._process.stdin is not None
         assert self._process.stdout is not None
-        self._process.stdin.write(json.dumps({"call": call, **asked}) + "\n")
+        self._process.stdin.write(json.dumps({"call": call, **arguments}) + "\n")
         self._process.stdin.flush()
-        answer: dict[str, Any] = json.loads(self._process.stdout.readline())
-        assert not answer.get("error", "").startswith("unforeseen"), answer
-        return answer
+        response: dict[str, Any] = json.loads(self._process.stdout.readline())
+        assert not response.get("error", "").startswith("unexpected"), response
+        return response
 
-    def ok(self, call: str, **asked: Any) -> Any:
-        """Return what it gave; fails if it was refused."""
-        answer = self(call, **asked)
-        assert "ok" in answer, answer
-        return answer["ok"]
+    def ok(self, call: str, **arguments: Any) -> Any:
+        """Return the value of a call that must succeed."""
+        response = self(call, **arguments)
+        assert "ok" in response, response
+        return response["ok"]
 
 
 @contextlib.contextmanager
-def driving(environ: Mapping[str, str] = os.environ) -> Iterator[Driver]:
-    """Give a running driver. Its zone is UTC, so that times without a zone can be compared."""
-    require("ruby")
-    command = ["ruby", "-W1", str(HERE / "driver.rb")]
+def start_driver(environ: Mapping[str, str] = os.environ) -> Iterator[Driver]:
+    """Start ``driver.rb``. It runs in UTC, so that times without a zone are comparable."""
+    require_programs("ruby")
+    command = ["ruby", "-W1", str(SCRIPTS_DIR / "driver.rb")]
     environ = {**environ, "TZ": "UTC"}
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, env=environ) as process:
         yield Driver(process)
@@ -71,48 +70,41 @@ def driving(environ: Mapping[str, str] = os.environ) -> Iterator[Driver]:
         process.stdin.close()
 
 
-def told(value: Any) -> Any:
-    """Return JSON as the driver tells it."""
-    from tests.hiera import ruby_oracle
-
-    return ruby_oracle.encode_ruby_value(value)
-
-
-def private(path: Path, text: str) -> Path:
-    """Write a file of mode 0600."""
+def write_private_file(path: Path, text: str) -> Path:
+    """Write a file with mode 0600."""
     path.parent.mkdir(parents=True, exist_ok=True)
     path.touch(0o600)
     path.write_text(text)
     return path
 
 
-def settings(directory: Path, **values: Any) -> Path:
-    """Write the backend's settings for node 1 of environment 5, with a cache of its own; return the file."""
-    whole = {"environment": 5, "levels": "nodes=1", "auth": "none", "cache": str(directory / "cache"), **values}
-    return private(directory / "hiera-settings.yaml", yaml.safe_dump(whole))
+def write_settings(directory: Path, **values: Any) -> Path:
+    """Write the backend's settings file, by default for node 1 of environment 5 with a cache in ``directory``."""
+    defaults = {"environment": 5, "levels": "nodes=1", "auth": "none", "cache": str(directory / "cache")}
+    return write_private_file(directory / "hiera-settings.yaml", yaml.safe_dump(defaults | values))
 
 
-def run_ruby(script: Path | str, asked: Any, *options: str, **environ: str) -> Any:
-    """Run a script with JSON on its standard input; return the JSON that it prints last."""
-    done = subprocess.run(
+def run_ruby(script: Path | str, request: Any, *options: str, **environ: str) -> Any:
+    """Run a script with ``request`` as JSON on its stdin, and parse its last line of output as JSON."""
+    process = subprocess.run(
         ["ruby", "-W1", *options, str(script)],
-        input=json.dumps(asked),
+        input=json.dumps(request),
         env=os.environ | environ,
         capture_output=True,
         text=True,
         check=False,
-        timeout=LIMIT_S,
+        timeout=TIMEOUT_SECONDS,
     )
-    assert done.returncode == 0, done.stderr[-3000:]
-    return json.loads(done.stdout.splitlines()[-1])
+    assert process.returncode == 0, process.stderr[-3000:]
+    return json.loads(process.stdout.splitlines()[-1])
 
 
-def lookups3(cases: Sequence[Mapping[str, Any]]) -> Any:
-    """Look keys up by Hiera 3 in two ways each; return what differs."""
-    return run_ruby(HERE / "lookups3.rb", cases, "-I", str(LIBRARY))
+def run_hiera3(cases: Sequence[Mapping[str, Any]], *, compare: bool = False) -> Any:
+    """Look up keys with Hiera 3. See ``hiera3.rb`` for the formats."""
+    return run_ruby(SCRIPTS_DIR / "hiera3.rb", {"cases": cases, "compare": compare}, "-I", str(LIBRARY))
 
 
-def lookups5(work: Path, environments: Path, cases: Sequence[Mapping[str, Any]]) -> Any:
-    """Look keys up by Puppet's Hiera 5 in two environments each; return what differs."""
-    asked = {"environments": str(environments), "modules": str(MODULES), "work": str(work), "cases": cases}
-    return run_ruby(HERE / "lookups5.rb", asked)
+def run_hiera5(work_dir: Path, cases: Sequence[Mapping[str, Any]], *, compare: bool = False) -> Any:
+    """Look up keys with Puppet, in the environments under ``work_dir/environments``. See ``hiera5.rb``."""
+    paths = {"environments": str(work_dir / "environments"), "modules": str(MODULES), "work_dir": str(work_dir)}
+    return run_ruby(SCRIPTS_DIR / "hiera5.rb", {**paths, "cases": cases, "compare": compare})

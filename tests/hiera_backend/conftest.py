@@ -1,4 +1,4 @@
-"""What the tests of the Hiera backend share: Ruby processes, and a ConfigDB that is served."""
+"""Fixtures for the Hiera backend tests: Ruby processes, a ConfigDB server and a Fuel node."""
 
 from __future__ import annotations
 
@@ -10,10 +10,10 @@ from pathlib import Path
 import pytest
 
 from tests.configdb.legacy import legacy_url
-from tests.hiera_backend.backend import Driver, driving
-from tests.hiera_backend.fuel_node import FuelNode, made
+from tests.hiera_backend.backend import Driver, start_driver
+from tests.hiera_backend.fuel_node import FuelNode, create_fuel_nodes
 from tests.hiera_backend.node_ruby import build_node_environ
-from tests.hiera_backend.servers import Server, serving_threads
+from tests.hiera_backend.servers import Server, serve_configdb
 from tests.peers.fixtures import keystone as real_keystone
 
 __all__ = ["legacy_url", "real_keystone"]
@@ -21,30 +21,30 @@ __all__ = ["legacy_url", "real_keystone"]
 
 @pytest.fixture(scope="module", params=["node-ruby", "system-ruby"])
 def ruby(request: pytest.FixtureRequest) -> Iterator[Driver]:
-    """The backend on a Fuel node's old Ruby, and on a current one as on a Puppet server."""
-    with driving(build_node_environ() if request.param == "node-ruby" else os.environ) as driver:
+    """The driver, on a Fuel node's old Ruby and on the current one that a Puppet server would have."""
+    with start_driver(build_node_environ() if request.param == "node-ruby" else os.environ) as driver:
         yield driver
 
 
 @pytest.fixture(scope="session")
-def filled(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """The database of an embedded ConfigDB with environment 5."""
+def template_database(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """The database of an embedded ConfigDB with environment 5, to be copied by each test."""
     path = tmp_path_factory.mktemp("filled") / "configdb.sqlite"
-    with serving_threads(path) as found:
-        found.fill()
+    with serve_configdb(path) as server:
+        server.populate()
     return path
 
 
 @pytest.fixture
-def server(filled: Path, tmp_path: Path) -> Iterator[Server]:
-    """The embedded ConfigDB on loopback with environment 5, in this process; its requests are listed."""
-    shutil.copy(filled, tmp_path / "configdb.sqlite")
-    with serving_threads(tmp_path / "configdb.sqlite") as found:
-        yield found
+def server(template_database: Path, tmp_path: Path) -> Iterator[Server]:
+    """An embedded ConfigDB with environment 5 that records its requests."""
+    shutil.copy(template_database, tmp_path / "configdb.sqlite")
+    with serve_configdb(tmp_path / "configdb.sqlite") as configdb:
+        yield configdb
 
 
 @pytest.fixture
 def node(needs_node_ruby: None, server: Server, tmp_path: Path) -> Iterator[FuelNode]:
-    """Node 1 of environment 5, a tree of the directory ``trees``."""
-    with made(server, tmp_path / "trees/node-1") as (found,):
-        yield found
+    """Node 1 of environment 5, in the directory ``trees``."""
+    with create_fuel_nodes(server, tmp_path / "trees/node-1") as (fuel_node,):
+        yield fuel_node

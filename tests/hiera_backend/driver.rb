@@ -1,14 +1,13 @@
-# The backend's own code, call by call: one JSON object a line in, one out. A clock can be set forward.
+# Exposes the backend's classes to the Python tests. Each input line is a JSON request, each output line a response.
 require 'json'
 require_relative '../hiera/julian_calendar'
 
-library = File.expand_path('../../../deployment_scripts/puppet/configdb/lib', __FILE__)
-$LOAD_PATH.unshift(library)
+$LOAD_PATH.unshift(File.expand_path('../../../deployment_scripts/puppet/configdb/lib', __FILE__))
 require 'configdb_hiera'
 require 'configdb_hiera/setup'
 
-# As tests/hiera/ruby_oracle.rb tells values.
-def told(value)
+# Encodes a value in the format of tests/hiera/ruby_oracle.rb.
+def encode(value)
   case value
   when nil, true, false then value
   when Integer then { 'i' => value.to_s }
@@ -17,8 +16,8 @@ def told(value)
   when Symbol then { 'y' => value.to_s }
   when Date then { 'd' => value.to_s }
   when Time then { 't' => [value.to_r.to_s, value.utc_offset, value.utc?] }
-  when Array then { 'a' => value.map { |item| told(item) } }
-  when Hash then { 'h' => value.map { |key, item| [told(key), told(item)] } }
+  when Array then { 'a' => value.map { |item| encode(item) } }
+  when Hash then { 'h' => value.map { |key, item| [encode(key), encode(item)] } }
   else { 'x' => value.class.name }
   end
 end
@@ -28,67 +27,71 @@ class Driver
 
   def initialize
     @sessions = {}
-    @said = []
+    @warnings = []
   end
 
-  def hiera_yaml(asked)
-    text = asked['text'].dup.force_encoding('UTF-8')
-    return Setup::HieraYaml.removed(text) if asked['action'] == 'removed'
-    Setup::HieraYaml.inserted(text, asked['action'] == 'beside')
+  def handle(request)
+    @warnings.clear
+    { 'ok' => send(request['call'], request), 'warnings' => @warnings }
+  rescue ConfigdbHiera::Error, YamlFiles::UnreadableError => error
+    { 'error' => error.class.name.split('::').last, 'message' => error.message, 'warnings' => @warnings }
+  rescue StandardError => error
+    { 'error' => "unexpected #{error.class}", 'message' => [error.message, *error.backtrace].join("\n") }
   end
 
-  def parse(asked)
-    told(YamlFiles.parse(asked['yaml']))
+  private
+
+  def add_backend(request)
+    Setup::HieraYaml.add_backend(request['text'], request['keep_yaml'])
   end
 
-  # A document as ConfigDB has it, with the types of a file; beside it what the file itself gives.
-  def form(asked)
-    file = YamlFiles.parse(asked['yaml'])
-    { 'typed' => told(Form.document(JSON.parse(asked['json']), Form.marks(file))), 'file' => told(file) }
+  def remove_backend(request)
+    Setup::HieraYaml.remove_backend(request['text'])
   end
 
-  # A value with marks that are given.
-  def typed(asked)
-    told(Form.typed(JSON.parse("[#{asked['json']}]")[0], asked['marks']))
+  def parse(request)
+    encode(YamlFiles.parse(request['yaml']))
   end
 
-  def names(asked)
-    made = Names.new(asked['more'] || {})
-    asked['paths'].map { |path| made.of(path) }
+  # Returns a JSON document with the types of a YAML file restored, and the file's data for comparison.
+  def restore_document(request)
+    file_data = YamlFiles.parse(request['yaml'])
+    restored = TypeMarks.restore_document(JSON.parse(request['json']), TypeMarks.extract(file_data))
+    { 'restored' => encode(restored), 'file' => encode(file_data) }
   end
 
-  def defaults(_asked)
+  def restore(request)
+    encode(TypeMarks.restore(JSON.parse("[#{request['json']}]")[0], request['marks']))
+  end
+
+  def names(request)
+    names = DataSourceNames.new(request['extra_sources'] || {})
+    request['paths'].map { |path| names.name_for(path) }
+  end
+
+  def defaults(_request)
     Settings::DEFAULTS
   end
 
-  def settings(asked)
-    found = Settings.load(asked['settings'])
-    { 'cache' => found.cache, 'levels' => found.level_pairs, 'shown' => [found.inspect, found.to_s] }
+  def settings(request)
+    settings = Settings.load(request['settings'])
+    { 'cache' => settings.cache, 'levels' => settings.parse_levels, 'strings' => [settings.inspect, settings.to_s] }
   end
 
-  # The data of levels of a hierarchy. `session`: what is remembered in memory; `ahead`: seconds the clock is ahead.
-  def data(asked)
-    lookup = @sessions[asked['session']] ||= begin
-      clock = lambda { Time.now.to_f + @ahead }
-      Lookup.new(Settings.load(asked['settings']), clock, lambda { |text| @said << text })
+  # Returns the data of some hierarchy levels. Requests with the same `session` share a Lookup, like one Puppet run.
+  def data(request)
+    lookup = @sessions[request['session']] ||= begin
+      clock = lambda { Time.now.to_f + @clock_offset }
+      Lookup.new(Settings.load(request['settings']), clock, lambda { |message| @warnings << message })
     end
-    @ahead = asked['ahead'] || 0
-    place = lookup.place { |text| asked['place'] || text }
-    asked['levels'].map { |level| told(lookup.data(level, place, asked['datadir'])) }
-  end
-
-  def answer(asked)
-    @said.clear
-    { 'ok' => send(asked['call'], asked), 'said' => @said }
-  rescue ConfigdbHiera::Error, YamlFiles::UnreadableError => error
-    { 'error' => error.class.name.split('::').last, 'text' => error.message, 'said' => @said }
-  rescue StandardError => error
-    { 'error' => "unforeseen #{error.class}", 'text' => [error.message, *error.backtrace].join("\n"), 'said' => @said }
+    @clock_offset = request['elapsed'] || 0
+    level_path = lookup.level_path { |value| request['node_id'] || value }
+    request['levels'].map { |level| encode(lookup.data(level, level_path, request['datadir'])) }
   end
 end
 
 driver = Driver.new
 $stdout.sync = true
 while (line = $stdin.gets)
-  puts JSON.generate(driver.answer(JSON.parse(line, :max_nesting => 0)), :max_nesting => 0, :ascii_only => true)
+  puts JSON.generate(driver.handle(JSON.parse(line, :max_nesting => 0)), :max_nesting => 0, :ascii_only => true)
 end

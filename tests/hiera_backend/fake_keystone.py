@@ -1,4 +1,4 @@
-"""A Keystone as far as a login goes: v3, v2.0 or both, with tokens that end and can be taken back."""
+"""A fake Keystone that supports password logins with v3 and v2.0, and tokens that expire or are revoked."""
 
 from __future__ import annotations
 
@@ -19,59 +19,62 @@ PROJECT = "services"
 
 @dataclass
 class FakeKeystone:
-    """A running one. ``logins``: the paths and bodies of all logins; ``good``: the tokens that are taken;
-    ``more``: endpoints (``region``, ``url``) of a second service of type config.
+    """A WSGI application that issues tokens.
 
-    Like a Fuel master's, it keeps its users and its project in ``domain`` only, and unscoped tokens have no catalog
-    and no roles.
+    Like the Keystone of a Fuel master, it has its users and project only in ``domain``, and its unscoped tokens have no
+    catalog and no roles. ``logins`` records the path and body of each request. ``extra_endpoints`` (``region`` and
+    ``url``)
+    belong to a second service of type config. ``queued_responses`` are returned instead of the normal ones.
     """
 
     url: str = ""
     domain: str = "fuel"
     versions: tuple[str, ...] = ("v3", "v2.0")
     endpoint: str | None = None
-    life_s: float = 3600
+    token_lifetime_seconds: float = 3600
     logins: list[tuple[str, Any]] = field(default_factory=list)
-    good: set[str] = field(default_factory=set)
-    more: list[dict[str, str]] = field(default_factory=list)
-    answers: list[tuple[str, list[tuple[str, str]], bytes]] = field(default_factory=list)
+    valid_tokens: set[str] = field(default_factory=set)
+    extra_endpoints: list[dict[str, str]] = field(default_factory=list)
+    queued_responses: list[tuple[str, list[tuple[str, str]], bytes]] = field(default_factory=list)
 
-    def takes(self, environ: dict[str, Any]) -> bool:
-        """Return whether a request to ConfigDB comes with a good token."""
-        return environ.get("HTTP_X_AUTH_TOKEN") in self.good
+    def has_valid_token(self, environ: dict[str, Any]) -> bool:
+        """Return whether a WSGI request to ConfigDB has a valid token."""
+        return environ.get("HTTP_X_AUTH_TOKEN") in self.valid_tokens
 
-    def __call__(self, environ: dict[str, Any], start: Any) -> Iterable[bytes]:
+    def __call__(self, environ: dict[str, Any], start_response: Any) -> Iterable[bytes]:
         body = json.loads(environ["wsgi.input"].read(int(environ["CONTENT_LENGTH"] or 0)))
         path = environ["PATH_INFO"]
         self.logins.append((path, body))
-        if self.answers:
-            status, headers, content = self.answers.pop(0)
-            start(status, headers)
+        if self.queued_responses:
+            status, headers, content = self.queued_responses.pop(0)
+            start_response(status, headers)
             return [content]
         if path not in {"/v3/auth/tokens", "/v2.0/tokens"} or path.split("/")[1] not in self.versions:
-            start("404 Not Found", [("Content-Type", "text/html")])
+            start_response("404 Not Found", [("Content-Type", "text/html")])
             return [b"<html>"]
-        made = self._v3(body) if path.startswith("/v3") else self._v2(body)
-        if made is None:
-            start("401 Unauthorized", [("Content-Type", "application/json")])
+        login = self._log_in_v3(body) if path.startswith("/v3") else self._log_in_v2(body)
+        if login is None:
+            start_response("401 Unauthorized", [("Content-Type", "application/json")])
             return [b'{"error": "CANARY"}']
-        token, answer = made
+        token, response = login
         if body["auth"].keys() & {"scope", "tenantName"}:
-            self.good.add(token)
-        elif "token" in answer:
-            del answer["token"]["catalog"]
+            self.valid_tokens.add(token)
+        elif "token" in response:
+            del response["token"]["catalog"]
         else:
-            answer["access"]["serviceCatalog"] = []
-        start("201 Created" if path.startswith("/v3") else "200 OK", [("X-Subject-Token", token)])
-        return [json.dumps(answer).encode()]
+            response["access"]["serviceCatalog"] = []
+        start_response("201 Created" if path.startswith("/v3") else "200 OK", [("X-Subject-Token", token)])
+        return [json.dumps(response).encode()]
 
-    def _end(self) -> str:
-        return (datetime.now(UTC) + timedelta(seconds=self.life_s)).strftime("%Y-%m-%dT%H:%M:%S.000000Z")
+    def _format_expiry(self) -> str:
+        return (datetime.now(UTC) + timedelta(seconds=self.token_lifetime_seconds)).strftime(
+            "%Y-%m-%dT%H:%M:%S.000000Z"
+        )
 
-    def _token(self) -> str:
+    def _generate_token(self) -> str:
         return f"CANARY-token-{len(self.logins)}"
 
-    def _v3(self, body: Any) -> tuple[str, Any] | None:
+    def _log_in_v3(self, body: Any) -> tuple[str, Any] | None:
         user = body["auth"]["identity"]["password"]["user"]
         domain = {"name": self.domain}
         if body["auth"]["identity"]["methods"] != ["password"]:
@@ -88,34 +91,41 @@ class FakeKeystone:
         catalog = [{"type": "identity", "endpoints": endpoints[:1]}]
         if self.endpoint:
             catalog.append({"type": "config", "endpoints": endpoints})
-        catalog.append({"type": "config", "endpoints": [{"interface": "public", **one} for one in self.more]})
-        return self._token(), {"token": {"expires_at": self._end(), "catalog": catalog}}
+        catalog.append(
+            {"type": "config", "endpoints": [{"interface": "public", **endpoint} for endpoint in self.extra_endpoints]}
+        )
+        return self._generate_token(), {"token": {"expires_at": self._format_expiry(), "catalog": catalog}}
 
-    def _v2(self, body: Any) -> tuple[str, Any] | None:
+    def _log_in_v2(self, body: Any) -> tuple[str, Any] | None:
         user = body["auth"]["passwordCredentials"]
         if user["username"] not in USERS or user["password"] != PASSWORD:
             return None
         if body["auth"].get("tenantName") not in (None, PROJECT):
             return None
-        listed = [{"region": "RegionOne", "publicURL": self.endpoint, "adminURL": "http://127.0.0.1:9/"}]
-        catalog = [{"type": "config", "endpoints": listed}] if self.endpoint else []
+        endpoints = [{"region": "RegionOne", "publicURL": self.endpoint, "adminURL": "http://127.0.0.1:9/"}]
+        catalog = [{"type": "config", "endpoints": endpoints}] if self.endpoint else []
         catalog.append(
-            {"type": "config", "endpoints": [{"region": one["region"], "publicURL": one["url"]} for one in self.more]}
+            {
+                "type": "config",
+                "endpoints": [
+                    {"region": endpoint["region"], "publicURL": endpoint["url"]} for endpoint in self.extra_endpoints
+                ],
+            }
         )
-        token = self._token()
-        return token, {"access": {"token": {"id": token, "expires": self._end()}, "serviceCatalog": catalog}}
+        token = self._generate_token()
+        return token, {"access": {"token": {"id": token, "expires": self._format_expiry()}, "serviceCatalog": catalog}}
 
 
 @contextlib.contextmanager
-def running() -> Iterator[FakeKeystone]:
-    """Serve one from a thread of this process."""
-    found = FakeKeystone()
-    server = make_server("127.0.0.1", 0, found, threaded=True)
-    found.url = f"http://127.0.0.1:{server.server_port}"
+def run_fake_keystone() -> Iterator[FakeKeystone]:
+    """Serve a fake Keystone from a thread."""
+    keystone = FakeKeystone()
+    server = make_server("127.0.0.1", 0, keystone, threaded=True)
+    keystone.url = f"http://127.0.0.1:{server.server_port}"
     thread = threading.Thread(target=server.serve_forever, kwargs={"poll_interval": 0.05})
     thread.start()
     try:
-        yield found
+        yield keystone
     finally:
         server.shutdown()
         thread.join()

@@ -1,4 +1,4 @@
-"""A Fuel node for the Hiera backend: its files, and the task's script run on them."""
+"""A Fuel node's files in a directory, on which the tests run the ``hiera_backend`` script."""
 
 from __future__ import annotations
 
@@ -10,11 +10,10 @@ from pathlib import Path
 from typing import Any
 
 from tests.hiera_backend import fake_keystone
-from tests.hiera_backend.backend import LIMIT_S, ROOT, require
+from tests.hiera_backend.backend import ROOT, TIMEOUT_SECONDS, require_programs
 from tests.hiera_backend.fake_keystone import PASSWORD, FakeKeystone
 from tests.hiera_backend.node_ruby import build_node_environ
 from tests.hiera_backend.servers import Server
-from tests.hiera_backend.test_hiera_yaml import FUEL
 from tests.support.deployment_data import serialize_environment, serialize_plugin, write_yaml
 from tests.support.product import snapshot_contents
 from tests.support.trees import GLOBALS
@@ -26,15 +25,28 @@ LINKS = {
     "etc/hiera/astute.yaml": "../astute.yaml",
     "etc/puppet/hiera.yaml": "../hiera.yaml",
 }
-FUELS_OWN = ("etc/fuel/", "etc/hiera/")
+FUEL_DIRECTORIES = ("etc/fuel/", "etc/hiera/")
+# In the style of Puppet 3, trailing spaces included. test_recorded_nodes.py uses complete files.
+FUEL_HIERA_YAML = """\
+---\x20
+  !ruby/sym logger: noop
+  !ruby/sym backends:\x20
+    - yaml
+  !ruby/sym yaml:\x20
+    !ruby/sym datadir: /etc/hiera
+  !ruby/sym hierarchy:\x20
+    - "plugins/ldap%{disable_globals_yaml}"
+    - "override/node/%{::fqdn}%{disable_globals_yaml}"
+    - astute
+  !ruby/sym merge_behavior: deeper
+"""
 
 
 @dataclass
 class FuelNode:
-    """A node's root directory: Fuel 9's files, Hiera's settings, and Puppet as old as there."""
+    """A node's root directory with Fuel 9's files. A stub next to it reports the ``puppet`` version."""
 
     root: Path
-    """Beside it lies what stands in for the node's Puppet."""
     server: Server
     keystone: FakeKeystone
     puppet: str = "3.8.7"
@@ -48,8 +60,8 @@ class FuelNode:
     def hiera_yaml(self) -> str:
         return (self.root / "etc/hiera.yaml").read_text()
 
-    def configure(self, **changed: Any) -> None:
-        """Write the plugin's settings into the node's own file, as Fuel does."""
+    def configure(self, **changes: Any) -> None:
+        """Write the plugin's settings to the node's ``astute.yaml``, as Fuel does."""
         values = {
             "hiera_backend": True,
             "configdb": "url",
@@ -60,31 +72,34 @@ class FuelNode:
             "hiera_username": "reader",
             "hiera_password": PASSWORD,
         }
-        metadata = changed.pop("metadata", {})
-        data = serialize_environment(self.environment) | {"configdb-sync": serialize_plugin(values | changed, metadata)}
+        metadata = changes.pop("metadata", {})
+        data = serialize_environment(self.environment) | {"configdb-sync": serialize_plugin(values | changes, metadata)}
         data |= {"uid": "1", "fqdn": "node-1.example.com", "master_ip": "127.0.0.1", "debug": True}
         write_yaml(self.root / f"etc/fuel/cluster/{self.environment}/astute.yaml", data)
 
-    def run(self, *words: str) -> subprocess.CompletedProcess[str]:
-        """Run the task's script on it."""
+    def run(self, *arguments: str) -> subprocess.CompletedProcess[str]:
+        """Run the ``hiera_backend`` script on the node."""
         stub = self.root.parent / "puppet-stub/puppet"
         stub.mkdir(parents=True, exist_ok=True)
         (stub / "version.rb").write_text(f"module Puppet; def self.version; '{self.puppet}'; end; end\n")
         (stub.parent / "ubuntu.rb").write_text(f"RbConfig::CONFIG['sitelibdir'] = '/{SITE_RUBY}'\n")
         environ = build_node_environ() | {"RUBYLIB": str(stub.parent), "RUBYOPT": "-rrbconfig -rubuntu"}
-        command = [str(SCRIPT), *words, "--root", str(self.root)]
-        done = subprocess.run(command, env=environ, capture_output=True, text=True, check=False, timeout=LIMIT_S)
-        assert "CANARY" not in done.stdout + done.stderr
-        assert done.stderr == ""
-        return done
+        command = [str(SCRIPT), *arguments, "--root", str(self.root)]
+        process = subprocess.run(
+            command, env=environ, capture_output=True, text=True, check=False, timeout=TIMEOUT_SECONDS
+        )
+        assert "CANARY" not in process.stdout + process.stderr
+        assert process.stderr == ""
+        return process
 
-    def last_line(self, *words: str, code: int = 0) -> str:
-        done = self.run(*words)
-        assert done.returncode == code, done.stdout
-        return done.stdout.splitlines()[-1]
+    def run_and_get_status(self, *arguments: str, code: int = 0) -> str:
+        """Run the script, check its exit code, and return its last line."""
+        process = self.run(*arguments)
+        assert process.returncode == code, process.stdout
+        return process.stdout.splitlines()[-1]
 
-    def lay(self) -> None:
-        """Lay Fuel's files and links into the root; ``etc`` may be there."""
+    def create_files(self) -> None:
+        """Create Fuel's files and symlinks."""
         cluster = self.root / f"etc/fuel/cluster/{self.environment}"
         for directory in (cluster, self.root / "etc/hiera", self.root / "etc/puppet"):
             directory.mkdir(parents=True, exist_ok=True)
@@ -93,40 +108,37 @@ class FuelNode:
             path = self.root / link
             path.unlink(missing_ok=True)
             path.symlink_to(target.format(self.environment))
-        (self.root / "etc/hiera.yaml").write_text(FUEL)
+        (self.root / "etc/hiera.yaml").write_text(FUEL_HIERA_YAML)
         (self.root / "etc/hiera.yaml").chmod(0o640)
         self.configure()
 
 
 @contextlib.contextmanager
-def made(server: Server, *roots: Path) -> Iterator[list[FuelNode]]:
-    """Give nodes of environment 5 in these directories; one Keystone knows their users."""
-    require("ruby")
-    with fake_keystone.running() as keystone:
+def create_fuel_nodes(server: Server, *roots: Path) -> Iterator[list[FuelNode]]:
+    """Create nodes of environment 5 in the given directories, with a shared fake Keystone."""
+    require_programs("ruby")
+    with fake_keystone.run_fake_keystone() as keystone:
         keystone.endpoint = server.url
-        server.guard = keystone.takes
-        found = [FuelNode(root, server, keystone) for root in roots]
-        for node in found:
-            node.lay()
-        yield found
+        server.is_authorized = keystone.has_valid_token
+        nodes = [FuelNode(root, server, keystone) for root in roots]
+        for node in nodes:
+            node.create_files()
+        yield nodes
 
 
-def secrets(root: Path) -> list[str]:
-    """Return the files with something secret, but for those that Fuel itself wrote."""
+def find_secret_files(root: Path) -> list[str]:
+    """Return the files that contain a secret, except those that Fuel wrote."""
     paths = [path for path in root.rglob("*") if path.is_file() and not path.is_symlink()]
-    found = [str(path.relative_to(root)) for path in paths if b"CANARY" in path.read_bytes()]
-    return [name for name in found if not name.startswith(FUELS_OWN)]
+    secret_paths = [str(path.relative_to(root)) for path in paths if b"CANARY" in path.read_bytes()]
+    return [name for name in secret_paths if not name.startswith(FUEL_DIRECTORIES)]
 
 
-def left(root: Path, before: dict[str, tuple[object, ...]]) -> list[str]:
-    """Return what isn't as before, but for directories that hold nothing."""
-    now = snapshot_contents(root)
-    new = [path for path, one in now.items() if before.get(path) != one]
-    empty = [
-        path for path in new if (root / path).is_dir() and not any(not one.is_dir() for one in _below(root / path))
-    ]
-    return [path for path in new if path not in empty] + [path for path in before if path not in now]
+def find_changed_paths(root: Path, before: dict[str, tuple[object, ...]]) -> list[str]:
+    """Return the paths that differ from a snapshot, ignoring directories that contain no files."""
+    after = snapshot_contents(root)
+    changed_paths = [path for path in after if before.get(path) != after[path] and not _is_empty_tree(root / path)]
+    return changed_paths + [path for path in before if path not in after]
 
 
-def _below(directory: Path) -> list[Path]:
-    return [path for path in directory.rglob("*") if path.is_symlink() or path.exists()]
+def _is_empty_tree(path: Path) -> bool:
+    return path.is_dir() and all(child.is_dir() for child in path.rglob("*"))

@@ -1,6 +1,6 @@
-# The backend as Hiera 1.3 calls it: four arguments, nil for "not found", and helpers that take less than today's.
+# Calls the backend as Hiera 1.3 does: with four arguments, nil for "not found", and the older helper signatures.
 #
-# In: {"settings": file, "levels": [...], "datadir": directory} on standard input. Out: what lookups gave, by name.
+# Reads {"settings": path, "levels": [...], "datadir": path, "keys": optional list} from stdin, and prints JSON.
 require 'json'
 require 'yaml'
 
@@ -12,7 +12,7 @@ end
 class Hiera
   module Config
     def self.[](name)
-      { :configdb => { :config => ASKED['settings'] }, :yaml => { :datadir => ASKED['datadir'] } }[name]
+      { :configdb => { :config => REQUEST['settings'] }, :yaml => { :datadir => REQUEST['datadir'] } }[name]
     end
   end
 
@@ -22,10 +22,10 @@ class Hiera
     end
 
     def self.datasources(_scope, override = nil)
-      ([override] + ASKED['levels']).compact.each { |level| yield level }
+      ([override] + REQUEST['levels']).compact.each { |level| yield level }
     end
 
-    def self.parse_answer(data, _scope, _extra = {})
+    def self.parse_answer(data, _scope, _extra = {}) # retired-name: ok
       data
     end
 
@@ -33,7 +33,7 @@ class Hiera
       text.gsub(/%\{(.*?)\}/) { scope[$1].to_s }
     end
 
-    def self.merge_answer(left, right)
+    def self.merge_answer(left, right) # retired-name: ok
       left.merge(right)
     end
   end
@@ -45,15 +45,15 @@ class Hiera
   end
 end
 
-ASKED = JSON.parse($stdin.read)
+REQUEST = JSON.parse($stdin.read)
 require 'hiera/backend/configdb_backend'
 backend = Hiera::Backend::Configdb_backend.new
 scope = { 'uid' => '1' }
-if ASKED['keys']
-  # Each key that the backend returns differently from the first file that has it, with the backend's value.
-  paths = ASKED['levels'].map { |level| File.join(ASKED['datadir'], "#{level}.yaml") }
+if REQUEST['keys']
+  # Print the keys for which the backend's value differs from the first file that has the key.
+  paths = REQUEST['levels'].map { |level| File.join(REQUEST['datadir'], "#{level}.yaml") }
   files = paths.select { |path| File.exist?(path) }.map { |path| YAML.load_file(path) }
-  pairs = ASKED['keys'].map { |key| [key, backend.lookup(key, scope, nil, :priority)] }
+  pairs = REQUEST['keys'].map { |key| [key, backend.lookup(key, scope, nil, :priority)] }
   puts JSON.generate(Hash[pairs.reject { |key, value| value.eql?(files.find { |data| data.key?(key) }[key]) }])
   exit
 end
@@ -62,6 +62,6 @@ puts JSON.generate(
   'all' => backend.lookup('rates', scope, nil, :array),
   'nova' => backend.lookup('nova', scope, nil, :hash),
   'first' => backend.lookup('debug', scope, 'astute', nil),
-  'file' => backend.lookup('own', scope, nil, nil),
+  'file' => backend.lookup('local', scope, nil, nil),
   'nothing' => backend.lookup('nothing', scope, nil, nil)
 )

@@ -1,6 +1,6 @@
-"""The Ruby that stands in for a Fuel node's.
+"""Installs the Ruby version that Fuel nodes have.
 
-Ubuntu 16.04 has Ruby 2.3, which is also the oldest on conda-forge. To test with another one, such as the 1.9.3 of
+Ubuntu 16.04 has Ruby 2.3, which is also the oldest on conda-forge. To test with another version, such as the 1.9.3 of
 Ubuntu 14.04, set ``CONFIGDB_SYNC_NODE_RUBY`` to its installation prefix.
 """
 
@@ -18,7 +18,7 @@ from tests.support.fixtures import ROOT
 
 
 def build_node_environ() -> dict[str, str]:
-    """Return environment variables under which ``ruby`` is a node's, in the C locale of MCollective's commands."""
+    """Return environment variables that select the node's Ruby and the C locale, which MCollective's commands use."""
     check_declared("node-ruby")
     return {"PATH": f"{_install_ruby() / 'bin'}:{os.defpath}", "LC_ALL": "C", "HOME": str(Path.home())}
 

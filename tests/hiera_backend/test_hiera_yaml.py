@@ -1,8 +1,6 @@
-"""U15: the one change to a node's hiera.yaml adds text and loses none; taken out, the file is as it was."""
+"""Adding the backend to a node's hiera.yaml only inserts text, and can be reverted exactly (U15)."""
 
 from __future__ import annotations
-
-from typing import Any
 
 import pytest
 import yaml
@@ -10,33 +8,23 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from tests.hiera_backend.backend import Driver
-
-# In the style of Puppet 3, trailing spaces included. test_recorded_nodes.py has the complete files.
-FUEL = """\
----\x20
-  !ruby/sym logger: noop
-  !ruby/sym backends:\x20
-    - yaml
-  !ruby/sym yaml:\x20
-    !ruby/sym datadir: /etc/hiera
-  !ruby/sym hierarchy:\x20
-    - "plugins/ldap%{disable_globals_yaml}"
-    - "override/node/%{::fqdn}%{disable_globals_yaml}"
-    - astute
-  !ruby/sym merge_behavior: deeper
-"""
+from tests.hiera_backend.fuel_node import FUEL_HIERA_YAML
 
 
-def edit(ruby: Driver, action: str, text: str) -> str:
-    return str(ruby.ok("hiera_yaml", action=action, text=text))
+def add_backend(ruby: Driver, text: str, *, keep_yaml: bool = False) -> str:
+    return str(ruby.ok("add_backend", text=text, keep_yaml=keep_yaml))
 
 
-def test_fuels_own_file(ruby: Driver) -> None:
-    made = edit(ruby, "inserted", FUEL)
-    assert made == FUEL.replace("  - yaml\n", "  - configdb # configdb-sync: - yaml\n")
-    assert edit(ruby, "inserted", made) == made
-    assert edit(ruby, "removed", made) == FUEL
-    assert edit(ruby, "removed", FUEL) == FUEL
+def remove_backend(ruby: Driver, text: str) -> str:
+    return str(ruby.ok("remove_backend", text=text))
+
+
+def test_fuel_file(ruby: Driver) -> None:
+    new_text = add_backend(ruby, FUEL_HIERA_YAML)
+    assert new_text == FUEL_HIERA_YAML.replace("  - yaml\n", "  - configdb # configdb-sync: - yaml\n")
+    assert add_backend(ruby, new_text) == new_text
+    assert remove_backend(ruby, new_text) == FUEL_HIERA_YAML
+    assert remove_backend(ruby, FUEL_HIERA_YAML) == FUEL_HIERA_YAML
 
 
 @pytest.mark.parametrize(
@@ -59,36 +47,36 @@ def test_fuels_own_file(ruby: Driver) -> None:
         ("# é\n:backends:\n  - yaml\n", ["configdb"]),
     ],
 )
-def test_other_ways_to_write_it(ruby: Driver, text: str, backends: list[str]) -> None:
-    made = edit(ruby, "inserted", text)
-    assert yaml.safe_load(made)[":backends"] == backends
-    without = {key: value for key, value in (yaml.safe_load(text) or {}).items() if key != ":backends"}
-    assert {key: value for key, value in yaml.safe_load(made).items() if key != ":backends"} == without
-    assert edit(ruby, "inserted", made) == made
-    assert edit(ruby, "removed", made) == text
-    beside = edit(ruby, "beside", text)
+def test_other_formats(ruby: Driver, text: str, backends: list[str]) -> None:
+    new_text = add_backend(ruby, text)
+    assert yaml.safe_load(new_text)[":backends"] == backends
+    other_settings = {key: value for key, value in (yaml.safe_load(text) or {}).items() if key != ":backends"}
+    assert {key: value for key, value in yaml.safe_load(new_text).items() if key != ":backends"} == other_settings
+    assert add_backend(ruby, new_text) == new_text
+    assert remove_backend(ruby, new_text) == text
+    text_with_yaml = add_backend(ruby, text, keep_yaml=True)
     had_yaml = "yaml" in text or ":backends" not in text
     expected = backends[: backends.index("configdb") + 1] + ["yaml"] * had_yaml
-    assert yaml.safe_load(beside)[":backends"] == expected + backends[backends.index("configdb") + 1 :]
-    assert edit(ruby, "removed", beside) == text
+    assert yaml.safe_load(text_with_yaml)[":backends"] == expected + backends[backends.index("configdb") + 1 :]
+    assert remove_backend(ruby, text_with_yaml) == text
 
 
 @pytest.mark.parametrize(
     ("text", "reason"),
     [
-        ("version: 5\nhierarchy: []\n", "of version 5"),
-        ("- a\n", "is no mapping"),
-        (":backends: [yaml\n", "isn't YAML"),
-        (":backends: [\n  yaml]\n", "in a way that this does not know"),
-        ("{':backends': [yaml]}\n", "in a way that this does not know"),
-        (":a: 1\n...\n", "in a way that this does not know"),
-        (":backends: &b\n  - yaml\n:x: *b\n", "in a way that this does not know"),
+        ("version: 5\nhierarchy: []\n", "version 5"),
+        ("- a\n", "not a mapping"),
+        (":backends: [yaml\n", "not valid YAML"),
+        (":backends: [\n  yaml]\n", "unsupported format"),
+        ("{':backends': [yaml]}\n", "unsupported format"),
+        (":a: 1\n...\n", "unsupported format"),
+        (":backends: &b\n  - yaml\n:x: *b\n", "unsupported format"),
     ],
 )
-def test_what_can_not_be_changed_without_loss_is_refused(ruby: Driver, text: str, reason: str) -> None:
-    answer = ruby("hiera_yaml", action="inserted", text=text)
-    assert answer["error"] == "SettingsError"
-    assert reason in answer["text"]
+def test_file_that_cannot_be_edited_reversibly_is_rejected(ruby: Driver, text: str, reason: str) -> None:
+    response = ruby("add_backend", text=text)
+    assert response["error"] == "SettingsError"
+    assert reason in response["message"]
 
 
 _ITEM = st.sampled_from(["- yaml", "  - yaml", "- json", "  - 'yaml'", "  - eyaml # x", "", "  # - yaml", "  "])
@@ -97,15 +85,12 @@ _LINE = st.sampled_from([":hierarchy:", "  - a", ":backends:", ":yaml: {}", ":ba
 
 @settings(max_examples=150)
 @given(st.lists(_LINE | _ITEM, max_size=8), st.booleans())
-def test_whatever_it_is_nothing_is_lost(ruby: Driver, lines: list[str], end: bool) -> None:
-    text = "\n".join(lines) + ("\n" if end else "")
-    for action in ("inserted", "beside"):
-        check(ruby, text, ruby("hiera_yaml", action=action, text=text))
-    assert edit(ruby, "removed", text) == text
-
-
-def check(ruby: Driver, text: str, answer: dict[str, Any]) -> None:
-    if "ok" in answer:
-        assert edit(ruby, "removed", answer["ok"]) == text
-        # Ruby reads the first of several documents.
-        assert "configdb" in next(iter(yaml.safe_load_all(answer["ok"])))[":backends"]
+def test_any_edit_is_reversible(ruby: Driver, lines: list[str], has_final_newline: bool) -> None:
+    text = "\n".join(lines) + ("\n" if has_final_newline else "")
+    for keep_yaml in (False, True):
+        response = ruby("add_backend", text=text, keep_yaml=keep_yaml)
+        if "ok" in response:
+            assert remove_backend(ruby, response["ok"]) == text
+            # Ruby reads the first of several documents.
+            assert "configdb" in next(iter(yaml.safe_load_all(response["ok"])))[":backends"]
+    assert remove_backend(ruby, text) == text

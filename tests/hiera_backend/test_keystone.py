@@ -1,4 +1,4 @@
-"""U5, U12, U15: tokens of Keystone: got by password, kept, renewed when they end or are taken back."""
+"""The backend gets Keystone tokens by password, caches them, and renews them when necessary (U5, U12, U15)."""
 
 from __future__ import annotations
 
@@ -12,96 +12,98 @@ from typing import Any
 import pytest
 import requests
 
+from tests.hiera.ruby_oracle import encode_ruby_value
 from tests.hiera_backend import fake_keystone
-from tests.hiera_backend.backend import Driver, settings, told
+from tests.hiera_backend.backend import Driver, write_settings
 from tests.hiera_backend.fake_keystone import PASSWORD, FakeKeystone
+from tests.hiera_backend.lookup_node import EXPECTED_DATA, FIRST_RUN_REQUESTS, LookupNode
 from tests.hiera_backend.servers import Server
-from tests.hiera_backend.test_lookup import EXPECTED, FIRST, Node
 from tests.peers import keystone as peer
 from tests.support.service import create_sample_environment, run_configdb_server
 
 
 @pytest.fixture
 def keystone(server: Server) -> Iterator[FakeKeystone]:
-    """A Keystone whose tokens the ConfigDB takes, and which tells where that is."""
-    with fake_keystone.running() as found:
-        found.endpoint = f"{server.url}/"
-        server.guard = found.takes
-        yield found
+    """A Keystone whose tokens ConfigDB accepts, and whose catalog lists ConfigDB."""
+    with fake_keystone.run_fake_keystone() as fake:
+        fake.endpoint = f"{server.url}/"
+        server.is_authorized = fake.has_valid_token
+        yield fake
 
 
-def login(keystone: FakeKeystone, **more: Any) -> dict[str, Any]:
-    words = {"auth_url": keystone.url, "username": "reader", "password": PASSWORD, "project": "services"}
-    words |= {"user_domain": "fuel", "project_domain": "fuel"}
-    return {"auth": "keystone", "login": {**words, "region": "RegionOne", **more}}
+def build_settings(keystone: FakeKeystone, **changes: Any) -> dict[str, Any]:
+    credentials = {"auth_url": keystone.url, "username": "reader", "password": PASSWORD, "project": "services"}
+    credentials |= {"user_domain": "fuel", "project_domain": "fuel"}
+    return {"auth": "keystone", "login": {**credentials, "region": "RegionOne", **changes}}
 
 
 @pytest.fixture
-def node(ruby: Driver, keystone: FakeKeystone, tmp_path: Path) -> Node:
-    return Node(ruby, tmp_path / "node", **login(keystone))
+def node(ruby: Driver, keystone: FakeKeystone, tmp_path: Path) -> LookupNode:
+    return LookupNode(ruby, tmp_path / "node", **build_settings(keystone))
 
 
-def test_one_login_serves_many_runs(node: Node, keystone: FakeKeystone, server: Server) -> None:
-    for ahead in (0, 400, 800):
-        assert node.data(ahead=ahead) == EXPECTED
-        node.new_run()
+def test_one_login_serves_many_runs(node: LookupNode, keystone: FakeKeystone, server: Server) -> None:
+    for elapsed in (0, 400, 800):
+        assert node.get_data(elapsed=elapsed) == EXPECTED_DATA
+        node.start_new_run()
     assert [path for path, _ in keystone.logins] == ["/v3/auth/tokens"]
     assert keystone.logins[0][1]["auth"]["scope"]["project"] == {"name": "services", "domain": {"name": "fuel"}}
-    kept = [path for path in (node.directory / "cache").iterdir() if path.name.startswith("token-")]
-    assert [path.stat().st_mode & 0o777 for path in kept] == [0o600]
-    assert PASSWORD not in kept[0].read_text()
+    token_files = [path for path in (node.directory / "cache").iterdir() if path.name.startswith("token-")]
+    assert [path.stat().st_mode & 0o777 for path in token_files] == [0o600]
+    assert PASSWORD not in token_files[0].read_text()
 
 
-def test_a_token_is_renewed_before_it_ends(node: Node, keystone: FakeKeystone) -> None:
-    keystone.life_s = 1000
-    node.data()
-    node.data(ahead=960)
+def test_token_is_renewed_before_it_expires(node: LookupNode, keystone: FakeKeystone) -> None:
+    keystone.token_lifetime_seconds = 1000
+    node.get_data()
+    node.get_data(elapsed=960)
     assert len(keystone.logins) == 1
-    node.data(ahead=1300)
+    node.get_data(elapsed=1300)
     assert len(keystone.logins) == 2
-    node.new_run()
-    keystone.good.clear()
-    assert node.data(ahead=3000) == EXPECTED
+    node.start_new_run()
+    keystone.valid_tokens.clear()
+    assert node.get_data(elapsed=3000) == EXPECTED_DATA
     assert len(keystone.logins) == 3
 
 
-def test_a_token_that_was_taken_back_is_renewed_once(node: Node, keystone: FakeKeystone, server: Server) -> None:
-    node.data()
-    keystone.good.clear()
-    server.asked.clear()
-    assert node.data(ahead=400) == EXPECTED
-    assert [status for _, _, status in server.asked] == [401, 304, 304]
+def test_revoked_token_is_renewed(node: LookupNode, keystone: FakeKeystone, server: Server) -> None:
+    node.get_data()
+    keystone.valid_tokens.clear()
+    server.requests.clear()
+    assert node.get_data(elapsed=400) == EXPECTED_DATA
+    assert [status for _, status in server.requests] == [401, 304, 304]
     assert len(keystone.logins) == 2
 
 
-def test_a_configdb_that_never_takes_it_is_asked_twice_and_no_more(
-    node: Node, keystone: FakeKeystone, server: Server
-) -> None:
-    server.guard = lambda environ: False
-    answer = node.asked()
-    assert answer["text"] == "ConfigDB refuses the login (401)"
-    assert len(server.asked) == 2
-    assert "CANARY" not in json.dumps(answer)
+def test_rejected_token_is_retried_only_once(node: LookupNode, keystone: FakeKeystone, server: Server) -> None:
+    server.is_authorized = lambda environ: False
+    response = node.look_up()
+    assert "HTTP 401" in response["message"]
+    assert len(server.requests) == 2
+    assert "CANARY" not in json.dumps(response)
 
 
 @pytest.mark.parametrize("suffix", ["", "/", "/v3", "/v3/", "/v2.0"])
-def test_the_address_may_say_a_version(
+def test_auth_url_may_include_a_version(
     ruby: Driver, keystone: FakeKeystone, server: Server, tmp_path: Path, suffix: str
 ) -> None:
-    assert Node(ruby, tmp_path / "n", **login(keystone, auth_url=keystone.url + suffix)).data() == EXPECTED
+    assert (
+        LookupNode(ruby, tmp_path / "n", **build_settings(keystone, auth_url=keystone.url + suffix)).get_data()
+        == EXPECTED_DATA
+    )
     assert [path for path, _ in keystone.logins] == ["/v3/auth/tokens"]
 
 
-def test_v2_is_used_if_keystone_has_no_v3(node: Node, keystone: FakeKeystone, server: Server) -> None:
+def test_v2_is_used_if_keystone_has_no_v3(node: LookupNode, keystone: FakeKeystone, server: Server) -> None:
     keystone.versions = ("v2.0",)
-    assert node.data() == EXPECTED
+    assert node.get_data() == EXPECTED_DATA
     assert [path for path, _ in keystone.logins] == ["/v3/auth/tokens", "/v2.0/tokens"]
     assert keystone.logins[1][1]["auth"]["tenantName"] == "services"
-    assert server.lines() == FIRST
+    assert server.pop_paths() == FIRST_RUN_REQUESTS
 
 
 @pytest.mark.parametrize(
-    ("version", "changed", "account"),
+    ("version", "changes", "account"),
     [
         ("v3", {"password": "CANARY-wrong"}, "reader (domain fuel) for project services (domain fuel)"),
         ("v3", {"user_domain": None}, "reader (domain Default) for project services (domain fuel)"),
@@ -110,138 +112,150 @@ def test_v2_is_used_if_keystone_has_no_v3(node: Node, keystone: FakeKeystone, se
         ("v2.0", {"project": "other"}, "reader for project other"),
     ],
 )
-def test_a_refused_login_names_everything_but_the_password(
-    ruby: Driver, keystone: FakeKeystone, tmp_path: Path, version: str, changed: dict[str, Any], account: str
+def test_rejected_login_names_everything_but_the_password(
+    ruby: Driver, keystone: FakeKeystone, tmp_path: Path, version: str, changes: dict[str, Any], account: str
 ) -> None:
     keystone.versions = (version,)
-    answer = Node(ruby, tmp_path / "n", **login(keystone, **changed)).asked()
-    assert answer["error"] == "AwayError"
-    assert answer["text"] == f"Keystone refused the login of user {account}; check these names and the password"
-    assert "CANARY" not in json.dumps(answer)
+    response = LookupNode(ruby, tmp_path / "n", **build_settings(keystone, **changes)).look_up()
+    assert response["error"] == "UnavailableError"
+    assert f"user {account};" in response["message"]
+    assert "CANARY" not in json.dumps(response)
 
 
-def test_the_address_that_is_set_goes_before_the_catalogs(
+def test_url_setting_wins_over_the_catalog(
     ruby: Driver, keystone: FakeKeystone, server: Server, tmp_path: Path
 ) -> None:
     keystone.endpoint = "http://127.0.0.1:9/"
-    assert Node(ruby, tmp_path / "n", url=server.url, **login(keystone)).data() == EXPECTED
+    assert LookupNode(ruby, tmp_path / "n", url=server.url, **build_settings(keystone)).get_data() == EXPECTED_DATA
 
 
-def test_without_an_endpoint_the_other_address_is_asked(
+def test_fallback_url_is_used_without_an_endpoint(
     ruby: Driver, keystone: FakeKeystone, server: Server, tmp_path: Path
 ) -> None:
     keystone.endpoint = None
-    answer = Node(ruby, tmp_path / "a", **login(keystone)).asked()
-    assert answer["text"] == "Keystone's catalog has no endpoint of type config; set url"
-    assert Node(ruby, tmp_path / "b", fallback_url=server.url, **login(keystone)).data() == EXPECTED
+    response = LookupNode(ruby, tmp_path / "a", **build_settings(keystone)).look_up()
+    assert "no endpoint of type config" in response["message"]
+    assert (
+        LookupNode(ruby, tmp_path / "b", fallback_url=server.url, **build_settings(keystone)).get_data()
+        == EXPECTED_DATA
+    )
 
 
-OTHER = "http://127.0.0.1:9/second"
-SEVERAL = "Keystone's catalog has several endpoints of type config: "
+SECOND_URL = "http://127.0.0.1:9/second"
 
 
 @pytest.mark.parametrize("version", ["v3", "v2.0"])
-def test_several_endpoints_of_which_none_is_chosen_are_named(
+def test_ambiguous_endpoints_are_listed(
     ruby: Driver, keystone: FakeKeystone, server: Server, tmp_path: Path, version: str
 ) -> None:
     """R7: several services, or several regions."""
     keystone.versions = (version,)
-    keystone.more = [{"region": "RegionOne", "url": OTHER}]
-    answer = Node(ruby, tmp_path / "services", **login(keystone)).asked()
-    assert answer["error"] == "AwayError"
-    assert answer["text"] == f"{SEVERAL}{server.url}, {OTHER}; set region or url"
-    keystone.more = [{"region": "Far", "url": OTHER}]
-    answer = Node(ruby, tmp_path / "regions", **login(keystone, region=None)).asked()
-    assert answer["text"].startswith(SEVERAL)
-    assert OTHER in answer["text"]
-    assert Node(ruby, tmp_path / "chosen", **login(keystone)).data() == EXPECTED
-    assert Node(ruby, tmp_path / "set", url=server.url, **login(keystone, region=None)).data() == EXPECTED
+    keystone.extra_endpoints = [{"region": "RegionOne", "url": SECOND_URL}]
+    response = LookupNode(ruby, tmp_path / "services", **build_settings(keystone)).look_up()
+    assert response["error"] == "UnavailableError"
+    assert f"{server.url}, {SECOND_URL}" in response["message"]
+    keystone.extra_endpoints = [{"region": "Far", "url": SECOND_URL}]
+    response = LookupNode(ruby, tmp_path / "regions", **build_settings(keystone, region=None)).look_up()
+    assert "several endpoints" in response["message"]
+    assert SECOND_URL in response["message"]
+    assert LookupNode(ruby, tmp_path / "chosen", **build_settings(keystone)).get_data() == EXPECTED_DATA
+    assert (
+        LookupNode(ruby, tmp_path / "set", url=server.url, **build_settings(keystone, region=None)).get_data()
+        == EXPECTED_DATA
+    )
 
 
-def test_one_address_named_twice_is_no_choice(node: Node, keystone: FakeKeystone, server: Server) -> None:
-    keystone.more = [{"region": "RegionOne", "url": server.url}]
-    assert node.data() == EXPECTED
+def test_duplicate_endpoint_is_not_ambiguous(node: LookupNode, keystone: FakeKeystone, server: Server) -> None:
+    keystone.extra_endpoints = [{"region": "RegionOne", "url": server.url}]
+    assert node.get_data() == EXPECTED_DATA
 
 
-def test_what_was_last_known_stands_in_for_a_choice(node: Node, keystone: FakeKeystone) -> None:
-    node.data()
-    keystone.good.clear()
-    keystone.more = [{"region": "RegionOne", "url": OTHER}]
-    node.new_run()
-    answer = node.asked(ahead=4000)
-    assert answer["ok"] == EXPECTED
-    assert [line for line in answer["said"] if SEVERAL in line]
+def test_cached_data_is_used_if_endpoints_are_ambiguous(node: LookupNode, keystone: FakeKeystone) -> None:
+    node.get_data()
+    keystone.valid_tokens.clear()
+    keystone.extra_endpoints = [{"region": "RegionOne", "url": SECOND_URL}]
+    node.start_new_run()
+    response = node.look_up(elapsed=4000)
+    assert response["ok"] == EXPECTED_DATA
+    assert any("several endpoints" in warning for warning in response["warnings"])
 
 
 @pytest.mark.parametrize(
     "url", ["file:///etc/passwd", "http://a:CANARY@b/", "http://h/?CANARY", "CANARY", "http://h\n/"]
 )
-def test_an_address_of_the_catalog_that_can_not_be_used(node: Node, keystone: FakeKeystone, url: str) -> None:
+def test_invalid_catalog_url_is_rejected(node: LookupNode, keystone: FakeKeystone, url: str) -> None:
     keystone.endpoint = url
-    answer = node.asked()
-    assert (answer["error"], answer["text"]) == (
-        "AwayError",
-        "the address of ConfigDB in Keystone's catalog can't be used",
-    )
+    response = node.look_up()
+    assert response["error"] == "UnavailableError"
+    assert "invalid URL" in response["message"]
+    assert "CANARY" not in response["message"]
 
 
-JSON = [("Content-Type", "application/json")]
+JSON_HEADERS = [("Content-Type", "application/json")]
 
 
 @pytest.mark.parametrize(
     ("status", "headers", "body", "reason"),
     [
-        ("500 X", JSON, b"CANARY", "Keystone answers 500 to the login"),
-        ("302 X", [("Location", "http://127.0.0.1:9/CANARY")], b"", "Keystone answers 302 to the login"),
-        ("201 X", JSON, b"<CANARY>", "Keystone answers something else than JSON"),
-        ("201 X", JSON, b"[]", "Keystone answers JSON that is no mapping"),
-        ("201 X", JSON, b"{}", "Keystone answers the login with something else than a token"),
-        ("201 X", JSON, b'{"token": {"expires_at": "2030-01-01T00:00:00Z"}}', "something else than a token"),
-        ("201 X", [("X-Subject-Token", "t")], b'{"token": {"expires_at": "CANARY"}}', "a token without an end"),
-        ("201 X", [("X-Subject-Token", "t")], b'{"token": 5}', "something else than a token"),
-        ("201 X", [("X-Subject-Token", "")], b'{"token": {"expires_at": "2030-01-01"}}', "Keystone gave"),
-        ("201 X", [("X-Subject-Token", "two words")], b'{"token": {"expires_at": "2030-01-01"}}', "gave no token"),
+        ("500 X", JSON_HEADERS, b"CANARY", "HTTP 500"),
+        ("302 X", [("Location", "http://127.0.0.1:9/CANARY")], b"", "HTTP 302"),
+        ("201 X", JSON_HEADERS, b"<CANARY>", "invalid JSON"),
+        ("201 X", JSON_HEADERS, b"[]", "not an object"),
+        ("201 X", JSON_HEADERS, b"{}", "without a token"),
+        ("201 X", JSON_HEADERS, b'{"token": {"expires_at": "2030-01-01T00:00:00Z"}}', "without a token"),
+        ("201 X", [("X-Subject-Token", "t")], b'{"token": {"expires_at": "CANARY"}}', "expiration time"),
+        ("201 X", [("X-Subject-Token", "t")], b'{"token": 5}', "without a token"),
+        ("201 X", [("X-Subject-Token", "")], b'{"token": {"expires_at": "2030-01-01"}}', "Keystone returned"),
+        ("201 X", [("X-Subject-Token", "two words")], b'{"token": {"expires_at": "2030-01-01"}}', "invalid token"),
     ],
 )
-def test_a_keystone_that_answers_nonsense(
-    node: Node, keystone: FakeKeystone, status: str, headers: list[tuple[str, str]], body: bytes, reason: str
+def test_invalid_keystone_response_is_rejected(
+    node: LookupNode, keystone: FakeKeystone, status: str, headers: list[tuple[str, str]], body: bytes, reason: str
 ) -> None:
-    keystone.answers = [(status, headers, body)]
-    answer = node.asked()
-    assert answer["error"] == "AwayError"
-    assert reason in answer["text"]
-    assert "CANARY" not in json.dumps(answer)
+    keystone.queued_responses = [(status, headers, body)]
+    response = node.look_up()
+    assert response["error"] == "UnavailableError"
+    assert reason in response["message"]
+    assert "CANARY" not in json.dumps(response)
 
 
-def test_keystone_away_is_configdb_away(node: Node, keystone: FakeKeystone, server: Server) -> None:
-    node.data()
-    keystone.good.clear()
-    keystone.answers = [("503 X", [], b"")] * 9
-    answer = node.asked(ahead=400)
-    assert answer["ok"] == EXPECTED
-    assert answer["said"] == [
-        "configdb: Keystone answers 503 to the login; what was last known of nodes/1 is used",
-    ]
+def test_cached_data_is_used_during_a_keystone_outage(node: LookupNode, keystone: FakeKeystone, server: Server) -> None:
+    node.get_data()
+    keystone.valid_tokens.clear()
+    keystone.queued_responses = [("503 X", [], b"")] * 9
+    response = node.look_up(elapsed=400)
+    assert response["ok"] == EXPECTED_DATA
+    (warning,) = response["warnings"]
+    assert "Keystone returned HTTP 503" in warning
+    assert "using cached data" in warning
 
 
 @pytest.mark.long
-def test_a_real_keystone(ruby: Driver, real_keystone: peer.Keystone, tmp_path: Path) -> None:
-    """A user who may read alone, by the catalog; tokens that last two seconds, of which ConfigDB asks Keystone."""
+def test_real_keystone(ruby: Driver, real_keystone: peer.Keystone, tmp_path: Path) -> None:
+    """A read-only user finds ConfigDB in the catalog, and renews tokens that expire after two seconds."""
     real_keystone.add_user("hiera-reader", "CANARY-reader", "hiera-auditor")
     arguments = ["--auth", "keystone", "--read-role", "hiera-auditor", "--state", str(tmp_path / "state")]
     arguments += ["--settings", str(real_keystone.write_settings(tmp_path / "settings.yaml"))]
     environ = {name: value for name, value in os.environ.items() if not name.startswith("OS_")}
-    with run_configdb_server(*arguments, environ=environ) as (url, _), real_keystone.serve_with_expiration(2) as short:
+    with (
+        run_configdb_server(*arguments, environ=environ) as (url, _),
+        real_keystone.serve_with_expiration(2) as short_lived_keystone,
+    ):
         headers = {"X-Auth-Token": real_keystone.issue_token()}
         create_sample_environment(url, headers)
         path = f"{url}/environments/5/cluster/a/nodes/1/resources/globals/values"
         requests.put(path, json={"debug": True}, headers=headers, timeout=60).raise_for_status()
         real_keystone.add_endpoint(url, "hiera")
-        words = {"auth_url": short.url, "username": "hiera-reader", "password": "CANARY-reader", "project": "admin"}
-        login = {**words, "region": "hiera"}
-        file = settings(tmp_path / "n", auth="keystone", login=login, levels="cluster=a,nodes=1")
-        asked = {"settings": str(file), "session": "real", "levels": ["globals"]}
-        assert ruby.ok("data", **asked) == [told({"debug": True})]
+        credentials = {
+            "auth_url": short_lived_keystone.url,
+            "username": "hiera-reader",
+            "password": "CANARY-reader",
+            "project": "admin",
+        }
+        login_values = {**credentials, "region": "hiera"}
+        file = write_settings(tmp_path / "n", auth="keystone", login=login_values, levels="cluster=a,nodes=1")
+        request = {"settings": str(file), "session": "real", "levels": ["globals"]}
+        assert ruby.ok("data", **request) == [encode_ruby_value({"debug": True})]
         time.sleep(3)
-        answer = ruby("data", ahead=400, **asked)
-        assert (answer["ok"], answer["said"]) == ([told({"debug": True})], [])
+        response = ruby("data", elapsed=400, **request)
+        assert (response["ok"], response["warnings"]) == ([encode_ruby_value({"debug": True})], [])

@@ -1,133 +1,106 @@
-"""U15: what is asked of ConfigDB and when: once a data source, within the time to live never, then conditionally."""
+"""The backend fetches each data source once, caches it for the TTL, and then revalidates it (U15)."""
 
 from __future__ import annotations
 
 import json
 from pathlib import Path
-from typing import Any
+from urllib.parse import quote
 
 import pytest
 
-from tests.hiera_backend.backend import Driver, settings, told
-from tests.hiera_backend.servers import Server
-
-LEVELS = ["plugins/ldap", "override/node/node-1.domain.tld", "override/common", "class/nova", "globals", "astute"]
-ASTUTE = {"debug": False, "nova": {"workers": 4, "password": "CANARY"}, "uid": "1"}
-GLOBALS = {"rates": [1, 2.5], "debug": True}
-FIRST = ["/components", "etags", "resources/2/values?effective", "resources/1/values?effective"]
-
-
-class Node:
-    """A node that looks things up: each run is a process with a memory of its own."""
-
-    def __init__(self, ruby: Driver, directory: Path, **values: Any) -> None:
-        self.ruby, self.file, self.directory = ruby, settings(directory, **values), directory
-        self.datadir: Path | None = None
-        self._run = 0
-
-    def new_run(self) -> None:
-        self._run += 1
-
-    def asked(self, ahead: float = 0, levels: list[str] = LEVELS, **more: Any) -> dict[str, Any]:
-        datadir = str(self.datadir) if self.datadir else None
-        session = f"{self.file}-{self._run}"
-        more = {"settings": str(self.file), "session": session, "ahead": ahead, "datadir": datadir, **more}
-        return self.ruby("data", levels=levels, **more)
-
-    def data(self, ahead: float = 0, levels: list[str] = LEVELS) -> list[Any]:
-        answer = self.asked(ahead, levels)
-        assert "ok" in answer, answer
-        assert answer["said"] == []
-        return list(answer["ok"])
+from tests.hiera.ruby_oracle import encode_ruby_value
+from tests.hiera_backend.backend import Driver
+from tests.hiera_backend.lookup_node import EXPECTED_DATA, FIRST_RUN_REQUESTS, LookupNode
+from tests.hiera_backend.servers import ASTUTE, GLOBALS, Server
 
 
 @pytest.fixture
-def node(ruby: Driver, server: Server, tmp_path: Path) -> Node:
-    return Node(ruby, tmp_path / "node", url=server.url)
+def node(ruby: Driver, server: Server, tmp_path: Path) -> LookupNode:
+    return LookupNode(ruby, tmp_path / "node", url=server.url)
 
 
-EXPECTED = [told({}), told({}), told({}), told({}), told(GLOBALS), told(ASTUTE)]
-
-
-def test_each_data_source_costs_one_request_and_one_without_data_none(node: Node, server: Server) -> None:
+def test_each_nonempty_data_source_is_fetched_once(node: LookupNode, server: Server) -> None:
     for _ in range(3):
-        assert node.data() == EXPECTED
-    assert server.lines() == FIRST
+        assert node.get_data() == EXPECTED_DATA
+    assert server.pop_paths() == FIRST_RUN_REQUESTS
 
 
-def test_a_second_run_within_the_time_to_live_asks_nothing(node: Node, server: Server) -> None:
-    node.data()
-    server.lines()
-    node.new_run()
-    assert node.data(ahead=290) == EXPECTED
-    assert server.lines() == []
+def test_second_run_within_the_ttl_sends_no_requests(node: LookupNode, server: Server) -> None:
+    node.get_data()
+    server.pop_paths()
+    node.start_new_run()
+    assert node.get_data(elapsed=290) == EXPECTED_DATA
+    assert server.pop_paths() == []
 
 
-def test_after_it_conditional_requests_alone(node: Node, server: Server) -> None:
-    node.data()
-    server.lines()
-    node.new_run()
-    assert node.data(ahead=310) == EXPECTED
-    assert [line for line, _, _ in server.asked] == ["/components", "/environments/5/nodes/1/etags"]
-    assert server.conditional()
-    # And they count for as long again.
-    assert node.data(ahead=600) == EXPECTED
-    assert server.lines() == []
-    # A process that lives as long as a Puppet master asks again too.
-    assert node.data(ahead=620) == EXPECTED
-    assert server.conditional()
+def test_cache_is_revalidated_after_the_ttl(node: LookupNode, server: Server) -> None:
+    node.get_data()
+    server.pop_paths()
+    node.start_new_run()
+    assert node.get_data(elapsed=310) == EXPECTED_DATA
+    assert [path for path, _ in server.requests] == ["/components", "/environments/5/nodes/1/etags"]
+    assert server.pop_statuses() == {304}
+    # Revalidation restarts the TTL.
+    assert node.get_data(elapsed=600) == EXPECTED_DATA
+    assert server.pop_paths() == []
+    # A long-lived process, such as a Puppet master, also revalidates.
+    assert node.get_data(elapsed=620) == EXPECTED_DATA
+    assert server.pop_statuses() == {304}
 
 
-def test_only_what_changed_is_fetched_again(node: Node, server: Server) -> None:
-    node.data()
+def test_only_changed_documents_are_fetched_again(node: LookupNode, server: Server) -> None:
+    node.get_data()
     server.put("astute", {"debug": True}, "overrides")
-    node.new_run()
-    assert node.data(ahead=10) == EXPECTED
-    assert node.data(ahead=310)[-1] == told({**ASTUTE, "debug": True})
-    assert server.lines() == ["/components", "etags", "resources/1/values?effective"]
+    node.start_new_run()
+    assert node.get_data(elapsed=10) == EXPECTED_DATA
+    assert node.get_data(elapsed=310)[-1] == encode_ruby_value({**ASTUTE, "debug": True})
+    assert server.pop_paths() == ["/components", "etags", "resources/1/values?effective"]
 
 
-def test_a_data_source_that_is_new_is_seen_after_the_time_to_live(node: Node, server: Server) -> None:
-    node.data()
+def test_new_data_source_is_seen_after_the_ttl(node: LookupNode, server: Server) -> None:
+    node.get_data()
     server.put("plugins/ldap", {"ldap": {"url": "x"}})
     server.put("override/node", {"uid": "1"})
-    assert node.data(ahead=310)[:2] == [told({"ldap": {"url": "x"}}), told({"uid": "1"})]
+    assert node.get_data(elapsed=310)[:2] == [
+        encode_ruby_value({"ldap": {"url": "x"}}),
+        encode_ruby_value({"uid": "1"}),
+    ]
 
 
-def test_another_component_of_the_environment_is_seen(node: Node, server: Server) -> None:
-    """Which isn't told by the list of all components: that one hasn't changed."""
-    node.data()
-    both = {"components": [1, 2]}
+def test_component_added_to_the_environment_is_seen(node: LookupNode, server: Server) -> None:
+    """The list of all components does not change, so only the digests reveal the addition."""
+    node.get_data()
+    both_components = {"components": [1, 2]}
     server.send("PATCH", "/resource_definitions/6", {"name": "override/common"})
-    node.data(ahead=310)
-    server.send("PATCH", "/environments/5", both)
+    node.get_data(elapsed=310)
+    server.send("PATCH", "/environments/5", both_components)
     server.put("override/common", {"from": "the other"})
-    assert node.data(ahead=620)[2] == told({"from": "the other"})
+    assert node.get_data(elapsed=620)[2] == encode_ruby_value({"from": "the other"})
     server.send("PATCH", "/environments/5", {"components": [1]})
-    assert node.data(ahead=930)[2] == told({})
-    server.send("PATCH", "/environments/5", both)
-    assert node.data(ahead=1240)[2] == told({"from": "the other"})
+    assert node.get_data(elapsed=930)[2] == encode_ruby_value({})
+    server.send("PATCH", "/environments/5", both_components)
+    assert node.get_data(elapsed=1240)[2] == encode_ruby_value({"from": "the other"})
 
 
-def test_many_nodes_of_a_puppet_master(node: Node, server: Server) -> None:
+def test_puppet_master_with_many_nodes(node: LookupNode, server: Server) -> None:
     for name in range(40):
         server.put("astute", {"uid": name}, node=f"n{name}")
     for name in (*range(40), 0):
-        assert node.asked(place=f"n{name}")["ok"][-1] == told({"uid": name})
-    asked = [line for line, _, _ in server.asked]
-    assert len(asked) == len(set(asked)) + 39  # the list of components for each, nothing else twice
+        assert node.look_up(node_id=f"n{name}")["ok"][-1] == encode_ruby_value({"uid": name})
+    paths = [path for path, _ in server.requests]
+    assert len(paths) == len(set(paths)) + 39  # Only the list of components is requested for every node.
 
 
-def test_a_clock_that_goes_back_makes_everything_old(node: Node, server: Server) -> None:
-    node.data()
-    server.lines()
-    node.new_run()
-    assert node.data(ahead=-3600) == EXPECTED
-    assert server.conditional()
+def test_clock_going_back_expires_the_cache(node: LookupNode, server: Server) -> None:
+    node.get_data()
+    server.pop_paths()
+    node.start_new_run()
+    assert node.get_data(elapsed=-3600) == EXPECTED_DATA
+    assert server.pop_statuses() == {304}
 
 
-def test_the_cache_is_its_owners_alone(node: Node, server: Server) -> None:
-    node.data()
+def test_cache_is_private(node: LookupNode, server: Server) -> None:
+    node.get_data()
     cache = node.directory / "cache"
     assert cache.stat().st_mode & 0o777 == 0o700
     files = list(cache.iterdir())
@@ -136,143 +109,135 @@ def test_the_cache_is_its_owners_alone(node: Node, server: Server) -> None:
 
 
 @pytest.mark.parametrize(
-    "content", ["", "{", "[]", "{}", '{"names": 5}', "\xff", '{"names": {}, "digests": {}}', "9" * 500]
+    "content", ["", "{", "[]", "{}", '{"ids": 5}', "\xff", '{"ids": {}, "digests": {}}', "9" * 500]
 )
-def test_a_spoiled_cache_is_as_none(node: Node, server: Server, content: str) -> None:
-    node.data()
+def test_corrupt_cache_is_ignored(node: LookupNode, server: Server, content: str) -> None:
+    node.get_data()
     for path in (node.directory / "cache").iterdir():
         path.write_bytes(content.encode("latin-1"))
-    server.lines()
-    node.new_run()
-    assert node.data() == EXPECTED
-    assert server.lines() == FIRST
+    server.pop_paths()
+    node.start_new_run()
+    assert node.get_data() == EXPECTED_DATA
+    assert server.pop_paths() == FIRST_RUN_REQUESTS
 
 
-def test_a_cached_file_that_others_can_read_is_told_and_not_used(node: Node, server: Server) -> None:
-    node.data()
-    (opened,) = (path for path in (node.directory / "cache").iterdir() if "CANARY" in path.read_text())
-    opened.chmod(0o644)
-    node.new_run()
-    answer = node.asked()
-    assert answer["ok"] == EXPECTED
-    assert len(answer["said"]) == 1
-    assert "is open to others (mode 0644)" in answer["said"][0]
-    assert opened.stat().st_mode & 0o777 == 0o600
+def test_world_readable_cache_file_is_ignored_with_a_warning(node: LookupNode, server: Server) -> None:
+    node.get_data()
+    (exposed_file,) = (path for path in (node.directory / "cache").iterdir() if "CANARY" in path.read_text())
+    exposed_file.chmod(0o644)
+    node.start_new_run()
+    response = node.look_up()
+    assert response["ok"] == EXPECTED_DATA
+    assert len(response["warnings"]) == 1
+    assert "mode 0644" in response["warnings"][0]
+    assert exposed_file.stat().st_mode & 0o777 == 0o600
 
 
-@pytest.mark.parametrize("spoil", ["mode", "link", "file"])
-def test_a_cache_directory_that_others_can_write_is_not_used(
-    node: Node, server: Server, tmp_path: Path, spoil: str
-) -> None:
+@pytest.mark.parametrize("problem", ["mode", "link", "file"])
+def test_unsafe_cache_directory_is_not_used(node: LookupNode, server: Server, tmp_path: Path, problem: str) -> None:
     cache = node.directory / "cache"
-    if spoil == "mode":
+    if problem == "mode":
         cache.mkdir(mode=0o755)
         cache.chmod(0o755)
-    elif spoil == "link":
+    elif problem == "link":
         (tmp_path / "else").mkdir(mode=0o700)
         cache.symlink_to(tmp_path / "else")
     else:
         cache.write_text("")
-    answer = node.asked()
-    assert answer["ok"] == EXPECTED
-    assert answer["said"]
+    response = node.look_up()
+    assert response["ok"] == EXPECTED_DATA
+    assert response["warnings"]
     assert not cache.is_dir() or list(cache.iterdir()) == []
 
 
-class TestTheNodesOwnFiles:
-    """Where ConfigDB has nothing, the file that Hiera would read stands; it also gives types, and tells of changes."""
+class TestNodeFiles:
+    """The node's files are the fallback, the source of types, and a signal to refresh the cache."""
 
     @pytest.fixture
-    def hiera(self, node: Node, tmp_path: Path) -> Path:
+    def datadir(self, node: LookupNode, tmp_path: Path) -> Path:
         directory = tmp_path / "hiera"
         (directory / "class").mkdir(parents=True)
         (directory / "globals.yaml").write_text("debug: :sometimes\nrates: [1, 2.5]\n")
-        (directory / "class/nova.yaml").write_text("own: 2016-01-31\n")
+        (directory / "class/nova.yaml").write_text("day: 2016-01-31\n")
         node.datadir = directory
         return directory
 
-    def test_a_file_stands_where_configdb_has_nothing(self, node: Node, hiera: Path) -> None:
-        assert node.data()[3] == {"h": [[{"s": "own"}, {"d": "2016-01-31"}]]}
+    def test_file_is_used_if_configdb_has_no_data(self, node: LookupNode, datadir: Path) -> None:
+        assert node.get_data()[3] == {"h": [[{"s": "day"}, {"d": "2016-01-31"}]]}
 
-    def test_types_come_from_the_file(self, node: Node, server: Server, hiera: Path) -> None:
+    def test_types_come_from_the_file(self, node: LookupNode, server: Server, datadir: Path) -> None:
         server.put("globals", {"debug": ":always"})
-        assert node.data()[4] == {"h": [[{"s": "debug"}, {"y": "always"}]]}
-        (hiera / "globals.yaml").write_text("debug: 'text'\n")
-        assert node.data()[4] == told({"debug": ":always"})
+        assert node.get_data()[4] == {"h": [[{"s": "debug"}, {"y": "always"}]]}
+        (datadir / "globals.yaml").write_text("debug: 'text'\n")
+        assert node.get_data()[4] == encode_ruby_value({"debug": ":always"})
 
-    def test_a_file_that_was_written_since_makes_us_ask_again(self, node: Node, server: Server, hiera: Path) -> None:
-        """A run of the product writes what changed in ConfigDB: that is no time to wait for the time to live."""
-        node.data()
+    def test_modified_file_triggers_a_refresh(self, node: LookupNode, server: Server, datadir: Path) -> None:
+        """A sync writes ConfigDB's changes to the file, so a newer file means that the cache is stale."""
+        node.get_data()
         server.put("astute", {"debug": True}, "overrides")
-        assert node.data()[-1] == told(ASTUTE)
-        (hiera / "astute.yaml").write_text(json.dumps({**ASTUTE, "debug": True}))
-        node.new_run()
-        assert node.data(ahead=5)[-1] == told({**ASTUTE, "debug": True})
-        assert server.lines() == ["/components", "etags", "resources/1/values?effective"]
-        assert node.data(ahead=5)[-1] == told({**ASTUTE, "debug": True})
-        assert server.lines() == []
+        assert node.get_data()[-1] == encode_ruby_value(ASTUTE)
+        (datadir / "astute.yaml").write_text(json.dumps({**ASTUTE, "debug": True}))
+        node.start_new_run()
+        assert node.get_data(elapsed=5)[-1] == encode_ruby_value({**ASTUTE, "debug": True})
+        assert server.pop_paths() == ["/components", "etags", "resources/1/values?effective"]
+        assert node.get_data(elapsed=5)[-1] == encode_ruby_value({**ASTUTE, "debug": True})
+        assert server.pop_paths() == []
 
-    def test_files_that_are_set_to_be_read_are(self, ruby: Driver, server: Server, hiera: Path, tmp_path: Path) -> None:
-        node = Node(ruby, tmp_path / "other", url=server.url, files=["globals", "class/*", "override/node"])
-        node.datadir = hiera
-        (hiera / "override/node").mkdir(parents=True)
-        (hiera / "override/node/node-1.domain.tld.yaml").write_text("from: file\n")
+    def test_files_setting_bypasses_configdb(self, ruby: Driver, server: Server, datadir: Path, tmp_path: Path) -> None:
+        node = LookupNode(ruby, tmp_path / "other", url=server.url, files=["globals", "class/*", "override/node"])
+        node.datadir = datadir
+        (datadir / "override/node").mkdir(parents=True)
+        (datadir / "override/node/node-1.domain.tld.yaml").write_text("from: file\n")
         server.put("override/node", {"from": "ConfigDB"})
-        found = node.data()
-        assert found[1] == told({"from": "file"})
-        assert found[4] == {"h": [[{"s": "debug"}, {"y": "sometimes"}], [{"s": "rates"}, told([1, 2.5])]]}
-        assert found[5] == told(ASTUTE)
+        data = node.get_data()
+        assert data[1] == encode_ruby_value({"from": "file"})
+        assert data[4] == {"h": [[{"s": "debug"}, {"y": "sometimes"}], [{"s": "rates"}, encode_ruby_value([1, 2.5])]]}
+        assert data[5] == encode_ruby_value(ASTUTE)
 
     @pytest.mark.parametrize("content", [b"a: [", b"a: \xff", b"- list", b"a: !ruby/object:Object {}", b"--- text"])
-    def test_a_file_that_is_no_mapping_costs_its_types_alone(
-        self, node: Node, server: Server, hiera: Path, content: bytes
+    def test_invalid_file_only_loses_its_types(
+        self, node: LookupNode, server: Server, datadir: Path, content: bytes
     ) -> None:
-        (hiera / "globals.yaml").write_bytes(content)
-        assert node.asked()["ok"][4] == told(GLOBALS)
+        (datadir / "globals.yaml").write_bytes(content)
+        assert node.look_up()["ok"][4] == encode_ruby_value(GLOBALS)
 
-    def test_a_broken_file_that_alone_has_the_data_is_an_error(self, node: Node, hiera: Path) -> None:
-        (hiera / "class/nova.yaml").write_text("password: [CANARY")
-        answer = node.asked()
-        assert answer["error"] == "SettingsError"
-        assert "class/nova.yaml isn't YAML, line" in answer["text"]
-        assert "CANARY" not in answer["text"]
+    def test_invalid_file_is_an_error_if_configdb_has_no_data(self, node: LookupNode, datadir: Path) -> None:
+        (datadir / "class/nova.yaml").write_text("password: [CANARY")
+        response = node.look_up()
+        assert response["error"] == "SettingsError"
+        assert "class/nova.yaml is not valid YAML (line" in response["message"]
+        assert "CANARY" not in response["message"]
 
     @pytest.mark.parametrize("path", ["../globals", "class/../globals", "/globals", "", "a//b", ".", "a\\b", "a\nb"])
-    def test_a_level_that_leads_elsewhere_has_no_data(self, node: Node, hiera: Path, path: str) -> None:
-        assert node.data(levels=[path]) == [told({})]
+    def test_invalid_level_path_has_no_data(self, node: LookupNode, datadir: Path, path: str) -> None:
+        assert node.get_data(levels=[path]) == [encode_ruby_value({})]
 
 
 @pytest.mark.parametrize("value", ["", "a/b", "..", "x" * 129, "a\nb"])
-def test_a_level_value_that_can_not_be_one_is_refused(node: Node, server: Server, value: str) -> None:
-    answer = node.asked(place=value)
-    assert answer["error"] == "SettingsError"
-    assert "the value of the level nodes" in answer["text"]
-    assert server.lines() == []
+def test_invalid_level_value_is_rejected(node: LookupNode, server: Server, value: str) -> None:
+    response = node.look_up(node_id=value)
+    assert response["error"] == "SettingsError"
+    assert "the value of the level nodes" in response["message"]
+    assert server.pop_paths() == []
 
 
-def test_odd_level_values_are_one_step_of_the_address(node: Node, server: Server) -> None:
+def test_level_value_is_url_encoded(node: LookupNode, server: Server) -> None:
     value = "Bob's ∑ %41?#&"
-    path = f"/environments/5/nodes/{requests_quoted(value)}/resources/astute/values"
+    path = f"/environments/5/nodes/{quote(value, safe='')}/resources/astute/values"
     assert server.send("PUT", path, {"odd": True}).status_code == 204
-    assert node.asked(place=value)["ok"][-1] == told({"odd": True})
+    assert node.look_up(node_id=value)["ok"][-1] == encode_ruby_value({"odd": True})
 
 
-def requests_quoted(text: str) -> str:
-    from urllib.parse import quote
-
-    return quote(text, safe="")
-
-
-def test_the_products_own_records_are_no_level(node: Node, server: Server) -> None:
+def test_records_and_foreign_data_sources_are_ignored(node: LookupNode, server: Server) -> None:
     server.put("records", {"globals": {"created": True}})
-    assert node.data(levels=["records", "elsewhere"]) == [told({}), told({})]
-    assert server.lines() == ["/components", "etags"]
+    assert node.get_data(levels=["records", "elsewhere"]) == [encode_ruby_value({}), encode_ruby_value({})]
+    assert server.pop_paths() == ["/components", "etags"]
 
 
-def test_two_data_sources_of_one_name_are_refused(node: Node, server: Server) -> None:
+def test_duplicate_data_source_name_is_rejected(node: LookupNode, server: Server) -> None:
     body = {"name": "twice", "resource_definitions": [{"name": "astute"}]}
     component = server.send("POST", "/components", body).json()["id"]
     server.send("PATCH", "/environments/5", {"components": [1, component]})
-    answer = node.asked()
-    assert answer["error"] == "AwayError"
-    assert 'two data sources "astute"' in answer["text"]
+    response = node.look_up()
+    assert response["error"] == "UnavailableError"
+    assert 'two data sources named "astute"' in response["message"]

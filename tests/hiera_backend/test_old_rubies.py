@@ -11,7 +11,7 @@ import pytest
 
 from configdb_sync.hiera import dumper
 from configdb_sync.nodes.hiera_backend import build_removal_program
-from tests.hiera_backend.backend import HERE, LIBRARY, LIMIT_S, ROOT, Driver, run_ruby, settings
+from tests.hiera_backend.backend import LIBRARY, ROOT, SCRIPTS_DIR, TIMEOUT_SECONDS, Driver, run_ruby, write_settings
 from tests.hiera_backend.fuel_node import SCRIPT
 from tests.hiera_backend.node_ruby import build_node_environ
 from tests.hiera_backend.servers import Server
@@ -26,7 +26,7 @@ NEWER_NAMES = re.compile(
 
 @pytest.fixture
 def sources(tmp_path: Path) -> list[Path]:
-    """All Ruby that reaches a node: the plugin's files, and the program that ``hiera-backend remove`` sends."""
+    """All Ruby that runs on nodes: the plugin's files, and the program that ``admin hiera-backend remove`` sends."""
     (tmp_path / "sent.rb").write_bytes(build_removal_program(ROOT))
     return [SCRIPT, tmp_path / "sent.rb", *(ROOT / "deployment_scripts").rglob("*.rb")]
 
@@ -35,7 +35,9 @@ def parse_as_ruby_1_9(*paths: Path) -> tuple[str, str]:
     """Return the syntax trees and the errors. The parser prints both to standard output, and exits with 0."""
     if shutil.which("ruby-parse") is None:
         pytest.skip("ruby-parse is not installed here")
-    result = subprocess.run(["ruby-parse", "--19", *paths], capture_output=True, text=True, check=True, timeout=LIMIT_S)
+    result = subprocess.run(
+        ["ruby-parse", "--19", *paths], capture_output=True, text=True, check=True, timeout=TIMEOUT_SECONDS
+    )
     return result.stdout, "".join(re.findall(r"^/.*: (?:error|fatal): .*\n", result.stdout, re.MULTILINE))
 
 
@@ -60,17 +62,17 @@ def test_the_check_detects_newer_ruby(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("text", ["a: [!ruby/object:Object {}]", "!ruby/class File: 1", "a: !str:File x"])
-def test_ruby_objects_in_yaml_are_refused(ruby: Driver, text: str) -> None:
+def test_ruby_objects_in_yaml_are_rejected(ruby: Driver, text: str) -> None:
     assert ruby("parse", yaml=text)["error"] == "UnreadableError"
 
 
-def test_as_hiera_1_calls_it_inside_puppet_3(server: Server, tmp_path: Path) -> None:
+def test_backend_works_with_hiera_1_inside_puppet_3(server: Server, tmp_path: Path) -> None:
     (tmp_path / "hiera").mkdir()
-    (tmp_path / "hiera/class.yaml").write_text("own: yes\nnova: {workers: 1, own: 2}\n")
-    file = settings(tmp_path, url=server.url, levels="nodes=%{uid}")
-    asked = {"settings": str(file), "levels": ["class", "globals", "astute"], "datadir": str(tmp_path / "hiera")}
-    found = run_ruby(HERE / "hiera1.rb", asked, "-I", str(LIBRARY), **build_node_environ())
-    assert found == {
+    (tmp_path / "hiera/class.yaml").write_text("local: yes\nnova: {workers: 1, own: 2}\n")
+    file = write_settings(tmp_path, url=server.url, levels="nodes=%{uid}")
+    request = {"settings": str(file), "levels": ["class", "globals", "astute"], "datadir": str(tmp_path / "hiera")}
+    values = run_ruby(SCRIPTS_DIR / "hiera1.rb", request, "-I", str(LIBRARY), **build_node_environ())
+    assert values == {
         "debug": True,
         "all": [[1, 2.5]],
         "nova": {"workers": 1, "own": 2, "password": "CANARY"},

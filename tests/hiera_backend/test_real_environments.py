@@ -1,6 +1,6 @@
-"""U15: for every key of the real environments Hiera gives what the files give, type for type, merged too.
+"""For every key of the real environments, the backend gives the same value and type as the files (U15).
 
-By Hiera 3 and by Puppet's Hiera 5; from the product's own server and from tuning-box 0.1.0.
+The tests cover Hiera 3 and Hiera 5, with the embedded server and with tuning-box 0.1.0.
 """
 
 from __future__ import annotations
@@ -11,8 +11,8 @@ from typing import Any
 
 import pytest
 
-from tests.hiera_backend.backend import lookups3, lookups5, require
-from tests.hiera_backend.real import RealNode, nodes_of
+from tests.hiera_backend.backend import require_programs, run_hiera3, run_hiera5
+from tests.hiera_backend.real_nodes import RealNode, iter_real_nodes
 from tests.support import fixtures
 from tests.support.product import create_product
 from tests.support.service import run_configdb_server
@@ -23,28 +23,28 @@ MERGES = ["first", "deep"]
 
 @pytest.fixture(scope="module")
 def nodes(tmp_path_factory: pytest.TempPathFactory) -> list[RealNode]:
-    require("ruby")
-    top = tmp_path_factory.mktemp("real")
-    found: list[RealNode] = []
-    for number in ENVIRONMENTS:
-        found += nodes_of(number, fixtures.copy_environment(number, top / f"env-{number}"))
-    return found
+    require_programs("ruby")
+    root = tmp_path_factory.mktemp("real")
+    real_nodes: list[RealNode] = []
+    for env_id in ENVIRONMENTS:
+        real_nodes += iter_real_nodes(env_id, fixtures.copy_environment(env_id, root / f"env-{env_id}"))
+    return real_nodes
 
 
-def upload(nodes: list[RealNode], state: Path, *server: object) -> None:
-    """Synchronise all environments with a server."""
+def upload(nodes: list[RealNode], state: Path, *server_options: object) -> None:
+    """Sync all environments to a server."""
     with pytest.MonkeyPatch.context() as patch:
         product = create_product(state, patch)
-        for number in ENVIRONMENTS:
-            directory = next(node.hiera.parents[2] for node in nodes if node.environment == number)
-            done = product("sync", "--env", number, "--from", directory, *server)
-            # tuning-box can't add a data source to a component that is there: of that one the file stands.
-            assert done.code == 0 or "plugins/ldap can't be added" in done.out, done.out + done.err
+        for env_id in ENVIRONMENTS:
+            directory = next(node.datadir.parents[2] for node in nodes if node.environment == env_id)
+            result = product("sync", "--env", env_id, "--from", directory, *server_options)
+            # tuning-box cannot add a data source to an existing component, so the backend falls back to that file.
+            assert result.code == 0 or "plugins/ldap can't be added" in result.out, result.out + result.err
 
 
 @pytest.fixture(scope="module")
-def embedded(nodes: list[RealNode], tmp_path_factory: pytest.TempPathFactory) -> Iterator[dict[str, Any]]:
-    """The product's own server with a token, and how it is asked."""
+def embedded_settings(nodes: list[RealNode], tmp_path_factory: pytest.TempPathFactory) -> Iterator[dict[str, Any]]:
+    """The backend's settings for an embedded server with token authentication."""
     state = tmp_path_factory.mktemp("embedded") / "state"
     token = state / "configdb.token"
     with run_configdb_server("--state", str(state)) as (url, _):
@@ -53,45 +53,46 @@ def embedded(nodes: list[RealNode], tmp_path_factory: pytest.TempPathFactory) ->
 
 
 @pytest.fixture(scope="module")
-def legacy(nodes: list[RealNode], legacy_url: str, tmp_path_factory: pytest.TempPathFactory) -> dict[str, Any]:
-    """tuning-box 0.1.0, which has no login of its own."""
+def tuning_box_settings(
+    nodes: list[RealNode], legacy_url: str, tmp_path_factory: pytest.TempPathFactory
+) -> dict[str, Any]:
+    """The backend's settings for tuning-box 0.1.0, which has no authentication."""
     upload(nodes, tmp_path_factory.mktemp("legacy") / "state", "--configdb", legacy_url)
-    # An old server on a loaded machine takes its time; the limits have tests of their own.
+    # tuning-box is slow on a loaded machine. Other tests cover the timeouts.
     return {"url": legacy_url, "auth": "none", "timeout": 60, "time_limit": 60}
 
 
-def by_hiera3(nodes: list[RealNode], directory: Path, server: dict[str, Any]) -> None:
-    require("hiera")
-    found = lookups3([node.hiera3(directory / f"{node.environment}-{node.uid}", **server) for node in nodes])
-    assert found["differences"] == []
-    assert found["said"] == []
-    assert found["lookups"] > 1.5 * sum(len(node.keys) for node in nodes) > 2500
+def compare_with_hiera3(nodes: list[RealNode], directory: Path, settings: dict[str, Any]) -> None:
+    require_programs("hiera")
+    report = run_hiera3([node.create_hiera3_case(directory, **settings) for node in nodes], compare=True)
+    assert report["differences"] == []
+    assert report["warnings"] == []
+    assert report["lookups"] > 1.5 * sum(len(node.keys) for node in nodes) > 2500
 
 
-def by_hiera5(nodes: list[RealNode], directory: Path, server: dict[str, Any]) -> None:
-    require("puppet")
-    cases = [
-        node.hiera5(directory / f"{node.environment}-{node.uid}", directory / "environments", MERGES, **server)
-        for node in nodes
-    ]
-    found = lookups5(directory / "puppet", directory / "environments", cases)
-    assert found["differences"] == []
-    assert found["errors"] == 0
-    assert found["lookups"] == len(MERGES) * sum(len(node.keys) for node in nodes) > 1000
+def compare_with_hiera5(nodes: list[RealNode], directory: Path, settings: dict[str, Any]) -> None:
+    require_programs("puppet")
+    cases = [node.create_hiera5_case(directory, MERGES, **settings) for node in nodes]
+    report = run_hiera5(directory, cases, compare=True)
+    assert report["differences"] == []
+    assert report["errors"] == 0
+    assert report["lookups"] == len(MERGES) * sum(len(node.keys) for node in nodes) > 1000
 
 
-def test_hiera_3_and_our_own_server(nodes: list[RealNode], embedded: dict[str, Any], tmp_path: Path) -> None:
-    by_hiera3(nodes, tmp_path, embedded)
+def test_hiera_3_with_embedded_server(nodes: list[RealNode], embedded_settings: dict[str, Any], tmp_path: Path) -> None:
+    compare_with_hiera3(nodes, tmp_path, embedded_settings)
 
 
-def test_hiera_5_and_our_own_server(nodes: list[RealNode], embedded: dict[str, Any], tmp_path: Path) -> None:
-    by_hiera5(nodes, tmp_path, embedded)
+@pytest.mark.needs("puppet")
+def test_hiera_5_with_embedded_server(nodes: list[RealNode], embedded_settings: dict[str, Any], tmp_path: Path) -> None:
+    compare_with_hiera5(nodes, tmp_path, embedded_settings)
 
 
-def test_hiera_3_and_tuning_box(nodes: list[RealNode], legacy: dict[str, Any], tmp_path: Path) -> None:
-    by_hiera3(nodes, tmp_path, legacy)
+def test_hiera_3_with_tuning_box(nodes: list[RealNode], tuning_box_settings: dict[str, Any], tmp_path: Path) -> None:
+    compare_with_hiera3(nodes, tmp_path, tuning_box_settings)
 
 
 @pytest.mark.long
-def test_hiera_5_and_tuning_box(nodes: list[RealNode], legacy: dict[str, Any], tmp_path: Path) -> None:
-    by_hiera5(nodes, tmp_path, legacy)
+@pytest.mark.needs("puppet")
+def test_hiera_5_with_tuning_box(nodes: list[RealNode], tuning_box_settings: dict[str, Any], tmp_path: Path) -> None:
+    compare_with_hiera5(nodes, tmp_path, tuning_box_settings)

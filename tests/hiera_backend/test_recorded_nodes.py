@@ -11,10 +11,10 @@ import yaml
 
 from configdb_sync.hiera import hierarchy
 from tests.hiera_backend import fake_keystone
-from tests.hiera_backend.backend import HERE, run_ruby, settings
-from tests.hiera_backend.fuel_node import SITE_RUBY, FuelNode, left, secrets
+from tests.hiera_backend.backend import SCRIPTS_DIR, run_ruby, write_settings
+from tests.hiera_backend.fuel_node import SITE_RUBY, FuelNode, find_changed_paths, find_secret_files
 from tests.hiera_backend.node_ruby import build_node_environ
-from tests.hiera_backend.real import nodes_of
+from tests.hiera_backend.real_nodes import iter_real_nodes
 from tests.hiera_backend.servers import Server
 from tests.support import fixtures
 from tests.support.deployment_data import read_recording
@@ -24,7 +24,7 @@ NODES = ("newton/node-1", "newton/node-2", "newton/node-3", "fuel-9.2/node-5", "
 
 
 @pytest.fixture
-def product(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Product:
+def product(needs_node_ruby: None, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Product:
     monkeypatch.setenv("PATH", build_node_environ()["PATH"])
     monkeypatch.setenv("LC_ALL", "C")
     return create_product(tmp_path / "state", monkeypatch)
@@ -42,7 +42,7 @@ def node(request: pytest.FixtureRequest, server: Server, product: Product, tmp_p
     (root / "etc/puppet").mkdir(exist_ok=True)
     (root / "etc/puppet/hiera.yaml").symlink_to("/etc/hiera.yaml")
     master = yaml.load(read_recording(release), yaml.CSafeLoader)
-    with fake_keystone.running() as keystone:
+    with fake_keystone.run_fake_keystone() as keystone:
         keystone.endpoint = server.url
         section = master["configdb-sync"] | {"configdb": "catalog", "region": "RegionOne", "hiera_backend": True}
         section |= {"hiera_username": "reader", "hiera_password": fake_keystone.PASSWORD, "project": "services"}
@@ -56,37 +56,42 @@ def node(request: pytest.FixtureRequest, server: Server, product: Product, tmp_p
 
 
 @pytest.mark.parametrize("node", NODES, indirect=True)
-def test_on_look_up_and_off(node: FuelNode, tmp_path: Path) -> None:
-    (recorded,) = nodes_of(1, node.root.parent)
+def test_install_look_up_and_remove(node: FuelNode, tmp_path: Path) -> None:
+    (real_node,) = iter_real_nodes(1, node.root.parent)
     before, original = snapshot_contents(node.root), node.hiera_yaml
-    path = f"/environments/1/nodes/{recorded.uid}/resources/globals/overrides"
+    path = f"/environments/1/nodes/{real_node.uid}/resources/globals/overrides"
     node.server.send("PUT", path, {"debug": "überschrieben"}).raise_for_status()
-    node.server.guard = node.keystone.takes
+    node.server.is_authorized = node.keystone.has_valid_token
 
-    assert node.last_line("on").startswith("ok: Hiera asks ConfigDB")
+    assert node.run_and_get_status("on").startswith("ok: Hiera uses ConfigDB")
     assert node.hiera_yaml == original.replace("- yaml\n", "- configdb # configdb-sync: - yaml\n")
-    parsed = hierarchy.parse(original.encode())
-    assert (hierarchy.parse(node.hiera_yaml.encode()), parsed.notes) == (parsed, ())
-    levels = parsed.resolve_paths(recorded.facts)
+    node_hierarchy = hierarchy.parse(original.encode())
+    assert (hierarchy.parse(node.hiera_yaml.encode()), node_hierarchy.notes) == (node_hierarchy, ())
+    levels = node_hierarchy.resolve_paths(real_node.facts)
     assert levels[levels.index("globals") + 1 :] in (["astute"], ["node", "cluster"])
 
-    settings_file = settings(tmp_path, **yaml.safe_load(node.settings.read_text()))
-    query = {"settings": str(settings_file), "levels": levels, "datadir": str(recorded.hiera), "keys": recorded.keys}
-    differences = run_ruby(HERE / "hiera1.rb", query, "-I", str(node.root / SITE_RUBY), **build_node_environ())
+    settings_file = write_settings(tmp_path, **yaml.safe_load(node.settings.read_text()))
+    query = {
+        "settings": str(settings_file),
+        "levels": levels,
+        "datadir": str(real_node.datadir),
+        "keys": real_node.keys,
+    }
+    differences = run_ruby(SCRIPTS_DIR / "hiera1.rb", query, "-I", str(node.root / SITE_RUBY), **build_node_environ())
     assert differences == {"debug": "überschrieben"}
 
-    assert node.last_line("off").startswith("ok:")
-    assert left(node.root, before) == []
+    assert node.run_and_get_status("off").startswith("ok:")
+    assert find_changed_paths(node.root, before) == []
 
 
 @pytest.mark.parametrize("node", ["newton/node-1", "fuel-9.2/node-7"], indirect=True)
 def test_remove_before_and_after_fuel_rewrites_hiera_yaml(node: FuelNode, product: Product) -> None:
     before, original = snapshot_contents(node.root), node.hiera_yaml
     for rewrite in (False, True):
-        assert node.last_line("on").startswith("ok:")
-        assert "etc/configdb-sync/hiera.yaml" in secrets(node.root)
+        assert node.run_and_get_status("on").startswith("ok:")
+        assert "etc/configdb-sync/hiera.yaml" in find_secret_files(node.root)
         if rewrite:
             (node.root / "etc/hiera.yaml").write_text(original)
         result = product("admin", "hiera-backend", "remove", "--env", 1, "--from", node.root.parent)
         assert result.code == 0, result.out + result.err
-        assert left(node.root, before) == []
+        assert find_changed_paths(node.root, before) == []

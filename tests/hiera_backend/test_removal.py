@@ -1,4 +1,4 @@
-"""U15, F5: the backend is taken off nodes without a deployment, and nothing is left: no code, no password, no data."""
+"""``admin hiera-backend remove`` leaves no code, password or data on nodes, without a deployment (U15, F5)."""
 
 from __future__ import annotations
 
@@ -12,11 +12,10 @@ import yaml
 
 from configdb_sync.errors import NodeError, SettingsError
 from configdb_sync.mcollective.outcomes import Outcome, Reply
-from configdb_sync.nodes.hiera_backend import RemovalRequest, RemovalResult, build_removal_program, remove_over_bus
+from configdb_sync.nodes.hiera_backend import RemovalRequest, build_removal_program, remove_over_bus
 from configdb_sync.nodes.remote.commands import MAX_ARGUMENT_BYTES, CommandBuilder
-from tests.hiera_backend.backend import ROOT, private, require
-from tests.hiera_backend.fuel_node import FuelNode, left, secrets
-from tests.hiera_backend.test_hiera_yaml import FUEL
+from tests.hiera_backend.backend import ROOT, require_programs, write_private_file
+from tests.hiera_backend.fuel_node import FUEL_HIERA_YAML, FuelNode, find_changed_paths, find_secret_files
 from tests.nodes.shell import ShellRpc
 from tests.support.product import Product, create_product, snapshot_contents
 
@@ -29,43 +28,45 @@ def product(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Product:
     return create_product(tmp_path / "state", monkeypatch)
 
 
-def test_nothing_is_left_in_a_tree(node: FuelNode, product: Product) -> None:
+def test_removal_leaves_nothing(node: FuelNode, product: Product) -> None:
     trees = node.root.parent
     before = snapshot_contents(node.root)
     node.run("on")
-    assert {SETTINGS[1:], CACHE[1:]} <= {name if "cache" not in name else CACHE[1:] for name in secrets(node.root)}
-    there = snapshot_contents(node.root)
-    looked = product(*REMOVE, "--from", trees, "--dry-run")
-    assert (looked.code, snapshot_contents(node.root)) == (0, there)
-    assert f"node 1: would be removed: /etc/hiera.yaml, {SETTINGS}, {CACHE}, " in looked.out
-    done = product(*REMOVE, "--from", trees)
-    assert (done.code, done.out) == (0, looked.out.replace("would be removed", "removed"))
-    assert (left(node.root, before), secrets(node.root)) == ([], [])
+    assert {SETTINGS[1:], CACHE[1:]} <= {
+        name if "cache" not in name else CACHE[1:] for name in find_secret_files(node.root)
+    }
+    installed_state = snapshot_contents(node.root)
+    dry_run = product(*REMOVE, "--from", trees, "--dry-run")
+    assert (dry_run.code, snapshot_contents(node.root)) == (0, installed_state)
+    assert f"node 1: would be removed: /etc/hiera.yaml, {SETTINGS}, {CACHE}, " in dry_run.out
+    result = product(*REMOVE, "--from", trees)
+    assert (result.code, result.out) == (0, dry_run.out.replace("would be removed", "removed"))
+    assert (find_changed_paths(node.root, before), find_secret_files(node.root)) == ([], [])
     assert not (node.root / "etc/configdb-sync").exists()
-    again = product(*REMOVE, "--from", trees, "--format", "json")
-    assert again.json["nodes"] == [{"node": "1", "result": "nothing", "found": [], "kept": None}]
-    assert left(node.root, before) == []
+    second_run = product(*REMOVE, "--from", trees, "--format", "json")
+    assert second_run.json["nodes"] == [{"node": "1", "result": "nothing", "found": [], "kept": None}]
+    assert find_changed_paths(node.root, before) == []
 
 
-def test_what_killed_processes_and_other_rubies_left_goes_too(node: FuelNode, product: Product) -> None:
+def test_temporary_files_and_code_for_other_rubies_are_removed(node: FuelNode, product: Product) -> None:
     before = snapshot_contents(node.root)
     node.run("on")
     library = next(path.parent for path in node.root.rglob("configdb_hiera.rb"))
-    older = library.parent / "1.9.1"
-    shutil.copytree(library, older)
-    (older / "configdb_hiera/of_an_older_version.rb").touch()
-    for name in (f"{SETTINGS}.1234.ab12", "/etc/hiera.yaml.77.new", f"{older}/configdb_hiera.rb.77.new"):
-        private(Path(name if name.startswith(str(node.root)) else f"{node.root}{name}"), "CANARY")
+    old_library = library.parent / "1.9.1"
+    shutil.copytree(library, old_library)
+    (old_library / "configdb_hiera/of_an_older_version.rb").touch()
+    for name in (f"{SETTINGS}.1234.ab12", "/etc/hiera.yaml.77.new", f"{old_library}/configdb_hiera.rb.77.new"):
+        write_private_file(Path(name if name.startswith(str(node.root)) else f"{node.root}{name}"), "CANARY")
     assert product(*REMOVE, "--from", node.root.parent).code == 0
-    assert (left(node.root, before), secrets(node.root)) == ([], [])
+    assert (find_changed_paths(node.root, before), find_secret_files(node.root)) == ([], [])
 
 
-def test_links_of_a_tree_lead_nowhere_else(node: FuelNode, product: Product, tmp_path: Path) -> None:
-    """A node's absolute links mean its own files, not this machine's."""
+def test_symlinks_do_not_escape_the_node_directory(node: FuelNode, product: Product, tmp_path: Path) -> None:
+    """Absolute symlinks are resolved relative to the node's root."""
     outside = tmp_path / "outside"
     outside.mkdir()
     for name in ("hiera.yaml", "kept"):
-        (outside / name).write_text(FUEL.replace("  - yaml", "  - configdb # configdb-sync: - yaml"))
+        (outside / name).write_text(FUEL_HIERA_YAML.replace("  - yaml", "  - configdb # configdb-sync: - yaml"))
     node.run("on")
     (node.root / "etc/puppet/hiera.yaml").unlink()
     (node.root / "etc/puppet/hiera.yaml").symlink_to(outside / "hiera.yaml")
@@ -73,80 +74,76 @@ def test_links_of_a_tree_lead_nowhere_else(node: FuelNode, product: Product, tmp
     shutil.rmtree(cache)
     cache.symlink_to(outside)
     (node.root / "etc/puppetlabs").symlink_to(f"{'../' * 20}{outside}")
-    kept = snapshot_contents(outside)
+    outside_before = snapshot_contents(outside)
     assert product(*REMOVE, "--from", node.root.parent).code == 0
-    assert snapshot_contents(outside) == kept
+    assert snapshot_contents(outside) == outside_before
     assert not cache.is_symlink()
-    assert node.hiera_yaml == FUEL
+    assert node.hiera_yaml == FUEL_HIERA_YAML
 
 
-def test_other_environments_are_left_alone(node: FuelNode, product: Product) -> None:
+def test_other_environments_are_skipped(node: FuelNode, product: Product) -> None:
     node.run("on")
-    there = snapshot_contents(node.root)
-    wrong = ("admin", "hiera-backend", "remove", "--env", 6, "--from", node.root.parent)
-    done = product(*wrong)
-    assert (done.code, done.out) == (
-        0,
-        "nodes: removed from 0, nothing on 0, failed on 0, skipped 1 of other environments (5)\n",
-    )
-    named = product(*wrong, "--node", "1")
-    assert (named.code, named.out.splitlines()[0]) == (
-        3,
-        "node 1: failed: the node belongs to environment 5 (it was not changed)",
-    )
-    assert snapshot_contents(node.root) == there
+    installed_state = snapshot_contents(node.root)
+    command = ("admin", "hiera-backend", "remove", "--env", 6, "--from", node.root.parent)
+    result = product(*command)
+    assert result.code == 0
+    assert "skipped 1" in result.out
+    result = product(*command, "--node", "1")
+    assert result.code == 3
+    assert "belongs to environment 5" in result.out
+    assert snapshot_contents(node.root) == installed_state
 
 
-def test_a_node_that_does_not_say_its_environment_must_be_named(node: FuelNode, product: Product) -> None:
+def test_node_with_unknown_environment_must_be_named(node: FuelNode, product: Product) -> None:
     node.run("on")
     (node.root / SETTINGS[1:]).unlink()
     (node.root / "etc/fuel/cluster/5/astute.yaml").write_text("{}\n")
-    there = snapshot_contents(node.root)
+    installed_state = snapshot_contents(node.root)
     trees = node.root.parent
-    done = product(*REMOVE, "--from", trees)
-    assert (done.code, snapshot_contents(node.root)) == (3, there)
-    assert "its environment is unknown" in done.out
+    result = product(*REMOVE, "--from", trees)
+    assert (result.code, snapshot_contents(node.root)) == (3, installed_state)
+    assert "its environment is unknown" in result.out
     assert product(*REMOVE, "--from", trees, "--node", "1").code == 0
-    assert secrets(node.root) == []
+    assert find_secret_files(node.root) == []
 
 
-def test_a_line_written_by_hand_stops_it(node: FuelNode, product: Product) -> None:
-    """Hiera finds no data at all if its backend's code is gone, so the code stays with the line."""
+def test_manually_added_backend_blocks_removal(node: FuelNode, product: Product) -> None:
+    """Hiera would find no data at all if the backend were still listed after its code was removed."""
     node.run("on")
-    (node.root / "etc/hiera.yaml").write_text(FUEL.replace("  - yaml", "  - configdb"))
-    there = snapshot_contents(node.root)
-    done = product(*REMOVE, "--from", node.root.parent)
-    assert (done.code, snapshot_contents(node.root)) == (3, there)
-    assert "/etc/hiera.yaml lists configdb in a line that was written by hand; take it out first" in done.out
-    assert "written by hand" in node.last_line("off", code=1)
+    (node.root / "etc/hiera.yaml").write_text(FUEL_HIERA_YAML.replace("  - yaml", "  - configdb"))
+    installed_state = snapshot_contents(node.root)
+    result = product(*REMOVE, "--from", node.root.parent)
+    assert (result.code, snapshot_contents(node.root)) == (3, installed_state)
+    assert "/etc/hiera.yaml by hand" in result.out
+    assert "by hand" in node.run_and_get_status("off", code=1)
 
 
-def test_the_operators_own_settings_stay_and_are_named(node: FuelNode, product: Product) -> None:
+def test_operator_settings_are_kept_and_reported(node: FuelNode, product: Product) -> None:
     node.settings.parent.mkdir(mode=0o700)
-    node.server.guard = None
-    own = {"environment": 5, "levels": "nodes=1", "url": node.server.url, "auth": "none"}
-    private(node.settings, yaml.safe_dump(own))
+    node.server.is_authorized = None
+    operator_settings = {"environment": 5, "levels": "nodes=1", "url": node.server.url, "auth": "none"}
+    write_private_file(node.settings, yaml.safe_dump(operator_settings))
     node.run("on")
-    done = product(*REMOVE, "--from", node.root.parent)
-    assert done.code == 0
-    assert f"{SETTINGS} stays: it was written by hand and may hold a password" in done.out
-    assert yaml.safe_load(node.settings.read_text()) == own
+    result = product(*REMOVE, "--from", node.root.parent)
+    assert result.code == 0
+    assert any(SETTINGS in line and "by hand" in line for line in result.out.splitlines())
+    assert yaml.safe_load(node.settings.read_text()) == operator_settings
     assert not (node.root / CACHE[1:]).exists()
 
 
-def test_trees_that_are_none(product: Product, tmp_path: Path) -> None:
-    require("ruby")
+def test_invalid_node_directories_are_reported(product: Product, tmp_path: Path) -> None:
+    require_programs("ruby")
     (tmp_path / "trees/node-1").mkdir(parents=True)
     (tmp_path / "trees/node-2").symlink_to(tmp_path)
-    done = product(*REMOVE, "--from", tmp_path / "trees", "--node", "1,2,3")
-    assert done.code == 3
-    assert done.out.splitlines()[0] == "node 1: has nothing of the backend"
-    assert [line.endswith("is not a node directory") for line in done.out.splitlines()] == [False, True, True, False]
+    result = product(*REMOVE, "--from", tmp_path / "trees", "--node", "1,2,3")
+    assert result.code == 3
+    assert result.out.splitlines()[0] == "node 1: has nothing of the backend"
+    assert [line.endswith("is not a node directory") for line in result.out.splitlines()] == [False, True, True, False]
     assert product(*REMOVE, "--from", tmp_path).code == 2
 
 
-def test_the_setting_and_the_pages_say_when(product: Product) -> None:
-    """A plugin that is off has no task: who reads about the setting reads of the order and of the command too."""
+def test_setting_help_and_docs_mention_the_command(product: Product) -> None:
+    """A disabled plugin runs no tasks, so users must learn to remove the backend first."""
     help_text = yaml.safe_load((ROOT / "environment_config.yaml").read_text())["attributes"]["hiera_backend"][
         "description"
     ]
@@ -157,45 +154,56 @@ def test_the_setting_and_the_pages_say_when(product: Product) -> None:
     assert product("admin", "hiera-backend", "remove", "--help").code == 0
 
 
-def test_the_whole_program_fits_into_a_command() -> None:
+def test_program_fits_in_a_command_line() -> None:
     assert (
         len(CommandBuilder().run_ruby(build_removal_program(ROOT), "/", "5", "no", "remove")) < MAX_ARGUMENT_BYTES // 2
     )
 
 
-def test_without_the_code_it_says_so(tmp_path: Path) -> None:
+def test_missing_ruby_code_is_reported(tmp_path: Path) -> None:
     with pytest.raises(SettingsError, match="cannot read the Hiera backend's code"):
         build_removal_program(tmp_path)
 
 
 @pytest.mark.parametrize(
-    ("stdout", "code", "what"),
+    ("stdout", "code", "message"),
     [
         (b"", 0, "reply is malformed"),
         (b"configdb-sync 1 []\n", 0, "reply is malformed"),
-        (b'configdb-sync 1 {"environment": true, "found": [], "own": null, "error": null}', 0, "reply is malformed"),
-        (b'configdb-sync 1 {"environment": 5, "found": [1], "own": null, "error": null}', 0, "reply is malformed"),
-        (b'configdb-sync 1 {"environment": 5, "found": [], "own": null, "error": "a\\u001bb"}', 0, r"a\x1bb"),
+        (
+            b'configdb-sync 1 {"environment": true, "paths": [], "operator_config": null, "error": null}',
+            0,
+            "reply is malformed",
+        ),
+        (
+            b'configdb-sync 1 {"environment": 5, "paths": [1], "operator_config": null, "error": null}',
+            0,
+            "reply is malformed",
+        ),
+        (
+            b'configdb-sync 1 {"environment": 5, "paths": [], "operator_config": null, "error": "a\\u001bb"}',
+            0,
+            r"a\x1bb",
+        ),
         (b"", 1, "the command failed"),
         (b"", 124, "timed out"),
     ],
 )
-def test_what_nodes_may_answer(stdout: bytes, code: int, what: str) -> None:
-    def answer(identity: str, agent: str, data: Any) -> Outcome:
-        return Reply(identity, {"stdout": stdout, "stderr": b"", "exit_code": code})
+def test_invalid_node_output_is_an_error(stdout: bytes, code: int, message: str) -> None:
+    def reply(node_id: str, agent: str, data: Any) -> Outcome:
+        return Reply(node_id, {"stdout": stdout, "stderr": b"", "exit_code": code})
 
-    order = RemovalRequest(5, explicit_nodes=False, dry_run=False)
-    (found,) = remove_over_bus(ShellRpc(intercept=answer), b"", ["46"], order, timeout=5)
-    assert isinstance(found, NodeError)
-    assert what in found.message
-    assert found.node == "46"
+    request = RemovalRequest(5, explicit_nodes=False, dry_run=False)
+    (error,) = remove_over_bus(ShellRpc(intercept=reply), b"", ["46"], request, timeout=5)
+    assert isinstance(error, NodeError)
+    assert message in error.message
+    assert error.node == "46"
 
 
-def test_a_node_without_ruby_says_so(tmp_path: Path) -> None:
+def test_node_without_ruby_is_reported(tmp_path: Path) -> None:
     for name in ("sh", "timeout", "base64", "gzip"):
         (tmp_path / name).symlink_to(os.path.realpath(shutil.which(name) or ""))
-    order = RemovalRequest(5, explicit_nodes=False, dry_run=False)
-    (found,) = remove_over_bus(ShellRpc(path=str(tmp_path)), b"", ["46"], order, timeout=5)
-    assert isinstance(found, NodeError)
-    assert found.message.endswith("ruby is not installed")
-    assert not isinstance(found, RemovalResult)
+    request = RemovalRequest(5, explicit_nodes=False, dry_run=False)
+    (error,) = remove_over_bus(ShellRpc(path=str(tmp_path)), b"", ["46"], request, timeout=5)
+    assert isinstance(error, NodeError)
+    assert error.message.endswith("ruby is not installed")

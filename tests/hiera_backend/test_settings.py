@@ -1,4 +1,4 @@
-"""U3, U12, U15: the settings file is its owner's alone, and what is wrong in it is named without a value."""
+"""The settings file must be private, and errors name the invalid setting without its value (U3, U12, U15)."""
 
 from __future__ import annotations
 
@@ -9,137 +9,155 @@ from typing import Any
 import pytest
 import yaml
 
-from tests.hiera_backend.backend import Driver, private
+from tests.hiera_backend.backend import Driver, write_private_file
 
-GOOD: dict[str, Any] = {"environment": 5, "url": "https://configdb.example.com/x", "auth": "none", "cache": "/x"}
+VALID_SETTINGS: dict[str, Any] = {
+    "environment": 5,
+    "url": "https://configdb.example.com/x",
+    "auth": "none",
+    "cache": "/x",
+}
 LOGIN = {"auth_url": "http://127.0.0.1:5000", "username": "reader", "password": "CANARY"}
 
 
-def read(ruby: Driver, path: Path) -> dict[str, Any]:
-    answer = ruby("settings", settings=str(path))
-    assert "CANARY" not in str(answer)
-    return answer
+def load_settings(ruby: Driver, path: Path) -> dict[str, Any]:
+    response = ruby("settings", settings=str(path))
+    assert "CANARY" not in str(response)
+    return response
 
 
-def write(directory: Path, values: Any) -> Path:
-    return private(directory / "hiera.yaml", values if isinstance(values, str) else yaml.safe_dump(values))
+def write_settings_file(directory: Path, values: Any) -> Path:
+    return write_private_file(directory / "hiera.yaml", values if isinstance(values, str) else yaml.safe_dump(values))
 
 
-def test_a_good_file(ruby: Driver, tmp_path: Path) -> None:
-    found = read(ruby, write(tmp_path, {**GOOD, "auth": "keystone", "login": LOGIN, "levels": "a = b, nodes=%{uid}"}))
-    assert found["ok"]["levels"] == [["a", "b"], ["nodes", "%{uid}"]]
-    assert found["ok"]["shown"] == [f"#<ConfigdbHiera::Settings {tmp_path}/hiera.yaml>"] * 2
+def test_valid_file(ruby: Driver, tmp_path: Path) -> None:
+    response = load_settings(
+        ruby,
+        write_settings_file(
+            tmp_path, {**VALID_SETTINGS, "auth": "keystone", "login": LOGIN, "levels": "a = b, nodes=%{uid}"}
+        ),
+    )
+    assert response["ok"]["levels"] == [["a", "b"], ["nodes", "%{uid}"]]
+    assert response["ok"]["strings"] == [f"#<ConfigdbHiera::Settings {tmp_path}/hiera.yaml>"] * 2
 
 
-def test_blanks_at_the_ends_are_no_part_of_a_value(ruby: Driver, tmp_path: Path) -> None:
+def test_surrounding_whitespace_is_stripped(ruby: Driver, tmp_path: Path) -> None:
     login = {"auth_url": " http://127.0.0.1:5000\n", "username": "\treader ", "password": "a b", "region": " "}
-    found = read(ruby, write(tmp_path, {**GOOD, "auth": " keystone\n", "login": login, "levels": "nodes=1\n"}))
-    assert found["ok"]["levels"] == [["nodes", "1"]]
+    response = load_settings(
+        ruby,
+        write_settings_file(tmp_path, {**VALID_SETTINGS, "auth": " keystone\n", "login": login, "levels": "nodes=1\n"}),
+    )
+    assert response["ok"]["levels"] == [["nodes", "1"]]
 
 
 @pytest.mark.parametrize("mode", [0o644, 0o640, 0o604, 0o660, 0o602])
-def test_a_file_that_others_can_read_or_write_is_refused(ruby: Driver, tmp_path: Path, mode: int) -> None:
-    path = write(tmp_path, GOOD)
+def test_file_accessible_to_others_is_rejected(ruby: Driver, tmp_path: Path, mode: int) -> None:
+    path = write_settings_file(tmp_path, VALID_SETTINGS)
     path.chmod(mode)
-    found = read(ruby, path)
-    assert found["error"] == "SettingsError"
-    assert found["text"] == f"the settings file {path} is open to others (mode {mode:04o}); make it 0600"
+    response = load_settings(ruby, path)
+    assert response["error"] == "SettingsError"
+    assert f"{path} is accessible to other users (mode {mode:04o})" in response["message"]
 
 
-def test_links(ruby: Driver, tmp_path: Path) -> None:
+def test_symlink_target_is_checked(ruby: Driver, tmp_path: Path) -> None:
     link = tmp_path / "link.yaml"
-    link.symlink_to(write(tmp_path, GOOD))
-    assert "ok" in read(ruby, link)
+    link.symlink_to(write_settings_file(tmp_path, VALID_SETTINGS))
+    assert "ok" in load_settings(ruby, link)
     link.resolve().chmod(0o644)
-    assert "is open to others" in read(ruby, link)["text"]
-    for odd in ("/dev/zero", str(tmp_path), "/dev/null"):
+    assert "accessible to other users" in load_settings(ruby, link)["message"]
+    for target in ("/dev/zero", str(tmp_path), "/dev/null"):
         link.unlink()
-        link.symlink_to(odd)
-        assert read(ruby, link)["text"] == f"the settings file {link} is no regular file"
+        link.symlink_to(target)
+        assert "not a regular file" in load_settings(ruby, link)["message"]
     link.unlink()
     link.symlink_to(tmp_path / "nowhere")
-    assert read(ruby, link)["text"] == f"the settings file {link} can't be read: ENOENT"
+    assert f"{link}: ENOENT" in load_settings(ruby, link)["message"]
 
 
-def test_a_pipe_does_not_hold_us(ruby: Driver, tmp_path: Path) -> None:
+def test_fifo_does_not_block(ruby: Driver, tmp_path: Path) -> None:
     os.mkfifo(tmp_path / "pipe", 0o600)
-    assert "is no regular file" in read(ruby, tmp_path / "pipe")["text"]
+    assert "not a regular file" in load_settings(ruby, tmp_path / "pipe")["message"]
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="no root")
-def test_another_users_file_is_refused(ruby: Driver, tmp_path: Path) -> None:
-    path = write(tmp_path, GOOD)
+def test_file_of_another_user_is_rejected(ruby: Driver, tmp_path: Path) -> None:
+    path = write_settings_file(tmp_path, VALID_SETTINGS)
     os.chown(path, 65534, 65534)
-    assert read(ruby, path)["text"] == f"the settings file {path} belongs to another user"
+    assert f"{path} belongs to another user" in load_settings(ruby, path)["message"]
     link = tmp_path / "link.yaml"
     link.symlink_to(path)
     os.chown(link, 65534, 65534, follow_symlinks=False)
     os.chown(path, 0, 0)
-    assert "is another user's link, so it isn't followed" in read(ruby, link)["text"]
+    assert "symlink that belongs to another user" in load_settings(ruby, link)["message"]
 
 
 @pytest.mark.parametrize(
-    ("changed", "reason"),
+    ("changes", "reason"),
     [
-        ("CANARY: [", "isn't YAML, line 2"),
-        ("- CANARY", "is no mapping"),
-        ("a: !ruby/object:CANARY {}", "isn't YAML"),
-        ({"passwort": "CANARY"}, 'has no setting "passwort"'),
-        ({"environment": "CANARY"}, "environment is no number"),
-        ({"environment": None}, "environment is no number"),
-        ({"url": None}, "url is missing"),
-        ({"url": "CANARY"}, "url isn't like https://host:port/path"),
-        ({"url": "https://user:CANARY@host"}, "url holds a login"),
-        ({"url": "ftp://CANARY"}, "url isn't like"),
-        ({"url": "http://host/?CANARY"}, "url isn't like"),
-        ({"auth": "CANARY"}, "auth is none of keystone, token, none"),
-        ({"auth": "token"}, "token_file is missing"),
-        ({"auth": "keystone"}, "login lacks auth_url"),
-        ({"auth": "keystone", "login": {**LOGIN, "password": ""}}, "login lacks password"),
-        ({"auth": "keystone", "login": {**LOGIN, "auth_url": "CANARY"}}, "auth_url isn't like"),
-        ({"login": "CANARY"}, "login is no mapping"),
-        ({"login": {"pasword": "CANARY"}}, 'login has no "pasword"'),
-        ({"when_away": "CANARY"}, "when_away is none of last-known, error"),
-        ({"ttl": "CANARY"}, "ttl is no number from 0 on"),
-        ({"timeout": 0}, "timeout is no number from 1 on"),
-        ({"insecure": "CANARY"}, "insecure is neither true nor false"),
-        ({"ca_file": "/nowhere/ca.pem"}, "ca_file /nowhere/ca.pem can't be read"),
-        ({"cache": "CANARY"}, "cache is no path"),
-        ({"levels": "CANARY"}, "isn't like nodes=%{uid}"),
-        ({"levels": 5}, "levels is no text"),
-        ({"url": ["CANARY"]}, "url is no text"),
-        ({"url": "https://a\nCANARY"}, "url has line breaks"),
-        ({"levels": "a=b\u200b"}, "levels has line breaks or invisible characters"),
-        ({"login": {**LOGIN, "username": ["CANARY"]}}, "login.username is no text"),
-        ({"login": {**LOGIN, "username": 5}}, "login.username is no text"),
-        ({"login": {**LOGIN, "password": 12345}}, "login.password is no text"),
-        ({"login": {**LOGIN, "password": "CANARY\n"}}, "login.password has blanks or line breaks at its ends"),
-        ({"login": {**LOGIN, "region": "a\tb"}}, "login.region has line breaks"),
-        ({"files": "CANARY"}, "files is no list of names"),
-        ({"data_sources": ["CANARY"]}, "data_sources is no mapping"),
+        ("CANARY: [", "not valid YAML (line 2)"),
+        ("- CANARY", "must contain a mapping"),
+        ("a: !ruby/object:CANARY {}", "not valid YAML"),
+        ({"passwort": "CANARY"}, 'unknown setting "passwort"'),
+        ({"environment": "CANARY"}, "environment must be"),
+        ({"environment": None}, "environment must be"),
+        ({"url": None}, "url is required"),
+        ({"url": "CANARY"}, "url must look like https://host:port/path"),
+        ({"url": "https://user:CANARY@host"}, "url must not contain credentials"),
+        ({"url": "ftp://CANARY"}, "url must look like"),
+        ({"url": "http://host/?CANARY"}, "url must look like"),
+        ({"auth": "CANARY"}, "auth must be one of keystone, token, none"),
+        ({"auth": "token"}, "token_file is required"),
+        ({"auth": "keystone"}, "login.auth_url is required"),
+        ({"auth": "keystone", "login": {**LOGIN, "password": ""}}, "login.password is required"),
+        ({"auth": "keystone", "login": {**LOGIN, "auth_url": "CANARY"}}, "auth_url must look like"),
+        ({"login": "CANARY"}, "login must be a mapping"),
+        ({"login": {"pasword": "CANARY"}}, 'unknown login key "pasword"'),
+        ({"when_unavailable": "CANARY"}, "when_unavailable must be one of last-known, error"),
+        ({"ttl": "CANARY"}, "ttl must be a number of at least 0"),
+        ({"timeout": 0}, "timeout must be a number of at least 1"),
+        ({"insecure": "CANARY"}, "insecure must be true or false"),
+        ({"ca_file": "/nowhere/ca.pem"}, "cannot read ca_file /nowhere/ca.pem"),
+        ({"cache": "CANARY"}, "cache must be an absolute path"),
+        ({"levels": "CANARY"}, "must look like nodes=%{uid}"),
+        ({"levels": 5}, "levels must be a string"),
+        ({"url": ["CANARY"]}, "url must be a string"),
+        ({"url": "https://a\nCANARY"}, "url must not contain line breaks"),
+        ({"levels": "a=b\u200b"}, "levels must not contain line breaks or invisible characters"),
+        ({"login": {**LOGIN, "username": ["CANARY"]}}, "login.username must be a string"),
+        ({"login": {**LOGIN, "username": 5}}, "login.username must be a string"),
+        ({"login": {**LOGIN, "password": 12345}}, "login.password must be a string"),
+        ({"login": {**LOGIN, "password": "CANARY\n"}}, "login.password must not start or end with whitespace"),
+        ({"login": {**LOGIN, "region": "a\tb"}}, "login.region must not contain line breaks"),
+        ({"files": "CANARY"}, "files must be a list"),
+        ({"data_sources": ["CANARY"]}, "data_sources must be a mapping"),
     ],
 )
-def test_what_is_wrong_is_named(ruby: Driver, tmp_path: Path, changed: Any, reason: str) -> None:
-    values = changed if isinstance(changed, str) else {**GOOD, **changed}
-    answer = ruby("settings", settings=str(write(tmp_path, values)))
-    assert answer["error"] == "SettingsError"
-    assert reason in answer["text"]
-    assert "password" not in reason or "CANARY" not in answer["text"]
+def test_invalid_setting_is_named(ruby: Driver, tmp_path: Path, changes: Any, reason: str) -> None:
+    values = changes if isinstance(changes, str) else {**VALID_SETTINGS, **changes}
+    response = ruby("settings", settings=str(write_settings_file(tmp_path, values)))
+    assert response["error"] == "SettingsError"
+    assert reason in response["message"]
+    assert "password" not in reason or "CANARY" not in response["message"]
 
 
 @pytest.mark.parametrize("token", ["", "two words", "a\nb"])
-def test_a_token_file_without_a_token_is_named(ruby: Driver, tmp_path: Path, token: str) -> None:
-    file = private(tmp_path / "token", token)
-    values = {**GOOD, "url": "http://127.0.0.1:9", "auth": "token", "token_file": str(file)}
-    asked = {"settings": str(write(tmp_path, values)), "session": str(tmp_path), "levels": ["a"], "place": "1"}
-    answer = ruby("data", **asked)
-    assert answer["error"] == "SettingsError"
-    assert answer["text"] == f"the token file {file} holds no token"
+def test_invalid_token_file_is_named(ruby: Driver, tmp_path: Path, token: str) -> None:
+    file = write_private_file(tmp_path / "token", token)
+    values = {**VALID_SETTINGS, "url": "http://127.0.0.1:9", "auth": "token", "token_file": str(file)}
+    request = {
+        "settings": str(write_settings_file(tmp_path, values)),
+        "session": str(tmp_path),
+        "levels": ["a"],
+        "node_id": "1",
+    }
+    response = ruby("data", **request)
+    assert response["error"] == "SettingsError"
+    assert f"{file} has no valid token" in response["message"]
     file.chmod(0o644)
-    assert "is open to others" in ruby("data", **asked)["text"]
+    assert "accessible to other users" in ruby("data", **request)["message"]
 
 
-def test_the_cache_of_others_is_below_their_home(ruby: Driver, tmp_path: Path) -> None:
-    found = ruby.ok("settings", settings=str(write(tmp_path, {**GOOD, "cache": None})))
+def test_default_cache_directory_depends_on_the_user(ruby: Driver, tmp_path: Path) -> None:
+    settings = ruby.ok("settings", settings=str(write_settings_file(tmp_path, {**VALID_SETTINGS, "cache": None})))
     home = f"{os.environ.get('HOME', '')}/.cache/configdb-sync-hiera"
-    assert found["cache"] == ("/var/cache/configdb-sync-hiera" if os.geteuid() == 0 else home)
+    assert settings["cache"] == ("/var/cache/configdb-sync-hiera" if os.geteuid() == 0 else home)

@@ -1,4 +1,4 @@
-"""U15: the plugin's task puts the backend on a node, and takes it away without a trace."""
+"""The plugin's tasks install the backend on a node and remove it completely (U15)."""
 
 from __future__ import annotations
 
@@ -12,77 +12,78 @@ import pytest
 import yaml
 
 from configdb_sync.hiera.documents import HieraReader
-from tests.hiera_backend.backend import LIMIT_S, ROOT, private, require
+from tests.hiera_backend.backend import ROOT, TIMEOUT_SECONDS, require_programs, write_private_file
 from tests.hiera_backend.fake_keystone import PASSWORD
-from tests.hiera_backend.fuel_node import SCRIPT, FuelNode
-from tests.hiera_backend.test_hiera_yaml import FUEL
+from tests.hiera_backend.fuel_node import FUEL_HIERA_YAML, SCRIPT, FuelNode
 from tests.plugin import jail as jails
 from tests.support.product import snapshot_contents
 
-TASKS = {one["id"]: one for one in yaml.safe_load((ROOT / "deployment_tasks.yaml").read_text())}
+TASKS = {task["id"]: task for task in yaml.safe_load((ROOT / "deployment_tasks.yaml").read_text())}
 
 
-def test_on_and_off_again(node: FuelNode) -> None:
+def test_install_and_remove(node: FuelNode) -> None:
     before = snapshot_contents(node.root)
-    assert node.last_line("on") == "ok: Hiera asks ConfigDB; 2 data sources are known here"
-    assert node.hiera_yaml == FUEL.replace("  - yaml\n", "  - configdb # configdb-sync: - yaml\n")
+    assert node.run_and_get_status("on") == "ok: Hiera uses ConfigDB; cached 2 data sources"
+    assert node.hiera_yaml == FUEL_HIERA_YAML.replace("  - yaml\n", "  - configdb # configdb-sync: - yaml\n")
     assert (node.root / "etc/hiera.yaml").stat().st_mode & 0o777 == 0o640
     assert (node.root / "etc/puppet/hiera.yaml").is_symlink()
     assert node.settings.stat().st_mode & 0o777 == 0o600
     assert node.settings.parent.stat().st_mode & 0o777 == 0o700
-    written = yaml.safe_load(node.settings.read_text())
-    assert (written["environment"], written["levels"], written["url"]) == (5, "nodes=1", node.server.url)
-    assert written["login"]["username"] == "reader"
-    assert {"override/configuration/default_route", "nodes", "deleted_nodes"} < set(written["files"])
+    settings = yaml.safe_load(node.settings.read_text())
+    assert (settings["environment"], settings["levels"], settings["url"]) == (5, "nodes=1", node.server.url)
+    assert settings["login"]["username"] == "reader"
+    assert {"override/configuration/default_route", "nodes", "deleted_nodes"} < set(settings["files"])
     assert "CANARY-uploader" not in node.settings.read_text()
     library = list(node.root.rglob("*.rb"))
-    assert {path.name for path in library} > {"configdb_backend.rb", "configdb_hiera.rb", "place.rb"}
+    assert {path.name for path in library} > {"configdb_backend.rb", "configdb_hiera.rb", "node_data.rb"}
     assert "hiera_yaml.rb" not in {path.name for path in library}
-    once = settled(node.root)
-    assert node.last_line("on").startswith("ok:")
-    assert settled(node.root) == once
-    assert node.last_line("off") == "ok: Hiera reads this node's files"
+    installed_state = snapshot_without_cache(node.root)
+    assert node.run_and_get_status("on").startswith("ok:")
+    assert snapshot_without_cache(node.root) == installed_state
+    assert node.run_and_get_status("off") == "ok: Hiera reads this node's files"
     after = snapshot_contents(node.root)
-    # Directories that were made may stay empty; nothing else is left.
-    assert {path: one for path, one in after.items() if path in before} == before
+    # Only empty directories may remain.
+    assert {path: entry for path, entry in after.items() if path in before} == before
     assert [path for path in after if path not in before and not (node.root / path).is_dir()] == []
-    assert node.last_line("off").startswith("ok:")
+    assert node.run_and_get_status("off").startswith("ok:")
 
 
-def settled(root: Path) -> dict[str, tuple[object, ...]]:
-    """Everything but what was last asked for."""
-    return {path: one for path, one in snapshot_contents(root).items() if not path.startswith("var/cache/")}
+def snapshot_without_cache(root: Path) -> dict[str, tuple[object, ...]]:
+    """Return a snapshot without the cache."""
+    return {path: entry for path, entry in snapshot_contents(root).items() if not path.startswith("var/cache/")}
 
 
-def test_what_fuel_wrote_again_gets_it_again(node: FuelNode) -> None:
+def test_backend_is_added_again_after_fuel_rewrites_hiera_yaml(node: FuelNode) -> None:
     node.run("on")
-    (node.root / "etc/hiera.yaml").write_text(FUEL)
+    (node.root / "etc/hiera.yaml").write_text(FUEL_HIERA_YAML)
     node.run("on")
     assert "configdb" in node.hiera_yaml
 
 
-def test_a_newer_puppet_keeps_yaml_beside_it(node: FuelNode) -> None:
+def test_newer_puppet_keeps_the_yaml_backend(node: FuelNode) -> None:
     node.puppet = "4.10.1"
-    assert node.last_line("on").startswith("ok:")
+    assert node.run_and_get_status("on").startswith("ok:")
     assert HieraReader().read(node.hiera_yaml.encode()).values[":backends"] == ["configdb", "yaml"]
     node.run("off")
-    assert node.hiera_yaml == FUEL
+    assert node.hiera_yaml == FUEL_HIERA_YAML
 
 
-def test_configdb_away_leaves_the_node_with_its_files(node: FuelNode) -> None:
-    node.server.away = True
-    assert node.last_line("on") == "warning: ConfigDB answers 503; Hiera goes on with this node's files"
-    assert node.hiera_yaml == FUEL
-    node.server.away = False
+def test_node_keeps_using_its_files_if_configdb_is_unavailable(node: FuelNode) -> None:
+    node.server.is_unavailable = True
+    assert node.run_and_get_status("on").startswith("warning: ConfigDB returned HTTP 503")
+    assert node.hiera_yaml == FUEL_HIERA_YAML
+    node.server.is_unavailable = False
     node.run("on")
-    node.server.away = True
-    assert node.last_line("on").startswith("warning:")
-    assert node.hiera_yaml == FUEL
+    node.server.is_unavailable = True
+    assert node.run_and_get_status("on").startswith("warning:")
+    assert node.hiera_yaml == FUEL_HIERA_YAML
 
 
-def test_a_refused_login_is_a_warning_without_the_password(node: FuelNode) -> None:
+def test_rejected_login_is_a_warning_without_the_password(node: FuelNode) -> None:
     node.configure(hiera_password="CANARY-wrong")
-    assert node.last_line("on").startswith("warning: Keystone refused the login of user reader (domain fuel) ")
+    assert node.run_and_get_status("on").startswith(
+        "warning: Keystone rejected the login of user reader (domain fuel) "
+    )
 
 
 @pytest.mark.parametrize(
@@ -95,18 +96,18 @@ def test_the_domain_defaults_to_fuel_on_the_master(node: FuelNode, host: str | N
     node.keystone.domain = domain
     metadata = {"keystone_port": port, "default_domain": "ignored"}
     node.configure(auth_url=f"http://{host}:{port}/v3" if host else "", domain=setting, metadata=metadata)
-    assert node.last_line("on").startswith("ok:")
+    assert node.run_and_get_status("on").startswith("ok:")
 
 
 def test_the_plugin_is_enabled_if_it_is_listed(node: FuelNode) -> None:
-    """U3: whatever ``metadata.enabled`` says."""
+    """U3: ``metadata.enabled`` is ignored."""
     path = node.root / "etc/astute.yaml"
     path.write_text(yaml.safe_dump(yaml.safe_load(path.read_text()) | {"plugins": [{"name": "ldap"}]}))
     before = snapshot_contents(node.root)
-    assert "doesn't list configdb-sync in plugins" in node.last_line("on", code=1)
+    assert "not listed in plugins" in node.run_and_get_status("on", code=1)
     assert snapshot_contents(node.root) == before
     node.configure(metadata={"enabled": False})
-    assert node.last_line("on").startswith("ok:")
+    assert node.run_and_get_status("on").startswith("ok:")
 
 
 def test_a_node_without_the_backend_needs_neither_the_plugin_nor_ruby() -> None:
@@ -117,56 +118,56 @@ def test_a_node_without_the_backend_needs_neither_the_plugin_nor_ruby() -> None:
 
 def test_a_failed_installation_leaves_the_link_for_the_next_deployment(node: FuelNode) -> None:
     node.configure(ca_file="/nowhere.pem")
-    node.last_line("on", code=1)
+    node.run_and_get_status("on", code=1)
     assert node.settings.with_name("hiera_backend").resolve() == SCRIPT
 
 
-def test_the_uploaders_login_serves_where_the_nodes_have_none(node: FuelNode) -> None:
+def test_upload_user_is_the_fallback_login(node: FuelNode) -> None:
     node.configure(hiera_username="", hiera_password="", password=PASSWORD)
-    assert node.last_line("on").startswith("ok:")
+    assert node.run_and_get_status("on").startswith("ok:")
     assert yaml.safe_load(node.settings.read_text())["login"]["username"] == "uploader"
 
 
 @pytest.mark.parametrize(
-    ("changed", "reason"),
+    ("changes", "reason"),
     [
-        ({"configdb": "embedded"}, "nodes can only ask one that is served"),
-        ({"configdb_url": ""}, "says that ConfigDB is at an address, and gives none"),
-        ({"hiera_password": ""}, "has no password for the nodes"),
-        ({"hiera_username": "", "username": ""}, "has no username for the nodes"),
-        ({"configdb_url": "CANARY"}, "url isn't like https://host:port/path"),
-        ({"ca_file": "/nowhere.pem"}, "ca_file /nowhere.pem can't be read"),
+        ({"configdb": "embedded"}, "embedded ConfigDB"),
+        ({"configdb_url": ""}, "configdb_url is required"),
+        ({"hiera_password": ""}, "no password for the nodes"),
+        ({"hiera_username": "", "username": ""}, "no username for the nodes"),
+        ({"configdb_url": "CANARY"}, "url must look like https://host:port/path"),
+        ({"ca_file": "/nowhere.pem"}, "cannot read ca_file /nowhere.pem"),
     ],
 )
-def test_settings_that_can_not_be_used_fail_the_task(node: FuelNode, changed: dict[str, str], reason: str) -> None:
-    node.configure(**changed)
-    line = node.last_line("on", code=1)
+def test_unusable_settings_fail_the_task(node: FuelNode, changes: dict[str, str], reason: str) -> None:
+    node.configure(**changes)
+    line = node.run_and_get_status("on", code=1)
     assert line.startswith("failed: ")
     assert reason in line
-    assert node.hiera_yaml == FUEL
+    assert node.hiera_yaml == FUEL_HIERA_YAML
 
 
-def test_the_operators_own_settings_are_used_and_stay(node: FuelNode, tmp_path: Path) -> None:
-    node.server.guard = None
+def test_operator_settings_are_used_and_kept(node: FuelNode, tmp_path: Path) -> None:
+    node.server.is_authorized = None
     node.configure(configdb="embedded")
-    own = {"environment": 5, "levels": "nodes=1", "url": node.server.url, "auth": "none"}
+    operator_settings = {"environment": 5, "levels": "nodes=1", "url": node.server.url, "auth": "none"}
     node.settings.parent.mkdir(mode=0o700)
-    private(node.settings, yaml.safe_dump(own))
-    assert node.last_line("on") == "ok: Hiera asks ConfigDB; 2 data sources are known here"
-    assert yaml.safe_load(node.settings.read_text()) == own
+    write_private_file(node.settings, yaml.safe_dump(operator_settings))
+    assert node.run_and_get_status("on") == "ok: Hiera uses ConfigDB; cached 2 data sources"
+    assert yaml.safe_load(node.settings.read_text()) == operator_settings
     node.run("off")
     assert node.settings.exists()
     node.settings.chmod(0o640)
-    assert "is open to others" in node.last_line("on", code=1)
+    assert "accessible to other users" in node.run_and_get_status("on", code=1)
 
 
-def test_the_list_of_data_sources_is_minded(node: FuelNode) -> None:
-    listed = ["site=site/%{fqdn}", {"name": "other", "path": "o/%{x}"}, "-override/plugins", "plain"]
-    node.configure(metadata={"data_sources": listed})
+def test_data_sources_setting_is_applied(node: FuelNode) -> None:
+    entries = ["site=site/%{fqdn}", {"name": "other", "path": "o/%{x}"}, "-override/plugins", "plain"]
+    node.configure(metadata={"data_sources": entries})
     node.run("on")
-    written = yaml.safe_load(node.settings.read_text())
-    assert written["data_sources"] == {"site": "site/%{fqdn}", "other": "o/%{x}"}
-    assert written["files"][-1] == "override/plugins"
+    settings = yaml.safe_load(node.settings.read_text())
+    assert settings["data_sources"] == {"site": "site/%{fqdn}", "other": "o/%{x}"}
+    assert settings["files"][-1] == "override/plugins"
 
 
 def test_catalog_and_fuel_10(node: FuelNode) -> None:
@@ -175,32 +176,32 @@ def test_catalog_and_fuel_10(node: FuelNode) -> None:
     cluster = {name: value for name, value in base.items() if name != "uid"}
     (node.root / "etc/hiera/astute.yaml").unlink()
     (node.root / "etc/hiera/cluster.yaml").write_text(yaml.safe_dump(cluster))
-    assert "has neither astute.yaml nor cluster.yaml and node.yaml" in node.last_line("on", code=1)
+    assert "expected astute.yaml" in node.run_and_get_status("on", code=1)
     (node.root / "etc/hiera/node.yaml").write_text("uid: '1'\n")
-    assert node.last_line("on").startswith("ok:")
-    written = yaml.safe_load(node.settings.read_text())
-    assert "url" not in written
-    assert written["fallback_url"] == "https://127.0.0.1:8443/api/v1/config"
+    assert node.run_and_get_status("on").startswith("ok:")
+    settings = yaml.safe_load(node.settings.read_text())
+    assert "url" not in settings
+    assert settings["fallback_url"] == "https://127.0.0.1:8443/api/v1/config"
 
 
-def test_hiera_yaml_of_version_5_and_none(node: FuelNode) -> None:
+def test_version_5_or_missing_hiera_yaml_fails_the_task(node: FuelNode) -> None:
     (node.root / "etc/hiera.yaml").write_text("version: 5\n")
-    assert "docs/hiera.md shows what to add" in node.last_line("on", code=1)
+    assert "version 5" in node.run_and_get_status("on", code=1)
     (node.root / "etc/hiera.yaml").unlink()
-    assert "there is no hiera.yaml" in node.last_line("on", code=1)
-    assert node.last_line("off").startswith("ok:")
+    assert "no hiera.yaml" in node.run_and_get_status("on", code=1)
+    assert node.run_and_get_status("off").startswith("ok:")
 
 
-@pytest.mark.parametrize("words", [[], ["up"], ["on", "x"], ["on", "--root"]])
-def test_other_words_are_refused(words: list[str]) -> None:
-    require("ruby")
-    done = subprocess.run([SCRIPT, *words], capture_output=True, text=True, check=False, timeout=LIMIT_S)
-    assert (done.returncode, done.stdout) == (2, "usage: hiera_backend on|off [--root DIRECTORY]\n")
+@pytest.mark.parametrize("arguments", [[], ["up"], ["on", "x"], ["on", "--root"]])
+def test_invalid_arguments_print_the_usage(arguments: list[str]) -> None:
+    require_programs("ruby")
+    process = subprocess.run([SCRIPT, *arguments], capture_output=True, text=True, check=False, timeout=TIMEOUT_SECONDS)
+    assert (process.returncode, process.stdout) == (2, "usage: hiera_backend on|off [--root DIRECTORY]\n")
 
 
-def test_on_a_whole_node_by_the_tasks_own_command_lines(node: FuelNode, tmp_path: Path) -> None:
-    """In a root of its own: Ruby finds the code by itself, and Hiera's own command asks ConfigDB."""
-    require("hiera")
+def test_task_commands_in_a_chroot(node: FuelNode, tmp_path: Path) -> None:
+    """Ruby finds the installed code on its default load path, and the ``hiera`` command reads from ConfigDB."""
+    require_programs("hiera")
     ruby = Path(os.path.realpath(shutil.which("ruby") or ""))
     hiera = Path(os.path.realpath(shutil.which("hiera") or ""))
     if ruby.parent != Path("/usr/bin") or hiera.parent != Path("/usr/bin"):
@@ -214,50 +215,50 @@ def test_on_a_whole_node_by_the_tasks_own_command_lines(node: FuelNode, tmp_path
     plugin = root / "etc/fuel/plugins/configdb-sync-0.1"
     shutil.copytree(ROOT / "deployment_scripts", plugin, ignore=shutil.ignore_patterns("__pycache__"))
 
-    def task(name: str) -> str:
-        words = TASKS[name]["parameters"]
-        done = jail.run(f"cd {words['cwd']} && {words['cmd']}", RUBYLIB="/puppet-3", LC_ALL="C.UTF-8")
-        assert done.returncode == 0, done.stdout + done.stderr
-        return done.stdout.splitlines()[-1]
+    def run_task(name: str) -> str:
+        parameters = TASKS[name]["parameters"]
+        process = jail.run(f"cd {parameters['cwd']} && {parameters['cmd']}", RUBYLIB="/puppet-3", LC_ALL="C.UTF-8")
+        assert process.returncode == 0, process.stdout + process.stderr
+        return process.stdout.splitlines()[-1]
 
     (root / "puppet-3/puppet").mkdir(parents=True)
     (root / "puppet-3/puppet/version.rb").write_text("module Puppet; def self.version; '3.8.7'; end; end\n")
     command = "hiera -c /etc/hiera.yaml debug ::fqdn=node-1.example.com"
     assert jail.run(command, LC_ALL="C.UTF-8").stdout == "true\n"
-    assert task("configdb_hiera_on").startswith("ok:")
+    assert run_task("configdb_hiera_on").startswith("ok:")
     assert jail.run(command, LC_ALL="C.UTF-8").stdout == "false\n"
     assert (root / "var/cache/configdb-sync-hiera").stat().st_mode & 0o777 == 0o700
-    assert task("configdb_hiera_off").startswith("ok:")
+    assert run_task("configdb_hiera_off").startswith("ok:")
     assert jail.run(command, LC_ALL="C.UTF-8").stdout == "true\n"
     assert not (root / "var/cache/configdb-sync-hiera").exists()
     assert not (root / "etc/configdb-sync").exists()
 
 
 @pytest.mark.parametrize(
-    ("changed", "reason"),
+    ("changes", "reason"),
     [
-        ({"hiera_username": ["CANARY"]}, "has configdb-sync.hiera_username, which is no text"),
-        ({"hiera_password": 12345}, "has configdb-sync.hiera_password, which is no text"),
-        ({"hiera_password": f"{PASSWORD}\n"}, "has configdb-sync.hiera_password, which has blanks or line breaks"),
-        ({"auth_url": "http://a\nCANARY"}, "has configdb-sync.auth_url, which has line breaks"),
-        ({"configdb_url": {"a": 1}}, "has configdb-sync.configdb_url, which is no text"),
-        ({"verify_tls": "false"}, "has configdb-sync.verify_tls, which is neither true nor false"),
-        ({"auth_url": "", "metadata": {"keystone_port": "50 00"}}, "metadata.keystone_port, which is no port"),
-        ({"configdb": "catalog", "metadata": {"nailgun_port": ["8443"]}}, "metadata.nailgun_port, which is no text"),
+        ({"hiera_username": ["CANARY"]}, "configdb-sync.hiera_username must be a string"),
+        ({"hiera_password": 12345}, "configdb-sync.hiera_password must be a string"),
+        ({"hiera_password": f"{PASSWORD}\n"}, "configdb-sync.hiera_password must not start or end with whitespace"),
+        ({"auth_url": "http://a\nCANARY"}, "configdb-sync.auth_url must not contain line breaks"),
+        ({"configdb_url": {"a": 1}}, "configdb-sync.configdb_url must be a string"),
+        ({"verify_tls": "false"}, "configdb-sync.verify_tls must be true or false"),
+        ({"auth_url": "", "metadata": {"keystone_port": "50 00"}}, "metadata.keystone_port must be a port"),
+        ({"configdb": "catalog", "metadata": {"nailgun_port": ["8443"]}}, "metadata.nailgun_port must be a string"),
     ],
 )
-def test_a_field_that_is_no_value_is_named(node: FuelNode, changed: dict[str, Any], reason: str) -> None:
-    """U3: nothing is cut, joined or passed by."""
-    node.configure(**changed)
-    assert reason in node.last_line("on", code=1)
+def test_invalid_field_is_named(node: FuelNode, changes: dict[str, Any], reason: str) -> None:
+    """U3: an invalid value is rejected rather than repaired or ignored."""
+    node.configure(**changes)
+    assert reason in node.run_and_get_status("on", code=1)
     assert not node.settings.exists()
 
 
-def test_blanks_at_a_fields_ends_are_no_part_of_it(node: FuelNode) -> None:
+def test_whitespace_around_fields_is_stripped(node: FuelNode) -> None:
     node.configure(hiera_username=" reader\n", configdb_url=f"{node.server.url} ", project="services\n")
-    assert node.last_line("on").startswith("ok: Hiera asks ConfigDB")
-    found = yaml.safe_load(node.settings.read_text())
-    assert (found["url"], found["login"]["username"], found["login"]["project"]) == (
+    assert node.run_and_get_status("on").startswith("ok: Hiera uses ConfigDB")
+    settings = yaml.safe_load(node.settings.read_text())
+    assert (settings["url"], settings["login"]["username"], settings["login"]["project"]) == (
         node.server.url,
         "reader",
         "services",

@@ -1,4 +1,4 @@
-"""U12, U15: a certificate is verified, by the authority that is set, for the name that was asked."""
+"""The server's certificate is verified against the configured CA and the host name (U12, U15)."""
 
 from __future__ import annotations
 
@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 
 from tests.hiera_backend.backend import Driver
-from tests.hiera_backend.servers import Server, serving_threads
-from tests.hiera_backend.test_lookup import EXPECTED, Node
+from tests.hiera_backend.lookup_node import EXPECTED_DATA, LookupNode
+from tests.hiera_backend.servers import Server, serve_configdb
 from tests.lab.certificates import Authority, create_authority
 from tests.nailgun.test_tls import self_signed
 
@@ -18,47 +18,49 @@ from tests.nailgun.test_tls import self_signed
 @pytest.fixture(scope="module")
 def authority(tmp_path_factory: pytest.TempPathFactory) -> Authority:
     directory = tmp_path_factory.mktemp("authority")
-    self_signed(directory)  # skips where there is no openssl
+    self_signed(directory)  # Skips the test if openssl is missing.
     return create_authority(directory, "authority")
 
 
 @pytest.fixture
-def secure(authority: Authority, tmp_path: Path, request: pytest.FixtureRequest) -> Iterator[Server]:
+def tls_server(authority: Authority, tmp_path: Path, request: pytest.FixtureRequest) -> Iterator[Server]:
     name = getattr(request, "param", "IP:127.0.0.1")
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(*authority.sign(name.replace(":", "-"), name))
-    with serving_threads(tmp_path / "configdb.sqlite", ssl_context=context) as found:
-        yield found
+    with serve_configdb(tmp_path / "configdb.sqlite", ssl_context=context) as server:
+        yield server
 
 
-def test_the_authority_that_is_set_is_trusted(
-    ruby: Driver, secure: Server, authority: Authority, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+def test_configured_ca_is_trusted(
+    ruby: Driver, tls_server: Server, authority: Authority, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("REQUESTS_CA_BUNDLE", str(authority.certificate))
-    secure.fill()
-    node = Node(ruby, tmp_path / "n", url=secure.url, ca_file=str(authority.certificate))
-    assert node.data() == EXPECTED
-    # Said in so many words, it isn't verified.
-    assert Node(ruby, tmp_path / "insecure", url=secure.url, insecure=True).data() == EXPECTED
+    tls_server.populate()
+    node = LookupNode(ruby, tmp_path / "n", url=tls_server.url, ca_file=str(authority.certificate))
+    assert node.get_data() == EXPECTED_DATA
+    # The insecure setting disables verification.
+    assert LookupNode(ruby, tmp_path / "insecure", url=tls_server.url, insecure=True).get_data() == EXPECTED_DATA
 
 
-def test_another_authority_is_not(ruby: Driver, secure: Server, tmp_path: Path) -> None:
-    answer = Node(ruby, tmp_path / "n", url=secure.url).asked()
-    assert answer["error"] == "AwayError"
-    assert "can't be trusted" in answer["text"]
-    assert "certificate verify failed" in answer["text"]
-    assert secure.asked == []
+def test_unknown_ca_is_rejected(ruby: Driver, tls_server: Server, tmp_path: Path) -> None:
+    response = LookupNode(ruby, tmp_path / "n", url=tls_server.url).look_up()
+    assert response["error"] == "UnavailableError"
+    assert "TLS connection to ConfigDB failed" in response["message"]
+    assert "certificate verify failed" in response["message"]
+    assert tls_server.requests == []
 
 
-@pytest.mark.parametrize("secure", ["DNS:elsewhere.example"], indirect=True)
-def test_nor_a_certificate_for_another_name(ruby: Driver, secure: Server, authority: Authority, tmp_path: Path) -> None:
-    answer = Node(ruby, tmp_path / "n", url=secure.url, ca_file=str(authority.certificate)).asked()
-    assert answer["error"] == "AwayError"
-    assert "can't be trusted" in answer["text"]
-    assert secure.asked == []
+@pytest.mark.parametrize("tls_server", ["DNS:elsewhere.example"], indirect=True)
+def test_certificate_for_another_name_is_rejected(
+    ruby: Driver, tls_server: Server, authority: Authority, tmp_path: Path
+) -> None:
+    response = LookupNode(ruby, tmp_path / "n", url=tls_server.url, ca_file=str(authority.certificate)).look_up()
+    assert response["error"] == "UnavailableError"
+    assert "TLS connection to ConfigDB failed" in response["message"]
+    assert tls_server.requests == []
 
 
-def test_a_server_without_tls_is_told(ruby: Driver, server: Server, tmp_path: Path) -> None:
-    answer = Node(ruby, tmp_path / "n", url=server.url.replace("http:", "https:")).asked()
-    assert answer["error"] == "AwayError"
-    assert "speaks no TLS" in answer["text"] or "can't be asked" in answer["text"]
+def test_server_without_tls_is_reported(ruby: Driver, server: Server, tmp_path: Path) -> None:
+    response = LookupNode(ruby, tmp_path / "n", url=server.url.replace("http:", "https:")).look_up()
+    assert response["error"] == "UnavailableError"
+    assert "to ConfigDB failed" in response["message"]

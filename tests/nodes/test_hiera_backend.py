@@ -7,9 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.hiera_backend.fuel_node import left, made, secrets
-from tests.hiera_backend.servers import Server, serving_threads
-from tests.hiera_backend.test_hiera_yaml import FUEL
+from tests.hiera_backend.fuel_node import FUEL_HIERA_YAML, create_fuel_nodes, find_changed_paths, find_secret_files
+from tests.hiera_backend.servers import Server, serve_configdb
 from tests.lab.laboratory import Laboratory
 from tests.support.product import Product, create_product, snapshot_contents
 
@@ -23,8 +22,8 @@ def product(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Product:
 
 @pytest.fixture
 def server(tmp_path: Path) -> Iterator[Server]:
-    with serving_threads(tmp_path / "configdb.sqlite") as found:
-        found.fill()
+    with serve_configdb(tmp_path / "configdb.sqlite") as found:
+        found.populate()
         yield found
 
 
@@ -33,26 +32,26 @@ def test_nothing_is_left_on_nodes(laboratory: Laboratory, server: Server, produc
     # The daemons are shared, and have logged the files that earlier tests uploaded.
     earlier_lines = {line for node in laboratory.nodes.values() for line in node.log.splitlines()}
     nodes = [laboratory.nodes[name].root for name in ("1", "2", "3")]
-    with made(server, *nodes) as (whole, half, other):
+    with create_fuel_nodes(server, *nodes) as (whole, half, other):
         other.environment = 7
-        other.lay()
+        other.create_files()
         before = [snapshot_contents(node.root) for node in (whole, half)]
         for node in (whole, half, other):
             node.run("on")
-        (half.root / "etc/hiera.yaml").write_text(FUEL)
+        (half.root / "etc/hiera.yaml").write_text(FUEL_HIERA_YAML)
         theirs = snapshot_contents(other.root)
-        assert all(secrets(node.root) for node in (whole, half, other))
+        assert all(find_secret_files(node.root) for node in (whole, half, other))
         bus = ("--mco-config", laboratory.config)
         looked = product(*REMOVE, *bus, "--dry-run", "--format", "json")
         results = [one["result"] for one in looked.json["nodes"]]
         assert (looked.code, results) == (0, ["found", "found", "other", "nothing"])
-        assert secrets(whole.root)
+        assert find_secret_files(whole.root)
         done = product(*REMOVE, *bus, "--format", "json")
         results = [one["result"] for one in done.json["nodes"]]
         assert (done.code, results) == (0, ["removed", "removed", "other", "nothing"])
         assert "CANARY" not in done.out + done.err
         for node, there in zip((whole, half), before, strict=True):
-            assert (left(node.root, there), secrets(node.root)) == ([], [])
+            assert (find_changed_paths(node.root, there), find_secret_files(node.root)) == ([], [])
         assert snapshot_contents(other.root) == theirs
         again = product(*REMOVE, *bus, "--node", "1,2,9", "--mco-timeout", 2)
         assert again.code == 3

@@ -9,8 +9,8 @@ from typing import Any
 import pytest
 
 from configdb_sync.api import REMOVE
-from tests.hiera_backend.backend import HERE, require, run_ruby
-from tests.hiera_backend.real import RealNode, nodes_of
+from tests.hiera_backend.backend import require_programs, run_hiera3
+from tests.hiera_backend.real_nodes import RealNode, iter_real_nodes
 from tests.support import fixtures
 from tests.support.cloud import Cloud
 from tests.support.product import snapshot_contents
@@ -35,12 +35,12 @@ def look_up_everything(nodes: list[RealNode], directory: Path) -> list[dict[str,
     cases = []
     for node in nodes:
         config = directory / f"hiera-{node.uid}.yaml"
-        config.write_text(node.hiera.with_suffix(".yaml").read_text().replace("/etc/hiera", str(node.hiera)))
+        config.write_text(node.datadir.with_suffix(".yaml").read_text().replace("/etc/hiera", str(node.datadir)))
         scope = dict.fromkeys(("fqdn", "::fqdn"), node.facts["fqdn"])
-        cases.append({"one": str(config), "scope": scope, "keys": [*node.keys, "added"]})
+        cases.append({"config": str(config), "scope": scope, "keys": [*node.keys, "added"]})
     return [
         {kind: {key: value for key, used, value in answers if used == kind} for kind in ("priority", "hash", "array")}
-        for answers in run_ruby(HERE / "lookups3.rb", {"answers": cases})
+        for answers in run_hiera3(cases)
     ]
 
 
@@ -66,16 +66,16 @@ def predict(answers: dict[str, Any], rules: dict[str, Any]) -> dict[str, Any]:
 @pytest.mark.parametrize("server", ["sqlite"])
 @pytest.mark.parametrize("release", ["fuel-9.2", "newton"])
 def test_lookups_change_only_in_the_overridden_keys(empty_cloud: Cloud, release: str, tmp_path: Path) -> None:
-    require("ruby", "hiera")
+    require_programs("ruby", "hiera")
     cloud, rules = empty_cloud, AUTOMATIC_PLACEMENT | IN_OVERRIDE_NODE
     cloud.environment_id = 1
     del cloud.settings["data_sources"]
     fixtures.copy_nodes(f"recorded/{release}", cloud.root)
-    nodes = list(nodes_of(1, cloud.root))
+    nodes = list(iter_real_nodes(1, cloud.root))
     assert len(nodes) == 3
     for node in nodes:
         # A sync creates missing directories and leaves them in place.
-        (node.hiera / "override/node").mkdir(parents=True)
+        (node.datadir / "override/node").mkdir(parents=True)
     original_files, original_answers = snapshot_contents(cloud.root), look_up_everything(nodes, tmp_path)
     cloud.sync()
 

@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.hiera_backend.fuel_node import left, made, secrets
-from tests.hiera_backend.servers import serving_threads
+from tests.hiera_backend.fuel_node import create_fuel_nodes, find_changed_paths, find_secret_files
+from tests.hiera_backend.servers import serve_configdb
 from tests.plugin.jail import Jail
 from tests.support.product import snapshot_contents
 
@@ -22,16 +22,16 @@ def test_from_the_package(master: Jail, tmp_path: Path) -> None:
         pytest.skip("ruby is not installed here")
     (master.root / "usr/bin/ruby").unlink(missing_ok=True)
     root = master.root / "trees/node-1"
-    with serving_threads(tmp_path / "configdb.sqlite") as server:
-        server.fill()
-        with made(server, root) as (node,):
+    with serve_configdb(tmp_path / "configdb.sqlite") as server:
+        server.populate()
+        with create_fuel_nodes(server, root) as (node,):
             before = snapshot_contents(root)
-            assert node.last_line("on").startswith("ok:")
+            assert node.run_and_get_status("on").startswith("ok:")
     done = master.run(REMOVE)
     assert (done.returncode, "ruby is not installed" in done.stderr) == (2, True), done
     shutil.copy(ruby, master.root / "usr/bin/ruby")
     done = master.run(REMOVE)
     assert done.returncode == 0, done.stdout + done.stderr
     assert done.stdout.startswith("node 1: removed: /etc/hiera.yaml, ")
-    assert (left(root, before), secrets(root)) == ([], [])
+    assert (find_changed_paths(root, before), find_secret_files(root)) == ([], [])
     (master.root / "usr/bin/ruby").unlink()

@@ -9,7 +9,7 @@ import pytest
 import yaml
 
 from configdb_sync.common.exit_codes import ExitCode
-from tests.hiera_backend.real import nodes_of
+from tests.hiera_backend.real_nodes import iter_real_nodes
 from tests.support import fixtures
 from tests.support.product import Product
 
@@ -168,7 +168,7 @@ def test_environments_are_compared_by_their_values(filled: Product, tmp_path: Pa
 def test_a_real_environment_is_answered_alike_from_configdb_and_from_files(product: Product, tmp_path: Path) -> None:
     top = fixtures.copy_environment(16, tmp_path / "env-16")
     assert product("sync", "--env", 16, "--from", top).code == ExitCode.OK
-    for node in nodes_of(16, top):
+    for node in iter_real_nodes(16, top):
         for key in node.keys[::25]:
             quoted = json.dumps(key) if "." in key else key
             ask = ("lookup", quoted, "--env", 16, "--node", node.uid, "--merge", "deep", "--format", "json")

@@ -12,7 +12,7 @@ import yaml
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.hiera.hierarchy import Hierarchy, from_json, to_json
 from tests.configdb.legacy import legacy_url
-from tests.hiera_backend.backend import HERE, require, run_ruby
+from tests.hiera_backend.backend import require_programs, run_hiera3
 from tests.support.product import Product
 
 __all__ = ["legacy_url"]
@@ -89,13 +89,13 @@ def test_what_hiera_does_not_read_is_found_all_the_same(product: Product, trees:
 
 
 def test_ruby_answers_the_same(product: Product, trees: Path) -> None:
-    require("ruby", "hiera")
+    require_programs("ruby", "hiera")
     sync(product, trees)
     node = trees / "node-2/etc"
     config = trees / "for-ruby.yaml"
     config.write_text((node / "hiera.yaml").read_text().replace("/etc/hiera", str(node / "hiera")))
     keys = ["debug", "list", "only", "more"]
-    (answers,) = run_ruby(HERE / "lookups3.rb", {"answers": [{"one": str(config), "scope": {}, "keys": keys}]})
+    (answers,) = run_hiera3([{"config": str(config), "scope": {}, "keys": keys}])
     merges = {"priority": "first", "array": "unique"}
     assert len(answers) > len(keys)
     for key, kind, answer in answers:

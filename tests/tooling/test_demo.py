@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.hiera_backend.backend import require
+from tests.hiera_backend.backend import require_programs
 from tests.support import fixtures
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -48,7 +48,7 @@ def find_environments() -> list[str]:
 def check_demo(source: Path, scratch: Path, *, with_hiera: bool) -> None:
     """Run the demo, and compare what it claims with the files in ``source`` and with Hiera's output."""
     if with_hiera:
-        require("ruby", "hiera")
+        require_programs("ruby", "hiera")
     scratch.mkdir()
     original = read_tree(source)
     result = run_demo(source, TMPDIR=str(scratch), PATH=os.environ["PATH"] if with_hiera else str(scratch))

@@ -1,14 +1,14 @@
 # encoding: utf-8
-# Hiera's access to ConfigDB: what both the backend of Hiera 1 to 3 and the function of Hiera 5 are made of.
+# The ConfigDB client that the Hiera 1-3 backend and the Hiera 5 function share. See docs/hiera.md.
 #
-# Ruby 1.9.3 to 3.3, standard library alone. docs/hiera.md says how it behaves.
+# It runs on Ruby 1.9.3 to 3.3 and uses only the standard library.
 module ConfigdbHiera
-  HERE = File.join(File.expand_path('..', __FILE__), 'configdb_hiera')
-  # Ruby's libraries for the network take as long to load as many a Puppet run's lookups; mostly nothing is asked.
-  autoload :Http, File.join(HERE, 'http.rb')
-  autoload :Keystone, File.join(HERE, 'keystone.rb')
+  LIB_DIR = File.expand_path('../configdb_hiera', __FILE__)
+  # The network libraries are slow to load, and most Puppet runs are served entirely from the cache.
+  autoload :Http, File.join(LIB_DIR, 'http.rb')
+  autoload :Keystone, File.join(LIB_DIR, 'keystone.rb')
 end
 
-%w[errors private_files texts settings names form yaml_files json api cache place lookup].each do |name|
-  require File.join(ConfigdbHiera::HERE, name)
-end
+%w[
+  errors private_files setting_values settings data_source_names type_marks yaml_files json api cache node_data lookup
+].each { |name| require File.join(ConfigdbHiera::LIB_DIR, name) }

@@ -1,96 +1,98 @@
 # encoding: utf-8
-# The few calls of ConfigDB's API that a lookup takes. By ids, which no server redirects.
 require 'digest'
 
 module ConfigdbHiera
+  # The ConfigDB API calls that lookups need. They use IDs, because servers may redirect URLs with names.
+  #
+  # Methods that take an `etag` return nil if the resource has not changed. All methods raise UnavailableError.
   class Api
-    WHAT = 'ConfigDB'
-    PRODUCT = %r{\Aconfigdb-sync/}
+    SERVICE = 'ConfigDB'
+    EMBEDDED_SERVER = %r{\Aconfigdb-sync/}
     # The digest of a document without keys (docs/configdb-api.md, ETags).
-    EMPTY = Digest::SHA256.hexdigest('')
+    EMPTY_DIGEST = Digest::SHA256.hexdigest('')
 
-    # What there is: `etag` for the next question, `value`; nil is what a 304 says.
-    Listed = Struct.new(:etag, :value, :product)
+    Resource = Struct.new(:etag, :value, :supports_digests)
 
-    # `keystone`: a Keystone, nil for other ways to log in.
+    # `keystone` is nil unless the `auth` setting is `keystone`.
     def initialize(settings, http, keystone)
       @settings, @http, @keystone = settings, http, keystone
     end
 
-    # Returns Listed of all components, or nil if they are still as `etag` says.
+    # Returns a Resource with all components.
     def components(etag)
-      listed('/components', etag) { |body| Json.list(body, WHAT) }
+      get_resource('/components', etag) { |body| Json.parse_array(body, SERVICE) }
     end
 
-    # Returns Listed of the effective documents' digests at a place, by definition id; the server is our own.
-    def digests(levels, etag)
-      listed("#{environment}/#{levels}etags", etag) do |body|
-        found = {}
-        Json.object(body, WHAT).each { |id, item| found[id] = digest_of(item) }
-        found
+    # Returns a Resource with the digests of a node's effective documents by definition ID. tuning-box lacks this call.
+    def digests(level_path, etag)
+      get_resource("#{environment_path}/#{level_path}etags", etag) do |body|
+        Hash[Json.parse_object(body, SERVICE).map { |id, digests| [id, effective_digest(digests)] }]
       end
     end
 
-    # Returns the ids of the environment's components.
+    # Returns the IDs of the environment's components.
     def component_ids
-      found = Json.object(ask(environment, {}).body, WHAT)['components']
-      raise AwayError, "#{WHAT} answers an environment without components" unless found.is_a?(Array)
-      found
+      ids = Json.parse_object(get(environment_path, {}).body, SERVICE)['components']
+      raise UnavailableError, "#{SERVICE} returned an environment without components" unless ids.is_a?(Array)
+      ids
     end
 
-    # Returns Listed of a document's effective data, or nil if it is still as `etag` says.
-    def document(levels, id, etag)
-      listed("#{environment}/#{levels}resources/#{id}/values?effective", etag) { |body| Json.object(body, WHAT) }
+    # Returns a Resource with the effective data of one document.
+    def document(level_path, id, etag)
+      path = "#{environment_path}/#{level_path}resources/#{id}/values?effective"
+      get_resource(path, etag) { |body| Json.parse_object(body, SERVICE) }
     end
 
     private
 
-    def environment
+    def environment_path
       "/environments/#{@settings.environment}"
     end
 
-    def digest_of(item)
-      found = item.is_a?(Hash) ? item['effective'] : nil
-      raise AwayError, "#{WHAT} answers digests that are none" unless found.is_a?(String)
-      found
+    def effective_digest(digests)
+      digest = digests['effective'] if digests.is_a?(Hash)
+      raise UnavailableError, "#{SERVICE} returned invalid digests" unless digest.is_a?(String)
+      digest
     end
 
-    def listed(path, etag)
-      answer = ask(path, etag ? { 'If-None-Match' => etag } : {})
-      return nil if answer.status == 304 && etag
-      raise AwayError, "#{WHAT} answers #{answer.status}" unless answer.status == 200
-      Listed.new(answer.headers['etag'], yield(answer.body), answer.headers['server-product'].to_s =~ PRODUCT ? true : false)
+    def get_resource(path, etag)
+      response = get(path, etag ? { 'If-None-Match' => etag } : {})
+      return nil if response.status == 304 && etag
+      raise UnavailableError, "#{SERVICE} returned HTTP #{response.status}" unless response.status == 200
+      supports_digests = !EMBEDDED_SERVER.match(response.headers['server-product'].to_s).nil?
+      Resource.new(response.headers['etag'], yield(response.body), supports_digests)
     end
 
-    def ask(path, headers)
-      answer = send_to(path, headers)
-      answer = send_to(path, headers) if answer.status == 401 && @keystone && @keystone.renew
-      case answer.status
-      when 200, 304 then answer
-      when 401, 403 then raise AwayError, "#{WHAT} refuses the login (#{answer.status})"
-      when 404 then raise AwayError, "#{WHAT} has no #{path[0, 200]}"
-      when 300..399 then raise AwayError, "#{WHAT} redirects (#{answer.status}), which isn't followed"
-      else raise AwayError, "#{WHAT} answers #{answer.status}"
+    def get(path, headers)
+      response = send_request(path, headers)
+      response = send_request(path, headers) if response.status == 401 && @keystone && @keystone.renew_token
+      case response.status
+      when 200, 304 then response
+      when 401, 403 then raise UnavailableError, "#{SERVICE} rejected the credentials (HTTP #{response.status})"
+      when 404 then raise UnavailableError, "#{path[0, 200]} was not found in #{SERVICE}"
+      when 300..399
+        raise UnavailableError, "#{SERVICE} returned HTTP #{response.status}, but redirects are not followed"
+      else raise UnavailableError, "#{SERVICE} returned HTTP #{response.status}"
       end
     end
 
-    def send_to(path, headers)
+    def send_request(path, headers)
       headers = headers.merge('X-Auth-Token' => token) unless @settings.auth == 'none'
-      @http.request(:Get, base + path, headers, WHAT)
+      @http.request(:Get, base_url + path, headers, SERVICE)
     end
 
     def token
       return @keystone.token.id if @keystone
-      found = PrivateFiles.read(@settings.token_file, 'the token file').strip
-      raise SettingsError, "the token file #{@settings.token_file} holds no token" unless found =~ /\A[!-~]+\z/
-      found
+      token = PrivateFiles.read(@settings.token_file, 'the token file').strip
+      raise SettingsError, "the token file #{@settings.token_file} has no valid token" unless token =~ /\A[!-~]+\z/
+      token
     end
 
-    def base
-      found = @settings.url || (@keystone && @keystone.endpoint) || @settings.fallback_url
-      raise AwayError, "Keystone's catalog has no endpoint of type config; set url" if found.nil?
-      raise AwayError, "the address of #{WHAT} in Keystone's catalog can't be used" unless found =~ Settings::ADDRESS
-      found.sub(%r{/+\z}, '')
+    def base_url
+      url = @settings.url || (@keystone && @keystone.endpoint) || @settings.fallback_url
+      raise UnavailableError, "Keystone's catalog has no endpoint of type config; set url" if url.nil?
+      raise UnavailableError, "Keystone's catalog has an invalid URL for #{SERVICE}" unless url =~ Settings::URL_PATTERN
+      url.sub(%r{/+\z}, '')
     end
   end
 end

@@ -1,43 +1,43 @@
 # encoding: utf-8
-# What was last known, in private files: one JSON object a name, below one directory.
 module ConfigdbHiera
+  # An on-disk cache with one private JSON file per entry.
   class Cache
-    LARGEST = 256 * 1024 * 1024
+    MAX_BYTES = 256 * 1024 * 1024
+    MAX_NESTING = Json::MAX_NESTING + 2
 
-    # `directory`: made when something is first written. `warn`: is told once what can't be kept or read.
-    def initialize(directory, warn)
-      @directory, @warn = directory, warn
+    # The directory is created on the first write. `on_warning` is called if an entry cannot be read or written.
+    def initialize(directory, on_warning)
+      @directory, @on_warning = directory, on_warning
     end
 
-    # Returns what was kept by this name, nil if nothing was, or it can't be read by us alone.
+    # Returns the cached Hash, or nil if it is missing, corrupt or not private.
     def read(name)
-      path = path_of(name)
+      path = entry_path(name)
       return nil unless File.exist?(path)
-      PrivateFiles.directory(@directory, 'the cache directory')
-      text = PrivateFiles.read(path, 'the cached file', LARGEST).force_encoding('UTF-8')
-      found = JSON.parse(text, :max_nesting => Json::NESTING + 2, :create_additions => false)
-      found.is_a?(Hash) ? found : nil
+      PrivateFiles.ensure_directory(@directory, 'the cache directory')
+      text = PrivateFiles.read(path, 'the cached file', MAX_BYTES).force_encoding('UTF-8')
+      entry = JSON.parse(text, :max_nesting => MAX_NESTING, :create_additions => false)
+      entry.is_a?(Hash) ? entry : nil
     rescue JSON::ParserError
-      # Half of a disk that was full, or somebody's editor: as if it weren't there.
       nil
     rescue SettingsError => error
-      @warn.call("#{error.message}; it isn't used")
+      @on_warning.call("#{error.message}; ignoring the cache")
       nil
     end
 
-    # Keeps an object; what can't be kept is told and no more, since the answer is at hand.
-    def write(name, value)
-      PrivateFiles.directory(@directory, 'the cache directory')
-      PrivateFiles.write(path_of(name), JSON.generate(value, :max_nesting => Json::NESTING + 2))
+    # Stores a Hash. A failure is only a warning, because the caller already has the data.
+    def write(name, entry)
+      PrivateFiles.ensure_directory(@directory, 'the cache directory')
+      PrivateFiles.write(entry_path(name), JSON.generate(entry, :max_nesting => MAX_NESTING))
     rescue SystemCallError => error
-      @warn.call("the cache directory #{@directory} can't be written: #{PrivateFiles.reason(error)}")
+      @on_warning.call("cannot write to the cache directory #{@directory}: #{PrivateFiles.errno_name(error)}")
     rescue SettingsError => error
-      @warn.call("#{error.message}; nothing is cached")
+      @on_warning.call("#{error.message}; nothing is cached")
     end
 
     private
 
-    def path_of(name)
+    def entry_path(name)
       File.join(@directory, "#{name}.json")
     end
   end

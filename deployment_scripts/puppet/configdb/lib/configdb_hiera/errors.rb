@@ -1,11 +1,12 @@
 # encoding: utf-8
-# What can go wrong. No text holds a secret, nor anything of a server's answer but its status.
 module ConfigdbHiera
+  # Messages never include secrets or the body of a response.
   class Error < StandardError; end
 
-  # Something on this machine must be mended first: always an error, never covered by last known data.
+  # The local configuration is invalid. Cached data is never used instead.
   class SettingsError < Error; end
 
-  # ConfigDB or Keystone can't be asked, refuses, or answers nonsense: last known data stands for it, if it is so set.
-  class AwayError < Error; end
+  # ConfigDB or Keystone is unreachable, rejects the request or sends an invalid response. Depending on the
+  # `when_unavailable` setting, cached data is used instead.
+  class UnavailableError < Error; end
 end

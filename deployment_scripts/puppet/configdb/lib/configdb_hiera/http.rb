@@ -1,92 +1,89 @@
 # encoding: utf-8
-# One HTTP request within limits: time, size, no redirect, no proxy, verified TLS.
 require 'net/http'
 require 'openssl'
 require 'timeout'
 require 'uri'
 
 module ConfigdbHiera
+  # An HTTP client with time and size limits. It verifies TLS, and uses neither redirects nor proxies.
   class Http
-    Answer = Struct.new(:status, :headers, :body)
+    # Header names are in lower case.
+    Response = Struct.new(:status, :headers, :body)
 
-    # Not StandardError's: nothing between us and the socket may take it for its own.
-    class OutOfTime < RuntimeError; end
+    # A separate class, because Net::HTTP rescues Timeout::Error and may retry.
+    class DeadlineExceeded < RuntimeError; end
 
-    FAULTS = [
-      SystemCallError, SocketError, IOError, Timeout::Error, OutOfTime, OpenSSL::SSL::SSLError, Net::ProtocolError,
-      Net::HTTPBadResponse, Net::HTTPHeaderSyntaxError, URI::Error, ArgumentError
+    CONNECTION_ERRORS = [
+      SystemCallError, SocketError, IOError, Net::ProtocolError, Net::HTTPBadResponse, Net::HTTPHeaderSyntaxError,
+      URI::Error, ArgumentError
     ].freeze
+    # Compression is disabled because it would defeat the size limit.
+    DEFAULT_HEADERS = {
+      'Accept' => 'application/json', 'Accept-Encoding' => 'identity', 'User-Agent' => 'configdb-sync-hiera'
+    }.freeze
 
     def initialize(settings)
       @settings = settings
     end
 
-    # Sends a request and returns the Answer, whatever its status; headers by lower-case name. `what` names the server
-    # in errors. Raises AwayError.
-    def request(kind, url, headers, what, body = nil)
-      parts = URI.parse(url)
-      made = Net::HTTP.const_get(kind).new(parts.request_uri, headers_for(headers))
-      made.body = body if body
-      Timeout.timeout(@settings.time_limit, OutOfTime) { exchange(parts, made, what) }
-    rescue AwayError
-      raise
-    rescue OutOfTime, Timeout::Error
-      raise AwayError, "#{what} didn't answer in time"
+    # Returns the Response for any status. `service` names the server in errors. Raises UnavailableError.
+    def request(method, url, headers, service, body = nil)
+      uri = URI.parse(url)
+      request = Net::HTTP.const_get(method).new(uri.request_uri, DEFAULT_HEADERS.merge(headers))
+      request.body = body if body
+      Timeout.timeout(@settings.time_limit, DeadlineExceeded) { perform(uri, request, service) }
+    rescue DeadlineExceeded, Timeout::Error
+      raise UnavailableError, "the request to #{service} timed out"
     rescue OpenSSL::SSL::SSLError => error
-      raise AwayError, "#{what} can't be trusted or speaks no TLS: #{printable(error.message)}"
-    rescue *FAULTS => error
-      where = parts ? " (#{parts.host}:#{parts.port})" : ''
-      raise AwayError, "#{what} can't be asked: #{error.class.name.split('::').last}#{where}"
+      raise UnavailableError, "the TLS connection to #{service} failed: #{sanitize(error.message)}"
+    rescue *CONNECTION_ERRORS => error
+      address = uri ? " (#{uri.host}:#{uri.port})" : ''
+      raise UnavailableError, "the request to #{service} failed: #{error.class.name.split('::').last}#{address}"
     end
 
     private
 
-    # An answer in another coding could be a bomb.
-    def headers_for(headers)
-      { 'Accept' => 'application/json', 'Accept-Encoding' => 'identity', 'User-Agent' => 'configdb-sync-hiera' }.merge(headers)
-    end
-
-    def exchange(parts, made, what)
-      connection(parts).start do |http|
-        answer = nil
-        http.request(made) do |response|
-          answer = Answer.new(response.code.to_i, lowered(response), read(response, what))
+    def perform(uri, request, service)
+      build_connection(uri).start do |http|
+        response = nil
+        http.request(request) do |raw_response|
+          response = Response.new(raw_response.code.to_i, read_headers(raw_response), read_body(raw_response, service))
         end
-        answer
+        response
       end
     end
 
-    def connection(parts)
-      # The third nil: no proxy, whatever the environment says.
-      http = Net::HTTP.new(parts.hostname, parts.port, nil)
+    def build_connection(uri)
+      # The nil disables the proxy from the environment.
+      http = Net::HTTP.new(uri.hostname, uri.port, nil)
       http.open_timeout = http.read_timeout = @settings.timeout
       http.max_retries = 0 if http.respond_to?(:max_retries=)
-      return http unless parts.scheme == 'https'
+      return http unless uri.scheme == 'https'
       http.use_ssl = true
       http.ca_file = @settings.ca_file if @settings.ca_file
       http.verify_mode = @settings.insecure ? OpenSSL::SSL::VERIFY_NONE : OpenSSL::SSL::VERIFY_PEER
       http
     end
 
-    def lowered(response)
-      found = {}
-      response.each_header { |name, value| found[name.downcase] = value }
-      found
+    def read_headers(response)
+      headers = {}
+      response.each_header { |name, value| headers[name.downcase] = value }
+      headers
     end
 
-    def read(response, what)
-      parts, size = [], 0
-      response.read_body do |part|
-        size += part.size
-        raise AwayError, "#{what} answers more than #{@settings.max_bytes} bytes" if size > @settings.max_bytes
-        parts << part
+    def read_body(response, service)
+      chunks, size, limit = [], 0, @settings.max_bytes
+      response.read_body do |chunk|
+        size += chunk.size
+        raise UnavailableError, "#{service} returned more than #{limit} bytes" if size > limit
+        chunks << chunk
       end
-      # Net::HTTP takes what came before the end for all.
-      raise AwayError, "the answer of #{what} was cut" if response.content_length && size < response.content_length
-      parts.join
+      # Net::HTTP silently accepts a truncated body.
+      raise UnavailableError, "the response from #{service} was truncated" if size < response.content_length.to_i
+      chunks.join
     end
 
-    def printable(text)
+    def sanitize(text)
       text.to_s.gsub(/[^ -~]/, '?')[0, 200]
     end
   end

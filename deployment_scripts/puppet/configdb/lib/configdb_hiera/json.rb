@@ -1,30 +1,28 @@
 # encoding: utf-8
-# JSON as it comes from a server: anything.
 require 'json'
 
 module ConfigdbHiera
+  # Parses untrusted response bodies. Raises UnavailableError with the name of the `service`.
   module Json
-    NESTING = 250
+    MAX_NESTING = 250
 
-    # Returns the object that a text holds. Raises AwayError that names the server.
-    def self.object(text, what)
-      kind(text, what, Hash)
+    def self.parse_object(body, service)
+      parse(body, service, Hash)
     end
 
-    def self.list(text, what)
-      kind(text, what, Array)
+    def self.parse_array(body, service)
+      parse(body, service, Array)
     end
 
-    def self.kind(text, what, type)
-      text = text.dup.force_encoding('UTF-8')
-      raise AwayError, "#{what} answers bytes that are no UTF-8" unless text.valid_encoding?
-      # A scalar at the top is refused by old parsers, taken by new ones; neither is what is asked for.
-      found = JSON.parse(text, :max_nesting => NESTING, :create_additions => false)
-      return found if found.is_a?(type)
-      raise AwayError, "#{what} answers JSON that is no #{type == Hash ? 'mapping' : 'list'}"
+    def self.parse(body, service, type)
+      text = body.dup.force_encoding('UTF-8')
+      raise UnavailableError, "#{service} returned invalid UTF-8" unless text.valid_encoding?
+      value = JSON.parse(text, :max_nesting => MAX_NESTING, :create_additions => false)
+      return value if value.is_a?(type)
+      raise UnavailableError, "#{service} returned JSON that is not an #{type == Hash ? 'object' : 'array'}"
     rescue JSON::ParserError
-      raise AwayError, "#{what} answers something else than JSON"
+      raise UnavailableError, "#{service} returned invalid JSON"
     end
-    private_class_method :kind
+    private_class_method :parse
   end
 end

@@ -1,81 +1,91 @@
 # encoding: utf-8
-# Files that hold secrets: read only if nobody else can, written for their owner alone.
 module ConfigdbHiera
+  # Reads and writes files that contain secrets and must be accessible only to their owner.
+  #
+  # `label` describes the file in error messages, as in "the token file".
   module PrivateFiles
-    LARGEST = 1024 * 1024
+    MAX_BYTES = 1024 * 1024
 
-    # Returns the bytes of a file that is its owner's alone. `what` names it in errors. A link is followed if it and
-    # what it leads to belong to this user or root. Raises SettingsError.
-    def self.read(path, what, largest = LARGEST)
-      link = File.lstat(path)
-      refuse(path, what, "is another user's link, so it isn't followed") if link.symlink? && !ours?(link)
-      # Opened before it is looked at, so that what is looked at is what is read; a FIFO must not hold us.
-      File.open(path, File::RDONLY | File::NONBLOCK) do |file|
-        check(path, what, file.stat, largest)
-        file.binmode
-        (file.read(largest + 1) || '').tap { |text| refuse(path, what, 'grew beyond the limit') if text.size > largest }
+    class << self
+      # Returns the bytes of a file. The file, and a symlink to it, must belong to this user or to root.
+      # Raises SettingsError.
+      def read(path, label, max_bytes = MAX_BYTES)
+        link = File.lstat(path)
+        reject(path, label, 'is a symlink that belongs to another user') if link.symlink? && !trusted_owner?(link)
+        # Check the open file rather than the path, to avoid a race. NONBLOCK keeps a FIFO from blocking us.
+        File.open(path, File::RDONLY | File::NONBLOCK) do |file|
+          check_file(path, label, file.stat, max_bytes)
+          file.binmode
+          content = file.read(max_bytes + 1) || ''
+          reject(path, label, "is larger than #{max_bytes} bytes") if content.size > max_bytes
+          content
+        end
+      rescue SystemCallError => error
+        raise SettingsError, "cannot read #{label} #{path}: #{errno_name(error)}"
       end
-    rescue SystemCallError => error
-      raise SettingsError, "#{what} #{path} can't be read: #{reason(error)}"
-    end
 
-    # Writes a file of mode 0600 in one step: readers see the old content or the new one. Raises SystemCallError.
-    def self.write(path, content)
-      temporary = "#{path}.#{Process.pid}.#{rand(1 << 32).to_s(16)}"
-      File.open(temporary, File::WRONLY | File::CREAT | File::EXCL, 0600) do |file|
-        file.binmode
-        file.write(content)
+      # Atomically writes a file with mode 0600. Raises SystemCallError.
+      def write(path, content)
+        temp_path = "#{path}.#{Process.pid}.#{rand(1 << 32).to_s(16)}"
+        File.open(temp_path, File::WRONLY | File::CREAT | File::EXCL, 0600) do |file|
+          file.binmode
+          file.write(content)
+        end
+        File.rename(temp_path, path)
+      rescue SystemCallError
+        File.unlink(temp_path) if File.exist?(temp_path)
+        raise
       end
-      File.rename(temporary, path)
-    rescue SystemCallError
-      File.unlink(temporary) if File.exist?(temporary)
-      raise
-    end
 
-    # Makes a directory of mode 0700, with those above it, or checks the one that is there. Raises SettingsError.
-    def self.directory(path, what)
-      above = File.dirname(path)
-      unless File.directory?(above)
-        require 'fileutils'
-        FileUtils.mkdir_p(above)
+      # Creates a directory with mode 0700, or checks that the existing one is private. Raises SettingsError.
+      def ensure_directory(path, label)
+        parent = File.dirname(path)
+        unless File.directory?(parent)
+          require 'fileutils'
+          FileUtils.mkdir_p(parent)
+        end
+        begin
+          Dir.mkdir(path, 0700)
+        rescue Errno::EEXIST
+          check_directory(path, label, File.lstat(path))
+        end
+      rescue SystemCallError => error
+        raise SettingsError, "cannot create #{label} #{path}: #{errno_name(error)}"
       end
-      begin
-        Dir.mkdir(path, 0700)
-      rescue Errno::EEXIST
-        found = File.lstat(path)
-        refuse(path, what, 'is no directory') unless found.directory?
-        refuse(path, what, 'belongs to another user') unless found.uid == Process.euid
-        refuse(path, what, "is open to others (mode #{mode(found)}); make it 0700") unless found.mode & 077 == 0
+
+      # Returns a name such as ENOENT. Unlike the error's message, it does not repeat the path.
+      def errno_name(error)
+        error.class.name.split('::').last
       end
-      path
-    rescue SystemCallError => error
-      raise SettingsError, "#{what} #{path} can't be made: #{reason(error)}"
-    end
 
-    # Says what the system refused, without the path that Ruby adds to it.
-    def self.reason(error)
-      error.class.name.split('::').last
-    end
+      private
 
-    def self.check(path, what, found, largest)
-      refuse(path, what, 'is no regular file') unless found.file?
-      refuse(path, what, 'belongs to another user') unless ours?(found)
-      refuse(path, what, "is open to others (mode #{mode(found)}); make it 0600") unless found.mode & 077 == 0
-      refuse(path, what, "is larger than #{largest} bytes") if found.size > largest
-    end
+      def check_file(path, label, stat, max_bytes)
+        reject(path, label, 'is not a regular file') unless stat.file?
+        reject(path, label, 'belongs to another user') unless trusted_owner?(stat)
+        check_mode(path, label, stat, '0600')
+        reject(path, label, "is larger than #{max_bytes} bytes") if stat.size > max_bytes
+      end
 
-    def self.ours?(found)
-      [0, Process.euid].include?(found.uid)
-    end
+      def check_directory(path, label, stat)
+        reject(path, label, 'is not a directory') unless stat.directory?
+        reject(path, label, 'belongs to another user') unless stat.uid == Process.euid
+        check_mode(path, label, stat, '0700')
+      end
 
-    def self.mode(found)
-      format('%04o', found.mode & 07777)
-    end
+      def check_mode(path, label, stat, private_mode)
+        return if stat.mode & 077 == 0
+        mode = format('%04o', stat.mode & 07777)
+        reject(path, label, "is accessible to other users (mode #{mode}); set its mode to #{private_mode}")
+      end
 
-    def self.refuse(path, what, why)
-      raise SettingsError, "#{what} #{path} #{why}"
-    end
+      def trusted_owner?(stat)
+        [0, Process.euid].include?(stat.uid)
+      end
 
-    private_class_method :check, :ours?, :mode, :refuse
+      def reject(path, label, problem)
+        raise SettingsError, "#{label} #{path} #{problem}"
+      end
+    end
   end
 end

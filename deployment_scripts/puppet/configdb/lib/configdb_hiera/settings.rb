@@ -1,11 +1,11 @@
 # encoding: utf-8
-# The backend's settings: one YAML file, for its owner alone since it may hold a password.
 require 'yaml'
 
 module ConfigdbHiera
+  # The backend's settings. They come from one YAML file, which must be private because it may contain a password.
   class Settings
-    FILE = '/etc/configdb-sync/hiera.yaml'
-    CACHE = '/var/cache/configdb-sync-hiera'
+    DEFAULT_PATH = '/etc/configdb-sync/hiera.yaml'
+    SYSTEM_CACHE_DIR = '/var/cache/configdb-sync-hiera'
     DEFAULT_DOMAIN = 'Default'
     DEFAULTS = {
       'environment' => nil,
@@ -22,140 +22,148 @@ module ConfigdbHiera
       'timeout' => 10,
       'time_limit' => 30,
       'max_bytes' => 64 * 1024 * 1024,
-      'when_away' => 'last-known',
+      'when_unavailable' => 'last-known',
       'cache' => nil,
       'datadir' => nil,
       'files' => [],
       'data_sources' => {}
     }.freeze
-    TEXTS = %w[levels url fallback_url auth token_file ca_file when_away cache datadir].freeze
-    LOGIN = %w[auth_url username password project user_domain project_domain region interface].freeze
-    NUMBERS = { 'ttl' => 0, 'retry' => 0, 'timeout' => 1, 'time_limit' => 1, 'max_bytes' => 1 }.freeze
-    CHOICES = { 'auth' => %w[keystone token none], 'when_away' => %w[last-known error] }.freeze
-    # http or https, a host, and no login, query or fragment.
-    ADDRESS = %r{\Ahttps?://(?:[A-Za-z0-9._-]+|\[[0-9A-Fa-f:.]+\])(?::[0-9]{1,5})?(?:/[!-~&&[^?#@]]*)?\z}
-    LEVEL = /\A\s*([^=,\s]+)\s*=\s*([^,]+?)\s*\z/
+    STRING_SETTINGS = %w[levels url fallback_url auth token_file ca_file when_unavailable cache datadir].freeze
+    PATH_SETTINGS = %w[token_file ca_file cache datadir].freeze
+    LOGIN_KEYS = %w[auth_url username password project user_domain project_domain region interface].freeze
+    MINIMUMS = { 'ttl' => 0, 'retry' => 0, 'timeout' => 1, 'time_limit' => 1, 'max_bytes' => 1 }.freeze
+    CHOICES = { 'auth' => %w[keystone token none], 'when_unavailable' => %w[last-known error] }.freeze
+    # An HTTP or HTTPS URL without credentials, query or fragment.
+    URL_PATTERN = %r{\Ahttps?://(?:[A-Za-z0-9._-]+|\[[0-9A-Fa-f:.]+\])(?::[0-9]{1,5})?(?:/[!-~&&[^?#@]]*)?\z}
+    LEVEL_PATTERN = /\A\s*([^=,\s]+)\s*=\s*([^,]+?)\s*\z/
 
     DEFAULTS.each_key { |name| define_method(name) { @values[name] } }
 
-    # Reads a settings file; `more` (by name) goes before it. Raises SettingsError.
-    def self.load(path, more = {})
-      text = PrivateFiles.read(path, 'the settings file')
-      values = begin
-        YamlFiles.parse(text)
-      rescue YamlFiles::UnreadableError => error
-        raise SettingsError, "the settings file #{path} isn't YAML#{error.message}"
-      end
-      raise SettingsError, "the settings file #{path} is no mapping" unless values.is_a?(Hash) || values.nil?
-      new((values || {}).merge(more), path)
+    # Reads a settings file. `overrides` take precedence over it. Raises SettingsError.
+    def self.load(path, overrides = {})
+      values = YamlFiles.parse(PrivateFiles.read(path, 'the settings file'))
+      raise SettingsError, "the settings file #{path} must contain a mapping" unless values.is_a?(Hash) || values.nil?
+      new((values || {}).merge(overrides), path)
+    rescue YamlFiles::UnreadableError => error
+      raise SettingsError, "the settings file #{path} is not valid YAML (#{error.message})"
     end
 
-    # `values` by name; `place` is what errors call it. Raises SettingsError.
-    def initialize(values, place)
-      @place = place
-      unknown = values.keys.map(&:to_s) - DEFAULTS.keys
-      refuse("has no setting #{unknown.first.inspect}") unless unknown.empty?
+    # `path` is used only in messages. Raises SettingsError.
+    def initialize(values, path)
+      @path = path
+      unknown_names = values.keys.map(&:to_s) - DEFAULTS.keys
+      reject("unknown setting #{unknown_names.first.inspect}") unless unknown_names.empty?
       @values = DEFAULTS.merge(values.reject { |_, value| value.nil? })
-      check_texts
-      check_choices
-      check_address
-      check_login
-      check_lists
-      @values['cache'] ||= default_cache
+      normalize_strings
+      normalize_login
+      validate_scalars
+      validate_paths
+      validate_urls
+      validate_login
+      validate_collections
+      @values['cache'] ||= default_cache_dir
     end
 
-    # Never shows a value.
+    # Omits the values, which may be secret.
     def inspect
-      "#<#{self.class} #{@place}>"
+      "#<#{self.class} #{@path}>"
     end
     alias to_s inspect
 
-    # Returns hierarchy levels as pairs of a name and a text that may have placeholders. Raises SettingsError.
-    def level_pairs(text = levels)
-      text.split(',').map do |item|
-        found = LEVEL.match(item) or refuse("levels: #{item.inspect} isn't like nodes=%{uid}")
-        [found[1], found[2]]
+    # Parses `name=value,...` into pairs. The values may have placeholders. Raises SettingsError.
+    def parse_levels(text = levels)
+      text.split(',').map do |level|
+        match = LEVEL_PATTERN.match(level)
+        reject("levels must look like nodes=%{uid}, not #{level.inspect}") unless match
+        match.captures
       end
     end
 
-    # Returns what tells one ConfigDB from another, without a secret.
-    def origin
+    # Returns the non-secret values that identify the server and environment, for use in cache keys.
+    def cache_scope
       [url, fallback_url, login['auth_url'], login['region'], environment]
     end
 
     private
 
-    # A text loses the blanks at its ends; what is then empty is as good as missing.
-    def check_texts
-      TEXTS.each do |name|
+    # Strips whitespace. A blank value falls back to the default.
+    def normalize_strings
+      STRING_SETTINGS.each do |name|
         next if DEFAULTS[name].equal?(@values[name])
-        @values[name] = Texts.plain(@values[name]) { |why| refuse("#{name} #{why}") } || DEFAULTS[name]
+        value = SettingValues.string(@values[name]) { |problem| reject("#{name} #{problem}") }
+        @values[name] = value || DEFAULTS[name]
       end
-      refuse('login is no mapping') unless login.is_a?(Hash)
-      found = login.map do |name, value|
-        kind = name == 'password' ? :secret : :plain
-        [name, Texts.send(kind, value) { |why| refuse("login.#{name.to_s[0, 40]} #{why}") }]
-      end
-      @values['login'] = Hash[found.reject { |_, value| value.nil? }]
     end
 
-    def check_choices
-      CHOICES.each do |name, allowed|
-        refuse("#{name} is none of #{allowed.join(', ')}") unless allowed.include?(@values[name])
+    def normalize_login
+      reject('login must be a mapping') unless login.is_a?(Hash)
+      pairs = login.map do |name, value|
+        type = name == 'password' ? :secret : :string
+        [name, SettingValues.public_send(type, value) { |problem| reject("login.#{name.to_s[0, 40]} #{problem}") }]
       end
-      NUMBERS.each do |name, least|
+      @values['login'] = Hash[pairs.reject { |_, value| value.nil? }]
+    end
+
+    def validate_scalars
+      CHOICES.each do |name, choices|
+        reject("#{name} must be one of #{choices.join(', ')}") unless choices.include?(@values[name])
+      end
+      MINIMUMS.each do |name, minimum|
         value = @values[name]
-        refuse("#{name} is no number from #{least} on") unless value.is_a?(Numeric) && value >= least
+        reject("#{name} must be a number of at least #{minimum}") unless value.is_a?(Numeric) && value >= minimum
       end
-      refuse('insecure is neither true nor false') unless [true, false].include?(insecure)
-      refuse('environment is no number of an environment') unless environment.to_s =~ /\A[1-9][0-9]{0,17}\z/
-      refuse('levels is no text') unless levels.is_a?(String)
-      level_pairs
-      %w[token_file ca_file cache datadir].each { |name| refuse("#{name} is no path") unless path?(@values[name]) }
-      refuse('auth is token, and token_file is missing') if auth == 'token' && token_file.nil?
-      refuse("ca_file #{ca_file} can't be read") unless ca_file.nil? || File.readable?(ca_file)
+      reject('insecure must be true or false') unless [true, false].include?(insecure)
+      reject('environment must be a positive integer') unless environment.to_s =~ /\A[1-9][0-9]{0,17}\z/
+      parse_levels
     end
 
-    def path?(value)
-      value.nil? || (value.is_a?(String) && value.start_with?('/') && !value.include?("\0"))
+    def validate_paths
+      PATH_SETTINGS.each do |name|
+        reject("#{name} must be an absolute path") unless @values[name].nil? || @values[name].start_with?('/')
+      end
+      reject('token_file is required when auth is token') if auth == 'token' && token_file.nil?
+      reject("cannot read ca_file #{ca_file}") unless ca_file.nil? || File.readable?(ca_file)
     end
 
-    def check_address
-      %w[url fallback_url].each { |name| address(name, @values[name]) unless @values[name].nil? }
-      refuse('url is missing: where is ConfigDB?') if auth != 'keystone' && url.nil?
+    def validate_urls
+      %w[url fallback_url].each { |name| validate_url(name, @values[name]) unless @values[name].nil? }
+      reject('url is required unless auth is keystone') if auth != 'keystone' && url.nil?
     end
 
-    # Nothing of it is shown: it may hold a password.
-    def address(name, text)
-      return if text.is_a?(String) && text =~ ADDRESS
-      refuse("#{name} holds a login; write it below login:") if text.is_a?(String) && text =~ %r{\Ahttps?://[^/]*@}
-      refuse("#{name} isn't like https://host:port/path")
+    # The messages omit the URL, which may contain a password.
+    def validate_url(name, url)
+      return if url =~ URL_PATTERN
+      reject("#{name} must not contain credentials; put them under login") if url =~ %r{\Ahttps?://[^/]*@}
+      reject("#{name} must look like https://host:port/path")
     end
 
-    def check_login
-      unknown = login.keys.map(&:to_s) - LOGIN
-      refuse("login has no #{unknown.first.inspect}; there are #{LOGIN.join(', ')}") unless unknown.empty?
+    def validate_login
+      unknown_key = (login.keys.map(&:to_s) - LOGIN_KEYS).first
+      reject("unknown login key #{unknown_key.inspect}; valid keys are #{LOGIN_KEYS.join(', ')}") if unknown_key
       return unless auth == 'keystone'
-      %w[auth_url username password].each { |name| refuse("login lacks #{name}") if login[name].to_s.empty? }
-      address('auth_url', login['auth_url'])
+      %w[auth_url username password].each { |name| reject("login.#{name} is required") if login[name].nil? }
+      validate_url('login.auth_url', login['auth_url'])
     end
 
-    def check_lists
-      refuse('files is no list of names') unless files.is_a?(Array) && files.all? { |item| item.is_a?(String) }
-      pairs = data_sources
-      good = pairs.is_a?(Hash) && pairs.all? { |name, path| name.is_a?(String) && path.is_a?(String) }
-      refuse('data_sources is no mapping of names to paths') unless good
+    def validate_collections
+      reject('files must be a list of names') unless files.is_a?(Array) && all_strings?(files)
+      return if data_sources.is_a?(Hash) && all_strings?(data_sources.keys + data_sources.values)
+      reject('data_sources must be a mapping of names to paths')
     end
 
-    def default_cache
-      return CACHE if Process.euid == 0
+    def all_strings?(values)
+      values.all? { |value| value.is_a?(String) }
+    end
+
+    def default_cache_dir
+      return SYSTEM_CACHE_DIR if Process.euid == 0
       home = ENV['HOME'].to_s
-      refuse("cache is missing, and there is no HOME to keep it below") unless home.start_with?('/')
+      reject('cache is required when HOME is not set') unless home.start_with?('/')
       File.join(home, '.cache', 'configdb-sync-hiera')
     end
 
-    def refuse(why)
-      raise SettingsError, "#{@place}: #{why}"
+    def reject(message)
+      raise SettingsError, "#{@path}: #{message}"
     end
   end
 end

@@ -1,77 +1,78 @@
 # encoding: utf-8
-# A node's own YAML files, as its Ruby reads them.
 require 'date'
 require 'yaml'
 
 module ConfigdbHiera
+  # Reads a node's YAML files, and caches them until they change.
   class YamlFiles
-    # A text that isn't YAML, or holds what is no data; the message names the line, if it is known, and no value.
+    # The text is not valid YAML or has an unsupported tag. The message is a short detail that omits the content.
     class UnreadableError < StandardError; end
 
     # Tags of plain data. Other tags can make Psych instantiate any class.
     DATA_TAG = %r{\A(?:tag:yaml\.org,2002:[a-z]+|!|!binary|!float|!str|!ruby/sym|!ruby/symbol)\z}
-    LARGEST = 64 * 1024 * 1024
+    MAX_BYTES = 64 * 1024 * 1024
 
+    # Identifies one version of a file.
+    Stamp = Struct.new(:inode, :bytes, :seconds, :nanoseconds) do
+      def mtime
+        seconds + nanoseconds / 1e9
+      end
+    end
     Entry = Struct.new(:stamp, :data)
 
-    # Returns what a YAML text holds. Raises UnreadableError, also for serialised Ruby objects.
+    # Parses a YAML text. Raises UnreadableError, also for serialized Ruby objects.
     def self.parse(text)
       text = text.dup.force_encoding('UTF-8')
-      raise UnreadableError, ' (no UTF-8)' unless text.valid_encoding?
+      raise UnreadableError, 'invalid UTF-8' unless text.valid_encoding?
       # YAML.safe_load is not an option: Ruby 1.9 lacks it, and Puppet 3 replaces it with an incompatible method.
       document = Psych.parse(text)
       return nil unless document
       check_tags(document)
       document.to_ruby
-    rescue UnreadableError
+    rescue UnreadableError, NoMemoryError, SignalException, SystemExit
       raise
-    rescue Exception => error # Psych of Ruby 1.9 raises others than StandardError for what it can't read
-      raise if [NoMemoryError, SignalException, SystemExit].any? { |kind| error.is_a?(kind) }
-      raise UnreadableError, error.respond_to?(:line) ? ", line #{error.line}" : " (#{error.class})"
+    rescue Exception => error # In Ruby 1.9, Psych's syntax errors are not StandardErrors.
+      raise UnreadableError, error.respond_to?(:line) ? "line #{error.line}" : error.class.name
     end
 
     def self.check_tags(node)
-      raise UnreadableError, ' (unsupported tag)' if node.tag && node.tag !~ DATA_TAG
+      raise UnreadableError, 'unsupported tag' if node.tag && node.tag !~ DATA_TAG
       node.children.each { |child| check_tags(child) } if node.children
     end
     private_class_method :check_tags
+
+    # Returns the Stamp of a file, or nil if it does not exist.
+    def self.stamp(path)
+      # Most levels of a hierarchy have no file, and an exception for each would be slow.
+      return nil unless File.file?(path)
+      stat = File.stat(path)
+      Stamp.new(stat.ino, stat.size, stat.mtime.to_i, stat.mtime.nsec)
+    rescue SystemCallError
+      nil
+    end
 
     def initialize
       @entries = {}
     end
 
-    # Returns what tells whether a file has changed, nil where there is none.
-    def stamp(path)
-      # Most levels of a hierarchy have no file, and an exception for each would be slow.
-      return nil unless File.file?(path)
-      found = File.stat(path)
-      time = found.mtime
-      [found.ino, found.size, time.to_i, time.nsec]
-    rescue SystemCallError
-      nil
-    end
-
-    # Returns a file's data, {} where there is none or it holds no mapping; read again when it has changed, by `now`,
-    # its stamp. Raises SettingsError for one that can't be read.
-    def read(path, now = stamp(path))
-      return {} if now.nil?
-      kept = @entries[path]
-      return kept.data if kept && kept.stamp == now
-      found = load(path, now)
-      @entries[path] = Entry.new(now, found)
-      found
+    # Returns a file's data, or {} if the file is missing or is not a mapping. Raises SettingsError.
+    def read(path, stamp = YamlFiles.stamp(path))
+      return {} if stamp.nil?
+      entry = @entries[path]
+      entry = @entries[path] = Entry.new(stamp, load_file(path, stamp)) unless entry && entry.stamp == stamp
+      entry.data
     end
 
     private
 
-    def load(path, stamp)
-      raise SettingsError, "#{path} is larger than #{LARGEST} bytes" if stamp[1] > LARGEST
-      found = self.class.parse(File.open(path, 'rb') { |file| file.read })
-      found.is_a?(Hash) ? found : {}
+    def load_file(path, stamp)
+      raise SettingsError, "#{path} is larger than #{MAX_BYTES} bytes" if stamp.bytes > MAX_BYTES
+      data = YamlFiles.parse(File.binread(path))
+      data.is_a?(Hash) ? data : {}
     rescue SystemCallError => error
-      raise SettingsError, "#{path} can't be read: #{PrivateFiles.reason(error)}"
+      raise SettingsError, "cannot read #{path}: #{PrivateFiles.errno_name(error)}"
     rescue UnreadableError => error
-      raise SettingsError, "#{path} isn't YAML#{error.message}"
+      raise SettingsError, "#{path} is not valid YAML (#{error.message})"
     end
   end
 end

@@ -1,103 +1,102 @@
 # encoding: utf-8
-# The one change to a node's hiera.yaml: `configdb` among the backends, in the place of `yaml`, which it stands for, or
-# just before it. Only text is put in, with what it stands for in a comment, so that taking it out gives every byte back.
 require 'yaml'
 
 module ConfigdbHiera
   module Setup
+    # Adds `configdb` to the backends in a hiera.yaml, either instead of `yaml` or just before it.
+    #
+    # The edit only inserts text, and keeps any replaced text in a comment, so it can be reverted byte for byte.
     module HieraYaml
-      MARK = '# configdb-sync:'
-      ADDED = '# configdb-sync added this'
+      REPLACED_MARKER = '# configdb-sync:'
+      ADDED_MARKER = '# configdb-sync added this'
       # Puppet 3 writes a Symbol as `!ruby/sym name`, and indents the top level too.
-      KEY = %r{(?::|!ruby/sym(?:bol)? +)backends[ \t]*:}
+      BACKENDS_KEY = %r{(?::|!ruby/sym(?:bol)? +)backends[ \t]*:}
       TOP_LEVEL_INDENT = /^(?!---) *(?=[^\s#%])/
       YAML_ITEM = /- *(?:yaml|"yaml"|'yaml')[ \t]*(?:#.*)?\r?$/
 
-      # Returns the text with the backend in it; the same text if it has it. `beside`: `yaml` stays a backend too.
-      # Raises SettingsError for a file that it can't be put into so that everything else stays.
-      def self.inserted(text, beside = false)
-        before = parsed(text)
-        backends = [before[:backends] || 'yaml'].flatten.map(&:to_s)
-        return text if backends.include?('configdb')
-        wanted = with_ours(backends, beside)
-        result = changed(text.dup.force_encoding('BINARY'), wanted, beside).force_encoding(text.encoding)
-        return result if as_wanted?(result, before, wanted) && removed(result) == text
-        by_hand('its :backends: are written in a way that this does not know')
-      end
-
-      # Returns the text without it, as it was before.
-      def self.removed(text)
-        result = text.dup.force_encoding('BINARY')
-        result = result.gsub(/^(.*)(?:- configdb|\[[^\]\n]*\]) #{MARK} (.*)$/n) { $1 + $2 }
-        result = result.gsub(/^.*#{ADDED}\n/n, '').sub(/\n[^\n]*#{ADDED}\z/n, '')
-        result.force_encoding(text.encoding)
-      end
-
-      # Whether the backend is among those of a text. What isn't YAML has none.
-      def self.listed?(text)
-        found = YamlFiles.parse(text)
-        found.is_a?(Hash) && [found[:backends]].flatten.map(&:to_s).include?('configdb')
-      rescue YamlFiles::UnreadableError
-        false
-      end
-
-      def self.with_ours(backends, beside)
-        return ['configdb'] + backends unless backends.include?('yaml')
-        ours = beside ? %w[configdb yaml] : ['configdb']
-        backends.flat_map { |name| name == 'yaml' ? ours : [name] }
-      end
-
-      # Whether a changed text is read as it was before, but for the backends.
-      def self.as_wanted?(text, before, wanted)
-        after = YamlFiles.parse(text)
-        after.is_a?(Hash) && after.delete(:backends) == wanted && after == before.reject { |key, _| key == :backends }
-      rescue YamlFiles::UnreadableError
-        false
-      end
-
-      def self.changed(text, wanted, beside)
-        indent = text[TOP_LEVEL_INDENT]
-        place = /^#{indent}#{KEY}/ =~ text
-        return added(text, wanted, indent) if place.nil?
-        start = $~.end(0)
-        rest = text[start..-1]
-        line = rest[/\A[^\n]*/n]
-        unless line.strip.empty? || line.strip.start_with?('#')
-          spaces = line[/\A[ \t]*/n]
-          return text[0...start] + "#{spaces}[#{wanted.join(', ')}] #{MARK} " + rest[spaces.size..-1]
+      class << self
+        # Returns the text with the backend added, if it is missing. Raises SettingsError if the file cannot be
+        # edited reversibly.
+        def add_backend(text, keep_yaml = false)
+          config = parse_config(text)
+          old_backends = [config[:backends] || 'yaml'].flatten.map(&:to_s)
+          return text if old_backends.include?('configdb')
+          backends = build_backends(old_backends, keep_yaml)
+          new_text = edit_backends(text.dup.force_encoding('BINARY'), backends, keep_yaml).force_encoding(text.encoding)
+          return new_text if only_backends_changed?(new_text, config, backends) && remove_backend(new_text) == text
+          reject('its :backends: list has an unsupported format')
         end
-        text[0...start] + in_block(rest, beside)
-      end
 
-      # `rest` follows the key's colon; its items come below.
-      def self.in_block(rest, beside)
-        block = rest[/\A[^\n]*\n(?:(?:[ \t]*-[^\n]*|[ \t]*#[^\n]*|[ \t]*)(?:\n|\z))*/n] || ''
-        item = YAML_ITEM =~ block
-        return block[0...item] + "- configdb #{MARK} " + block[item..-1] + rest[block.size..-1] if item && !beside
-        line = item ? (block.rindex("\n", item) || -1) + 1 : /^[ \t]*-/n =~ block
-        return rest if line.nil?
-        block[0...line] + "#{block[line..-1][/\A[ \t]*/n]}- configdb #{ADDED}\n" + block[line..-1] + rest[block.size..-1]
-      end
+        # Reverts `add_backend`.
+        def remove_backend(text)
+          bytes = text.dup.force_encoding('BINARY')
+          bytes = bytes.gsub(/^(.*)(?:- configdb|\[[^\]\n]*\]) #{REPLACED_MARKER} (.*)$/n) { $1 + $2 }
+          bytes = bytes.gsub(/^.*#{ADDED_MARKER}\n/n, '').sub(/\n[^\n]*#{ADDED_MARKER}\z/n, '')
+          bytes.force_encoding(text.encoding)
+        end
 
-      def self.added(text, wanted, indent)
-        line = "#{indent}:backends: [#{wanted.join(', ')}] #{ADDED}"
-        text.empty? || text.end_with?("\n") ? "#{text}#{line}\n" : "#{text}\n#{line}"
-      end
+        # Returns false for invalid YAML.
+        def lists_backend?(text)
+          config = YamlFiles.parse(text)
+          config.is_a?(Hash) && [config[:backends]].flatten.map(&:to_s).include?('configdb')
+        rescue YamlFiles::UnreadableError
+          false
+        end
 
-      def self.parsed(text)
-        found = YamlFiles.parse(text) || {}
-        by_hand('it is no mapping') unless found.is_a?(Hash)
-        by_hand('it is of version 5; docs/hiera.md shows what to add') if found['version'] || found[:version]
-        found
-      rescue YamlFiles::UnreadableError => error
-        by_hand("it isn't YAML#{error.message}")
-      end
+        private
 
-      def self.by_hand(why)
-        raise SettingsError, "hiera.yaml can't be changed without loss: #{why}"
-      end
+        def build_backends(old_backends, keep_yaml)
+          return ['configdb'] + old_backends unless old_backends.include?('yaml')
+          replacement = keep_yaml ? %w[configdb yaml] : %w[configdb]
+          old_backends.flat_map { |name| name == 'yaml' ? replacement : [name] }
+        end
 
-      private_class_method :with_ours, :as_wanted?, :changed, :in_block, :added, :parsed, :by_hand
+        def only_backends_changed?(text, old_config, backends)
+          YamlFiles.parse(text) == old_config.merge(:backends => backends)
+        rescue YamlFiles::UnreadableError
+          false
+        end
+
+        def edit_backends(text, backends, keep_yaml)
+          indent = text[TOP_LEVEL_INDENT]
+          match = /^#{indent}#{BACKENDS_KEY}/.match(text)
+          return append_backends(text, backends, indent) if match.nil?
+          head, tail = match.pre_match + match[0], match.post_match
+          inline_value = tail[/\A[^\n]*/n].strip
+          return head + edit_block_list(tail, keep_yaml) if inline_value.empty? || inline_value.start_with?('#')
+          spaces = tail[/\A[ \t]*/n]
+          head + "#{spaces}[#{backends.join(', ')}] #{REPLACED_MARKER} " + tail[spaces.size..-1]
+        end
+
+        # `text` starts after the colon of the key, and the list items are on the following lines.
+        def edit_block_list(text, keep_yaml)
+          list = text[/\A[^\n]*\n(?:(?:[ \t]*-[^\n]*|[ \t]*#[^\n]*|[ \t]*)(?:\n|\z))*/n] || ''
+          yaml_offset = YAML_ITEM =~ list
+          return text.dup.insert(yaml_offset, "- configdb #{REPLACED_MARKER} ") if yaml_offset && !keep_yaml
+          line_offset = yaml_offset ? (list.rindex("\n", yaml_offset) || -1) + 1 : /^[ \t]*-/n =~ list
+          return text if line_offset.nil?
+          indent = list[line_offset..-1][/\A[ \t]*/n]
+          text.dup.insert(line_offset, "#{indent}- configdb #{ADDED_MARKER}\n")
+        end
+
+        def append_backends(text, backends, indent)
+          line = "#{indent}:backends: [#{backends.join(', ')}] #{ADDED_MARKER}"
+          text.empty? || text.end_with?("\n") ? "#{text}#{line}\n" : "#{text}\n#{line}"
+        end
+
+        def parse_config(text)
+          config = YamlFiles.parse(text) || {}
+          reject('it is not a mapping') unless config.is_a?(Hash)
+          reject('it uses version 5; see docs/hiera.md for the entry to add') if config['version'] || config[:version]
+          config
+        rescue YamlFiles::UnreadableError => error
+          reject("it is not valid YAML (#{error.message})")
+        end
+
+        def reject(reason)
+          raise SettingsError, "cannot edit hiera.yaml automatically because #{reason}"
+        end
+      end
     end
   end
 end

@@ -1,145 +1,157 @@
 # encoding: utf-8
-# What a Fuel node knows of itself and of the plugin's settings: from its base files, as Fuel wrote them.
 require 'uri'
 
 module ConfigdbHiera
   module Setup
+    # Derives the backend's settings from a Fuel node's base files, which have its facts and the plugin's settings.
     class Node
       PLUGIN = 'configdb-sync'
       MASTER_DOMAIN = 'fuel'
+      # The base files of Fuel 9 and Fuel 10. A later file overrides an earlier one.
       LAYOUTS = [%w[astute], %w[cluster node]].freeze
-      # What tasks of the deployment write and others read before the next synchronisation.
-      FILES = %w[
+      # Deployment tasks write these files and others read them before the next sync, so ConfigDB's copy may be stale.
+      FILE_ONLY_SOURCES = %w[
         override/configuration/default_route override/configuration/remove_ovs_usage nodes deleted_nodes old_admin_user
       ].freeze
 
-      # `datadir`: the directory of Hiera's data. Raises SettingsError.
+      # Raises SettingsError.
       def initialize(datadir)
         @datadir = datadir
+        layout = LAYOUTS.find { |names| names.all? { |name| File.file?(data_file(name)) } }
+        reject('expected astute.yaml, or cluster.yaml and node.yaml; deploy the node') if layout.nil?
         files = YamlFiles.new
-        layout = LAYOUTS.find { |names| names.all? { |name| files.stamp(path_of(name)) } }
-        refuse('has neither astute.yaml nor cluster.yaml and node.yaml; deploy the node') if layout.nil?
-        @base = layout.map { |name| files.read(path_of(name)) }.reduce { |one, other| one.merge(other) }
-        @section = mapping(@base, PLUGIN)
-        @metadata = mapping(@section, 'metadata')
+        @facts = layout.map { |name| files.read(data_file(name)) }.reduce(:merge)
+        @plugin_settings = fetch_mapping(@facts, PLUGIN)
+        @metadata = fetch_mapping(@plugin_settings, 'metadata')
       end
 
-      # Returns the backend's settings for this node, by name. Raises SettingsError.
+      # Returns the content of the backend's settings file as a Hash. Raises SettingsError.
       def settings
-        refuse("doesn't list #{PLUGIN} in plugins; enable the plugin and deploy the node") unless plugin_enabled?
-        found = {
-          'environment' => number('deployment_id'), 'levels' => "nodes=#{fact('uid')}", 'datadir' => @datadir,
-          'auth' => 'keystone', 'login' => login, 'files' => FILES + taken_out, 'data_sources' => data_sources
-        }
-        found.merge!(address)
-        verify = @section['verify_tls']
-        refuse("has #{PLUGIN}.verify_tls, which is neither true nor false") unless [nil, true, false].include?(verify)
-        found['insecure'] = true if verify == false
-        found['ca_file'] = text('ca_file') if text('ca_file')
-        found
+        reject("#{PLUGIN} is not listed in plugins; enable the plugin and deploy the node") unless plugin_enabled?
+        {
+          'environment' => integer_fact('deployment_id'),
+          'levels' => "nodes=#{fact('uid')}",
+          'datadir' => @datadir,
+          'auth' => 'keystone',
+          'login' => login,
+          'files' => FILE_ONLY_SOURCES + excluded_sources,
+          'data_sources' => custom_sources
+        }.merge(url_settings).merge(tls_settings)
       end
 
       private
 
       # `metadata.enabled` is unreliable: Nailgun lets a plugin's own defaults overwrite it.
       def plugin_enabled?
-        Array(@base['plugins']).any? { |plugin| plugin.is_a?(Hash) && plugin['name'] == PLUGIN }
+        Array(@facts['plugins']).any? { |plugin| plugin.is_a?(Hash) && plugin['name'] == PLUGIN }
       end
 
-      def path_of(name)
+      def data_file(name)
         File.join(@datadir, "#{name}.yaml")
       end
 
-      def address
-        case text('configdb')
-        when 'url' then { 'url' => text('configdb_url') || refuse('says that ConfigDB is at an address, and gives none') }
+      def url_settings
+        case string_setting('configdb')
+        when 'url'
+          { 'url' => string_setting('configdb_url') || reject("#{PLUGIN}.configdb_url is required") }
         when 'embedded'
-          refuse('says that ConfigDB is on the master without a service; nodes can only ask one that is served')
-        else { 'fallback_url' => "https://#{host}:#{port('nailgun_port', 8443)}/api/v1/config" }
+          reject('nodes cannot reach an embedded ConfigDB; run ConfigDB as a service')
+        else
+          { 'fallback_url' => "https://#{master_host}:#{port_setting('nailgun_port', 8443)}/api/v1/config" }
         end
       end
 
-      # A user of the nodes' own goes before the one that uploads.
+      def tls_settings
+        verify_tls = @plugin_settings['verify_tls']
+        reject("#{PLUGIN}.verify_tls must be true or false") unless [nil, true, false].include?(verify_tls)
+        { 'insecure' => verify_tls == false, 'ca_file' => string_setting('ca_file') }.select { |_, value| value }
+      end
+
+      # Prefers the dedicated user for nodes to the user that uploads.
       def login
-        own = text('hiera_username')
-        domain = text('domain') || (master_keystone? ? MASTER_DOMAIN : Settings::DEFAULT_DOMAIN)
-        found = {
-          'auth_url' => text('auth_url') || "http://#{host}:#{port('keystone_port', 5000)}",
-          'username' => own || text('username'), 'password' => secret(own ? 'hiera_password' : 'password'),
-          'project' => text('project'), 'region' => text('region'), 'interface' => text('interface', @metadata),
-          'user_domain' => domain, 'project_domain' => domain
+        hiera_username = string_setting('hiera_username')
+        domain = string_setting('domain') || (master_keystone? ? MASTER_DOMAIN : Settings::DEFAULT_DOMAIN)
+        values = {
+          'auth_url' => string_setting('auth_url') || "http://#{master_host}:#{port_setting('keystone_port', 5000)}",
+          'username' => hiera_username || string_setting('username'),
+          'password' => secret_setting(hiera_username ? 'hiera_password' : 'password'),
+          'project' => string_setting('project'),
+          'region' => string_setting('region'),
+          'interface' => string_setting('interface', @metadata),
+          'user_domain' => domain,
+          'project_domain' => domain
         }
         %w[username password].each do |name|
-          refuse("has no #{name} for the nodes; give one, or write #{Settings::FILE} yourself") unless found[name]
+          reject("no #{name} for the nodes; set one, or write #{Settings::DEFAULT_PATH} yourself") unless values[name]
         end
-        found.reject { |_, value| value.nil? }
+        values.reject { |_, value| value.nil? }
       end
 
       def master_keystone?
-        url = text('auth_url')
-        url.nil? || URI.parse(url).host == host
+        url = string_setting('auth_url')
+        url.nil? || URI.parse(url).host == master_host
       rescue URI::Error
-        false # Settings reports the invalid address.
+        false # Settings reports the invalid URL.
       end
 
-      # Those with a path of their own, written as a mapping or as `name=path`.
-      def data_sources
-        pairs = listed.map do |item|
-          item.is_a?(Hash) ? [item['name'], item['path']] : item.to_s.split('=', 2).map(&:strip)
+      # Returns the data sources with an explicit path, which are written as a mapping or as `name=path`.
+      def custom_sources
+        pairs = source_entries.map do |entry|
+          entry.is_a?(Hash) ? entry.values_at('name', 'path') : entry.to_s.split('=', 2).map(&:strip)
         end
         Hash[pairs.select { |name, path| name.is_a?(String) && path.is_a?(String) }]
       end
 
-      # Those taken out of the synchronisation (`-name`): what ConfigDB may still have of them is old.
-      def taken_out
-        listed.map { |item| item.is_a?(String) ? item.strip[/\A-\s*(.+)/, 1] : nil }.compact
+      # Returns the data sources that are excluded from syncing (`-name`). Their data in ConfigDB is stale.
+      def excluded_sources
+        source_entries.grep(String).map { |entry| entry.strip[/\A-\s*(.+)/, 1] }.compact
       end
 
-      def listed
+      def source_entries
         @metadata['data_sources'].is_a?(Array) ? @metadata['data_sources'] : []
       end
 
-      def host
-        address = Texts.plain(@base['master_ip']) { |why| refuse("has a fact master_ip that #{why}") }
-        refuse('has no fact master_ip') if address.nil?
-        refuse("has a fact master_ip that can't be used") unless address =~ /\A[A-Za-z0-9._:-]+\z/
+      def master_host
+        address = SettingValues.string(@facts['master_ip']) { |problem| reject("the fact master_ip #{problem}") }
+        reject('the fact master_ip is missing') if address.nil?
+        reject('the fact master_ip is not a valid address') unless address =~ /\A[A-Za-z0-9._:-]+\z/
         address.include?(':') ? "[#{address}]" : address
       end
 
       def fact(name)
-        value = @base[name].to_s
-        refuse("has no fact #{name}") if value.empty?
-        refuse("has a fact #{name} that can't be used") unless @base[name].is_a?(String) || @base[name].is_a?(Integer)
-        refuse("has a fact #{name} that can't be used") unless value =~ /\A[A-Za-z0-9_.-]+\z/
-        value
+        value = @facts[name]
+        reject("the fact #{name} is missing") if value.to_s.empty?
+        valid = (value.is_a?(String) || value.is_a?(Integer)) && value.to_s =~ /\A[A-Za-z0-9_.-]+\z/
+        reject("the fact #{name} is invalid") unless valid
+        value.to_s
       end
 
-      def number(name)
+      def integer_fact(name)
         Integer(fact(name), 10)
       rescue ArgumentError
-        refuse("has a fact #{name} that is no number")
+        reject("the fact #{name} must be an integer")
       end
 
-      def text(name, section = @section)
-        Texts.plain(section[name]) { |why| refuse("has #{PLUGIN}.#{name}, which #{why}") }
+      def string_setting(name, section = @plugin_settings)
+        SettingValues.string(section[name]) { |problem| reject("#{PLUGIN}.#{name} #{problem}") }
       end
 
-      def secret(name)
-        Texts.secret(@section[name]) { |why| refuse("has #{PLUGIN}.#{name}, which #{why}") }
+      def secret_setting(name)
+        SettingValues.secret(@plugin_settings[name]) { |problem| reject("#{PLUGIN}.#{name} #{problem}") }
       end
 
-      def port(name, default)
-        Texts.port(@metadata[name], default) { |why| refuse("has #{PLUGIN}.metadata.#{name}, which #{why}") }
+      def port_setting(name, default)
+        SettingValues.port(@metadata[name], default) { |problem| reject("#{PLUGIN}.metadata.#{name} #{problem}") }
       end
 
-      def mapping(whole, name)
-        found = whole[name]
-        refuse("has #{name}, which is no mapping") unless found.nil? || found.is_a?(Hash)
-        found || {}
+      def fetch_mapping(parent, name)
+        value = parent[name]
+        reject("#{name} must be a mapping") unless value.nil? || value.is_a?(Hash)
+        value || {}
       end
 
-      def refuse(why)
-        raise SettingsError, "#{@datadir} #{why}"
+      def reject(message)
+        raise SettingsError, "#{@datadir}: #{message}"
       end
     end
   end

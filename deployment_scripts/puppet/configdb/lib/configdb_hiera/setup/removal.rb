@@ -1,30 +1,33 @@
 # encoding: utf-8
-# `configdb-sync admin hiera-backend remove`: this text goes to a node, behind those of the files that it needs, and is run there.
 require 'json'
 
 module ConfigdbHiera
   module Setup
+    # The node's side of `configdb-sync admin hiera-backend remove`. That command concatenates this file with its
+    # dependencies, and runs the result on each node.
     module Removal
-      # Prints one line for `configdb_sync.nodes.hiera_backend`. `environment`: the number of the only environment whose nodes
-      # are meant. `named`: `yes` if somebody named this node, so that it need not tell its environment. `action`: `remove`,
-      # or `look` to change nothing.
-      def self.main(root, environment, named, action, out = $stdout)
-        answer = { 'environment' => nil, 'found' => [], 'own' => nil, 'error' => nil }
+      # Prints a one-line report for `configdb_sync.nodes.hiera_backend`.
+      #
+      # Nodes outside `environment` are skipped. A node whose environment is unknown is changed only if `explicit` is
+      # "yes", which means that the user named it. Any `action` other than "remove" is a dry run.
+      def self.main(root, environment, explicit, action, out = $stdout)
+        report = { 'environment' => nil, 'paths' => [], 'operator_config' => nil, 'error' => nil }
         begin
           installation = Installation.new(root)
-          own = answer['environment'] = installation.environment
-          if own.nil? || own.to_s == environment
-            answer['own'] = installation.on_node(installation.settings_file) if installation.own_settings?
-            answer['found'] = installation.traces
-            wanted = action == 'remove' && !(own.nil? && named != 'yes')
-            installation.remove if wanted && !answer['found'].empty?
+          node_environment = report['environment'] = installation.environment
+          if node_environment.nil? || node_environment.to_s == environment
+            settings_path = installation.node_path(installation.settings_file)
+            report['operator_config'] = settings_path if installation.operator_settings?
+            report['paths'] = installation.installed_paths
+            selected = node_environment || explicit == 'yes'
+            installation.remove if action == 'remove' && selected && !report['paths'].empty?
           end
         rescue Error => error
-          answer['error'] = error.message
+          report['error'] = error.message
         rescue SystemCallError => error
-          answer['error'] = "its files: #{PrivateFiles.reason(error)}"
+          report['error'] = "cannot access the node's files: #{PrivateFiles.errno_name(error)}"
         end
-        out.puts "configdb-sync 1 #{JSON.generate(answer)}"
+        out.puts "configdb-sync 1 #{JSON.generate(report)}"
       end
     end
   end

@@ -1,68 +1,78 @@
 # encoding: utf-8
-# The backend `configdb` of Hiera 1 to 3. Each level of the hierarchy is answered by ConfigDB or, where it has nothing
-# there, by the YAML file that the backend `yaml` would read; so it stands in that one's place.
-require File.join(File.expand_path('../../..', __FILE__), 'configdb_hiera')
+require File.expand_path('../../../configdb_hiera', __FILE__)
 
 class Hiera
   module Backend
+    # The `configdb` backend for Hiera 1 to 3. It replaces the `yaml` backend: each level of the hierarchy comes from
+    # ConfigDB, or from the node's YAML file if ConfigDB has no data for it.
     class Configdb_backend
       def initialize
         Hiera.debug('Hiera ConfigDB backend starting')
       end
 
-      # Hiera 1 gives no context, and takes nil for "not found"; later ones want to be thrown a symbol.
+      # Hiera 1 passes no context and expects nil for a missing key. Later versions expect :no_such_key to be thrown.
       def lookup(key, scope, order_override, resolution_type, context = nil)
-        found = false
-        answer = nil
+        key_exists = false
+        result = nil
         each_level(scope, order_override) do |source, data|
           next unless data.include?(key)
-          found = true
+          key_exists = true
           Hiera.debug("Found #{key} in #{source}")
-          value = parsed(data[key], scope, context)
+          value = interpolate(data[key], scope, context)
           case resolution_type.is_a?(Hash) ? :hash : resolution_type
           when :array
-            mismatch(key, 'Array', value) unless value.is_a?(Array) || value.is_a?(String)
-            (answer ||= []) << value
+            raise_type_mismatch(key, 'Array', value) unless value.is_a?(Array) || value.is_a?(String)
+            (result ||= []) << value
           when :hash
-            mismatch(key, 'Hash', value) unless value.is_a?(Hash)
-            answer = merged(value, answer || {}, resolution_type)
+            raise_type_mismatch(key, 'Hash', value) unless value.is_a?(Hash)
+            result = merge(value, result || {}, resolution_type)
           else
-            answer = value
+            result = value
             break
           end
         end
-        throw :no_such_key unless found || context.nil?
-        answer
+        throw :no_such_key unless key_exists || context.nil?
+        result
       end
 
       private
 
       def each_level(scope, order_override)
-        own = Config[:configdb] || {}
-        lookup = lookup_for(own)
-        place = lookup.place(own[:levels]) { |text| text.include?('%{') ? Backend.parse_string(text, scope) : text }
-        datadir = own[:datadir] ? Backend.datadir(:configdb, scope) : lookup.settings.datadir || Backend.datadir(:yaml, scope)
+        options = Config[:configdb] || {}
+        lookup = find_lookup(options)
+        level_path = lookup.level_path(options[:levels]) do |template|
+          template.include?('%{') ? Backend.parse_string(template, scope) : template
+        end
+        datadir = find_datadir(options, lookup.settings, scope)
         Backend.datasources(scope, order_override) do |source|
-          yield source, lookup.data(source, place, datadir)
+          yield source, lookup.data(source, level_path, datadir)
         end
       end
 
-      def lookup_for(own)
-        more = own[:environment] ? { 'environment' => own[:environment] } : {}
-        ConfigdbHiera::Lookup.for(own[:config] || ConfigdbHiera::Settings::FILE, more) { |text| Hiera.warn(text) }
+      def find_lookup(options)
+        path = options[:config] || ConfigdbHiera::Settings::DEFAULT_PATH
+        overrides = options[:environment] ? { 'environment' => options[:environment] } : {}
+        ConfigdbHiera::Lookup.for(path, overrides) { |message| Hiera.warn(message) }
       end
 
-      def parsed(value, scope, context)
-        context.nil? ? Backend.parse_answer(value, scope) : Backend.parse_answer(value, scope, {}, context)
+      def find_datadir(options, settings, scope)
+        return Backend.datadir(:configdb, scope) if options[:datadir]
+        settings.datadir || Backend.datadir(:yaml, scope)
       end
 
-      def merged(value, answer, resolution_type)
-        old = Backend.method(:merge_answer).arity == 2
-        old ? Backend.merge_answer(value, answer) : Backend.merge_answer(value, answer, resolution_type)
+      def interpolate(value, scope, context)
+        arguments = context.nil? ? [value, scope] : [value, scope, {}, context]
+        Backend.parse_answer(*arguments) # retired-name: ok
       end
 
-      def mismatch(key, wanted, value)
-        raise Exception, "Hiera type mismatch for key '#{key}': expected #{wanted} and got #{value.class}"
+      # Hiera 1 does not take a resolution type.
+      def merge(value, result, resolution_type)
+        merger = Backend.method(:merge_answer) # retired-name: ok
+        merger.arity == 2 ? merger.call(value, result) : merger.call(value, result, resolution_type)
+      end
+
+      def raise_type_mismatch(key, expected_type, value)
+        raise Exception, "Hiera type mismatch for key '#{key}': expected #{expected_type} and got #{value.class}"
       end
     end
   end

@@ -1,12 +1,18 @@
 # encoding: utf-8
-# The `data_hash` function of Hiera 5: the data of one level of the hierarchy, named by `uri`, as `yaml_data` would
-# give it from the node's file. docs/hiera.md shows the hiera.yaml for it.
 require 'date'
-require File.join(File.expand_path('../../../..', __FILE__), 'configdb_hiera')
+require File.expand_path('../../../../configdb_hiera', __FILE__)
 
+# A Hiera 5 `data_hash` function. It returns ConfigDB's data for the level that `uri` names, in the same form as
+# `yaml_data` would return it from the node's file. See docs/hiera.md for an example hiera.yaml.
 Puppet::Functions.create_function(:'configdb::data') do
   dispatch :data do
-    param 'Struct[{uri=>String[1], Optional[config]=>String[1], Optional[levels]=>String[1], Optional[environment]=>Variant[Integer, String], Optional[datadir]=>String[1]}]', :options
+    param 'Struct[{
+      uri => String[1],
+      Optional[config] => String[1],
+      Optional[levels] => String[1],
+      Optional[environment] => Variant[Integer, String],
+      Optional[datadir] => String[1]
+    }]', :options
     param 'Puppet::LookupContext', :context
   end
 
@@ -16,44 +22,40 @@ Puppet::Functions.create_function(:'configdb::data') do
   end
 
   def data(options, context)
-    more = {}
-    %w[environment datadir].each { |name| more[name] = options[name] if options[name] }
-    lookup = ConfigdbHiera::Lookup.for(options['config'] || ConfigdbHiera::Settings::FILE, more) do |text|
-      Puppet.warning(text)
-    end
-    place = lookup.place(options['levels']) { |text| context.interpolate(text) }
-    plain(lookup.data(options['uri'], place, lookup.settings.datadir))
+    path = options['config'] || ConfigdbHiera::Settings::DEFAULT_PATH
+    overrides = options.select { |name, _| %w[environment datadir].include?(name) }
+    lookup = ConfigdbHiera::Lookup.for(path, overrides) { |message| Puppet.warning(message) }
+    level_path = lookup.level_path(options['levels']) { |template| context.interpolate(template) }
+    to_puppet(lookup.data(options['uri'], level_path, lookup.settings.datadir))
   rescue ConfigdbHiera::Error => error
     raise Puppet::DataBinding::LookupError, "configdb: #{error.message}"
   end
 
   def missing_uri(_options, _context)
-    "'uri' or 'uris' must be declared in hiera.yaml for configdb::data; its options are config, levels, environment and datadir"
+    "'uri' or 'uris' must be declared in hiera.yaml for configdb::data; " \
+      'its options are config, levels, environment and datadir'
   end
 
-  # What Puppet's language can hold: `yaml_data` makes strings of Symbols as keys too, and can't read dates at all.
-  def plain(value)
+  # Converts Symbol keys to strings, as `yaml_data` does, and also dates and times, which `yaml_data` cannot read.
+  def to_puppet(value)
     case value
-    when Hash
-      result = {}
-      value.each { |key, item| result[plain_key(key)] = plain(item) }
-      result
-    when Array then value.map { |item| plain(item) }
-    when Date, Time then text(value)
+    when Hash then Hash[value.map { |key, item| [to_puppet_key(key), to_puppet(item)] }]
+    when Array then value.map { |item| to_puppet(item) }
+    when Date, Time then format_time(value)
     else value
     end
   end
 
-  def plain_key(key)
+  def to_puppet_key(key)
     case key
     when Symbol then key.to_s
-    when Date, Time then text(key)
+    when Date, Time then format_time(key)
     else key
     end
   end
 
-  def text(value)
+  def format_time(value)
     return value.strftime('%Y-%m-%d') unless value.is_a?(Time)
-    value.utc? ? value.strftime('%Y-%m-%dT%H:%M:%SZ') : value.strftime('%Y-%m-%dT%H:%M:%S%z')
+    value.strftime(value.utc? ? '%Y-%m-%dT%H:%M:%SZ' : '%Y-%m-%dT%H:%M:%S%z')
   end
 end
