@@ -66,6 +66,7 @@ def test_ruby_objects_in_yaml_are_rejected(ruby: Driver, text: str) -> None:
     assert ruby("parse", yaml=text)["error"] == "UnreadableError"
 
 
+@pytest.mark.needs("node-ruby")
 def test_backend_works_with_hiera_1_inside_puppet_3(server: Server, tmp_path: Path) -> None:
     (tmp_path / "hiera").mkdir()
     (tmp_path / "hiera/class.yaml").write_text("local: yes\nnova: {workers: 1, own: 2}\n")

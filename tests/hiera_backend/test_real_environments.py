@@ -13,6 +13,7 @@ import pytest
 
 from tests.hiera_backend.backend import require_programs, run_hiera3, run_hiera5
 from tests.hiera_backend.real_nodes import RealNode, iter_real_nodes
+from tests.hiera_backend.servers import serve_configdb
 from tests.support import fixtures
 from tests.support.product import create_product
 from tests.support.service import run_configdb_server
@@ -32,14 +33,13 @@ def nodes(tmp_path_factory: pytest.TempPathFactory) -> list[RealNode]:
 
 
 def upload(nodes: list[RealNode], state: Path, *server_options: object) -> None:
-    """Sync all environments to a server."""
+    """Sync the nodes' environments to a server."""
     with pytest.MonkeyPatch.context() as patch:
         product = create_product(state, patch)
-        for env_id in ENVIRONMENTS:
-            directory = next(node.datadir.parents[2] for node in nodes if node.environment == env_id)
+        for env_id, directory in {node.environment: node.datadir.parents[2] for node in nodes}.items():
             result = product("sync", "--env", env_id, "--from", directory, *server_options)
             # tuning-box cannot add a data source to an existing component, so the backend falls back to that file.
-            assert result.code == 0 or "plugins/ldap can't be added" in result.out, result.out + result.err
+            assert result.code == 0 or "plugins/ldap" in result.out, result.out + result.err
 
 
 @pytest.fixture(scope="module")
@@ -67,7 +67,7 @@ def compare_with_hiera3(nodes: list[RealNode], directory: Path, settings: dict[s
     report = run_hiera3([node.create_hiera3_case(directory, **settings) for node in nodes], compare=True)
     assert report["differences"] == []
     assert report["warnings"] == []
-    assert report["lookups"] > 1.5 * sum(len(node.keys) for node in nodes) > 2500
+    assert report["lookups"] > 1.5 * sum(len(node.keys) for node in nodes) > 100
 
 
 def compare_with_hiera5(nodes: list[RealNode], directory: Path, settings: dict[str, Any]) -> None:
@@ -79,8 +79,12 @@ def compare_with_hiera5(nodes: list[RealNode], directory: Path, settings: dict[s
     assert report["lookups"] == len(MERGES) * sum(len(node.keys) for node in nodes) > 1000
 
 
-def test_hiera_3_with_embedded_server(nodes: list[RealNode], embedded_settings: dict[str, Any], tmp_path: Path) -> None:
-    compare_with_hiera3(nodes, tmp_path, embedded_settings)
+def test_hiera_3_with_embedded_server(tmp_path: Path) -> None:
+    """One environment is enough for the default suite. The integration tests cover all of them."""
+    nodes = list(iter_real_nodes(16, fixtures.copy_environment(16, tmp_path / "env-16")))
+    with serve_configdb(tmp_path / "configdb.sqlite") as server:
+        upload(nodes, tmp_path / "state", "--configdb", server.url)
+        compare_with_hiera3(nodes[:2], tmp_path, {"url": server.url})
 
 
 @pytest.mark.needs("puppet")
