@@ -11,14 +11,13 @@ import pytest
 from tests.hiera_backend.backend import Driver
 from tests.hiera_backend.lookup_node import EXPECTED_DATA, LookupNode
 from tests.hiera_backend.servers import Server, serve_configdb
-from tests.lab.certificates import Authority, create_authority
-from tests.nailgun.test_tls import self_signed
+from tests.lab.certificates import Authority, create_authority, create_master_certificate
 
 
 @pytest.fixture(scope="module")
 def authority(tmp_path_factory: pytest.TempPathFactory) -> Authority:
     directory = tmp_path_factory.mktemp("authority")
-    self_signed(directory)  # Skips the test if openssl is missing.
+    create_master_certificate(directory)  # Skips the test if openssl is missing.
     return create_authority(directory, "authority")
 
 

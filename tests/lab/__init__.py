@@ -1,1 +1,1 @@
-"""A message bus of real parts on loopback: RabbitMQ with STOMP, and MCollective daemons that each are a node."""
+"""A real message bus on loopback: RabbitMQ with STOMP, and one MCollective daemon per node."""

@@ -1,4 +1,4 @@
-"""``script/lab``: a laboratory to try things in, until it is interrupted."""
+"""``script/lab``: runs a laboratory for manual testing until it is interrupted."""
 
 from __future__ import annotations
 
@@ -21,8 +21,10 @@ from tests.support.simulator.runner import build_node_trees, run_simulator
 
 
 @click.command(context_settings={"help_option_names": ["-h", "--help"]})
-@click.option("--nodes", default=4, show_default=True, type=click.IntRange(1, 50), help="How many MCollective daemons.")
-@click.option("--debug", is_flag=True, help="Let the daemons log as Fuel's do.")
+@click.option(
+    "--nodes", default=4, show_default=True, type=click.IntRange(1, 50), help="Number of MCollective daemons."
+)
+@click.option("--debug", is_flag=True, help="Log at debug level, like Fuel's daemons.")
 @click.option(
     "--simulate",
     "count",
@@ -38,9 +40,7 @@ from tests.support.simulator.runner import build_node_trees, run_simulator
     metavar="DIR",
     help="Simulate the nodes in this directory of trees, node-<id>/etc/hiera/... (with --simulate: the first N).",
 )
-@click.option(
-    "--fault", "faults", multiple=True, metavar="NODE=KIND", help=f"What nodes do wrong: {', '.join(FaultKind)}."
-)
+@click.option("--fault", "faults", multiple=True, metavar="NODE=KIND", help=f"Inject a fault: {', '.join(FaultKind)}.")
 @click.option(
     "--mco-config",
     metavar="FILE",
@@ -56,9 +56,9 @@ def lab(
     faults: tuple[str, ...],
     mco_config: str | None,
 ) -> None:
-    """Run RabbitMQ and MCollective nodes on loopback until interrupted. Needs root.
+    """Run RabbitMQ and MCollective nodes on loopback until interrupted. Requires root.
 
-    With --simulate the nodes are simulated. Use a broker or vhost of their own: every client of the bus reaches them.
+    Give simulated nodes a separate broker or vhost, because every client on the bus can reach them.
     """
     if count is None and directory is None:
         if faults or mco_config is not None:
@@ -70,9 +70,9 @@ def lab(
         run_simulator(load_bus_settings(read_settings({"mco_config": mco_config}, os.environ)), trees, faults)
         return
     _check_available()
-    with laboratory.run_laboratory([]) as found:
-        click.echo(f"configdb-sync ping --mco-config {found.config}")
-        run_simulator(found.build_settings(), trees, faults)
+    with laboratory.run_laboratory([]) as running_lab:
+        click.echo(f"configdb-sync ping --mco-config {running_lab.config}")
+        run_simulator(running_lab.build_settings(), trees, faults)
 
 
 def _check_available() -> None:
@@ -83,12 +83,12 @@ def _check_available() -> None:
 
 def _run_daemons(count: int, *, debug: bool) -> None:
     _check_available()
-    identities = [str(number) for number in range(1, count + 1)]
-    with laboratory.run_laboratory(identities, level="debug" if debug else "info") as found:
-        click.echo(f"configdb-sync ping --mco-config {found.config}")
-        for node in found.nodes.values():
+    node_ids = [str(number) for number in range(1, count + 1)]
+    with laboratory.run_laboratory(node_ids, level="debug" if debug else "info") as running_lab:
+        click.echo(f"configdb-sync ping --mco-config {running_lab.config}")
+        for node in running_lab.nodes.values():
             click.echo(f"node {node.node_id}: /etc is {node.etc}, its log is {node.directory}/mcollective.log")
-        click.echo("Interrupt (Ctrl-C) ends it all.")
+        click.echo("Press Ctrl-C to stop.")
         sys.stdout.flush()
         with contextlib.suppress(KeyboardInterrupt):
             threading.Event().wait()

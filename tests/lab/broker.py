@@ -1,4 +1,4 @@
-"""A RabbitMQ of one's own with STOMP, in plain and over TLS, set up as Fuel does: vhost, user, two exchanges."""
+"""A private RabbitMQ with plain and TLS STOMP listeners, and Fuel's vhost, user and two exchanges."""
 
 from __future__ import annotations
 
@@ -17,13 +17,13 @@ ACCOUNT = "rabbitmq"
 VHOST = "mcollective"
 USER = "mcollective"
 START_TIMEOUT_SECONDS = 90
-# Fuel's RabbitMQ has no such limit; those of RabbitMQ 4 are below what tests of oversize answers send.
+# Fuel's RabbitMQ has no such limit, and the default of RabbitMQ 4 is too low for the tests of oversized replies.
 MAX_MESSAGE_BYTES = 128 * 1024 * 1024
 
 
 @dataclass(frozen=True)
 class Broker:
-    """A broker in ``directory``. ``password``: of the user ``mcollective``."""
+    """A broker whose files are in ``directory``. ``password`` belongs to the user ``mcollective``."""
 
     directory: Path
     password: str
@@ -34,9 +34,9 @@ class Broker:
     server: Program
 
     def start(self) -> None:
-        """Start it and wait until it takes connections. Raises RuntimeError if something else has its ports."""
+        """Start the broker and wait until it accepts connections. Raises ``RuntimeError`` if its port is in use."""
         if is_listening(self.stomp_port):
-            raise RuntimeError(f"something listens on port {self.stomp_port} already")
+            raise RuntimeError(f"port {self.stomp_port} is already in use")
         if not self.epmd.is_running:
             self.epmd.start()
             self.epmd.wait_until(lambda: is_listening(int(self.epmd.command[2])), START_TIMEOUT_SECONDS, "epmd")
@@ -46,20 +46,20 @@ class Broker:
         )
 
     def stop(self) -> None:
-        """End all of it."""
+        """Stop the broker and epmd."""
         self.server.stop(60)
         self.epmd.stop()
 
-    def run_rabbitmqctl(self, *words: str) -> str:
-        """Run ``rabbitmqctl`` and return what it prints."""
-        done = subprocess.run(
+    def run_rabbitmqctl(self, *arguments: str) -> str:
+        """Run ``rabbitmqctl`` and return its output."""
+        process = subprocess.run(
             [
                 "setpriv",
                 f"--reuid={ACCOUNT}",
                 f"--regid={ACCOUNT}",
                 "--init-groups",
                 RABBITMQ_BIN_DIR / "rabbitmqctl",
-                *words,
+                *arguments,
             ],
             env=dict(self.server.environ),
             capture_output=True,
@@ -68,22 +68,22 @@ class Broker:
             timeout=60,
             cwd="/",
         )
-        return done.stdout
+        return process.stdout
 
 
 def create_broker(directory: Path, password: str) -> Broker:
-    """Make a broker in ``directory`` (which all users can enter); it doesn't run yet."""
+    """Configure a broker in ``directory``, which must be accessible to all users. Does not start it."""
     for name in ("data", "log"):
         (directory / name).mkdir(parents=True)
-    amqp, stomp, tls, epmd, distribution = (find_free_port() for _ in range(5))
+    amqp_port, stomp_port, tls_port, epmd_port, distribution_port = (find_free_port() for _ in range(5))
     authority = create_authority(directory, "ca")
     certificate, key = authority.sign("broker", "DNS:localhost", "IP:127.0.0.1")
-    # Older versions refuse this one's name in rabbitmq.conf, and pass it over here.
+    # Older versions reject this option in rabbitmq.conf, but ignore it here.
     (directory / "advanced.config").write_text(f"[{{rabbitmq_stomp, [{{max_frame_size, {MAX_MESSAGE_BYTES}}}]}}].\n")
     (directory / "rabbitmq.conf").write_text(
-        f"listeners.tcp.1 = 127.0.0.1:{amqp}\n"
-        f"stomp.listeners.tcp.1 = 127.0.0.1:{stomp}\n"
-        f"stomp.listeners.ssl.1 = 127.0.0.1:{tls}\n"
+        f"listeners.tcp.1 = 127.0.0.1:{amqp_port}\n"
+        f"stomp.listeners.tcp.1 = 127.0.0.1:{stomp_port}\n"
+        f"stomp.listeners.ssl.1 = 127.0.0.1:{tls_port}\n"
         f"ssl_options.cacertfile = {authority.certificate}\n"
         f"ssl_options.certfile = {certificate}\n"
         f"ssl_options.keyfile = {key}\n"
@@ -101,12 +101,12 @@ def create_broker(directory: Path, password: str) -> Broker:
         "PATH": PATH,
         "HOME": str(directory),
         "LANG": "C.UTF-8",
-        "ERL_EPMD_PORT": str(epmd),
+        "ERL_EPMD_PORT": str(epmd_port),
         "ERL_EPMD_ADDRESS": "127.0.0.1",
         "RABBITMQ_NODENAME": "lab@localhost",
         "RABBITMQ_NODE_IP_ADDRESS": "127.0.0.1",
-        "RABBITMQ_NODE_PORT": str(amqp),
-        "RABBITMQ_DIST_PORT": str(distribution),
+        "RABBITMQ_NODE_PORT": str(amqp_port),
+        "RABBITMQ_DIST_PORT": str(distribution_port),
         "RABBITMQ_CONF_ENV_FILE": "/dev/null",
         "RABBITMQ_CONFIG_FILE": str(directory / "rabbitmq.conf"),
         "RABBITMQ_ADVANCED_CONFIG_FILE": str(directory / "advanced.config"),
@@ -115,17 +115,17 @@ def create_broker(directory: Path, password: str) -> Broker:
         "RABBITMQ_LOG_BASE": str(directory / "log"),
         "RABBITMQ_PID_FILE": str(directory / "pid"),
         "RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS": "-kernel inet_dist_use_interface {127,0,0,1} -start_epmd false",
-        # The start script then becomes the server, instead of waiting for it: a signal reaches the right one.
+        # Makes the start script exec the server, so that signals reach the server itself.
         "RUNNING_UNDER_SYSTEMD": "true",
     }
     return Broker(
         directory,
         password,
-        stomp,
-        tls,
+        stomp_port,
+        tls_port,
         authority,
         Program(
-            [_find_epmd(), "-port", str(epmd), "-address", "127.0.0.1", "-relaxed_command_check"],
+            [_find_epmd(), "-port", str(epmd_port), "-address", "127.0.0.1", "-relaxed_command_check"],
             {"PATH": PATH},
             directory / "epmd.log",
             ACCOUNT,
@@ -148,5 +148,5 @@ def _build_definitions(password: str) -> object:
 
 
 def _find_epmd() -> str:
-    found = shutil.which("epmd")
-    return found or str(max(Path("/usr/lib/erlang").glob("erts-*/bin/epmd")))
+    path = shutil.which("epmd")
+    return path or str(max(Path("/usr/lib/erlang").glob("erts-*/bin/epmd")))

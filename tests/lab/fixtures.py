@@ -1,4 +1,4 @@
-"""The laboratory for tests: one for the whole run, started by the first test that wants it."""
+"""Fixtures for a laboratory that is shared by the whole test session and started on first use."""
 
 from __future__ import annotations
 
@@ -11,16 +11,16 @@ from tests.lab.laboratory import Laboratory, find_missing_prerequisite, run_labo
 
 @pytest.fixture(scope="session")
 def shared_laboratory(needs_mcollective: None) -> Iterator[Laboratory]:
-    """Give a laboratory of four nodes. Use ``laboratory``, which mends what a test has broken."""
+    """A laboratory with four nodes. Tests should use ``laboratory``, which resets it."""
     reason = find_missing_prerequisite()
     if reason is not None:
         pytest.skip(reason)
-    with run_laboratory() as found:
-        yield found
+    with run_laboratory() as running_lab:
+        yield running_lab
 
 
 @pytest.fixture
 def laboratory(shared_laboratory: Laboratory) -> Laboratory:
-    """Give the laboratory with broker and nodes up and the nodes' directories empty."""
+    """The shared laboratory, with the broker and nodes running and the nodes' directories empty."""
     shared_laboratory.reset()
     return shared_laboratory

@@ -1,4 +1,4 @@
-"""The whole: a broker and nodes, started, reachable and ended together."""
+"""Starts and stops a broker together with its nodes."""
 
 from __future__ import annotations
 
@@ -21,13 +21,13 @@ from tests.lab import broker as brokers
 from tests.lab.broker import Broker, create_broker
 from tests.lab.nodes import Node, create_node, find_daemon, find_system_ruby
 
-IDENTITIES = ("1", "2", "3", "4")
+NODE_IDS = ("1", "2", "3", "4")
 START_TIMEOUT_SECONDS = 60
 
 
 @dataclass(frozen=True)
 class Laboratory:
-    """A bus that runs. ``config``: a ``client.cfg`` for it."""
+    """A running broker and its nodes."""
 
     directory: Path
     psk: str
@@ -36,11 +36,11 @@ class Laboratory:
 
     @property
     def config(self) -> Path:
-        """MCollective's settings for clients."""
+        """The path of a ``client.cfg`` for this bus."""
         return self.directory / "client.cfg"
 
     def build_settings(self, *, tls: bool = False, **changes: object) -> BusSettings:
-        """Return settings for it; ``changes``: other fields of them."""
+        """Return client settings for this bus, with ``changes`` applied."""
         trust = BrokerTLS(ca=(str(self.broker.authority.certificate),)) if tls else None
         port = self.broker.tls_port if tls else self.broker.stomp_port
         settings = BusSettings(
@@ -51,35 +51,35 @@ class Laboratory:
         return replace(settings, **changes)  # type: ignore[arg-type]
 
     def reset(self) -> None:
-        """Start whatever doesn't run, and empty the nodes' directories."""
-        restart = not self.broker.server.is_running
-        if restart:
+        """Restart any stopped processes and empty the nodes' directories."""
+        needs_restart = not self.broker.server.is_running
+        if needs_restart:
             self.broker.start()
         for node in self.nodes.values():
-            # By itself a node may take half a minute to find back to a broker.
-            if restart:
+            # A node can take 30 seconds to reconnect by itself.
+            if needs_restart:
                 node.process.stop()
             node.clear()
             if not node.process.is_running:
                 node.process.start()
         self.wait_for_nodes()
 
-    def wait_for_nodes(self, identities: Sequence[str] | None = None) -> None:
-        """Return when the nodes (by default all) answer."""
-        wanted = list(self.nodes) if identities is None else list(identities)
+    def wait_for_nodes(self, node_ids: Sequence[str] | None = None) -> None:
+        """Wait until the given nodes, or all nodes, reply to a ping."""
+        expected_ids = list(self.nodes) if node_ids is None else list(node_ids)
         with BusRpc(self.build_settings()) as rpc:
             for _ in range(START_TIMEOUT_SECONDS * 2):
                 try:
-                    if set(wanted) <= set(rpc.discover(timeout=0.5, expected=wanted)):
+                    if set(expected_ids) <= set(rpc.discover(timeout=0.5, expected=expected_ids)):
                         return
                 except BusError:
-                    # A broker that listens already may still refuse everybody while it starts.
+                    # The broker rejects logins for a while after it starts listening.
                     time.sleep(0.5)
-        raise RuntimeError(f"not all of the nodes {', '.join(wanted)} came up")
+        raise RuntimeError(f"some of the nodes {', '.join(expected_ids)} did not start")
 
 
 def find_missing_prerequisite() -> str | None:
-    """Return why there can be no laboratory here, or None."""
+    """Return why the laboratory cannot run on this machine, or None if it can."""
     if os.geteuid() != 0:
         return "the MCollective laboratory needs root"
     if not (brokers.RABBITMQ_BIN_DIR / "rabbitmq-server").exists():
@@ -91,18 +91,18 @@ def find_missing_prerequisite() -> str | None:
     for program in ("openssl", "setpriv", "unshare"):
         if shutil.which(program) is None:
             return f"{program} is not installed here"
-    tried = subprocess.run(
+    probe = subprocess.run(
         ["unshare", "-m", "--propagation", "private", "mount", "-t", "tmpfs", "none", "/mnt"],
         capture_output=True,
         text=True,
         check=False,
     )
-    return f"no mount namespaces here: {tried.stderr.strip()[-200:]}" if tried.returncode else None
+    return f"no mount namespaces here: {probe.stderr.strip()[-200:]}" if probe.returncode else None
 
 
 @contextlib.contextmanager
-def run_laboratory(identities: Sequence[str] = IDENTITIES, *, level: str = "info") -> Iterator[Laboratory]:
-    """Yield a laboratory with these nodes; it is gone afterwards."""
+def run_laboratory(node_ids: Sequence[str] = NODE_IDS, *, level: str = "info") -> Iterator[Laboratory]:
+    """Run a laboratory with the given nodes, and delete it on exit."""
     directory = Path(tempfile.mkdtemp(prefix="lab-", dir="/tmp"))
     with contextlib.ExitStack() as stack:
         stack.callback(shutil.rmtree, directory, ignore_errors=True)
@@ -112,13 +112,21 @@ def run_laboratory(identities: Sequence[str] = IDENTITIES, *, level: str = "info
         stack.callback(broker.stop)
         broker.start()
         (directory / "facts.yaml").write_text("--- {}\n")
-        common = _build_common_config(broker, directory)
-        client = [*common, "identity = master", f"plugin.psk = {psk}", f"logfile = {directory}/client.log"]
+        common_config = _build_common_config(broker, directory)
+        client_config = [
+            *common_config,
+            "identity = master",
+            f"plugin.psk = {psk}",
+            f"logfile = {directory}/client.log",
+        ]
         (directory / "client.cfg").write_text(
-            "\n".join([*client, "loglevel = warn", "libdir = /usr/share/mcollective"])
+            "\n".join([*client_config, "loglevel = warn", "libdir = /usr/share/mcollective"])
         )
         (directory / "client.cfg").chmod(0o600)
-        nodes = {one: create_node(directory / f"nodes/{one}", one, common, level=level, psk=psk) for one in identities}
+        nodes = {
+            node_id: create_node(directory / f"nodes/{node_id}", node_id, common_config, level=level, psk=psk)
+            for node_id in node_ids
+        }
         laboratory = Laboratory(directory, psk, broker, nodes)
         for node in nodes.values():
             stack.callback(node.process.stop)

@@ -1,4 +1,4 @@
-"""Nodes: one MCollective daemon each, with directories of its own in the place of the machine's."""
+"""Laboratory nodes. Each is an MCollective daemon in a mount namespace with private directories."""
 
 from __future__ import annotations
 
@@ -12,37 +12,37 @@ from tests.lab.processes import PATH, Program
 ROOT = Path(__file__).resolve().parents[2]
 AGENTS_DIR = Path(__file__).with_name("agents")
 UNPACKED_DAEMON_DIR = ROOT / ".cache/mcollective"
-# Where things are put on nodes, apart from /etc. Nothing that the daemon needs may be there.
+# The directories besides /etc that we install into on nodes. The daemon must not depend on them.
 PRIVATE_DIRS = ("usr/local", "var/cache")
-# Nothing on a node asks for these.
+# Nodes do not need these files from the host's /etc.
 _IGNORED_ETC_FILES = shutil.ignore_patterns("shadow*", "gshadow*", "private", "hiera", "fuel", "astute.yaml", ".git")
 
 
 @dataclass(frozen=True)
 class Daemon:
-    """Where MCollective's daemon is; ``library`` for Ruby if it isn't where Ruby looks."""
+    """The path of ``mcollectived``, and of its Ruby library if that is not on the default load path."""
 
     program: Path
     library: Path | None = None
 
 
 def find_daemon() -> Daemon | None:
-    """Return the installed or the unpacked daemon, None if there is neither."""
-    for top in (Path("/"), UNPACKED_DAEMON_DIR):
-        program = top / "usr/sbin/mcollectived"
+    """Return the installed or unpacked daemon, or None if there is neither."""
+    for root in (Path("/"), UNPACKED_DAEMON_DIR):
+        program = root / "usr/sbin/mcollectived"
         if program.exists():
-            return Daemon(program, None if top == Path("/") else top / "usr/lib/ruby/vendor_ruby")
+            return Daemon(program, None if root == Path("/") else root / "usr/lib/ruby/vendor_ruby")
     return None
 
 
 def find_system_ruby() -> str | None:
-    """Return the Ruby of nodes: one that isn't in a directory that they have for themselves. None if there is none."""
+    """Return a Ruby that is outside the nodes' private directories, or None."""
     return shutil.which("ruby", path="/usr/bin:/bin")
 
 
 @dataclass(frozen=True)
 class Node:
-    """A node. ``root`` holds what it sees as /etc, /usr/local and /var/cache; all else is the machine's."""
+    """A node. It has its own /etc, /usr/local and /var/cache below ``root``, and shares the rest with the host."""
 
     node_id: str
     directory: Path
@@ -50,44 +50,44 @@ class Node:
 
     @property
     def root(self) -> Path:
-        """The directory with those that are its own."""
+        """The parent of the node's private directories."""
         return self.directory / "root"
 
     @property
     def etc(self) -> Path:
-        """The directory that it has as /etc."""
+        """The node's /etc."""
         return self.root / "etc"
 
     @property
     def hiera(self) -> Path:
-        """The directory that it has as /etc/hiera."""
+        """The node's /etc/hiera."""
         return self.etc / "hiera"
 
     @property
     def fuel(self) -> Path:
-        """The directory that it has as /etc/fuel."""
+        """The node's /etc/fuel."""
         return self.etc / "fuel"
 
     def clear(self) -> None:
-        """Take away its settings; /etc/hiera and /etc/fuel are there, empty, and so is what else is its own."""
+        """Remove the node's settings, leaving /etc/hiera, /etc/fuel and the private directories empty."""
         for name in ("astute.yaml", "hiera.yaml", "puppet/hiera.yaml"):
             (self.etc / name).unlink(missing_ok=True)
         shutil.rmtree(self.etc / "configdb-sync", ignore_errors=True)
-        for place in (self.hiera, self.fuel, *(self.root / name for name in PRIVATE_DIRS)):
-            place.mkdir(parents=True, exist_ok=True)
-            for path in place.iterdir():
+        for directory in (self.hiera, self.fuel, *(self.root / name for name in PRIVATE_DIRS)):
+            directory.mkdir(parents=True, exist_ok=True)
+            for path in directory.iterdir():
                 shutil.rmtree(path) if path.is_dir() and not path.is_symlink() else path.unlink()
 
     @property
     def log(self) -> str:
-        """What its daemon has logged."""
+        """The daemon's log."""
         return "".join(path.read_text(errors="replace") for path in sorted(self.directory.glob("mcollective.log*")))
 
 
-def create_node(directory: Path, identity: str, common: Sequence[str], *, level: str = "info", psk: str) -> Node:
-    """Make a node in ``directory``; ``common``: lines that all configurations have. It doesn't run yet."""
-    found = find_daemon()
-    assert found is not None
+def create_node(directory: Path, node_id: str, common_config: Sequence[str], *, level: str = "info", psk: str) -> Node:
+    """Configure a node in ``directory`` without starting it. ``common_config`` holds the shared config lines."""
+    daemon = find_daemon()
+    assert daemon is not None
     library = directory.parent / "plugins/mcollective/agent"
     if not library.exists():
         library.mkdir(parents=True)
@@ -95,9 +95,9 @@ def create_node(directory: Path, identity: str, common: Sequence[str], *, level:
             shutil.copy(path, library)
     directory.mkdir(parents=True)
     lines = [
-        *common,
+        *common_config,
         f"libdir = {library.parents[1]}",
-        f"identity = {identity}",
+        f"identity = {node_id}",
         f"plugin.psk = {psk}",
         f"loglevel = {level}",
         f"logfile = {directory}/mcollective.log",
@@ -107,11 +107,13 @@ def create_node(directory: Path, identity: str, common: Sequence[str], *, level:
     etc = directory / "root/etc"
     shutil.copytree("/etc", etc, symlinks=True, ignore=_IGNORED_ETC_FILES, ignore_dangling_symlinks=True)
     mounts = [f"mount --bind '{directory}/root/{name}' /{name}" for name in ("etc", *PRIVATE_DIRS)]
-    run = f"exec '{find_system_ruby()}' -r'{AGENTS_DIR}/ruby3.rb' '{found.program}' --config '{directory}/server.cfg'"
-    command = ["unshare", "-m", "--propagation", "private", "sh", "-ec", "\n".join([*mounts, run])]
+    start_daemon = (
+        f"exec '{find_system_ruby()}' -r'{AGENTS_DIR}/ruby3.rb' '{daemon.program}' --config '{directory}/server.cfg'"
+    )
+    command = ["unshare", "-m", "--propagation", "private", "sh", "-ec", "\n".join([*mounts, start_daemon])]
     environ = {"PATH": PATH, "HOME": "/root", "LANG": "C"}
-    if found.library is not None:
-        environ["RUBYLIB"] = str(found.library)
-    node = Node(identity, directory, Program(command, environ, directory / "console.log"))
+    if daemon.library is not None:
+        environ["RUBYLIB"] = str(daemon.library)
+    node = Node(node_id, directory, Program(command, environ, directory / "console.log"))
     node.clear()
     return node

@@ -1,4 +1,4 @@
-"""Programs that the laboratory runs: each ends with it, and no other is ever touched."""
+"""Manages the laboratory's child processes. No other process is ever signaled."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
 @dataclass
 class Program:
-    """A program and how to start it; ``log`` gets what it prints. It is killed when its starter ends."""
+    """A child process whose output goes to ``log``. It is killed when its parent exits."""
 
     command: Sequence[str]
     environ: Mapping[str, str]
@@ -27,21 +27,21 @@ class Program:
 
     @property
     def pid(self) -> int:
-        """The id of the running process."""
+        """The process ID."""
         assert self._process is not None
         return self._process.pid
 
     @property
     def is_running(self) -> bool:
-        """Whether it runs."""
+        """Whether the process is running."""
         return self._process is not None and self._process.poll() is None
 
     def start(self) -> None:
-        """Start it."""
-        become = [f"--reuid={self.user}", f"--regid={self.user}", "--init-groups"] if self.user else []
+        """Start the process."""
+        user_options = [f"--reuid={self.user}", f"--regid={self.user}", "--init-groups"] if self.user else []
         with self.log.open("ab") as log:
             self._process = subprocess.Popen(
-                ["setpriv", "--pdeathsig", "KILL", *become, "--", *self.command],
+                ["setpriv", "--pdeathsig", "KILL", *user_options, "--", *self.command],
                 env=dict(self.environ),
                 stdin=subprocess.DEVNULL,
                 stdout=log,
@@ -50,46 +50,46 @@ class Program:
                 cwd="/",
             )
 
-    def stop(self, seconds: float = 20) -> None:
-        """End it, by force if it takes longer than ``seconds``."""
+    def stop(self, timeout: float = 20) -> None:
+        """Terminate the process, and kill it if it has not exited after ``timeout`` seconds."""
         if self._process is None:
             return
         self._process.terminate()
         try:
-            self._process.wait(seconds)
+            self._process.wait(timeout)
         except subprocess.TimeoutExpired:
             self.kill()
 
     def kill(self) -> None:
-        """End it at once, with all that it started: RabbitMQ's is a script that runs the broker."""
+        """Kill the whole process group, because RabbitMQ runs below a wrapper script."""
         if self._process is not None:
             with contextlib.suppress(ProcessLookupError):
                 os.killpg(self._process.pid, signal.SIGKILL)
             self._process.wait(30)
 
     def pause(self) -> None:
-        """Keep it from running for now."""
+        """Suspend the process."""
         os.kill(self.pid, signal.SIGSTOP)
 
     def resume(self) -> None:
-        """Let it run again."""
+        """Resume the suspended process."""
         os.kill(self.pid, signal.SIGCONT)
 
-    def wait_until(self, ready: Callable[[], bool], seconds: float, what: str) -> None:
-        """Return when ``ready``. Raises RuntimeError with the end of the log if it ends or takes too long."""
-        deadline = time.monotonic() + seconds
+    def wait_until(self, is_ready: Callable[[], bool], timeout: float, name: str) -> None:
+        """Wait until ``is_ready()``. Raises ``RuntimeError`` with the log's tail if the process exits or times out."""
+        deadline = time.monotonic() + timeout
         while time.monotonic() < deadline:
-            if ready():
+            if is_ready():
                 return
             if not self.is_running:
                 break
             time.sleep(0.05)
         tail = self.log.read_bytes()[-2000:].decode(errors="replace")
-        raise RuntimeError(f"{what} didn't come up: {tail}")
+        raise RuntimeError(f"{name} did not start: {tail}")
 
 
 def is_listening(port: int) -> bool:
-    """Return whether something listens on a port of loopback."""
+    """Return whether a loopback port accepts connections."""
     with socket.socket() as probe:
         probe.settimeout(1)
         return probe.connect_ex(("127.0.0.1", port)) == 0

@@ -1,4 +1,4 @@
-"""A broker on a real socket that does what a test tells it, for what a real one can't be made to do."""
+"""A scripted STOMP broker on a real socket, for failures that a real broker cannot be made to produce."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ TIMEOUT_SECONDS = 60
 
 @dataclass(frozen=True)
 class ReceivedFrame:
-    """A frame that the broker got."""
+    """A frame that the broker received."""
 
     command: str
     headers: Mapping[str, str]
@@ -30,30 +30,30 @@ class ReceivedFrame:
 
     @property
     def identity(self) -> str:
-        """Which node it is for."""
+        """The identity of the recipient."""
         return self.headers["destination"].rsplit("/", 1)[1]
 
     @property
     def is_ping(self) -> bool:
-        """Whether all nodes are asked whether they are there."""
+        """Whether this is a discovery request."""
         return self.identity == "discovery"
 
     @property
     def request(self) -> Envelope:
-        """The request in it."""
+        """The request in the frame's body."""
         return node_messages.parse_request(self.body, Signer("node", PSK.encode()))
 
 
 @dataclass
 class Peer:
-    """One connection, seen from the broker."""
+    """The broker's end of one connection."""
 
     sock: socket.socket
     number: int
     _buffer: bytes = b""
 
     def read(self) -> ReceivedFrame | None:
-        """Return the next frame, None at the end."""
+        """Return the next frame, or None at EOF."""
         self._buffer = self._buffer.lstrip(b"\n")
         while b"\n\n" not in self._buffer:
             if not self._fill_buffer():
@@ -80,45 +80,44 @@ class Peer:
         self.send_raw("\n".join(lines).encode() + b"\n\n" + body + b"\0\n")
 
     def send_raw(self, content: bytes) -> None:
-        """Send bytes."""
         self.sock.sendall(content)
 
-    def accept_login(self, beat: str = "0,0") -> ReceivedFrame:
-        """Let the client in."""
-        heard = self.read()
-        assert heard is not None
-        assert heard.command == "CONNECT"
-        self.send("CONNECTED", {"version": "1.1", "heart-beat": beat})
-        return heard
+    def accept_login(self, heartbeat: str = "0,0") -> ReceivedFrame:
+        """Read the CONNECT frame, accept it and return it."""
+        frame = self.read()
+        assert frame is not None
+        assert frame.command == "CONNECT"
+        self.send("CONNECTED", {"version": "1.1", "heart-beat": heartbeat})
+        return frame
 
     def iter_requests(self) -> Iterator[ReceivedFrame]:
-        """Yield what is sent until the client says goodbye."""
-        while (heard := self.read()) is not None and heard.command != "DISCONNECT":
-            assert heard.command == "SEND"
-            yield heard
+        """Yield the SEND frames until the client disconnects."""
+        while (frame := self.read()) is not None and frame.command != "DISCONNECT":
+            assert frame.command == "SEND"
+            yield frame
 
-    def iter_calls(self, *there: str) -> Iterator[ReceivedFrame]:
-        """Yield what is sent to single nodes; these nodes answer when it is asked who is there."""
-        for heard in self.iter_requests():
-            if heard.is_ping:
-                for name in there:
-                    self.send_reply(heard, sender=name, body=dumps("pong"))
+    def iter_calls(self, *online_ids: str) -> Iterator[ReceivedFrame]:
+        """Yield the requests to single nodes, and reply to pings on behalf of ``online_ids``."""
+        for frame in self.iter_requests():
+            if frame.is_ping:
+                for identity in online_ids:
+                    self.send_reply(frame, sender=identity, body=dumps("pong"))
             else:
-                yield heard
+                yield frame
 
-    def send_message(self, heard: ReceivedFrame, body: bytes, sender: str | None = None) -> None:
-        """Send a message to where replies to a request go."""
-        place = heard.headers["reply-to"]
-        headers = {"subscription": place, "destination": "/queue/amq.gen-x", "message-id": "1"}
-        self.send("MESSAGE", headers | {"mc_sender": sender or heard.identity}, body)
+    def send_message(self, frame: ReceivedFrame, body: bytes, sender: str | None = None) -> None:
+        """Send a message to a request's reply queue."""
+        reply_to = frame.headers["reply-to"]
+        headers = {"subscription": reply_to, "destination": "/queue/amq.gen-x", "message-id": "1"}
+        self.send("MESSAGE", headers | {"mc_sender": sender or frame.identity}, body)
 
-    def send_reply(self, heard: ReceivedFrame, sender: str | None = None, **facts: Any) -> None:
-        """Answer as the node that was asked, or as another."""
-        self.send_message(heard, build_reply(heard, sender or heard.identity, **facts), sender)
+    def send_reply(self, frame: ReceivedFrame, sender: str | None = None, **options: Any) -> None:
+        """Reply to a request as its recipient, or as ``sender``."""
+        self.send_message(frame, build_reply(frame, sender or frame.identity, **options), sender)
 
 
 def build_reply(
-    heard: ReceivedFrame,
+    frame: ReceivedFrame,
     sender: str,
     *,
     code: int = 0,
@@ -129,11 +128,11 @@ def build_reply(
     body: bytes | None = None,
 ) -> bytes:
     """Return a node's reply to a request."""
-    asked = heard.request
+    request = frame.request
     content = node_messages.build_rpc_reply(code, text, {"n": 1} if data is None else data) if body is None else body
     signer = Signer(sender, psk.encode())
     return node_messages.build_reply(
-        signer, body=content, agent=asked.agent, request_id=request_id or asked.request_id, now=0
+        signer, body=content, agent=request.agent, request_id=request_id or request.request_id, now=0
     )
 
 
@@ -142,7 +141,7 @@ Script = Callable[[Peer], None]
 
 @dataclass
 class FakeBroker:
-    """The broker. ``scripts``: what each connection meets, the last one also all later ones."""
+    """The broker. Each connection runs the next of ``scripts``, and the last script is reused after that."""
 
     scripts: tuple[Script, ...]
     port: int = 0
@@ -152,7 +151,7 @@ class FakeBroker:
     _peers: list[Peer] = field(default_factory=list)
 
     def build_settings(self, **changes: Any) -> BusSettings:
-        """Return settings for it; ``changes``: of ``Bounds``, or of the settings themselves."""
+        """Return settings for this broker. ``changes`` are fields of ``BusLimits`` or ``BusSettings``."""
         limits = {name: changes.pop(name) for name in list(changes) if name in BusLimits.__dataclass_fields__}
         return build_settings(self.port, limits=BusLimits(**{"connect_timeout": 30, "attempts": 1} | limits), **changes)
 
@@ -187,33 +186,33 @@ class FakeBroker:
 
 
 def build_settings(*ports: int, **changes: Any) -> BusSettings:
-    """Return settings for brokers on these ports of loopback."""
+    """Return settings for a pool of brokers on these loopback ports."""
     hosts = tuple(BrokerHost("127.0.0.1", port, USER, PASSWORD) for port in ports)
     return replace(BusSettings(hosts, Signer("master", PSK.encode())), **changes)
 
 
 @contextlib.contextmanager
 def run_broker(*scripts: Script) -> Iterator[FakeBroker]:
-    """Yield a broker; its scripts must not have failed at the end."""
-    fake = FakeBroker(scripts)
+    """Run a broker, and re-raise any error from its scripts on exit."""
+    broker = FakeBroker(scripts)
     with socket.create_server(("127.0.0.1", 0)) as listener:
-        fake.port = listener.getsockname()[1]
-        thread = threading.Thread(target=fake._serve, args=(listener,))
+        broker.port = listener.getsockname()[1]
+        thread = threading.Thread(target=broker._serve, args=(listener,))
         thread.start()
         try:
-            yield fake
+            yield broker
         finally:
             listener.shutdown(socket.SHUT_RDWR)
-            for peer in fake._peers:
+            for peer in broker._peers:
                 with contextlib.suppress(OSError):
                     peer.sock.shutdown(socket.SHUT_RDWR)
             thread.join(TIMEOUT_SECONDS)
-    for mistake in fake.errors:
-        raise mistake
+    for error in broker.errors:
+        raise error
 
 
 def reply_to_all(peer: Peer) -> None:
-    """Let the client in and answer everything well."""
+    """A script that accepts the login and replies successfully to every request."""
     peer.accept_login()
-    for heard in peer.iter_calls("1", "2", "3", "4"):
-        peer.send_reply(heard)
+    for frame in peer.iter_calls("1", "2", "3", "4"):
+        peer.send_reply(frame)

@@ -1,4 +1,4 @@
-"""Real Ruby's Marshal, in one process for many values."""
+"""Runs Ruby's own Marshal in a long-lived process, as a reference for our codec."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from configdb_sync.mcollective.marshal import RubyValue, String, Symbol
 
 @dataclass(frozen=True)
 class Oracle:
-    """A Ruby process. Answers are ``(what it is, as told, how Ruby dumps it)``, None where Ruby refuses."""
+    """A Ruby process. Queries return the value's description and Ruby's dump of it, or None if Ruby fails."""
 
     process: subprocess.Popen[str]
 
@@ -21,23 +21,23 @@ class Oracle:
         return self._query(f"load {raw.hex()}")
 
     def generate(self, seed: int) -> tuple[str, bytes]:
-        found = self._query(f"make {seed}")
-        assert found is not None
-        return found
+        response = self._query(f"generate {seed}")
+        assert response is not None
+        return response
 
     def _query(self, line: str) -> tuple[str, bytes] | None:
         assert self.process.stdin is not None
         assert self.process.stdout is not None
         self.process.stdin.write(f"{line}\n")
         self.process.stdin.flush()
-        state, *rest = self.process.stdout.readline().split()
-        if state != "ok":
+        status, *fields = self.process.stdout.readline().split()
+        if status != "ok":
             return None
-        return rest[0], bytes.fromhex(rest[1])
+        return fields[0], bytes.fromhex(fields[1])
 
 
 def describe(value: RubyValue) -> str:
-    """Say what a value is, in the words of ``oracle.rb``."""
+    """Describe a value in the same notation as ``oracle.rb``."""
     match value:
         case None:
             return "n"

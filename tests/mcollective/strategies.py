@@ -1,4 +1,4 @@
-"""Generated Ruby values."""
+"""Hypothesis strategies for Ruby values and for corrupting their dumps."""
 
 from __future__ import annotations
 
@@ -39,9 +39,30 @@ def values(draw: st.DrawFn, depth: int = 4) -> RubyValue:
     count = draw(st.integers(0, 4))
     if kind == 5:
         return [draw(values(depth - 1)) for _ in range(count)]
-    found: dict[object, tuple[RubyValue, RubyValue]] = {}
+    entries: dict[object, tuple[RubyValue, RubyValue]] = {}
     for _ in range(count):
         key = draw(st.one_of(names, strings(), integers()))
-        # To Ruby equal characters are one key.
-        found[key.content if isinstance(key, String) else key] = (key, draw(values(depth - 1)))
-    return dict(found.values())
+        # Ruby treats Strings with the same characters as the same key.
+        entries[key.content if isinstance(key, String) else key] = (key, draw(values(depth - 1)))
+    return dict(entries.values())
+
+
+mutations = st.lists(
+    st.tuples(st.sampled_from(["replace", "delete", "insert", "truncate"]), st.integers(0, 10**6), st.integers(0, 255)),
+    max_size=4,
+)
+
+
+def apply_mutations(raw: bytes, changes: list[tuple[str, int, int]]) -> bytes:
+    """Corrupt a dump after its two-byte header."""
+    for operation, position, byte in changes:
+        offset = 2 + position % max(1, len(raw) - 2)
+        if operation == "replace":
+            raw = raw[:offset] + bytes([byte]) + raw[offset + 1 :]
+        elif operation == "delete":
+            raw = raw[:offset] + raw[offset + 1 + byte % 4 :]
+        elif operation == "insert":
+            raw = raw[:offset] + bytes([byte]) + raw[offset:]
+        else:
+            raw = raw[:offset]
+    return raw

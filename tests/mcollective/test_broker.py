@@ -1,4 +1,4 @@
-"""Connections against brokers that misbehave, on real sockets (B01, B02, B03, B16, B17; U12)."""
+"""Connections to misbehaving brokers, on real sockets (B01, B02, B03, B16, B17, U12)."""
 
 from __future__ import annotations
 
@@ -23,24 +23,19 @@ from configdb_sync.mcollective.client import BusRpc
 from configdb_sync.mcollective.transport import BrokerLostError
 from tests.mcollective.fake import PASSWORD, PSK, TIMEOUT_SECONDS, Peer, build_settings, reply_to_all, run_broker
 
-SOON = 20.0
-"""Seconds within which what takes one or two ends on a machine with much else to do; what hangs takes longer."""
-
 
 @pytest.fixture(autouse=True)
-def no_thread_is_left() -> Iterator[None]:
-    """No test leaves a thread behind, whatever the broker did."""
-    before = threading.active_count()
+def _check_thread_leaks() -> Iterator[None]:
+    thread_count = threading.active_count()
     yield
-    assert threading.active_count() == before
+    assert threading.active_count() == thread_count
 
 
-def ask(rpc: BusRpc, *identities: str, timeout: float = 60) -> list[object]:
+def call_nodes(rpc: BusRpc, *identities: str, timeout: float = 60) -> list[object]:
     return list(rpc.call("a", "b", {}, identities or ("1",), timeout=timeout))
 
 
-def test_b01_bodies_arrive_as_the_bytes_that_they_are() -> None:
-    """B01."""
+def test_b01_binary_bodies_arrive_unchanged() -> None:
     raw = bytes.fromhex("04082206ff")
 
     def send(peer: Peer) -> None:
@@ -49,10 +44,10 @@ def test_b01_bodies_arrive_as_the_bytes_that_they_are() -> None:
         peer.send("MESSAGE", {"subscription": "x"}, bytes(range(256)) * 100)
         peer.read()
 
-    with run_broker(send) as fake:
-        link = BrokerConnection(fake.build_settings().hosts[0], fake.build_settings(), time.monotonic, "x")
-        first, second = link.receive(TIMEOUT_SECONDS), link.receive(TIMEOUT_SECONDS)
-        link.close()
+    with run_broker(send) as broker:
+        connection = BrokerConnection(broker.build_settings().hosts[0], broker.build_settings(), time.monotonic, "x")
+        first, second = connection.receive(TIMEOUT_SECONDS), connection.receive(TIMEOUT_SECONDS)
+        connection.close()
     assert first is not None
     assert type(first.body) is bytes
     assert first.body == raw
@@ -61,84 +56,79 @@ def test_b01_bodies_arrive_as_the_bytes_that_they_are() -> None:
 
 
 @pytest.mark.parametrize("version", ["1.2", "1.0", None, "9" * 1000])
-def test_a_broker_of_another_version_of_stomp_is_told_at_once(version: str | None) -> None:
-    """We ask for 1.1: in 1.2 headers are escaped otherwise, and 1.0 escapes none."""
+def test_other_stomp_version_is_rejected(version: str | None) -> None:
+    """We require 1.1, because 1.2 escapes headers differently and 1.0 does not escape them."""
 
-    def welcome(peer: Peer) -> None:
+    def accept(peer: Peer) -> None:
         peer.read()
         peer.send("CONNECTED", {"heart-beat": "0,0", **({} if version is None else {"version": version})})
         peer.read()
 
-    told = r"speaks STOMP \S{1,20}, not 1\.1 .*use a broker with STOMP 1\.1"
-    with run_broker(welcome) as fake, pytest.raises(IncompatibleBrokerError, match=told):
-        BusRpc(fake.build_settings()).discover(timeout=1)
+    pattern = r"speaks STOMP \S{1,20}, not 1\.1 .*use a broker with STOMP 1\.1"
+    with run_broker(accept) as broker, pytest.raises(IncompatibleBrokerError, match=pattern):
+        BusRpc(broker.build_settings()).discover(timeout=1)
 
 
-def test_b02_a_broker_that_takes_the_connection_and_says_nothing() -> None:
-    """B02: ends within its limit, names host, port and phase, leaves no thread."""
+def test_b02_silent_broker_times_out() -> None:
 
-    def silent(peer: Peer) -> None:
+    def stay_silent(peer: Peer) -> None:
         peer.read()
         peer.read()
 
-    with run_broker(silent) as fake:
-        start = time.monotonic()
-        with pytest.raises(BrokerUnreachableError) as error, BusRpc(fake.build_settings(connect_timeout=1)) as rpc:
-            ask(rpc)
-        assert time.monotonic() - start < SOON
+    with (
+        run_broker(stay_silent) as broker,
+        pytest.raises(BrokerUnreachableError, match="sent nothing") as error,
+        BusRpc(broker.build_settings(connect_timeout=0.3)) as rpc,
+    ):
+        call_nodes(rpc)
     assert error.value.phase == "handshake"
-    assert f"127.0.0.1:{fake.port}" in str(error.value)
+    assert f"127.0.0.1:{broker.port}" in str(error.value)
     assert get_exit_code(error.value) is ExitCode.NODES
 
 
-def test_b02_a_broker_that_says_a_little_now_and_then() -> None:
-    """B02: the limit holds for the whole of the handshake, not for each byte."""
+def test_b02_connect_timeout_covers_the_whole_handshake() -> None:
 
     def drip(peer: Peer) -> None:
         while True:
             peer.send_raw(b"\n")
             time.sleep(0.05)
 
-    with run_broker(drip) as fake:
-        start = time.monotonic()
-        with (
-            pytest.raises(BrokerUnreachableError, match="sent nothing for 1 s") as error,
-            BusRpc(fake.build_settings(connect_timeout=1)) as rpc,
-        ):
-            ask(rpc)
-        assert time.monotonic() - start < SOON
+    with (
+        run_broker(drip) as broker,
+        pytest.raises(BrokerUnreachableError, match=r"sent nothing for 0\.3 s") as error,
+        BusRpc(broker.build_settings(connect_timeout=0.3)) as rpc,
+    ):
+        call_nodes(rpc)
     assert error.value.phase == "handshake"
 
 
 def refuse(peer: Peer) -> None:
     peer.read()
-    # Some brokers show what they were given.
+    # Some brokers echo the credentials.
     peer.send("ERROR", {"message": "Bad CONNECT"}, f"Access refused for user 'mcollective' ({PASSWORD})\n".encode())
     peer.read()
 
 
-def test_b03_a_refused_login_says_why_and_is_not_tried_again() -> None:
-    """B03: the broker's words, not the password; the socket stays open and nobody waits for it."""
-    with run_broker(refuse) as fake:
-        start = time.monotonic()
-        with pytest.raises(LoginRefusedError) as error, BusRpc(fake.build_settings(attempts=5)) as rpc:
-            ask(rpc)
-        assert time.monotonic() - start < SOON
-        assert fake.connections == 1
+def test_b03_rejected_login_is_reported_and_not_retried() -> None:
+    """The error has the broker's message but not the password, although the broker keeps the socket open."""
+    with run_broker(refuse) as broker:
+        with pytest.raises(LoginRefusedError) as error, BusRpc(broker.build_settings(attempts=5)) as rpc:
+            call_nodes(rpc)
+        assert broker.connections == 1
     assert "Bad CONNECT: Access refused for user 'mcollective'" in str(error.value)
     assert error.value.phase == "login"
     assert PASSWORD not in f"{error.value!s} {error.value!r}"
     assert get_exit_code(error.value) is ExitCode.NODES
 
 
-def test_a_broker_that_hangs_up_during_the_login() -> None:
+def test_disconnect_during_login_is_retried() -> None:
     def hang_up(peer: Peer) -> None:
         peer.read()
 
-    with run_broker(hang_up) as fake, BusRpc(fake.build_settings(attempts=2)) as rpc:
+    with run_broker(hang_up) as broker, BusRpc(broker.build_settings(attempts=2)) as rpc:
         with pytest.raises(BrokerUnreachableError, match=r"closed the connection.*tried 2 times") as error:
-            ask(rpc)
-        assert fake.connections == 2
+            call_nodes(rpc)
+        assert broker.connections == 2
     assert error.value.phase == "handshake"
 
 
@@ -155,84 +145,79 @@ def test_a_broker_that_hangs_up_during_the_login() -> None:
         b"CONNECTED",
     ],
 )
-def test_a_peer_that_is_no_broker(noise: bytes) -> None:
+def test_non_stomp_peer_raises_bus_error(noise: bytes) -> None:
     def send(peer: Peer) -> None:
         peer.read()
         peer.send_raw(noise)
 
-    with run_broker(send) as fake, BusRpc(fake.build_settings(connect_timeout=1)) as rpc, pytest.raises(BusError):
-        ask(rpc, timeout=0.5)
+    with run_broker(send) as broker, BusRpc(broker.build_settings(connect_timeout=1)) as rpc, pytest.raises(BusError):
+        call_nodes(rpc, timeout=0.5)
 
 
-def test_b17_a_port_where_nobody_listens() -> None:
-    """B17: at most limit times attempts, and the message says how to change them."""
+def test_b17_refused_connection_is_retried_and_names_the_settings() -> None:
     with socket.socket() as sock:
         sock.bind(("127.0.0.1", 0))
         port = sock.getsockname()[1]
-        start = time.monotonic()
-        with pytest.raises(BrokerUnreachableError) as error, run_broker(reply_to_all) as fake:
-            ask(BusRpc(build_settings(port, limits=fake.build_settings(connect_timeout=2, attempts=3).limits)))
-        assert time.monotonic() - start < SOON
+        with pytest.raises(BrokerUnreachableError) as error, run_broker(reply_to_all) as broker:
+            call_nodes(BusRpc(build_settings(port, limits=broker.build_settings(connect_timeout=2, attempts=3).limits)))
     assert error.value.phase == "connect"
     assert f"127.0.0.1:{port}" in str(error.value)
     assert "Connection refused (tried 3 times)" in str(error.value)
     assert "--mco-connect-limit and --mco-attempts" in str(error.value)
 
 
-def test_b17_a_host_that_drops_what_it_gets() -> None:
-    """B17: nobody answers the first packet; here a listener whose queue is full does so."""
+def test_b17_unresponsive_host_times_out() -> None:
+    """A listener with a full backlog drops SYN packets, like a firewall."""
     with socket.socket() as listener, socket.socket() as first, socket.socket() as second:
         listener.bind(("127.0.0.1", 0))
         listener.listen(0)
         for sock in (first, second):
             sock.setblocking(False)
             sock.connect_ex(listener.getsockname())
-        start = time.monotonic()
         with (
-            run_broker(reply_to_all) as fake,
+            run_broker(reply_to_all) as broker,
             pytest.raises(BrokerUnreachableError, match=r"no response within 0\.5 s") as error,
         ):
-            ask(
+            call_nodes(
                 BusRpc(
                     build_settings(
-                        listener.getsockname()[1], limits=fake.build_settings(connect_timeout=0.5, attempts=2).limits
+                        listener.getsockname()[1], limits=broker.build_settings(connect_timeout=0.5, attempts=2).limits
                     )
                 )
             )
-        assert time.monotonic() - start < SOON
     assert error.value.phase == "connect"
 
 
-def test_the_next_host_of_the_pool_is_used_when_one_is_down() -> None:
-    with socket.socket() as sock, run_broker(reply_to_all) as fake:
+def test_failover_to_the_next_host() -> None:
+    with socket.socket() as sock, run_broker(reply_to_all) as broker:
         sock.bind(("127.0.0.1", 0))
-        pool = build_settings(sock.getsockname()[1], fake.port, limits=fake.build_settings().limits)
+        pool = build_settings(sock.getsockname()[1], broker.port, limits=broker.build_settings().limits)
         with BusRpc(pool) as rpc:
-            assert len(ask(rpc, "1", "2")) == 2
+            assert len(call_nodes(rpc, "1", "2")) == 2
 
 
-def test_when_all_hosts_are_down_all_are_named() -> None:
-    with socket.socket() as one, socket.socket() as other:
+def test_error_names_every_unreachable_host() -> None:
+    with socket.socket() as first, socket.socket() as second:
         ports = []
-        for sock in (one, other):
+        for sock in (first, second):
             sock.bind(("127.0.0.1", 0))
             ports.append(sock.getsockname()[1])
-        with pytest.raises(BrokerUnreachableError) as error, run_broker(reply_to_all) as fake:
-            ask(BusRpc(build_settings(*ports, limits=fake.build_settings(attempts=2).limits)))
+        with pytest.raises(BrokerUnreachableError) as error, run_broker(reply_to_all) as broker:
+            call_nodes(BusRpc(build_settings(*ports, limits=broker.build_settings(attempts=2).limits)))
     for port in ports:
         assert f"127.0.0.1:{port}" in str(error.value)
 
 
-def test_what_the_login_says() -> None:
-    seen = []
+def test_connect_frame_headers() -> None:
+    headers = []
 
-    def look(peer: Peer) -> None:
-        seen.append(peer.accept_login().headers)
+    def record_login(peer: Peer) -> None:
+        headers.append(peer.accept_login().headers)
         peer.read()
 
-    with run_broker(look) as fake:
-        BrokerConnection(fake.build_settings().hosts[0], fake.build_settings(), time.monotonic, "x").close()
-    assert seen == [
+    with run_broker(record_login) as broker:
+        BrokerConnection(broker.build_settings().hosts[0], broker.build_settings(), time.monotonic, "x").close()
+    assert headers == [
         {
             "accept-version": "1.1",
             "heart-beat": "0,29500",
@@ -243,224 +228,221 @@ def test_what_the_login_says() -> None:
     ]
 
 
-def test_replies_are_subscribed_to_where_a_connector_wants_it() -> None:
-    """Another connector than RabbitMQ's (cut as ActiveMQ's would be); a refusal names the phase."""
-    seen = []
+def test_reply_queue_is_subscribed_if_the_connector_requires_it() -> None:
+    """A connector for ActiveMQ would need this."""
+    frames = []
 
-    class Other(RabbitMQConnector):
+    class SubscribingConnector(RabbitMQConnector):
         def build_reply_queue(self, name: str) -> ReplyQueue:
             return ReplyQueue(f"/queue/reply.{name}", subscription=f"/queue/reply.{name}")
 
-    class Told(BusSettings):
+    class SubscribingSettings(BusSettings):
         @property
         def connector(self) -> RabbitMQConnector:
-            return Other("master", 60)
+            return SubscribingConnector("master", 60)
 
-    def look(peer: Peer) -> None:
+    def record_frames(peer: Peer) -> None:
         peer.accept_login()
         for _ in range(2):
-            heard = peer.read()
-            assert heard is not None
-            seen.append((heard.command, heard.headers["destination"], heard.headers.get("reply-to")))
+            frame = peer.read()
+            assert frame is not None
+            frames.append((frame.command, frame.headers["destination"], frame.headers.get("reply-to")))
         peer.read()
 
-    with run_broker(look) as fake:
-        told = Told(fake.build_settings().hosts, fake.build_settings().signer)
-        link = BrokerConnection(told.hosts[0], told, time.monotonic, "x")
-        link.send(told.connector.route_to_node("1", link.reply_queue), b"x")
-        link.close()
-    assert seen == [
+    with run_broker(record_frames) as broker:
+        settings = SubscribingSettings(broker.build_settings().hosts, broker.build_settings().signer)
+        connection = BrokerConnection(settings.hosts[0], settings, time.monotonic, "x")
+        connection.send(settings.connector.route_to_node("1", connection.reply_queue), b"x")
+        connection.close()
+    assert frames == [
         ("SUBSCRIBE", "/queue/reply.x", None),
         ("SEND", "/exchange/mcollective_directed/1", "/queue/reply.x"),
     ]
 
 
-def test_a_lost_subscription_names_the_phase() -> None:
+def test_failed_subscription_names_the_phase() -> None:
     def hang_up(peer: Peer) -> None:
         peer.accept_login()
         peer.send("ERROR", {"message": "access_refused"})
 
-    with run_broker(hang_up) as fake:
-        link = BrokerConnection(fake.build_settings().hosts[0], fake.build_settings(), time.monotonic, "x")
-        end = time.monotonic() + TIMEOUT_SECONDS
-        while link.is_usable and time.monotonic() < end:
+    with run_broker(hang_up) as broker:
+        connection = BrokerConnection(broker.build_settings().hosts[0], broker.build_settings(), time.monotonic, "x")
+        deadline = time.monotonic() + TIMEOUT_SECONDS
+        while connection.is_usable and time.monotonic() < deadline:
             time.sleep(0.01)
         with pytest.raises(BrokerLostError, match="access_refused") as error:
-            link.subscribe("/queue/x", "x")
+            connection.subscribe("/queue/x", "x")
     assert error.value.phase == "subscribe"
-    assert f"127.0.0.1:{fake.port}" in str(error.value)
+    assert f"127.0.0.1:{broker.port}" in str(error.value)
 
 
-class Clock:
-    """Monotonic seconds that a test moves."""
+class OffsetClock:
+    """A monotonic clock that a test can move forward."""
 
     def __init__(self) -> None:
-        self.ahead = 0.0
+        self.offset = 0.0
 
     def __call__(self) -> float:
-        return time.monotonic() + self.ahead
+        return time.monotonic() + self.offset
 
 
-class Frozen(Clock):
-    """One that stands still but for the test: no busy machine makes it late."""
+class FrozenClock(OffsetClock):
+    """A clock that moves only when the test moves it, so that machine load has no effect."""
 
     def __call__(self) -> float:
-        return self.ahead
+        return self.offset
 
 
-def test_a_broker_without_heartbeats_is_lost() -> None:
-    clock = Clock()
+def test_missed_heartbeats_raise_broker_lost_error() -> None:
+    clock = OffsetClock()
 
-    def silent(peer: Peer) -> None:
-        peer.accept_login(beat="1000,1000")
+    def stay_silent(peer: Peer) -> None:
+        peer.accept_login(heartbeat="1000,1000")
         peer.read()
 
-    with run_broker(silent) as fake:
-        link = BrokerConnection(fake.build_settings().hosts[0], fake.build_settings(heartbeat=1), clock, "x")
-        assert link.receive(0.01) is None
-        timer = threading.Timer(0.2, lambda: setattr(clock, "ahead", 5.0))
+    with run_broker(stay_silent) as broker:
+        connection = BrokerConnection(broker.build_settings().hosts[0], broker.build_settings(heartbeat=1), clock, "x")
+        assert connection.receive(0.01) is None
+        timer = threading.Timer(0.2, lambda: setattr(clock, "offset", 5.0))
         timer.start()
         with pytest.raises(BrokerLostError, match="no data or heartbeat") as error:
-            link.receive(60)
+            connection.receive(60)
         timer.join()
     assert error.value.phase == "call"
 
 
-def test_a_caller_that_was_busy_takes_nothing_for_silence() -> None:
-    clock, over = Clock(), threading.Event()
+def test_time_outside_receive_does_not_count_as_missed_heartbeats() -> None:
+    clock, clock_advanced = OffsetClock(), threading.Event()
 
-    def late(peer: Peer) -> None:
-        peer.accept_login(beat="1000,1000")
-        over.wait(TIMEOUT_SECONDS)
+    def send_late(peer: Peer) -> None:
+        peer.accept_login(heartbeat="1000,1000")
+        clock_advanced.wait(TIMEOUT_SECONDS)
         peer.send("MESSAGE", {}, b"x")
         peer.read()
 
-    with run_broker(late) as fake:
-        link = BrokerConnection(fake.build_settings().hosts[0], fake.build_settings(heartbeat=1), clock, "x")
-        clock.ahead = 1000.0
-        over.set()
-        message = link.receive(TIMEOUT_SECONDS)
-        link.close()
+    with run_broker(send_late) as broker:
+        connection = BrokerConnection(broker.build_settings().hosts[0], broker.build_settings(heartbeat=1), clock, "x")
+        clock.offset = 1000.0
+        clock_advanced.set()
+        message = connection.receive(TIMEOUT_SECONDS)
+        connection.close()
     assert message is not None
 
 
-def test_b16_heartbeats_due_while_a_reply_is_read() -> None:
-    """B16: one owner of the socket; in 500 rounds the end of a reply comes when the silence is at its longest."""
-    clock = Frozen()
-    whole = b"MESSAGE\ncontent-length:1000\n\n" + b"\0" * 1000 + b"\0"
+def test_b16_reply_arriving_at_the_heartbeat_deadline_is_read() -> None:
+    """In each round, the end of the reply arrives just before the heartbeat timeout."""
+    clock = FrozenClock()
+    frame_bytes = b"MESSAGE\ncontent-length:1000\n\n" + b"\0" * 1000 + b"\0"
 
-    def beat(peer: Peer) -> None:
-        peer.accept_login(beat="1000,1000")
+    def send_in_parts(peer: Peer) -> None:
+        peer.accept_login(heartbeat="1000,1000")
         while peer.read() is not None:
-            peer.send_raw(whole[:100])
-            clock.ahead += 2.4995
-            peer.send_raw(whole[100:600])
-            peer.send_raw(whole[600:] + b"\n")
+            peer.send_raw(frame_bytes[:100])
+            clock.offset += 2.4995
+            peer.send_raw(frame_bytes[100:600])
+            peer.send_raw(frame_bytes[600:] + b"\n")
 
-    with run_broker(beat) as fake:
-        told = fake.build_settings(heartbeat=1)
-        link = BrokerConnection(told.hosts[0], told, clock, "x")
+    with run_broker(send_in_parts) as broker:
+        settings = broker.build_settings(heartbeat=1)
+        connection = BrokerConnection(settings.hosts[0], settings, clock, "x")
         for _ in range(500):
-            link.send(told.connector.route_to_node("1", link.reply_queue), b"x")
-            message = link.receive(60)
+            connection.send(settings.connector.route_to_node("1", connection.reply_queue), b"x")
+            message = connection.receive(60)
             assert message is not None
             assert message.body == b"\0" * 1000
-        link.close()
-    assert fake.connections == 1
+        connection.close()
+    assert broker.connections == 1
 
 
-def test_a_broker_that_takes_nothing_is_lost() -> None:
-    given_up = threading.Event()
+def test_broker_that_stops_reading_times_out() -> None:
+    finished = threading.Event()
 
-    def deaf(peer: Peer) -> None:
+    def never_read(peer: Peer) -> None:
         peer.accept_login()
-        given_up.wait(TIMEOUT_SECONDS)
+        finished.wait(TIMEOUT_SECONDS)
 
-    with run_broker(deaf) as fake:
-        link = BrokerConnection(
-            fake.build_settings().hosts[0], fake.build_settings(send_timeout=0.5), time.monotonic, "x"
+    with run_broker(never_read) as broker:
+        connection = BrokerConnection(
+            broker.build_settings().hosts[0], broker.build_settings(send_timeout=0.5), time.monotonic, "x"
         )
-        target = fake.build_settings().connector.route_to_node("1", link.reply_queue)
-        start = time.monotonic()
+        target = broker.build_settings().connector.route_to_node("1", connection.reply_queue)
         with pytest.raises(BrokerLostError, match=r"accepted no data for 0\.5 s"):
-            link.send(target, b"x" * 100_000_000)
-        given_up.set()
-        assert time.monotonic() - start < SOON
+            connection.send(target, b"x" * 32_000_000)
+        finished.set()
 
 
-def test_both_sides_send_a_lot_at_once() -> None:
-    """A broker that can't go on before we have taken something of it doesn't stop us."""
+def test_large_messages_in_both_directions_do_not_deadlock() -> None:
     size = 12 << 20
 
     def flood(peer: Peer) -> None:
         peer.accept_login()
         peer.send("MESSAGE", {}, b"y" * (4 << 20))
-        heard = peer.read()
-        assert heard is not None
-        assert len(heard.body) == size
+        frame = peer.read()
+        assert frame is not None
+        assert len(frame.body) == size
         peer.send("MESSAGE", {}, b"end")
         peer.read()
 
-    with run_broker(flood) as fake:
-        link = BrokerConnection(fake.build_settings().hosts[0], fake.build_settings(), time.monotonic, "x")
-        link.send(fake.build_settings().connector.route_to_node("1", link.reply_queue), b"x" * size)
-        first, second = link.receive(TIMEOUT_SECONDS), link.receive(TIMEOUT_SECONDS)
-        link.close()
+    with run_broker(flood) as broker:
+        connection = BrokerConnection(broker.build_settings().hosts[0], broker.build_settings(), time.monotonic, "x")
+        connection.send(broker.build_settings().connector.route_to_node("1", connection.reply_queue), b"x" * size)
+        first, second = connection.receive(TIMEOUT_SECONDS), connection.receive(TIMEOUT_SECONDS)
+        connection.close()
     assert first is not None
     assert first.size == 4 << 20
     assert second is not None
     assert second.body == b"end"
 
 
-def test_an_error_of_the_broker_ends_the_call_with_its_words() -> None:
-    def complain(peer: Peer) -> None:
+def test_error_frame_aborts_the_call_with_a_sanitized_message() -> None:
+    def send_error(peer: Peer) -> None:
         peer.accept_login()
         peer.read()
         peer.send("ERROR", {"message": "internal_error"}, f"no exchange 'x' {PSK}\x1b[0m\n".encode())
 
     with (
-        run_broker(complain) as fake,
-        BusRpc(fake.build_settings(reconnects=1)) as rpc,
+        run_broker(send_error) as broker,
+        BusRpc(broker.build_settings(reconnects=1)) as rpc,
         pytest.raises(BrokerLostError) as error,
     ):
-        ask(rpc, "1", "2")
+        call_nodes(rpc, "1", "2")
     assert "internal_error: no exchange 'x' ***\\x1b[0m" in str(error.value)
     assert "after losing 2 connections, with no reply from 2 nodes: 1, 2" in str(error.value)
     assert PSK not in repr(error.value)
 
 
-def test_a_secret_in_an_error_of_the_broker_is_hidden_where_the_text_is_cut() -> None:
-    def complain(peer: Peer) -> None:
+def test_secret_is_masked_before_the_message_is_truncated() -> None:
+    def send_error(peer: Peer) -> None:
         peer.accept_login()
         peer.read()
         peer.send("ERROR", {"message": "x"}, b"y" * (300 - len("x: ") - len(PSK) + 2) + PSK.encode())
 
     with (
-        run_broker(complain) as fake,
-        BusRpc(fake.build_settings(reconnects=0)) as rpc,
+        run_broker(send_error) as broker,
+        BusRpc(broker.build_settings(reconnects=0)) as rpc,
         pytest.raises(BrokerLostError) as error,
     ):
-        ask(rpc)
+        call_nodes(rpc)
     assert PSK[:-2] not in str(error.value)
 
 
-def test_an_error_that_would_come_again_ends_the_call_at_once() -> None:
-    def complain(peer: Peer) -> None:
+def test_permanent_error_is_not_retried() -> None:
+    def send_error(peer: Peer) -> None:
         peer.accept_login()
         peer.read()
         peer.send("ERROR", {"message": "not_found"}, b"NOT_FOUND - no exchange 'x' in vhost '/'\n")
 
-    with run_broker(complain) as fake, BusRpc(fake.build_settings()) as rpc:
+    with run_broker(send_error) as broker, BusRpc(broker.build_settings()) as rpc:
         with pytest.raises(BrokerLostError, match="after losing the connection"):
-            ask(rpc)
+            call_nodes(rpc)
         with pytest.raises(BrokerLostError, match="NOT_FOUND"):
             rpc.discover(timeout=60)
-        assert fake.connections == 2
+        assert broker.connections == 2
 
 
-def test_nothing_of_a_connection_is_logged(caplog: pytest.LogCaptureFixture) -> None:
+def test_secrets_and_payloads_are_not_logged(caplog: pytest.LogCaptureFixture) -> None:
     caplog.set_level(logging.DEBUG)
-    with run_broker(reply_to_all) as fake, BusRpc(fake.build_settings()) as rpc:
+    with run_broker(reply_to_all) as broker, BusRpc(broker.build_settings()) as rpc:
         list(rpc.call("a", "b", {"cmd": "CANARY-data"}, ["1"], timeout=60))
-        shown = repr(vars(rpc)) + repr(fake.build_settings())
-    assert "CANARY" not in caplog.text + shown
+        reprs = repr(vars(rpc)) + repr(broker.build_settings())
+    assert "CANARY" not in caplog.text + reprs

@@ -1,4 +1,4 @@
-"""A broker that is tried by itself (U8): what it must do with a message of one's own."""
+"""The broker health check, which sends a message to itself through both exchanges (U8)."""
 
 from __future__ import annotations
 
@@ -11,57 +11,57 @@ from configdb_sync.mcollective.transport import BrokerLostError
 from tests.mcollective.fake import PASSWORD, PSK, Peer, ReceivedFrame, run_broker
 
 
-def frames(peer: Peer) -> list[ReceivedFrame]:
-    """Let the client in, and return the subscription and the message that it sends first."""
+def read_first_frames(peer: Peer) -> list[ReceivedFrame]:
+    """Accept the login, and return the client's first SUBSCRIBE and SEND frames."""
     peer.accept_login()
-    found = [heard for heard in (peer.read(), peer.read()) if heard is not None]
-    assert [heard.command for heard in found] == ["SUBSCRIBE", "SEND"]
-    return found
+    received = [frame for frame in (peer.read(), peer.read()) if frame is not None]
+    assert [frame.command for frame in received] == ["SUBSCRIBE", "SEND"]
+    return received
 
 
-def deliver(peer: Peer, heard: ReceivedFrame) -> None:
-    place = heard.headers["destination"]
-    peer.send("MESSAGE", {"subscription": "x", "destination": place, "message-id": "1"}, heard.body)
+def deliver(peer: Peer, frame: ReceivedFrame) -> None:
+    destination = frame.headers["destination"]
+    peer.send("MESSAGE", {"subscription": "x", "destination": destination, "message-id": "1"}, frame.body)
 
 
-def test_both_exchanges_bring_it_back_and_others_messages_are_passed_by() -> None:
-    seen: list[ReceivedFrame] = []
+def test_check_uses_both_exchanges_and_ignores_other_messages() -> None:
+    received: list[ReceivedFrame] = []
 
-    def both(peer: Peer) -> None:
-        seen.extend(frames(peer))
+    def echo_twice(peer: Peer) -> None:
+        received.extend(read_first_frames(peer))
         peer.send("MESSAGE", {"subscription": "x", "destination": "/y", "message-id": "0"}, b"another's")
-        deliver(peer, seen[1])
-        seen.extend(heard for heard in (peer.read(), peer.read()) if heard is not None)
-        deliver(peer, seen[3])
+        deliver(peer, received[1])
+        received.extend(frame for frame in (peer.read(), peer.read()) if frame is not None)
+        deliver(peer, received[3])
         peer.read()
 
-    with run_broker(both) as fake:
-        found = check_broker(fake.build_settings().hosts[0], fake.build_settings(), SystemClock(), "doctor-1")
-    assert found == f"127.0.0.1:{fake.port} (without TLS)"
-    assert [heard.headers["destination"] for heard in seen] == [
+    with run_broker(echo_twice) as broker:
+        description = check_broker(broker.build_settings().hosts[0], broker.build_settings(), SystemClock(), "doctor-1")
+    assert description == f"127.0.0.1:{broker.port} (without TLS)"
+    assert [frame.headers["destination"] for frame in received] == [
         *["/exchange/mcollective_directed/doctor-1"] * 2,
         *["/exchange/mcollective_broadcast/doctor-1"] * 2,
     ]
-    assert not any(secret in f"{seen}" for secret in (PSK, PASSWORD))
+    assert not any(secret in f"{received}" for secret in (PSK, PASSWORD))
 
 
-def test_one_that_does_not_deliver() -> None:
-    def silent(peer: Peer) -> None:
-        deliver(peer, frames(peer)[1])
+def test_undelivered_message_fails_the_check() -> None:
+    def echo_once(peer: Peer) -> None:
+        deliver(peer, read_first_frames(peer)[1])
         while peer.read() is not None:
             pass
 
-    with run_broker(silent) as fake:
-        settings = fake.build_settings(connect_timeout=2)
+    with run_broker(echo_once) as broker:
+        settings = broker.build_settings(connect_timeout=1)
         with pytest.raises(BusError, match=r"accepted a message for mcollective_broadcast .* in time"):
             check_broker(settings.hosts[0], settings, SystemClock(), "doctor-1")
 
 
-def test_one_that_has_no_such_exchange() -> None:
+def test_missing_exchange_fails_the_check() -> None:
     def refuse(peer: Peer) -> None:
-        frames(peer)
+        read_first_frames(peer)
         peer.send("ERROR", {"message": "not_found"}, f"no exchange; {PASSWORD}".encode())
 
-    with run_broker(refuse) as fake, pytest.raises(BrokerLostError, match="not_found: no exchange") as caught:
-        check_broker(fake.build_settings().hosts[0], fake.build_settings(), SystemClock(), "doctor-1")
+    with run_broker(refuse) as broker, pytest.raises(BrokerLostError, match="not_found: no exchange") as caught:
+        check_broker(broker.build_settings().hosts[0], broker.build_settings(), SystemClock(), "doctor-1")
     assert PASSWORD not in str(caught.value)

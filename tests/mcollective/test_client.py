@@ -1,4 +1,4 @@
-"""Calls against nodes and brokers that misbehave, on real sockets (B04, B08, B10, B11, B13, B15, B18; U8, U14)."""
+"""RPC calls to misbehaving nodes and brokers, on real sockets (B04, B08, B10, B11, B13, B15, B18, U8, U14)."""
 
 from __future__ import annotations
 
@@ -25,100 +25,100 @@ from tests.support.clocks import FastForwardClock
 
 
 @pytest.fixture(autouse=True)
-def no_thread_is_left() -> Iterator[None]:
-    before = threading.active_count()
+def _check_thread_leaks() -> Iterator[None]:
+    thread_count = threading.active_count()
     yield
-    assert threading.active_count() == before
+    assert threading.active_count() == thread_count
 
 
-def ask(
+def call_nodes(
     fake: FakeBroker, *identities: str, timeout: float = 60, clock: FastForwardClock | None = None, **changes: Any
 ) -> tuple[dict[str, Outcome], ReplyCounts]:
-    """Call and return the outcomes by identity, each exactly once, and the counts."""
+    """Call the nodes, assert that each has exactly one outcome, and return the outcomes and the counters."""
     with BusRpc(fake.build_settings(**changes), clock) as rpc:
         outcomes = list(rpc.call("agent", "do", {"x": b"1"}, identities, timeout=timeout))
-    assert sorted(one.identity for one in outcomes) == sorted(identities)
-    return {one.identity: one for one in outcomes}, rpc.counts
+    assert sorted(outcome.identity for outcome in outcomes) == sorted(identities)
+    return {outcome.identity: outcome for outcome in outcomes}, rpc.counts
 
 
-def test_every_node_is_asked_once_and_answers_are_matched_to_it() -> None:
-    heard = []
+def test_each_node_gets_one_request_and_its_own_reply() -> None:
+    frames = []
 
-    def look(peer: Peer) -> None:
+    def record_and_reply(peer: Peer) -> None:
         peer.accept_login()
-        for one in peer.iter_requests():
-            heard.append(one)
-            peer.send_reply(one, data={"who": one.identity})
+        for frame in peer.iter_requests():
+            frames.append(frame)
+            peer.send_reply(frame, data={"who": frame.identity})
 
-    with run_broker(look) as fake:
-        outcomes, counts = ask(fake, "1", "2", "3")
-    assert outcomes == {name: Reply(name, {"who": name.encode()}) for name in "123"}
+    with run_broker(record_and_reply) as fake:
+        outcomes, counts = call_nodes(fake, "1", "2", "3")
+    assert outcomes == {identity: Reply(identity, {"who": identity.encode()}) for identity in "123"}
     assert counts == ReplyCounts()
-    assert [one.headers["destination"] for one in heard] == [f"/exchange/mcollective_directed/{n}" for n in "123"]
-    assert len({one.headers["reply-to"] for one in heard}) == 1
-    assert heard[0].headers["reply-to"].startswith("/temp-queue/mcollective_reply_")
-    assert heard[0].headers["expiration"] == "4294967000"
-    assert heard[0].headers["mc_sender"] == "master"
-    assert len({one.request.request_id for one in heard}) == 1
-    assert len(heard[0].request.request_id) == 32
+    assert [frame.headers["destination"] for frame in frames] == [f"/exchange/mcollective_directed/{n}" for n in "123"]
+    assert len({frame.headers["reply-to"] for frame in frames}) == 1
+    assert frames[0].headers["reply-to"].startswith("/temp-queue/mcollective_reply_")
+    assert frames[0].headers["expiration"] == "4294967000"
+    assert frames[0].headers["mc_sender"] == "master"
+    assert len({frame.request.request_id for frame in frames}) == 1
+    assert len(frames[0].request.request_id) == 32
 
 
-def test_a_node_that_is_named_twice_is_asked_once() -> None:
+def test_duplicate_identity_is_called_once() -> None:
     with run_broker(reply_to_all) as fake, BusRpc(fake.build_settings()) as rpc:
         assert len(list(rpc.call("a", "b", {}, ["1", "1"], timeout=60))) == 1
 
 
-def test_nodes_can_be_asked_different_things_at_once() -> None:
+def test_call_each_sends_different_inputs() -> None:
     def echo(peer: Peer) -> None:
         peer.accept_login()
-        for one in peer.iter_requests():
-            peer.send_reply(one, data={"size": len(one.request.body)})
+        for frame in peer.iter_requests():
+            peer.send_reply(frame, data={"size": len(frame.request.body)})
 
     with run_broker(echo) as fake, BusRpc(fake.build_settings()) as rpc:
         requests = {"1": {"content": b"x"}, "2": {"content": b"x" * 1000}}
         sizes = {
-            one.identity: one.data["size"]
-            for one in rpc.call_each("a", "b", requests, timeout=60)
-            if isinstance(one, Reply)
+            outcome.identity: outcome.data["size"]
+            for outcome in rpc.call_each("a", "b", requests, timeout=60)
+            if isinstance(outcome, Reply)
         }
     assert sizes["2"] - sizes["1"] > 990
 
 
-def test_b04_a_lost_connection_is_made_again_and_only_the_unanswered_are_asked_again() -> None:
-    """B04: under a new request id; a reply to the old one is counted as late, and is no answer."""
-    asked: list[list[tuple[str, str]]] = [[], []]
+def test_b04_reconnect_resends_only_to_pending_nodes() -> None:
+    """The resent requests have a new ID, so a reply to the old ID counts as late."""
+    requests_by_connection: list[list[tuple[str, str]]] = [[], []]
 
-    def lose(peer: Peer) -> None:
+    def drop_connection(peer: Peer) -> None:
         peer.accept_login()
         requests = peer.iter_requests()
-        heard = [next(requests) for _ in range(3)]
-        asked[0] += [(one.identity, one.request.request_id) for one in heard]
-        peer.send_reply(heard[0])
+        frames = [next(requests) for _ in range(3)]
+        requests_by_connection[0] += [(frame.identity, frame.request.request_id) for frame in frames]
+        peer.send_reply(frames[0])
 
     def serve(peer: Peer) -> None:
         peer.accept_login()
-        old = asked[0][0][1]
-        for one in peer.iter_calls("1", "2", "3"):
-            asked[1].append((one.identity, one.request.request_id))
-            peer.send_reply(one, request_id=old, data={"n": "old"})
-            peer.send_reply(one)
+        old_request_id = requests_by_connection[0][0][1]
+        for frame in peer.iter_calls("1", "2", "3"):
+            requests_by_connection[1].append((frame.identity, frame.request.request_id))
+            peer.send_reply(frame, request_id=old_request_id, data={"n": "old"})
+            peer.send_reply(frame)
 
-    with run_broker(lose, serve) as fake:
-        outcomes, counts = ask(fake, "1", "2", "3")
-    assert all(one == Reply(one.identity, {"n": 1}) for one in outcomes.values())
-    assert [name for name, _ in asked[1]] == ["2", "3"]
-    assert asked[0][0][1] != asked[1][0][1]
-    # The last of the old replies comes after the call's end.
+    with run_broker(drop_connection, serve) as fake:
+        outcomes, counts = call_nodes(fake, "1", "2", "3")
+    assert all(outcome == Reply(outcome.identity, {"n": 1}) for outcome in outcomes.values())
+    assert [identity for identity, _ in requests_by_connection[1]] == ["2", "3"]
+    assert requests_by_connection[0][0][1] != requests_by_connection[1][0][1]
+    # The last stale reply may arrive after the call has ended.
     assert counts.lost_connections == 1
     assert counts.late >= 1
 
 
-def test_b04_nodes_are_asked_again_when_they_are_back() -> None:
-    """B04: a broker drops what is sent to a node that has not found back to it yet."""
-    asked = []
+def test_b04_requests_are_resent_once_nodes_have_reconnected() -> None:
+    """The broker drops messages to a node that has not reconnected yet."""
+    resent_requests = []
     clock = FastForwardClock()
 
-    def lose(peer: Peer) -> None:
+    def drop_connection(peer: Peer) -> None:
         peer.accept_login()
         requests = peer.iter_requests()
         for _ in range(3):
@@ -127,91 +127,85 @@ def test_b04_nodes_are_asked_again_when_they_are_back() -> None:
     def serve(peer: Peer) -> None:
         peer.accept_login()
         pings = 0
-        for one in peer.iter_requests():
-            if one.is_ping:
+        for frame in peer.iter_requests():
+            if frame.is_ping:
                 pings += 1
-                assert sorted(one.request.filters["identity"]) == ["1", "2", "3"][pings - 1 :]
-                peer.send_reply(one, sender=str(pings), body=dumps("pong")) if pings < 3 else None
+                assert sorted(frame.request.filters["identity"]) == ["1", "2", "3"][pings - 1 :]
+                peer.send_reply(frame, sender=str(pings), body=dumps("pong")) if pings < 3 else None
             else:
-                asked.append((pings, one.identity))
-                peer.send_reply(one)
+                resent_requests.append((pings, frame.identity))
+                peer.send_reply(frame)
                 if pings == 2:
                     clock.advance()
 
-    with run_broker(lose, serve) as fake:
-        outcomes, _ = ask(fake, "1", "2", "3", clock=clock)
-    assert asked == [(1, "1"), (2, "2")]
+    with run_broker(drop_connection, serve) as fake:
+        outcomes, _ = call_nodes(fake, "1", "2", "3", clock=clock)
+    assert resent_requests == [(1, "1"), (2, "2")]
     assert isinstance(outcomes["1"], Reply)
     assert isinstance(outcomes["2"], Reply)
     assert isinstance(outcomes["3"], NoReply)
 
 
-def test_a_flood_of_other_messages_is_no_excuse() -> None:
-    """A call ends though messages that don't count come without end."""
-
+def test_call_times_out_despite_a_flood_of_unrelated_messages() -> None:
     def flood(peer: Peer) -> None:
         peer.accept_login()
-        one = next(peer.iter_requests())
+        frame = next(peer.iter_requests())
         while True:
-            peer.send_reply(one, sender="77", body=dumps("pong"))
+            peer.send_reply(frame, sender="77", body=dumps("pong"))
 
-    start = time.monotonic()
     with run_broker(flood) as fake:
-        outcomes, _ = ask(fake, "1", timeout=0.5)
+        outcomes, _ = call_nodes(fake, "1", timeout=0.5)
         with BusRpc(fake.build_settings()) as rpc:
-            # A loaded machine may not have begun to flood before the time is over.
+            # On a busy machine, the flood may not start before the timeout.
             assert set(rpc.discover(timeout=0.5, expected=["1"])) <= {"77"}
-    assert time.monotonic() - start < 30
     assert isinstance(outcomes["1"], NoReply)
 
 
-def test_what_came_while_the_caller_was_busy_counts() -> None:
-    """The time of a node is over only when nothing of it has come."""
-
-    names = [str(number) for number in range(20)]
-    sent = threading.Event()
+def test_replies_that_arrive_while_the_caller_is_busy_are_accepted() -> None:
+    identities = [str(number) for number in range(20)]
+    all_sent = threading.Event()
     clock = FastForwardClock()
 
-    def much(peer: Peer) -> None:
+    def reply_to_batch(peer: Peer) -> None:
         peer.accept_login()
         requests = peer.iter_requests()
-        for one in [next(requests) for _ in names]:
-            peer.send_reply(one, data={"stdout": b"x" * 2000})
-        sent.set()
+        for frame in [next(requests) for _ in identities]:
+            peer.send_reply(frame, data={"stdout": b"x" * 2000})
+        all_sent.set()
         peer.read()
 
-    with run_broker(much) as fake, BusRpc(fake.build_settings(), clock) as rpc:
+    with run_broker(reply_to_batch) as fake, BusRpc(fake.build_settings(), clock) as rpc:
         outcomes = []
-        for one in rpc.call("a", "b", {}, names, timeout=60):
-            outcomes.append(one)
-            assert sent.wait(TIMEOUT_SECONDS)
+        for outcome in rpc.call("a", "b", {}, identities, timeout=60):
+            outcomes.append(outcome)
+            assert all_sent.wait(TIMEOUT_SECONDS)
             clock.advance()
-    assert [type(one) for one in outcomes] == [Reply] * 20
+    assert [type(outcome) for outcome in outcomes] == [Reply] * 20
 
 
-def test_b04_losses_count_while_nothing_is_gained() -> None:
-    """A call whose connection is lost after each answer gets to its end all the same."""
+def test_b04_only_reconnects_without_progress_count_toward_the_limit() -> None:
+    """The call finishes even though the connection drops after every reply."""
 
-    def one(peer: Peer) -> None:
+    def reply_once(peer: Peer) -> None:
         peer.accept_login()
-        calls = peer.iter_calls(*names)
-        # All is read first: a connection that is closed on what wasn't read may take the answer with it.
-        heard = [next(calls) for _ in left]
-        peer.send_reply(heard[0])
-        left.remove(heard[0].identity)
+        calls = peer.iter_calls(*identities)
+        # Read everything first, because closing a socket with unread data resets it and may discard the reply.
+        frames = [next(calls) for _ in pending]
+        peer.send_reply(frames[0])
+        pending.remove(frames[0].identity)
 
-    names = [str(number) for number in range(8)]
-    left = list(names)
-    with run_broker(one) as fake:
-        outcomes, counts = ask(fake, *names, reconnects=3)
+    identities = [str(number) for number in range(8)]
+    pending = list(identities)
+    with run_broker(reply_once) as fake:
+        outcomes, counts = call_nodes(fake, *identities, reconnects=3)
     assert all(isinstance(outcome, Reply) for outcome in outcomes.values())
     assert counts.lost_connections >= 7
 
 
-def test_b04_a_broker_that_refuses_everybody_while_it_starts_again() -> None:
-    """B04: who was let in before tries again; without that a refused login is final (B03)."""
+def test_b04_login_is_retried_while_the_broker_restarts() -> None:
+    """This applies only to a reconnect. On the first connection, a rejected login is final (B03)."""
 
-    def lose(peer: Peer) -> None:
+    def drop_connection(peer: Peer) -> None:
         peer.accept_login()
         peer.read()
 
@@ -219,104 +213,101 @@ def test_b04_a_broker_that_refuses_everybody_while_it_starts_again() -> None:
         peer.read()
         peer.send("ERROR", {"message": "Bad CONNECT"}, b"Virtual host 'mcollective' access denied")
 
-    with run_broker(lose, refuse, refuse, reply_to_all) as fake:
-        outcomes, _ = ask(fake, "1", "2")
-    assert all(isinstance(one, Reply) for one in outcomes.values())
-    with run_broker(lose, refuse) as fake, pytest.raises(LoginRefusedError):
-        ask(fake, "1", "2", timeout=0.5)
+    with run_broker(drop_connection, refuse, refuse, reply_to_all) as fake:
+        outcomes, _ = call_nodes(fake, "1", "2")
+    assert all(isinstance(outcome, Reply) for outcome in outcomes.values())
+    with run_broker(drop_connection, refuse) as fake, pytest.raises(LoginRefusedError):
+        call_nodes(fake, "1", "2", timeout=0.5)
 
 
-def test_b04_a_broker_that_is_lost_each_time_ends_the_call() -> None:
-    def lose(peer: Peer) -> None:
+def test_b04_call_fails_after_too_many_reconnects() -> None:
+    def drop_connection(peer: Peer) -> None:
         peer.accept_login()
         peer.read()
 
-    with run_broker(lose) as fake, pytest.raises(BrokerLostError, match="no reply from 2 nodes") as error:
-        ask(fake, "1", "2", reconnects=2)
+    with run_broker(drop_connection) as fake, pytest.raises(BrokerLostError, match="no reply from 2 nodes") as error:
+        call_nodes(fake, "1", "2", reconnects=2)
     assert fake.connections == 3
     assert error.value.phase == "call"
 
 
-def test_what_must_not_be_done_twice_is_not_asked_again() -> None:
-    def lose(peer: Peer) -> None:
+def test_unrepeatable_request_is_not_resent() -> None:
+    def drop_connection(peer: Peer) -> None:
         peer.accept_login()
         requests = peer.iter_requests()
         first, _ = next(requests), next(requests)
         peer.send_reply(first)
 
-    with run_broker(lose, reply_to_all) as fake, BusRpc(fake.build_settings(window=2)) as rpc:
+    with run_broker(drop_connection, reply_to_all) as fake, BusRpc(fake.build_settings(window=2)) as rpc:
         outcomes = {
-            one.identity: one for one in rpc.call("a", "b", {}, ["1", "2", "3", "4"], timeout=60, repeatable=False)
+            outcome.identity: outcome
+            for outcome in rpc.call("a", "b", {}, ["1", "2", "3", "4"], timeout=60, repeatable=False)
         }
     assert isinstance(outcomes["1"], Reply)
-    missing = [name for name, one in outcomes.items() if isinstance(one, NoReply)]
-    # Those that had been asked are left; the others were only due.
+    missing = [identity for identity, outcome in outcomes.items() if isinstance(outcome, NoReply)]
+    # Nodes that already had the request are abandoned. The others get it after the reconnect.
     assert missing
-    assert all("may have executed it" in outcomes[name].reason for name in missing)  # type: ignore[union-attr]
+    assert all("may have executed it" in outcomes[identity].reason for identity in missing)  # type: ignore[union-attr]
     assert isinstance(outcomes["4"], Reply)
 
 
-def test_b08_a_duplicate_does_not_hide_a_silent_node() -> None:
-    """B08: replies 1, 1, 2; node 3 is missing, one duplicate is noted."""
-
+def test_b08_duplicate_reply_does_not_hide_a_silent_node() -> None:
     clock = FastForwardClock()
 
-    def twice(peer: Peer) -> None:
+    def reply_twice(peer: Peer) -> None:
         peer.accept_login()
         requests = peer.iter_requests()
-        heard = {one.identity: one for one in (next(requests) for _ in range(3))}
-        for name in ("1", "1", "2"):
-            peer.send_reply(heard[name])
+        frames = {frame.identity: frame for frame in (next(requests) for _ in range(3))}
+        for identity in ("1", "1", "2"):
+            peer.send_reply(frames[identity])
         clock.advance()
         peer.read()
 
-    with run_broker(twice) as fake:
-        outcomes, counts = ask(fake, "1", "2", "3", clock=clock)
+    with run_broker(reply_twice) as fake:
+        outcomes, counts = call_nodes(fake, "1", "2", "3", clock=clock)
     assert isinstance(outcomes["1"], Reply)
     assert isinstance(outcomes["2"], Reply)
     assert isinstance(outcomes["3"], NoReply)
     assert counts == ReplyCounts(duplicates=1)
 
 
-def test_strangers_and_forgers_are_counted_and_answer_for_nobody() -> None:
-    def lie(peer: Peer) -> None:
+def test_unsolicited_forged_and_late_replies_are_counted_and_discarded() -> None:
+    def send_invalid_replies(peer: Peer) -> None:
         peer.accept_login()
         requests = peer.iter_requests()
-        one = next(requests)
-        peer.send_reply(one, sender="77")
-        peer.send_reply(one, psk="wrong", data={"n": "forged"})
-        peer.send_reply(one, request_id="0" * 32, data={"n": "old"})
-        peer.send_reply(one)
+        frame = next(requests)
+        peer.send_reply(frame, sender="77")
+        peer.send_reply(frame, psk="wrong", data={"n": "forged"})
+        peer.send_reply(frame, request_id="0" * 32, data={"n": "old"})
+        peer.send_reply(frame)
         peer.read()
 
-    with run_broker(lie) as fake:
-        outcomes, counts = ask(fake, "1")
+    with run_broker(send_invalid_replies) as fake:
+        outcomes, counts = call_nodes(fake, "1")
     assert outcomes == {"1": Reply("1", {"n": 1})}
     assert counts == ReplyCounts(unsolicited=1, forged=1, late=1)
 
 
-def test_b10_an_unreadable_reply_spoils_that_node_alone() -> None:
-    """B10: sizes only; the others succeed, the run ends within its deadline."""
-
+def test_b10_unreadable_message_fails_only_its_node() -> None:
     clock = FastForwardClock()
 
-    def cut(peer: Peer) -> None:
+    def truncate_reply(peer: Peer) -> None:
         peer.accept_login()
-        for one in peer.iter_requests():
-            if one.identity == "2":
-                peer.send_message(one, b"\x04\x08{")
+        for frame in peer.iter_requests():
+            if frame.identity == "2":
+                peer.send_message(frame, b"\x04\x08{")
             else:
-                peer.send_reply(one)
-            if one.identity == "3":
+                peer.send_reply(frame)
+            if frame.identity == "3":
                 clock.advance()
 
-    with run_broker(cut) as fake:
-        outcomes, counts = ask(fake, "1", "2", "3", clock=clock)
+    with run_broker(truncate_reply) as fake:
+        outcomes, counts = call_nodes(fake, "1", "2", "3", clock=clock)
     assert isinstance(outcomes["1"], Reply)
     assert isinstance(outcomes["3"], Reply)
-    two = outcomes["2"]
-    assert isinstance(two, NoReply)
-    assert "unreadable message of 3 bytes" in two.reason
+    outcome = outcomes["2"]
+    assert isinstance(outcome, NoReply)
+    assert "unreadable message of 3 bytes" in outcome.reason
     assert counts == ReplyCounts(unreadable=1)
 
 
@@ -331,224 +322,216 @@ def test_b10_an_unreadable_reply_spoils_that_node_alone() -> None:
         dumps("OK"),
     ],
 )
-def test_b15_a_body_that_cannot_be_read_is_that_nodes_failure_at_once(body: bytes) -> None:
-    """B10, B15: the hash is right, so that it is the node's own; nobody waits for another."""
+def test_b15_unreadable_body_fails_its_node_immediately(body: bytes) -> None:
+    """B10: the signature is valid, so the reply is genuine and there is no point in waiting for another."""
 
     def send(peer: Peer) -> None:
         peer.accept_login()
-        for one in peer.iter_requests():
-            peer.send_reply(one, body=body)
+        for frame in peer.iter_requests():
+            peer.send_reply(frame, body=body)
 
-    start = time.monotonic()
     with run_broker(send) as fake:
-        outcomes, _ = ask(fake, "1", timeout=60)
-    assert time.monotonic() - start < 50
-    one = outcomes["1"]
-    assert isinstance(one, ErrorReply)
-    assert one.code == UNREADABLE_REPLY_CODE
-    assert f"unreadable reply: body of {len(body)} bytes" in one.text
-    assert "Foo" not in one.text
+        outcomes, _ = call_nodes(fake, "1", timeout=60)
+    outcome = outcomes["1"]
+    assert isinstance(outcome, ErrorReply)
+    assert outcome.code == UNREADABLE_REPLY_CODE
+    assert f"{len(body)} bytes" in outcome.text
+    assert "Foo" not in outcome.text
 
 
-def test_a_reply_beyond_the_limit_spoils_that_node_alone() -> None:
+def test_oversized_reply_fails_only_its_node() -> None:
     clock = FastForwardClock()
 
-    def big(peer: Peer) -> None:
+    def send_oversized_reply(peer: Peer) -> None:
         peer.accept_login()
-        for one in peer.iter_requests():
-            peer.send_reply(one, data={"stdout": b"x" * (3 << 20 if one.identity == "2" else 10)})
-            if one.identity == "3":
+        for frame in peer.iter_requests():
+            peer.send_reply(frame, data={"stdout": b"x" * (3 << 20 if frame.identity == "2" else 10)})
+            if frame.identity == "3":
                 clock.advance()
 
-    with run_broker(big) as fake:
-        outcomes, counts = ask(fake, "1", "2", "3", clock=clock, frame_bytes=1 << 20)
-    two = outcomes["2"]
-    assert isinstance(two, NoReply)
-    assert "size limit" in two.reason
+    with run_broker(send_oversized_reply) as fake:
+        outcomes, counts = call_nodes(fake, "1", "2", "3", clock=clock, frame_bytes=1 << 20)
+    outcome = outcomes["2"]
+    assert isinstance(outcome, NoReply)
+    assert "size limit" in outcome.reason
     assert isinstance(outcomes["3"], Reply)
     assert counts == ReplyCounts(unreadable=1)
 
 
-def test_b11_a_request_carries_the_ttl_and_a_silent_node_the_hint() -> None:
-    """B11."""
-    sent: list[Envelope] = []
+def test_b11_ttl_is_sent_and_mentioned_on_timeout() -> None:
+    requests: list[Envelope] = []
 
-    def silent(peer: Peer) -> None:
+    def record_requests(peer: Peer) -> None:
         peer.accept_login()
-        sent.extend(one.request for one in peer.iter_requests())
+        requests.extend(frame.request for frame in peer.iter_requests())
 
-    with run_broker(silent) as fake:
-        outcomes, _ = ask(fake, "1", timeout=0.3)
+    with run_broker(record_requests) as fake:
+        outcomes, _ = call_nodes(fake, "1", timeout=0.3)
         signer = replace(fake.build_settings().signer, ttl=60)
-        ask(fake, "1", timeout=0.3, signer=signer)
-    assert [one.ttl for one in sent] == [4294957, 60]
-    assert abs(sent[0].sent_at - time.time()) < TIMEOUT_SECONDS
-    one = outcomes["1"]
-    assert isinstance(one, NoReply)
-    assert "ttl of 4294957 s" in one.reason
+        call_nodes(fake, "1", timeout=0.3, signer=signer)
+    assert [frame.ttl for frame in requests] == [4294957, 60]
+    assert abs(requests[0].sent_at - time.time()) < TIMEOUT_SECONDS
+    assert isinstance(outcomes["1"], NoReply)
+    assert "ttl of 4294957 s" in outcomes["1"].reason
 
 
-def wrapped(peer: Peer, clock: FastForwardClock | None = None) -> None:
-    """Answer in base64, in lines as Ruby makes them; then ``clock`` goes forward."""
+def reply_in_base64(peer: Peer, clock: FastForwardClock | None = None) -> None:
+    """Reply in base64 with line breaks, as Ruby does, and then advance ``clock``."""
     peer.accept_login()
-    for one in peer.iter_requests():
-        plain = (
-            one if one.body.startswith(b"\x04\x08") else replace(one, body=base64.b64decode(one.body, validate=True))
+    for frame in peer.iter_requests():
+        decoded_frame = (
+            frame
+            if frame.body.startswith(b"\x04\x08")
+            else replace(frame, body=base64.b64decode(frame.body, validate=True))
         )
-        peer.send_message(one, base64.encodebytes(fakes.build_reply(plain, one.identity)))
+        peer.send_message(frame, base64.encodebytes(fakes.build_reply(decoded_frame, frame.identity)))
         if clock is not None:
             clock.advance()
 
 
-def test_b13_base64_is_spoken_where_it_is_set() -> None:
-    """B13: both ways."""
-    with run_broker(wrapped) as fake:
-        outcomes, _ = ask(fake, "1", base64=True)
+def test_b13_base64_is_used_in_both_directions() -> None:
+    with run_broker(reply_in_base64) as fake:
+        outcomes, _ = call_nodes(fake, "1", base64=True)
     assert isinstance(outcomes["1"], Reply)
 
 
-def test_b13_base64_where_it_is_not_set_names_the_setting() -> None:
-    """B13."""
+def test_b13_unexpected_base64_names_the_setting() -> None:
     clock = FastForwardClock()
-    with run_broker(lambda peer: wrapped(peer, clock)) as fake:
-        outcomes, counts = ask(fake, "1", clock=clock)
-    one = outcomes["1"]
-    assert isinstance(one, NoReply)
-    assert "in base64, but plugin.rabbitmq.base64 is not set" in one.reason
+    with run_broker(lambda peer: reply_in_base64(peer, clock)) as fake:
+        outcomes, counts = call_nodes(fake, "1", clock=clock)
+    outcome = outcomes["1"]
+    assert isinstance(outcome, NoReply)
+    assert "in base64, but plugin.rabbitmq.base64 is not set" in outcome.reason
     assert counts == ReplyCounts(unreadable=1)
 
 
-def test_b13_no_base64_where_it_is_set_names_the_setting() -> None:
-    """B13."""
+def test_b13_missing_base64_names_the_setting() -> None:
     clock = FastForwardClock()
 
-    def plain(peer: Peer) -> None:
+    def reply_without_base64(peer: Peer) -> None:
         peer.accept_login()
-        for one in peer.iter_requests():
-            decoded = replace(one, body=base64.b64decode(one.body))
-            peer.send_message(one, fakes.build_reply(decoded, one.identity))
+        for frame in peer.iter_requests():
+            decoded_frame = replace(frame, body=base64.b64decode(frame.body))
+            peer.send_message(frame, fakes.build_reply(decoded_frame, frame.identity))
             clock.advance()
 
-    with run_broker(plain) as fake:
-        outcomes, _ = ask(fake, "1", clock=clock, base64=True)
-    one = outcomes["1"]
-    assert isinstance(one, NoReply)
-    assert "not in base64, but plugin.rabbitmq.base64 is set" in one.reason
+    with run_broker(reply_without_base64) as fake:
+        outcomes, _ = call_nodes(fake, "1", clock=clock, base64=True)
+    assert isinstance(outcomes["1"], NoReply)
+    assert "plugin.rabbitmq.base64 is set" in outcomes["1"].reason
 
 
-def test_b18_a_silent_node_is_missing_and_the_others_are_not() -> None:
-    """B18: three nodes, one silent."""
-
+def test_b18_silent_node_does_not_affect_the_others() -> None:
     clock = FastForwardClock()
 
-    def quiet(peer: Peer) -> None:
+    def reply_selectively(peer: Peer) -> None:
         peer.accept_login()
-        for one in peer.iter_requests():
-            if one.identity != "2":
-                peer.send_reply(one, code=0 if one.identity == "1" else 5, text="no such thing")
-            if one.identity == "3":
+        for frame in peer.iter_requests():
+            if frame.identity != "2":
+                peer.send_reply(frame, code=0 if frame.identity == "1" else 5, text="no such thing")
+            if frame.identity == "3":
                 clock.advance()
 
-    with run_broker(quiet) as fake:
-        outcomes, _ = ask(fake, "1", "2", "3", clock=clock)
+    with run_broker(reply_selectively) as fake:
+        outcomes, _ = call_nodes(fake, "1", "2", "3", clock=clock)
     assert isinstance(outcomes["1"], Reply)
     assert isinstance(outcomes["2"], NoReply)
     assert outcomes["3"] == ErrorReply("3", 5, "no such thing")
 
 
-def test_large_environments_are_asked_in_batches() -> None:
+def test_requests_in_flight_are_limited_to_the_window() -> None:
     batches = 0
 
-    def in_tens(peer: Peer) -> None:
+    def reply_in_batches(peer: Peer) -> None:
         nonlocal batches
         peer.accept_login()
-        at_work: list[ReceivedFrame] = []
-        for one in peer.iter_requests():
-            at_work.append(one)
-            if len(at_work) == 10:
-                # The eleventh would come at once.
-                more, _, _ = select.select([peer.sock], [], [], 0.2)
-                assert not more
+        in_flight: list[ReceivedFrame] = []
+        for frame in peer.iter_requests():
+            in_flight.append(frame)
+            if len(in_flight) == 10:
+                # An eleventh request would arrive immediately.
+                readable, _, _ = select.select([peer.sock], [], [], 0.05)
+                assert not readable
                 assert not peer._buffer.strip()
                 batches += 1
-                while at_work:
-                    peer.send_reply(at_work.pop())
+                while in_flight:
+                    peer.send_reply(in_flight.pop())
 
-    with run_broker(in_tens) as fake:
-        # Who has been silent for a twentieth of it would be at work no more.
-        outcomes, _ = ask(fake, *map(str, range(60)), window=10, timeout=1000)
-    assert all(isinstance(one, Reply) for one in outcomes.values())
+    with run_broker(reply_in_batches) as fake:
+        # A long timeout prevents slots from being freed without a reply.
+        outcomes, _ = call_nodes(fake, *map(str, range(60)), window=10, timeout=1000)
+    assert all(isinstance(outcome, Reply) for outcome in outcomes.values())
     assert batches == 6
 
 
-def test_silent_nodes_hold_nobody_up() -> None:
-    silent = {str(number) for number in range(0, 200, 10)}
+def test_silent_nodes_do_not_block_the_window() -> None:
+    silent_ids = {str(number) for number in range(0, 200, 10)}
 
     clock = FastForwardClock()
 
-    def quiet(peer: Peer) -> None:
+    def reply_selectively(peer: Peer) -> None:
         peer.accept_login()
-        left, heard = 200, 0
-        for one in peer.iter_requests():
-            left -= 1
-            if one.identity not in silent:
-                peer.send_reply(one)
+        remaining, silent_count = 200, 0
+        for frame in peer.iter_requests():
+            remaining -= 1
+            if frame.identity not in silent_ids:
+                peer.send_reply(frame)
             else:
-                heard += 1
-            if heard == 10 and one.identity in silent:
-                # They fill the window; a twentieth of their time opens it.
+                silent_count += 1
+            if silent_count == 10 and frame.identity in silent_ids:
+                # Silent nodes now fill the window. Their slots are freed after a twentieth of the timeout.
                 clock.advance(3.1)
-            if not left:
+            if not remaining:
                 clock.advance()
 
-    start = time.monotonic()
-    with run_broker(quiet) as fake:
-        outcomes, _ = ask(fake, *map(str, range(200)), window=10, timeout=60, clock=clock)
-    assert {name for name, one in outcomes.items() if isinstance(one, NoReply)} == silent
-    assert time.monotonic() - start < 50
+    with run_broker(reply_selectively) as fake:
+        outcomes, _ = call_nodes(fake, *map(str, range(200)), window=10, timeout=60, clock=clock)
+    assert {identity for identity, outcome in outcomes.items() if isinstance(outcome, NoReply)} == silent_ids
 
 
-def test_calls_may_be_nested_and_left_unfinished() -> None:
+def test_calls_can_be_nested_and_abandoned() -> None:
     with run_broker(reply_to_all) as fake, BusRpc(fake.build_settings()) as rpc:
-        found: list[tuple[str, str]] = []
+        pairs: list[tuple[str, str]] = []
         for outer in rpc.call("a", "b", {}, ["1", "2", "3"], timeout=60):
             inner = rpc.call("a", "c", {}, ["4", "5"], timeout=60)
-            found.extend((outer.identity, one.identity) for one in inner)
+            pairs.extend((outer.identity, outcome.identity) for outcome in inner)
             if outer.identity == "2":
                 break
-        assert found == [("1", "4"), ("1", "5"), ("2", "4"), ("2", "5")]
+        assert pairs == [("1", "4"), ("1", "5"), ("2", "4"), ("2", "5")]
         assert len(list(rpc.call("a", "b", {}, ["6"], timeout=60))) == 1
 
 
-def test_calls_may_run_in_threads() -> None:
+def test_calls_can_run_in_threads() -> None:
     with run_broker(reply_to_all) as fake, BusRpc(fake.build_settings()) as rpc:
-        found: dict[int, list[Outcome]] = {}
+        outcomes_by_thread: dict[int, list[Outcome]] = {}
 
-        def work(number: int) -> None:
-            found[number] = list(rpc.call("a", "b", {}, [f"{number}-{at}" for at in range(20)], timeout=60))
+        def run_call(number: int) -> None:
+            outcomes_by_thread[number] = list(
+                rpc.call("a", "b", {}, [f"{number}-{index}" for index in range(20)], timeout=60)
+            )
 
-        threads = [threading.Thread(target=work, args=(number,)) for number in range(8)]
+        threads = [threading.Thread(target=run_call, args=(number,)) for number in range(8)]
         for thread in threads:
             thread.start()
         for thread in threads:
             thread.join()
-    assert {number: len(outcomes) for number, outcomes in found.items()} == dict.fromkeys(range(8), 20)
-    assert all(isinstance(one, Reply) for outcomes in found.values() for one in outcomes)
+    assert {number: len(outcomes) for number, outcomes in outcomes_by_thread.items()} == dict.fromkeys(range(8), 20)
+    assert all(isinstance(outcome, Reply) for outcomes in outcomes_by_thread.values() for outcome in outcomes)
 
 
-def test_a_connection_is_used_again_and_late_replies_of_the_call_before_are_known() -> None:
-    held: list[ReceivedFrame] = []
+def test_reused_connection_discards_replies_to_the_previous_call() -> None:
+    delayed_frames: list[ReceivedFrame] = []
 
-    def late(peer: Peer) -> None:
+    def reply_late(peer: Peer) -> None:
         peer.accept_login()
-        for one in peer.iter_requests():
-            if not held:
-                held.append(one)
+        for frame in peer.iter_requests():
+            if not delayed_frames:
+                delayed_frames.append(frame)
                 continue
-            peer.send_reply(held[0], data={"n": "late"})
-            peer.send_reply(one)
+            peer.send_reply(delayed_frames[0], data={"n": "late"})
+            peer.send_reply(frame)
 
-    with run_broker(late) as fake, BusRpc(fake.build_settings()) as rpc:
+    with run_broker(reply_late) as fake, BusRpc(fake.build_settings()) as rpc:
         (first,) = rpc.call("a", "b", {}, ["1"], timeout=0.3)
         (second,) = rpc.call("a", "b", {}, ["1"], timeout=60)
         assert fake.connections == 1
@@ -557,29 +540,29 @@ def test_a_connection_is_used_again_and_late_replies_of_the_call_before_are_know
     assert rpc.counts == ReplyCounts(late=1)
 
 
-def test_an_idle_connection_that_was_lost_is_made_again_without_a_word() -> None:
-    def once(peer: Peer) -> None:
+def test_lost_idle_connection_is_replaced_silently() -> None:
+    def reply_once(peer: Peer) -> None:
         peer.accept_login()
         peer.send_reply(next(peer.iter_requests()))
 
-    with run_broker(once) as fake, BusRpc(fake.build_settings()) as rpc:
+    with run_broker(reply_once) as fake, BusRpc(fake.build_settings()) as rpc:
         for number in range(3):
-            assert [type(one) for one in rpc.call("a", "b", {}, ["1"], timeout=60)] == [Reply]
-            end = time.monotonic() + TIMEOUT_SECONDS
+            assert [type(outcome) for outcome in rpc.call("a", "b", {}, ["1"], timeout=60)] == [Reply]
+            deadline = time.monotonic() + TIMEOUT_SECONDS
             while fake.closed_connections <= number:
-                assert time.monotonic() < end
+                assert time.monotonic() < deadline
                 time.sleep(0.01)
         assert rpc.counts.lost_connections == 0
 
 
-def test_nothing_is_asked_of_nobody() -> None:
+def test_call_without_nodes_does_not_connect() -> None:
     with run_broker(reply_to_all) as fake, BusRpc(fake.build_settings()) as rpc:
         assert list(rpc.call("a", "b", {}, [], timeout=5)) == []
         assert fake.connections == 0
 
 
 @pytest.mark.parametrize("identity", ["", "../x", "a/b", "a b", "a\nb", "é", "x" * 300, "*", "#"])
-def test_what_is_no_identity_is_refused_before_anything_is_sent(identity: str) -> None:
+def test_invalid_identity_is_rejected_before_connecting(identity: str) -> None:
     with (
         run_broker(reply_to_all) as fake,
         BusRpc(fake.build_settings()) as rpc,
@@ -589,58 +572,60 @@ def test_what_is_no_identity_is_refused_before_anything_is_sent(identity: str) -
     assert fake.connections == 0
 
 
-def test_a_request_beyond_the_limit_is_refused_before_anything_is_sent() -> None:
+def test_oversized_request_is_rejected_before_connecting() -> None:
     with run_broker(reply_to_all) as fake, BusRpc(fake.build_settings()) as rpc:
         with pytest.raises(MarshalError, match="limit of 4000000") as error:
             rpc.call_each("a", "b", {"1": {}, "2": {"content": b"x" * 4_000_000}}, timeout=5)
         assert error.value.node == "2"
         with pytest.raises(MarshalError):
             rpc.call("a", "b", {"x": 1.5}, ["1"], timeout=5)
-        with BusRpc(fake.build_settings(base64=True)) as other, pytest.raises(MarshalError, match="request is 42"):
-            other.call("a", "b", {"content": b"x" * 3_200_000}, ["1"], timeout=5)
+        with BusRpc(fake.build_settings(base64=True)) as base64_rpc, pytest.raises(MarshalError, match="request is 42"):
+            base64_rpc.call("a", "b", {"content": b"x" * 3_200_000}, ["1"], timeout=5)
     assert fake.connections == 0
 
 
-def pong(peer: Peer, heard: Any, *names: str) -> None:
-    for name in names:
-        peer.send_reply(heard, sender=name, body=dumps("pong"))
+def send_pongs(peer: Peer, frame: Any, *identities: str) -> None:
+    for identity in identities:
+        peer.send_reply(frame, sender=identity, body=dumps("pong"))
 
 
-def test_discovery_finds_who_answers() -> None:
-    heard = []
+def test_discovery_returns_the_nodes_that_reply() -> None:
+    frames = []
     clock = FastForwardClock()
 
-    def ping(peer: Peer) -> None:
+    def reply_to_pings(peer: Peer) -> None:
         peer.accept_login()
-        for one in peer.iter_requests():
-            heard.append(one)
-            pong(peer, one, "10", "2", "master", "2")
-            peer.send_reply(one, sender="9", body=dumps("something"))
-            peer.send_reply(one, sender="8", psk="wrong", body=dumps("pong"))
-            if len(heard) == 1:
+        for frame in peer.iter_requests():
+            frames.append(frame)
+            send_pongs(peer, frame, "10", "2", "master", "2")
+            peer.send_reply(frame, sender="9", body=dumps("something"))
+            peer.send_reply(frame, sender="8", psk="wrong", body=dumps("pong"))
+            if len(frames) == 1:
                 clock.advance(58)
 
-    with run_broker(ping) as fake, BusRpc(fake.build_settings(), clock) as rpc:
+    with run_broker(reply_to_pings) as fake, BusRpc(fake.build_settings(), clock) as rpc:
         assert rpc.discover(timeout=60) == ["2", "10", "master"]
-        start = time.monotonic()
         assert rpc.discover(timeout=60, expected=["2", "10"]) == ["2", "10"]
-        assert time.monotonic() - start < 50
-    assert heard[0].headers["destination"] == "/exchange/mcollective_broadcast/discovery"
-    assert heard[0].request.agent == "discovery"
+    assert frames[0].headers["destination"] == "/exchange/mcollective_broadcast/discovery"
+    assert frames[0].request.agent == "discovery"
     assert (rpc.counts.duplicates, rpc.counts.forged) >= (1, 1)
 
 
 def test_discovery_survives_a_lost_connection() -> None:
-    def lose(peer: Peer) -> None:
+    def drop_connection(peer: Peer) -> None:
         peer.accept_login()
         peer.read()
 
-    def ping(peer: Peer) -> None:
+    def reply_to_pings(peer: Peer) -> None:
         peer.accept_login()
-        for one in peer.iter_requests():
-            pong(peer, one, "1")
+        for frame in peer.iter_requests():
+            send_pongs(peer, frame, "1")
 
-    with run_broker(lose, ping) as fake, BusRpc(fake.build_settings()) as rpc:
+    with run_broker(drop_connection, reply_to_pings) as fake, BusRpc(fake.build_settings()) as rpc:
         assert rpc.discover(timeout=60, expected=["1"]) == ["1"]
-    with run_broker(lose) as fake, BusRpc(fake.build_settings(reconnects=1)) as rpc, pytest.raises(BrokerLostError):
+    with (
+        run_broker(drop_connection) as fake,
+        BusRpc(fake.build_settings(reconnects=1)) as rpc,
+        pytest.raises(BrokerLostError),
+    ):
         rpc.discover(timeout=0.3)

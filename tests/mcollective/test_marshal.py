@@ -1,4 +1,4 @@
-"""The codec of Ruby's Marshal format against Ruby itself, both ways, and against enemies (B15)."""
+"""The Marshal codec compared with Ruby in both directions, and with malicious input (B15)."""
 
 from __future__ import annotations
 
@@ -14,91 +14,73 @@ from hypothesis import strategies as st
 from configdb_sync.mcollective.marshal import MarshalError, MarshalLimits, RubyValue, String, Symbol, dumps, loads
 from tests.mcollective import oracle
 from tests.mcollective.oracle import Oracle, describe
-from tests.mcollective.strategies import values
+from tests.mcollective.strategies import apply_mutations, mutations, values
 from tests.mcollective.vectors import REPLY, REPLY_BODY, REQUEST, REQUEST_BODY
 
-shared = settings(max_examples=150, suppress_health_check=[HealthCheck.function_scoped_fixture], deadline=None)
+oracle_settings = settings(max_examples=150, suppress_health_check=[HealthCheck.function_scoped_fixture], deadline=None)
 
 
 @pytest.fixture(scope="module")
 def ruby() -> Iterator[Oracle]:
     if shutil.which("ruby") is None:
         pytest.skip("ruby is not installed here")
-    with oracle.run_oracle() as found:
-        yield found
+    with oracle.run_oracle() as ruby_oracle:
+        yield ruby_oracle
 
 
 @given(value=values())
-@shared
-def test_ruby_reads_what_we_write_and_we_read_what_ruby_writes(ruby: Oracle, value: RubyValue) -> None:
-    ours = dumps(value)
-    assert loads(ours) == value
-    answer = ruby.load(ours)
-    assert answer is not None
-    assert answer[0] == describe(value)
-    assert describe(loads(answer[1])) == describe(value)
-    # Ruby links strings that it shares by itself, such as keys and the names of encodings.
-    if b"@" not in answer[1]:
-        assert answer[1] == ours
+@oracle_settings
+def test_values_round_trip_through_ruby(ruby: Oracle, value: RubyValue) -> None:
+    our_dump = dumps(value)
+    assert loads(our_dump) == value
+    response = ruby.load(our_dump)
+    assert response is not None
+    description, ruby_dump = response
+    assert description == describe(value)
+    assert describe(loads(ruby_dump)) == describe(value)
+    # Ruby writes links for strings that it interns, such as keys and encoding names.
+    if b"@" not in ruby_dump:
+        assert ruby_dump == our_dump
 
 
 @given(seed=st.integers(0, 10**9))
-@shared
-def test_we_read_objects_that_ruby_links(ruby: Oracle, seed: int) -> None:
-    shown, dump = ruby.generate(seed)
-    assert describe(loads(dump)) == shown
-
-
-mutations = st.lists(
-    st.tuples(st.sampled_from(["set", "cut", "put", "end"]), st.integers(0, 10**6), st.integers(0, 255)), max_size=4
-)
-
-
-def _mutated(raw: bytes, changes: list[tuple[str, int, int]]) -> bytes:
-    for kind, place, byte in changes:
-        at = 2 + place % max(1, len(raw) - 2)
-        if kind == "set":
-            raw = raw[:at] + bytes([byte]) + raw[at + 1 :]
-        elif kind == "cut":
-            raw = raw[:at] + raw[at + 1 + byte % 4 :]
-        elif kind == "put":
-            raw = raw[:at] + bytes([byte]) + raw[at:]
-        else:
-            raw = raw[:at]
-    return raw
+@oracle_settings
+def test_object_links_from_ruby_are_resolved(ruby: Oracle, seed: int) -> None:
+    description, dump = ruby.generate(seed)
+    assert describe(loads(dump)) == description
 
 
 @given(value=values(), changes=mutations)
-@shared
-def test_what_we_take_of_damaged_data_ruby_takes_for_the_same(
+@oracle_settings
+def test_corrupt_data_that_we_accept_means_the_same_to_ruby(
     ruby: Oracle, value: RubyValue, changes: list[tuple[str, int, int]]
 ) -> None:
-    raw = _mutated(dumps(value), changes)
+    raw = apply_mutations(dumps(value), changes)
     try:
-        found = loads(raw)
+        parsed_value = loads(raw)
     except MarshalError:
         return
-    answer = ruby.load(raw)
-    if answer is not None and "encoding" not in str(raw):
-        assert answer[0] == describe(found)
+    response = ruby.load(raw)
+    if response is not None and "encoding" not in str(raw):
+        assert response[0] == describe(parsed_value)
 
 
 @given(raw=st.one_of(st.binary(max_size=200), st.binary(max_size=200).map(lambda rest: b"\x04\x08" + rest)))
 @settings(max_examples=400, deadline=None)
-def test_any_bytes_are_a_value_or_a_typed_error(raw: bytes) -> None:
+def test_arbitrary_bytes_raise_only_marshal_error(raw: bytes) -> None:
     with contextlib.suppress(MarshalError):
         loads(raw)
 
 
 @given(raw=st.sampled_from([REQUEST, REPLY, REQUEST_BODY, REPLY_BODY]), changes=mutations)
 @settings(max_examples=200, deadline=None)
-def test_damaged_messages_are_a_value_or_a_typed_error(raw: bytes, changes: list[tuple[str, int, int]]) -> None:
+def test_corrupt_messages_raise_only_marshal_error(raw: bytes, changes: list[tuple[str, int, int]]) -> None:
     with contextlib.suppress(MarshalError):
-        loads(_mutated(raw, changes))
+        loads(apply_mutations(raw, changes))
 
 
-@given(raw=st.sampled_from([REQUEST, REPLY, REQUEST_BODY, REPLY_BODY]))
-def test_every_cut_and_every_addition_is_an_error(raw: bytes) -> None:
+@pytest.mark.parametrize("raw", [REQUEST, REPLY, REQUEST_BODY, REPLY_BODY], ids=len)
+def test_truncated_and_trailing_data_are_rejected(raw: bytes) -> None:
     for end in range(len(raw)):
         with pytest.raises(MarshalError):
             loads(raw[:end])
@@ -106,7 +88,7 @@ def test_every_cut_and_every_addition_is_an_error(raw: bytes) -> None:
         loads(raw + b"0")
 
 
-HOSTILE = {
+MALICIOUS_DUMPS = {
     "B15: a Hash with a default": b"\x04\x08}\x06:\x06ai\x06i\x0a",
     "B15: an object": b"\x04\x08o:\x08Foo\x00",
     "B15: a Time": b"\x04\x08Iu:\x09Time\x0d" + b"\0" * 8,
@@ -145,28 +127,28 @@ HOSTILE = {
 }
 
 
-@pytest.mark.parametrize("name", HOSTILE)
-def test_hostile_data_is_a_typed_error_in_little_memory(name: str) -> None:
-    """B15: never a graph of unknown classes, bounded time and memory."""
+@pytest.mark.parametrize("name", MALICIOUS_DUMPS)
+def test_malicious_data_is_rejected_in_bounded_memory(name: str) -> None:
+    """B15."""
     tracemalloc.start()
     try:
         with pytest.raises(MarshalError) as error:
-            loads(HOSTILE[name])
+            loads(MALICIOUS_DUMPS[name])
         assert tracemalloc.get_traced_memory()[1] < 1_000_000
     finally:
         tracemalloc.stop()
     assert "Foo" not in str(error.value)
 
 
-def test_links_that_double_at_each_step_are_stopped() -> None:
-    # Each array holds the one before it twice: 2^40 values in 200 bytes.
+def test_exponential_link_expansion_is_rejected() -> None:
+    # Each array contains the previous one twice, which makes 2^40 values in 200 bytes.
     raw = b"\x04\x08[" + bytes([45])
-    raw += b"[\x00" + b"".join(b"[\x07@" + dumps(place)[3:] + b"@" + dumps(place)[3:] for place in range(1, 40))
+    raw += b"[\x00" + b"".join(b"[\x07@" + dumps(index)[3:] + b"@" + dumps(index)[3:] for index in range(1, 40))
     with pytest.raises(MarshalError, match="more than 100000 values"):
         loads(raw)
 
 
-def test_limits_are_settings() -> None:
+def test_limits_are_configurable() -> None:
     raw = dumps([[[1, 2, 3]]])
     assert loads(raw, MarshalLimits(depth=3, values=6, size=len(raw))) == [[[1, 2, 3]]]
     for limits in (MarshalLimits(depth=2), MarshalLimits(values=5), MarshalLimits(size=len(raw) - 1)):
@@ -174,34 +156,36 @@ def test_limits_are_settings() -> None:
             loads(raw, limits)
 
 
-def test_a_container_used_twice_is_written_out_twice() -> None:
-    one: list[RubyValue] = []
-    assert loads(dumps({"fact": one, "cf_class": one})) == {
+def test_shared_container_is_serialized_twice() -> None:
+    shared_list: list[RubyValue] = []
+    assert loads(dumps({"fact": shared_list, "cf_class": shared_list})) == {
         String(b"fact", "UTF-8"): [],
         String(b"cf_class", "UTF-8"): [],
     }
 
 
-def _nested(levels: int) -> RubyValue:
+def _build_nested_list(levels: int) -> RubyValue:
     value: RubyValue = None
     for _ in range(levels):
         value = [value]
     return value
 
 
-@pytest.mark.parametrize("value", [1.5, object(), {1.5: 1}, {None: 1}, {True: 1}, "\udcff", _nested(65), {1, 2}])
-def test_what_cannot_be_sent_is_a_typed_error(value: RubyValue) -> None:
+@pytest.mark.parametrize(
+    "value", [1.5, object(), {1.5: 1}, {None: 1}, {True: 1}, "\udcff", _build_nested_list(65), {1, 2}]
+)
+def test_unsupported_values_are_rejected(value: RubyValue) -> None:
     with pytest.raises(MarshalError):
         dumps(value)
 
 
-def test_an_endless_value_is_a_typed_error() -> None:
-    endless: list[RubyValue] = []
-    endless.append(endless)
+def test_recursive_value_is_rejected() -> None:
+    recursive_list: list[RubyValue] = []
+    recursive_list.append(recursive_list)
     with pytest.raises(MarshalError, match="deep"):
-        dumps(endless)
+        dumps(recursive_list)
 
 
-def test_text_is_sent_as_utf_8_and_bytes_as_binary() -> None:
+def test_str_is_serialized_as_utf8_and_bytes_as_binary() -> None:
     assert loads(dumps(["é", b"\xff", (1,)])) == [String("é".encode(), "UTF-8"), String(b"\xff"), [1]]
     assert loads(dumps({Symbol("a"): {}})) == {Symbol("a"): {}}

@@ -1,4 +1,4 @@
-"""Who is asked, due and given up in a call, without a clock."""
+"""The scheduling of nodes within one call."""
 
 from __future__ import annotations
 
@@ -9,13 +9,13 @@ from configdb_sync.mcollective.client import NodeQueue
 
 
 def drain(nodes: NodeQueue, now: float) -> list[str]:
-    found = []
+    identities = []
     while (identity := nodes.pop_next(now)) is not None:
-        found.append(identity)
-    return found
+        identities.append(identity)
+    return identities
 
 
-def test_no_more_are_at_work_than_the_window_allows() -> None:
+def test_window_limits_requests_in_flight() -> None:
     nodes = NodeQueue("abcde", window=2, timeout=60)
     assert drain(nodes, 0) == ["a", "b"]
     assert nodes.mark_replied("a")
@@ -25,7 +25,7 @@ def test_no_more_are_at_work_than_the_window_allows() -> None:
     assert not nodes.mark_replied("e")
 
 
-def test_who_has_been_silent_for_a_twentieth_of_its_time_holds_nobody_up() -> None:
+def test_silent_node_frees_its_slot_after_a_twentieth_of_the_timeout() -> None:
     nodes = NodeQueue("abcde", window=2, timeout=60)
     drain(nodes, 0)
     assert nodes.get_wait_seconds(1) == 2
@@ -42,7 +42,7 @@ def test_who_has_been_silent_for_a_twentieth_of_its_time_holds_nobody_up() -> No
     assert nodes.get_wait_seconds(66) == 0
 
 
-def test_after_a_loss_whoever_is_seen_is_asked_again_and_has_all_its_time() -> None:
+def test_node_gets_a_full_timeout_after_a_reconnect() -> None:
     nodes = NodeQueue("abcde", window=3, timeout=60)
     drain(nodes, 0)
     nodes.mark_replied("b")
@@ -61,7 +61,7 @@ def test_after_a_loss_whoever_is_seen_is_asked_again_and_has_all_its_time() -> N
     assert not nodes.has_pending
 
 
-def test_who_was_asked_can_be_given_up() -> None:
+def test_sent_requests_can_be_abandoned() -> None:
     nodes = NodeQueue("abcd", window=2, timeout=60)
     drain(nodes, 0)
     assert nodes.abandon_sent() == ["a", "b"]
@@ -71,32 +71,32 @@ def test_who_was_asked_can_be_given_up() -> None:
 steps = st.lists(
     st.one_of(
         st.tuples(st.just("wait"), st.floats(0, 30)),
-        st.tuples(st.just("answer"), st.integers(0, 19)),
-        st.tuples(st.just("lose"), st.none()),
-        st.tuples(st.just("came"), st.integers(0, 19)),
+        st.tuples(st.just("reply"), st.integers(0, 19)),
+        st.tuples(st.just("disconnect"), st.none()),
+        st.tuples(st.just("pong"), st.integers(0, 19)),
     ),
     max_size=40,
 )
 
 
 @given(steps=steps, window=st.integers(1, 5), count=st.integers(0, 20))
-def test_each_node_has_exactly_one_end(steps: list[tuple[str, object]], window: int, count: int) -> None:
-    names = [str(number) for number in range(count)]
-    nodes = NodeQueue(names, window, timeout=40)
-    ends: list[str] = []
+def test_each_node_finishes_exactly_once(steps: list[tuple[str, object]], window: int, count: int) -> None:
+    identities = [str(number) for number in range(count)]
+    nodes = NodeQueue(identities, window, timeout=40)
+    finished_ids: list[str] = []
     now = 0.0
-    asked: list[str] = []
+    sent_ids: list[str] = []
     for kind, value in [*steps, *[("wait", 41.0)] * (count + 2)]:
-        asked += drain(nodes, now)
-        if kind == "answer" and str(value) in asked:
-            ends += [str(value)] if nodes.mark_replied(str(value)) else []
-        elif kind == "lose":
+        sent_ids += drain(nodes, now)
+        if kind == "reply" and str(value) in sent_ids:
+            finished_ids += [str(value)] if nodes.mark_replied(str(value)) else []
+        elif kind == "disconnect":
             nodes.mark_all_absent(now)
-        elif kind == "came":
+        elif kind == "pong":
             nodes.mark_present(str(value))
         elif kind == "wait":
             assert nodes.get_wait_seconds(now) <= 40.001
             now += value  # type: ignore[operator]
-            ends += nodes.pop_expired(now)
-    assert sorted(ends) == sorted(names)
+            finished_ids += nodes.pop_expired(now)
+    assert sorted(finished_ids) == sorted(identities)
     assert not nodes.has_pending

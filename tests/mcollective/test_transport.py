@@ -1,4 +1,4 @@
-"""What comes over the socket, whatever it is, is frames or a typed error (B01, B02)."""
+"""Fuzzing the transport with arbitrary data from the socket (B01, B02)."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from hypothesis import strategies as st
 from configdb_sync.mcollective.bus_settings import BusLimits
 from configdb_sync.mcollective.transport import BrokerLostError, Inbox, PollingTransport, StompConnection
 
-pieces = st.one_of(
+fragments = st.one_of(
     st.binary(max_size=60),
     st.sampled_from(
         [
@@ -34,18 +34,18 @@ pieces = st.one_of(
 )
 
 
-@given(sent=st.lists(pieces, max_size=8))
+@given(sent=st.lists(fragments, max_size=8))
 @settings(max_examples=300, deadline=None)
-def test_any_bytes_are_frames_or_a_typed_error(sent: list[bytes]) -> None:
-    ours, theirs = socket.socketpair()
-    with theirs:
-        ours.setblocking(False)
+def test_arbitrary_bytes_raise_only_broker_lost_error(sent: list[bytes]) -> None:
+    client_socket, broker_socket = socket.socketpair()
+    with broker_socket:
+        client_socket.setblocking(False)
         inbox = Inbox()
-        transport = PollingTransport(ours, "/", inbox, BusLimits(), time.monotonic)
+        transport = PollingTransport(client_socket, "/", inbox, BusLimits(), time.monotonic)
         StompConnection(transport)
-        theirs.sendall(b"".join(sent))
-        theirs.close()
-        before = threading.active_count()
+        broker_socket.sendall(b"".join(sent))
+        broker_socket.close()
+        thread_count = threading.active_count()
         try:
             with contextlib.suppress(BrokerLostError):
                 for _ in range(3):
@@ -55,4 +55,4 @@ def test_any_bytes_are_frames_or_a_typed_error(sent: list[bytes]) -> None:
             assert inbox.size == 0
         finally:
             transport.close()
-        assert threading.active_count() == before
+        assert threading.active_count() == thread_count

@@ -1,4 +1,4 @@
-"""Messages that Ruby wrote: pre-shared key ``unset``, a command to the agent ``execute_shell_command``, its reply."""
+"""An ``execute_shell_command`` request and its reply, as serialized by Ruby with the pre-shared key ``unset``."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Nailguns to ask: those of all four releases with stored answers, on loopback; and a small one of a test's own."""
+"""Fixtures for fake Nailgun servers and clients."""
 
 from __future__ import annotations
 
@@ -22,18 +22,18 @@ ClientFactory = Callable[..., NailgunClient]
 
 @pytest.fixture(params=RELEASES)
 def nailgun(request: pytest.FixtureRequest) -> Iterator[Nailgun]:
-    """A Nailgun of each release, serving."""
-    found = load_nailgun(request.param)
-    with serve_nailgun(found):
-        yield found
+    """A running fake Nailgun for each release, with recorded responses."""
+    server = load_nailgun(request.param)
+    with serve_nailgun(server):
+        yield server
 
 
 @pytest.fixture
-def small() -> Iterator[Nailgun]:
-    """A Nailgun of three nodes that needs no data, serving."""
-    found = create_small_nailgun()
-    with serve_nailgun(found):
-        yield found
+def small_nailgun() -> Iterator[Nailgun]:
+    """A running fake Nailgun with three nodes, which needs no recorded data."""
+    server = create_small_nailgun()
+    with serve_nailgun(server):
+        yield server
 
 
 def create_small_nailgun(env: int = 5) -> Nailgun:
@@ -61,23 +61,23 @@ def create_small_nailgun(env: int = 5) -> Nailgun:
 
 
 @pytest.fixture
-def client() -> Iterator[ClientFactory]:
-    """Give ``client(url, ...)``: a client that doesn't wait between attempts, with a token that Keystone gave it."""
+def create_client() -> Iterator[ClientFactory]:
+    """A factory for clients that have a valid token and do not sleep between retries."""
     with ExitStack() as stack:
 
-        def make(
+        def create(
             url: str,
-            tokens: TokenSource | None = FixedToken(EXISTING_TOKEN),  # noqa: B008  # it doesn't change
+            tokens: TokenSource | None = FixedToken(EXISTING_TOKEN),  # noqa: B008  # immutable
             ca_file: Path | None = None,
             limits: TransferLimits = TransferLimits(max_response_bytes=1 << 20),  # noqa: B008  # frozen
         ) -> NailgunClient:
-            made = NailgunClient(
+            client = NailgunClient(
                 url,
-                lambda base: HttpTransport(base, limits=limits, ca_file=ca_file, ca_option=NAILGUN.ca_option),
+                lambda base_url: HttpTransport(base_url, limits=limits, ca_file=ca_file, ca_option=NAILGUN.ca_option),
                 lambda _: tokens,
                 RetryPolicy(attempts=2),
                 fake_timing(),
             )
-            return stack.enter_context(made)
+            return stack.enter_context(client)
 
-        yield make
+        yield create

@@ -1,4 +1,4 @@
-"""Which redirects of Nailgun's are followed (U12): pure."""
+"""Which Nailgun redirects are followed (U12)."""
 
 from __future__ import annotations
 
@@ -33,20 +33,20 @@ BASE = "http://master:8000"
         ("https://[", None),
     ],
 )
-def test_only_the_step_to_tls_on_the_same_host_is_followed(location: str, base: str | None) -> None:
+def test_only_https_redirects_on_the_same_host_are_followed(location: str, base: str | None) -> None:
     assert resolve_redirect(BASE, "/api/version", location) == base
 
 
-def test_https_leads_nowhere() -> None:
+def test_redirect_from_https_is_not_followed() -> None:
     assert resolve_redirect("https://master:8443", "/api/version", "https://master:9443/api/version") is None
 
 
 @given(st.text())
-def test_a_base_is_never_another_hosts(location: str) -> None:
-    found = resolve_redirect(BASE, "/api/version", location)
-    assert found is None or (found.lower().startswith("https://master"))
+def test_redirect_never_changes_the_host(location: str) -> None:
+    base_url = resolve_redirect(BASE, "/api/version", location)
+    assert base_url is None or (base_url.lower().startswith("https://master"))
 
 
-@pytest.mark.parametrize("end", ["", "/", "/api", "/api/", "/api/v1", "/api/v1/"])
-def test_the_address_may_end_in_the_api(end: str) -> None:
-    assert normalize_url(f"https://master:8443{end}") == "https://master:8443"
+@pytest.mark.parametrize("suffix", ["", "/", "/api", "/api/", "/api/v1", "/api/v1/"])
+def test_api_suffix_is_removed_from_the_url(suffix: str) -> None:
+    assert normalize_url(f"https://master:8443{suffix}") == "https://master:8443"

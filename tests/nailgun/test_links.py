@@ -1,4 +1,4 @@
-"""The link on an environment's dashboard: made once, kept up to date, taken away; never a deployment's failure."""
+"""The dashboard link is created, updated and removed, and never fails a deployment."""
 
 from __future__ import annotations
 
@@ -15,125 +15,130 @@ from tests.nailgun.conftest import ClientFactory, create_small_nailgun
 from tests.support.nailgun import Nailgun, serve_with_login
 from tests.support.product import Product
 
-OTHER = {"id": 7, "title": "Zabbix", "url": "https://10.20.0.2/zabbix", "description": None, "hidden": False}
-BASE = "https://10.20.0.2:8083"
+OTHER_LINK = {"id": 7, "title": "Zabbix", "url": "https://10.20.0.2/zabbix", "description": None, "hidden": False}
+PAGE_URL = "https://10.20.0.2:8083"
 
 
-def ours(nailgun: Nailgun) -> list[str]:
+def list_our_urls(nailgun: Nailgun) -> list[str]:
     return [link["url"] for link in nailgun.links if link["title"] == TITLE]
 
 
-def test_it_is_made_once_updated_and_taken_away(nailgun: Nailgun, client: ClientFactory) -> None:
-    asked, env = client(nailgun.url), nailgun.env
-    nailgun.links.append(dict(OTHER))
-    assert update_link(asked, env, BASE)
-    assert not update_link(asked, env, BASE), "nothing is changed the second time"
-    assert ours(nailgun) == [f"{BASE}/status/environments/{env}"]
-    number = nailgun.links[1]["id"]
-    assert update_link(asked, env, "http://fuel:8083/")
-    assert (ours(nailgun), nailgun.links[1]["id"]) == ([f"http://fuel:8083/status/environments/{env}"], number)
-    assert update_link(asked, env, None)
-    assert not update_link(asked, env, None)
-    assert nailgun.links == [OTHER], "others' links stay as they are"
+def test_link_is_created_updated_and_removed(nailgun: Nailgun, create_client: ClientFactory) -> None:
+    client, env = create_client(nailgun.url), nailgun.env
+    nailgun.links.append(dict(OTHER_LINK))
+    assert update_link(client, env, PAGE_URL)
+    assert not update_link(client, env, PAGE_URL), "the second call must change nothing"
+    assert list_our_urls(nailgun) == [f"{PAGE_URL}/status/environments/{env}"]
+    link_id = nailgun.links[1]["id"]
+    assert update_link(client, env, "http://fuel:8083/")
+    assert (list_our_urls(nailgun), nailgun.links[1]["id"]) == (
+        [f"http://fuel:8083/status/environments/{env}"],
+        link_id,
+    )
+    assert update_link(client, env, None)
+    assert not update_link(client, env, None)
+    assert nailgun.links == [OTHER_LINK], "other links must be kept"
 
 
-def test_several_of_ours_become_one(small: Nailgun, client: ClientFactory) -> None:
-    asked = client(small.url)
+def test_duplicate_links_are_reduced_to_one(small_nailgun: Nailgun, create_client: ClientFactory) -> None:
+    client = create_client(small_nailgun.url)
     for name in ("a", "b", "c"):
-        asked.put_link(5, PluginLink(TITLE, f"http://{name}"))
-    asked.put_link(5, PluginLink(TITLE, build_page_url(BASE, 5)))
-    assert update_link(asked, 5, BASE)
-    assert ours(small) == [build_page_url(BASE, 5)]
+        client.put_link(5, PluginLink(TITLE, f"http://{name}"))
+    client.put_link(5, PluginLink(TITLE, build_page_url(PAGE_URL, 5)))
+    assert update_link(client, 5, PAGE_URL)
+    assert list_our_urls(small_nailgun) == [build_page_url(PAGE_URL, 5)]
 
 
-def test_one_that_someone_else_made_at_the_same_moment_is_as_good(small: Nailgun, client: ClientFactory) -> None:
-    """From newton on an address stands once in an environment."""
-    small.version["release"] = "10.0"
-    small.links.append({**OTHER, "url": build_page_url(BASE, 5)})
-    assert update_link(client(small.url), 5, BASE)
-    assert [link["title"] for link in small.links] == ["Zabbix"]
-    small.links.append({**OTHER, "id": 8, "title": TITLE, "url": "http://before"})
-    assert update_link(client(small.url), 5, BASE)
-    assert [link["title"] for link in small.links] == ["Zabbix"]
+def test_existing_link_with_the_same_url_is_accepted(small_nailgun: Nailgun, create_client: ClientFactory) -> None:
+    """Since Newton, link URLs are unique per environment."""
+    small_nailgun.version["release"] = "10.0"
+    small_nailgun.links.append({**OTHER_LINK, "url": build_page_url(PAGE_URL, 5)})
+    assert update_link(create_client(small_nailgun.url), 5, PAGE_URL)
+    assert [link["title"] for link in small_nailgun.links] == ["Zabbix"]
+    small_nailgun.links.append({**OTHER_LINK, "id": 8, "title": TITLE, "url": "http://before"})
+    assert update_link(create_client(small_nailgun.url), 5, PAGE_URL)
+    assert [link["title"] for link in small_nailgun.links] == ["Zabbix"]
 
 
-def test_what_isnt_there(small: Nailgun, client: ClientFactory) -> None:
-    asked = client(small.url)
-    assert asked.list_links(99) == ()
-    asked.delete_link(5, 99)
-    for number in (None, 3):
+def test_missing_link_and_missing_environment(small_nailgun: Nailgun, create_client: ClientFactory) -> None:
+    client = create_client(small_nailgun.url)
+    assert client.list_links(99) == ()
+    client.delete_link(5, 99)
+    for link_id in (None, 3):
         with pytest.raises(EnvironmentMismatchError):
-            asked.put_link(99, PluginLink("x", "http://x", id=number))
+            client.put_link(99, PluginLink("x", "http://x", id=link_id))
 
 
-def test_links_that_arent_as_they_must_be(small: Nailgun, client: ClientFactory) -> None:
-    small.links.append({"id": 1, "title": None, "url": 5})
-    assert client(small.url).list_links(5) == (PluginLink("", "", "", 1),)
-    small.links.append({"title": "no number"})
+def test_malformed_links(small_nailgun: Nailgun, create_client: ClientFactory) -> None:
+    small_nailgun.links.append({"id": 1, "title": None, "url": 5})
+    assert create_client(small_nailgun.url).list_links(5) == (PluginLink("", "", "", 1),)
+    small_nailgun.links.append({"title": "no number"})
     with pytest.raises(NailgunError):
-        client(small.url).list_links(5)
+        create_client(small_nailgun.url).list_links(5)
 
 
-def test_the_command(tmp_path: Path) -> None:
-    small, product = create_small_nailgun(), Product(tmp_path / "state")
-    with serve_with_login(small) as url:
-        where = ("admin", "dashboard-link", "--env", 5, "--nailgun", url)
-        made = product(*where, "--page-url", BASE)
-        assert (made.code, made.out) == (0, f"the dashboard leads to {build_page_url(BASE, 5)}\n")
-        assert product(*where, "--remove").out == "the link is gone\n"
-        assert product(*where, "--remove").out == "there was no link\n"
-        assert (product(*where).code, "--page-url" in product(*where).err) == (2, True)
-    assert (product("admin", "dashboard-link", "--env", 5, "--remove").code, small.links) == (2, [])
+def test_dashboard_link_command(tmp_path: Path) -> None:
+    small_nailgun, product = create_small_nailgun(), Product(tmp_path / "state")
+    with serve_with_login(small_nailgun) as url:
+        command = ("admin", "dashboard-link", "--env", 5, "--nailgun", url)
+        result = product(*command, "--page-url", PAGE_URL)
+        assert (result.code, result.out) == (0, f"the dashboard leads to {build_page_url(PAGE_URL, 5)}\n")
+        assert product(*command, "--remove").out == "the link is gone\n"
+        assert product(*command, "--remove").out == "there was no link\n"
+        assert (product(*command).code, "--page-url" in product(*command).err) == (2, True)
+    assert (product("admin", "dashboard-link", "--env", 5, "--remove").code, small_nailgun.links) == (2, [])
 
 
 @pytest.mark.parametrize(
     "address", ["ftp://x", "https://", "https://a b", "https://u:p@x", "http://x/?q", "http://x{1}"]
 )
-def test_an_address_that_cant_be(tmp_path: Path, address: str) -> None:
-    told = Product(tmp_path / "state")("admin", "dashboard-link", "--env", 5, "--page-url", address)
-    assert (told.code, "give an address like" in told.err) == (2, True)
+def test_invalid_page_url_is_rejected(tmp_path: Path, address: str) -> None:
+    result = Product(tmp_path / "state")("admin", "dashboard-link", "--env", 5, "--page-url", address)
+    assert (result.code, "give an address like" in result.err) == (2, True)
 
 
 CLOUD = Path(__file__).resolve().parents[2] / "examples/small-cloud"
 
 
-def deployed(tmp_path: Path, url: str, *more: str, stage: str = "main") -> tuple[int, str]:
+def run_deployment(tmp_path: Path, url: str, *extra_options: str, stage: str = "main") -> tuple[int, str]:
     cloud = tmp_path / "cloud"
     if not cloud.exists():
         shutil.copytree(CLOUD, cloud, symlinks=True)
-    told = Product(tmp_path / "state")("sync", "--env", 1, "--from", cloud, "--nailgun", url, "--stage", stage, *more)
-    return told.code, told.out.splitlines()[-1]
+    result = Product(tmp_path / "state")(
+        "sync", "--env", 1, "--from", cloud, "--nailgun", url, "--stage", stage, *extra_options
+    )
+    return result.code, result.out.splitlines()[-1]
 
 
-def cloud_nailgun() -> Nailgun:
-    found = create_small_nailgun(1)
-    for node in found.nodes:
+def create_cloud_nailgun() -> Nailgun:
+    nailgun = create_small_nailgun(1)
+    for node in nailgun.nodes:
         node["fqdn"] = f"node-{node['id']}.cloud.example.com"
-    return found
+    return nailgun
 
 
-def test_a_deployment_makes_it_and_takes_it_away(tmp_path: Path) -> None:
-    found = cloud_nailgun()
-    with serve_with_login(found) as url:
-        assert deployed(tmp_path, url, "--page-url", BASE)[0] == 0
-        assert ours(found) == [build_page_url(BASE, 1)]
-        assert deployed(tmp_path, url)[0] == 0
-        assert ours(found) == [build_page_url(BASE, 1)], "asked for once in a deployment, at its begin"
-        assert deployed(tmp_path, url, stage="pre")[0] == 0
-        assert ours(found) == []
+def test_deployment_creates_and_removes_the_link(tmp_path: Path) -> None:
+    nailgun = create_cloud_nailgun()
+    with serve_with_login(nailgun) as url:
+        assert run_deployment(tmp_path, url, "--page-url", PAGE_URL)[0] == 0
+        assert list_our_urls(nailgun) == [build_page_url(PAGE_URL, 1)]
+        assert run_deployment(tmp_path, url)[0] == 0
+        assert list_our_urls(nailgun) == [build_page_url(PAGE_URL, 1)], "only the first stage may remove the link"
+        assert run_deployment(tmp_path, url, stage="pre")[0] == 0
+        assert list_our_urls(nailgun) == []
 
 
-def test_a_run_that_is_short_of_time_leaves_it(tmp_path: Path) -> None:
-    found = cloud_nailgun()
-    with serve_with_login(found) as url:
-        assert deployed(tmp_path, url, "--page-url", BASE, "--time-limit", "40")[0] == 0
-    assert found.links == []
+def test_link_is_skipped_when_time_is_short(tmp_path: Path) -> None:
+    nailgun = create_cloud_nailgun()
+    with serve_with_login(nailgun) as url:
+        assert run_deployment(tmp_path, url, "--page-url", PAGE_URL, "--time-limit", "40")[0] == 0
+    assert nailgun.links == []
 
 
 @pytest.mark.parametrize("status", [400, 403, 404, 500])
-def test_no_deployment_fails_because_of_it(tmp_path: Path, status: int) -> None:
-    found = cloud_nailgun()
-    found.handlers["/clusters/1/plugin_links"] = lambda _: Response("<html>", status, content_type="text/html")
-    with serve_with_login(found) as url:
-        code, last = deployed(tmp_path, url, "--page-url", BASE)
-    assert (code, last.startswith("ok:")) == (0, True)
+def test_link_errors_do_not_fail_the_deployment(tmp_path: Path, status: int) -> None:
+    nailgun = create_cloud_nailgun()
+    nailgun.handlers["/clusters/1/plugin_links"] = lambda _: Response("<html>", status, content_type="text/html")
+    with serve_with_login(nailgun) as url:
+        code, last_line = run_deployment(tmp_path, url, "--page-url", PAGE_URL)
+    assert (code, last_line.startswith("ok:")) == (0, True)

@@ -1,4 +1,4 @@
-"""Logging in to Nailgun through Keystone (U3, U5, U12), where a real Keystone isn't needed: by ``responses``."""
+"""Logging in to Nailgun through Keystone (U3, U5, U12)."""
 
 from __future__ import annotations
 
@@ -13,6 +13,7 @@ from configdb_sync.common.exit_codes import ExitCode, get_exit_code
 from configdb_sync.errors import AccessError, SettingsError, UnavailableError, UnexpectedResponseError
 from configdb_sync.http.session import RetryPolicy
 from configdb_sync.http.tokens import FixedToken
+from configdb_sync.keystone import login
 from configdb_sync.nailgun.connect import connect
 from tests.configdb.support import fake_timing
 from tests.keystone.test_catalog import ENVIRON, KEYSTONE, FakeKeystone
@@ -25,65 +26,63 @@ POLICY = RetryPolicy(attempts=1)
 
 
 @pytest.fixture
-def peer() -> Iterator[responses.RequestsMock]:
+def mock_http() -> Iterator[responses.RequestsMock]:
     with responses.RequestsMock(assert_all_requests_are_fired=False) as mock:
-        mock.add_callback(responses.GET, f"{NAILGUN}/api/version", version, content_type="application/json")
+        mock.add_callback(responses.GET, f"{NAILGUN}/api/version", handle_version, content_type="application/json")
         yield mock
 
 
-def version(request: object) -> tuple[int, dict[str, str], str]:
-    known = "X-Auth-Token" in request.headers  # type: ignore[attr-defined]
-    return (200, {}, '{"release": "9.0", "auth_required": true}') if known else (401, {}, "Authentication required")
+def handle_version(request: object) -> tuple[int, dict[str, str], str]:
+    has_token = "X-Auth-Token" in request.headers  # type: ignore[attr-defined]
+    return (200, {}, '{"release": "9.0", "auth_required": true}') if has_token else (401, {}, "Authentication required")
 
 
-def nodes(environ: dict[str, str]) -> int:
+def count_nodes(environ: dict[str, str]) -> int:
     with connect(NAILGUN, environ=environ, policy=POLICY, timing=fake_timing()) as client:
         return len(client.list_nodes(5))
 
 
-def test_keystones_token_is_used_and_a_revoked_one_renewed(peer: responses.RequestsMock) -> None:
-    keystone = FakeKeystone(peer)
+def test_keystone_token_is_used_and_renewed_when_revoked(mock_http: responses.RequestsMock) -> None:
+    keystone = FakeKeystone(mock_http)
     tokens: list[str] = []
 
-    def answer(request: object) -> tuple[int, dict[str, str], str]:
+    def handle_nodes(request: object) -> tuple[int, dict[str, str], str]:
         tokens.append(request.headers.get("X-Auth-Token"))  # type: ignore[attr-defined]
-        good = tokens[-1] == "CANARY-2"
-        return (200, {}, listed) if good else (401, {}, "{}")
+        is_valid = tokens[-1] == "CANARY-2"
+        return (200, {}, body) if is_valid else (401, {}, "{}")
 
-    listed = json.dumps(create_small_nailgun().nodes)
-    peer.add_callback(responses.GET, f"{NAILGUN}/api/nodes", answer, content_type="application/json")
-    assert nodes(ENVIRON) == 3
+    body = json.dumps(create_small_nailgun().nodes)
+    mock_http.add_callback(responses.GET, f"{NAILGUN}/api/nodes", handle_nodes, content_type="application/json")
+    assert count_nodes(ENVIRON) == 3
     assert tokens == ["CANARY-1", "CANARY-2"]
     assert keystone.issued == 2
 
 
-def test_a_login_that_keystone_refuses_is_told_as_keystones(peer: responses.RequestsMock) -> None:
-    peer.get(KEYSTONE, json={})
-    peer.post(f"{KEYSTONE}/auth/tokens", status=401, json={})
+def test_rejected_login_is_reported_as_a_keystone_error(mock_http: responses.RequestsMock) -> None:
+    mock_http.get(KEYSTONE, json={})
+    mock_http.post(f"{KEYSTONE}/auth/tokens", status=401, json={})
     with pytest.raises(AccessError, match=r"^Keystone .* refused the login") as caught:
-        nodes(ENVIRON)
+        count_nodes(ENVIRON)
     assert "CANARY" not in str(caught.value)
 
 
-def test_a_keystone_that_is_away_is_told_as_keystones(peer: responses.RequestsMock) -> None:
-    peer.get(KEYSTONE, status=503)
-    peer.post(f"{KEYSTONE}/auth/tokens", status=503)
+def test_unavailable_keystone_is_reported_as_a_keystone_error(mock_http: responses.RequestsMock) -> None:
+    mock_http.get(KEYSTONE, status=503)
+    mock_http.post(f"{KEYSTONE}/auth/tokens", status=503)
     with pytest.raises(UnavailableError, match=r"^Keystone"):
-        nodes(ENVIRON)
+        count_nodes(ENVIRON)
 
 
-def test_keystone_behind_the_masters_web_server_has_its_certificate(
-    peer: responses.RequestsMock, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+def test_keystone_on_nailguns_host_uses_the_same_ca_file(
+    mock_http: responses.RequestsMock, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """U12: OS_AUTH_URL on the same host as Nailgun is verified by the same file, unless OS_CACERT says otherwise."""
-    from configdb_sync.keystone import login
-
+    """U12."""
     authority = tmp_path / "ca.pem"
     authority.touch()
-    used: list[tuple[Path | None, bool]] = []
+    trust_settings: list[tuple[Path | None, bool]] = []
 
     def read_login(environ: object, *, default_ca: Path | None, ignore_hostname: bool, limits: object) -> FixedToken:
-        used.append((default_ca, ignore_hostname))
+        trust_settings.append((default_ca, ignore_hostname))
         return FixedToken("CANARY")
 
     monkeypatch.setattr(login, "read_login", read_login)
@@ -93,15 +92,15 @@ def test_keystone_behind_the_masters_web_server_has_its_certificate(
             client.get_version()
         with connect(NAILGUN, environ=environ, master_certificate=authority) as client:
             client.get_version()
-    assert used == [(authority, False), (authority, True), (None, False), (None, False)]
+    assert trust_settings == [(authority, False), (authority, True), (None, False), (None, False)]
 
 
 PATHS = ("/keystone", "/keystone/", "/keystone/v3", "/keystone/v3/", "/keystone/v2.0")
 
 
 @pytest.mark.parametrize("path", [*PATHS, None])
-def test_keystone_is_asked_where_it_was_said_to_be(nailgun: Nailgun, path: str | None) -> None:
-    """U5: v3 and v2.0, on all releases; without an address it is beside Nailgun. It says itself to be elsewhere."""
+def test_configured_auth_url_is_used_instead_of_the_advertised_one(nailgun: Nailgun, path: str | None) -> None:
+    """U5: v3 and v2.0 on all releases. The default is the Keystone behind Nailgun's web server."""
     environ = {**nailgun.login, "OS_AUTH_URL": f"{nailgun.url}{path}"}
     if path is None:
         del environ["OS_AUTH_URL"]
@@ -109,57 +108,61 @@ def test_keystone_is_asked_where_it_was_said_to_be(nailgun: Nailgun, path: str |
         assert client.get_version().auth_required
         assert client.list_nodes(nailgun.env)
         client.get_cluster(nailgun.env)
-    tokens = "/v2.0/tokens" if path and "v2.0" in path else "/v3/auth/tokens"
-    assert [asked for asked, _ in nailgun.keystone.logins] == [tokens], "one login for all"
+    token_path = "/v2.0/tokens" if path and "v2.0" in path else "/v3/auth/tokens"
+    assert [login_path for login_path, _ in nailgun.keystone.logins] == [token_path], (
+        "all requests must share one login"
+    )
     assert [token is None for _, token in nailgun.requests] == [True, False, False, False]
 
 
-def test_an_old_master_has_v2_alone(nailgun: Nailgun) -> None:
+def test_login_falls_back_to_v2(nailgun: Nailgun) -> None:
     nailgun.keystone.versions = ("v2.0",)
     environ = {**nailgun.login, "OS_AUTH_URL": f"{nailgun.url}/keystone"}
     with connect(nailgun.url, environ=environ, policy=POLICY, timing=fake_timing()) as client:
         assert client.list_nodes(nailgun.env)
-    assert [asked for asked, _ in nailgun.keystone.logins] == ["/v2.0/tokens"]
+    assert [login_path for login_path, _ in nailgun.keystone.logins] == ["/v2.0/tokens"]
 
 
-WRONG = {
+WRONG_LOGINS = {
     "user": ({"OS_USERNAME": "nobody"}, r"user nobody in .*domain .*: the user or the password is wrong"),
     "password": ({"OS_PASSWORD": "CANARY-x"}, r"user admin in .*domain .*: the user or the password is wrong"),
     "project": ({"OS_PROJECT_NAME": "none"}, r"user admin in .* to project none in .*: the password is correct"),
 }
 
 
-@pytest.mark.parametrize("wrong", WRONG)
+@pytest.mark.parametrize("case", WRONG_LOGINS)
 @pytest.mark.parametrize("version", ["v3", "v2.0"])
-def test_a_refused_login_says_what_is_wrong_with_it(small: Nailgun, wrong: str, version: str) -> None:
-    """As far as Keystone tells: it knows a user without a project if the project alone is wrong."""
-    changed, said = WRONG[wrong]
-    environ = {**small.login, "OS_AUTH_URL": f"{small.url}/keystone/{version}", **changed}
+def test_login_error_names_the_wrong_credential(small_nailgun: Nailgun, case: str, version: str) -> None:
+    """If only the project is wrong, an unscoped login still succeeds, which identifies that case."""
+    changes, pattern = WRONG_LOGINS[case]
+    environ = {**small_nailgun.login, "OS_AUTH_URL": f"{small_nailgun.url}/keystone/{version}", **changes}
     with (
-        connect(small.url, environ=environ, policy=POLICY, timing=fake_timing()) as client,
-        pytest.raises(AccessError, match=said) as caught,
+        connect(small_nailgun.url, environ=environ, policy=POLICY, timing=fake_timing()) as client,
+        pytest.raises(AccessError, match=pattern) as caught,
     ):
         client.list_nodes(5)
     assert "CANARY" not in str(caught.value)
-    assert [token for _, token in small.requests] == [None]
+    assert [token for _, token in small_nailgun.requests] == [None]
 
 
-@pytest.mark.parametrize("wrong", WRONG)
-def test_a_real_keystone_refuses_the_same(small: Nailgun, keystone: peer_keystone.Keystone, wrong: str) -> None:
-    changed, said = WRONG[wrong]
-    small.validate_token = keystone.is_valid
+@pytest.mark.parametrize("case", WRONG_LOGINS)
+def test_real_keystone_gives_the_same_login_errors(
+    small_nailgun: Nailgun, keystone: peer_keystone.Keystone, case: str
+) -> None:
+    changes, pattern = WRONG_LOGINS[case]
+    small_nailgun.validate_token = keystone.is_valid
     with (
-        connect(small.url, environ=keystone.environ | changed, policy=POLICY, timing=fake_timing()) as client,
-        pytest.raises(AccessError, match=said),
+        connect(small_nailgun.url, environ=keystone.environ | changes, policy=POLICY, timing=fake_timing()) as client,
+        pytest.raises(AccessError, match=pattern),
     ):
         client.list_nodes(5)
 
 
 @pytest.mark.parametrize("path", ["", "/", "/v3", "/api/v3", "/keystone/v3/auth", "/api/version/v3"])
-def test_an_address_where_another_one_answers_is_no_keystone(small: Nailgun, path: str) -> None:
-    environ = {**small.login, "OS_AUTH_URL": small.url + path}
+def test_auth_url_of_another_service_is_rejected(small_nailgun: Nailgun, path: str) -> None:
+    environ = {**small_nailgun.login, "OS_AUTH_URL": small_nailgun.url + path}
     with (
-        connect(small.url, environ=environ, policy=POLICY, timing=fake_timing()) as client,
+        connect(small_nailgun.url, environ=environ, policy=POLICY, timing=fake_timing()) as client,
         pytest.raises(UnexpectedResponseError, match=r"is not a Keystone server: .*OS_AUTH_URL") as caught,
     ):
         client.list_nodes(5)
@@ -170,15 +173,15 @@ def test_an_address_where_another_one_answers_is_no_keystone(small: Nailgun, pat
 @pytest.mark.parametrize(
     "body", ["[]", '"x"', "7", "null", "{}", '{"versions": 1}', '{"version": 1}', '{"versions": [1]}']
 )
-def test_json_of_another_one_is_no_keystone_either(peer: responses.RequestsMock, body: str) -> None:
+def test_json_from_another_service_is_rejected(mock_http: responses.RequestsMock, body: str) -> None:
     for address in (KEYSTONE, f"{KEYSTONE}/"):
-        peer.get(address, body=body, content_type="application/json")
-    peer.post(f"{KEYSTONE}/auth/tokens", body=body, content_type="application/json")
+        mock_http.get(address, body=body, content_type="application/json")
+    mock_http.post(f"{KEYSTONE}/auth/tokens", body=body, content_type="application/json")
     with pytest.raises(UnexpectedResponseError, match="Keystone"):
-        nodes(ENVIRON)
+        count_nodes(ENVIRON)
 
 
-def test_a_login_without_a_password_says_what_it_lacks(small: Nailgun) -> None:
-    environ = {name: value for name, value in small.login.items() if name != "OS_PASSWORD"}
-    with connect(small.url, environ=environ) as client, pytest.raises(SettingsError, match="missing password"):
+def test_missing_password_is_reported(small_nailgun: Nailgun) -> None:
+    environ = {name: value for name, value in small_nailgun.login.items() if name != "OS_PASSWORD"}
+    with connect(small_nailgun.url, environ=environ) as client, pytest.raises(SettingsError, match="missing password"):
         client.list_nodes(5)

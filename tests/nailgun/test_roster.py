@@ -1,4 +1,4 @@
-"""Who is who in Nailgun, and who can be worked on (U4, U14): pure."""
+"""Matching nodes against Nailgun's node list, and deciding which ones to skip (U4, U14)."""
 
 from __future__ import annotations
 
@@ -16,8 +16,8 @@ ROSTER = Roster("http://master:8000", 16, (NODE, OTHER))
 
 
 @pytest.mark.parametrize("status", ["provisioned", "deploying", "ready", "error", "stopped"])
-def test_a_node_can_be_worked_on_while_it_is_deployed(status: str) -> None:
-    """Facts: while the task runs, nodes are ``deploying``: no filter on ``ready``."""
+def test_provisioned_node_is_not_skipped(status: str) -> None:
+    """Nodes are ``deploying`` while the plugin's task runs, so filtering on ``ready`` would be wrong."""
     assert get_skip_reason(replace(NODE, status=status)) is None
 
 
@@ -31,11 +31,11 @@ def test_a_node_can_be_worked_on_while_it_is_deployed(status: str) -> None:
         ({"online": False}, "offline"),
     ],
 )
-def test_what_keeps_a_node_from_being_worked_on(change: dict[str, object], reason: str) -> None:
+def test_skip_reasons(change: dict[str, object], reason: str) -> None:
     assert reason in (get_skip_reason(replace(NODE, **change)) or "")  # type: ignore[arg-type]
 
 
-def test_a_node_is_found_by_its_fqdn_whatever_its_case() -> None:
+def test_fqdn_lookup_ignores_case() -> None:
     assert ROSTER.find_ids("NODE-1.Example.com") == ("46",)
     ROSTER.check("46", "node-1.EXAMPLE.com")
 
@@ -50,17 +50,17 @@ def test_a_node_is_found_by_its_fqdn_whatever_its_case() -> None:
         ("master", "fuel.example.com", "Fuel Master"),
     ],
 )
-def test_facts_that_contradict_nailgun_are_an_error_of_that_node(uid: str, fqdn: str | None, reason: str) -> None:
+def test_facts_that_contradict_nailgun_raise_node_error(uid: str, fqdn: str | None, reason: str) -> None:
     with pytest.raises(NodeError, match=reason):
         ROSTER.check(uid, fqdn)
 
 
-def test_a_name_that_nailgun_has_twice_is_nobodys() -> None:
-    twice = Roster("http://master:8000", 16, (NODE, replace(OTHER, fqdn=NODE.fqdn)))
+def test_duplicate_fqdn_is_an_error_for_both_nodes() -> None:
+    roster = Roster("http://master:8000", 16, (NODE, replace(OTHER, fqdn=NODE.fqdn)))
     for uid in ("46", "47"):
         with pytest.raises(NodeError, match="46 and 47"):
-            twice.check(uid, NODE.fqdn)
+            roster.check(uid, NODE.fqdn)
 
 
-def test_statuses_by_identity() -> None:
+def test_statuses_are_keyed_by_node_id() -> None:
     assert ROSTER.statuses == {"46": "ready", "47": "deploying"}

@@ -1,4 +1,4 @@
-"""Nodes that are directories: the very commands that go to nodes, run here by ``sh`` with the directory as ``/``."""
+"""Runs the real node commands in a local shell, with a directory in place of the node's ``/``."""
 
 from __future__ import annotations
 
@@ -22,14 +22,14 @@ SHELL = os.environ.get("CONFIGDB_SYNC_TEST_SHELL", "/bin/sh")
 PATH = "/usr/sbin:/usr/bin:/sbin:/bin"
 MAX_MESSAGE_BYTES = 2_000_000
 KERNEL_MAX_ARGUMENT_BYTES = 128 << 10
-"""Bytes of one argument that Linux takes: a command is one of ``sh -c``."""
+"""Linux's limit for one argument, which applies to the whole script of ``sh -c``."""
 
 
 def run(
     command: str, path: str = PATH, prefix: Sequence[str] = (), environ: Mapping[str, str] | None = None
 ) -> CommandOutput:
-    """Run a command as the agent does: by ``/bin/sh``, with nothing to read and little of an environment."""
-    done = subprocess.run(
+    """Run a command like the agent does: with ``/bin/sh``, no input and a minimal environment."""
+    process = subprocess.run(
         [*prefix, SHELL, "-c", command],
         stdin=subprocess.DEVNULL,
         capture_output=True,
@@ -37,32 +37,31 @@ def run(
         cwd="/tmp",
         env={"PATH": path, "LC_ALL": "C", **(environ or {})},
     )
-    code = done.returncode if done.returncode >= 0 else 128 - done.returncode
-    return CommandOutput(done.stdout, done.stderr, code)
+    exit_code = process.returncode if process.returncode >= 0 else 128 - process.returncode
+    return CommandOutput(process.stdout, process.stderr, exit_code)
 
 
 def read(
     root: Path, limits: ReadLimits | None = None, prefix: Sequence[str] = ()
 ) -> tuple[NodeSnapshot | NodeError, int]:
-    """Read the node at ``root``; return what was read and how many commands that took. ``prefix``: who runs them."""
+    """Read the node at ``root`` and return the result and the number of commands. ``prefix`` wraps each command."""
     limits = limits or ReadLimits()
-    reading = RemoteNodeReader("46", CommandBuilder(root=str(root), max_file_bytes=limits.file_bytes), limits)
-    outcome: str | NodeSnapshot | NodeError = reading.build_first_command()
+    reader = RemoteNodeReader("46", CommandBuilder(root=str(root), max_file_bytes=limits.file_bytes), limits)
+    outcome: str | NodeSnapshot | NodeError = reader.build_first_command()
     count = 0
     while isinstance(outcome, str):
         count += 1
         output = run(outcome, prefix=prefix)
         assert len(output.stdout) < MAX_MESSAGE_BYTES
-        outcome = reading.feed(output)
+        outcome = reader.feed(output)
     return outcome, count
 
 
 @dataclass
 class ShellRpc(SequentialRpc):
-    """A bus of one machine. Commands run here; ``uploadfile`` is done here, its faults included.
+    """A fake bus that runs commands locally and emulates the ``uploadfile`` agent.
 
-    ``asked``: what was asked, as agent and inputs. ``fault``: answers a request in the node's place, or
-    None.
+    ``requests`` records each agent and its inputs. If ``intercept`` returns an outcome, it replaces the real one.
     """
 
     path: str = PATH
@@ -72,11 +71,10 @@ class ShellRpc(SequentialRpc):
     counts: ReplyCounts = field(default_factory=ReplyCounts)
 
     def call_node(self, identity: str, agent: str, action: str, data: Mapping[str, Any]) -> Outcome:
-        """Do here what the node's agent does."""
         self.requests.append((agent, data))
-        given = None if self.intercept is None else self.intercept(identity, agent, data)
-        if given is not None:
-            return given
+        outcome = None if self.intercept is None else self.intercept(identity, agent, data)
+        if outcome is not None:
+            return outcome
         if agent != "execute_shell_command":
             return upload(identity, data)
         output = run(data["cmd"], self.path, environ=self.environ)
@@ -87,7 +85,7 @@ class ShellRpc(SequentialRpc):
 
 
 def upload(identity: str, data: Mapping[str, Any]) -> Outcome:
-    """Do what the agent ``uploadfile`` does."""
+    """Emulate the ``uploadfile`` agent, including its errors."""
     path = Path(data["path"])
     assert len(data["content"]) < MAX_MESSAGE_BYTES
     if not data["content"].strip(b"\n"):
@@ -107,9 +105,9 @@ def upload(identity: str, data: Mapping[str, Any]) -> Outcome:
 
 
 def wrap_program(directory: Path, program: str, script: str) -> str:
-    """Return a PATH with a ``program`` that first does something else."""
-    place = directory / "bin"
-    place.mkdir(exist_ok=True)
-    (place / program).write_text(f'#!/bin/sh\n{script}\nexec /bin/{program} "$@"\n')
-    (place / program).chmod(0o755)
-    return f"{place}:{PATH}"
+    """Wrap ``program`` so that it runs ``script`` first, and return a PATH that finds the wrapper."""
+    bin_dir = directory / "bin"
+    bin_dir.mkdir(exist_ok=True)
+    (bin_dir / program).write_text(f'#!/bin/sh\n{script}\nexec /bin/{program} "$@"\n')
+    (bin_dir / program).chmod(0o755)
+    return f"{bin_dir}:{PATH}"

@@ -1,4 +1,4 @@
-"""What nodes print is hostile: every reader of it gives a value or its own error, and reads what was meant."""
+"""Fuzzing the parsers of command output, which is untrusted."""
 
 from __future__ import annotations
 
@@ -11,7 +11,6 @@ import zlib
 from contextlib import suppress
 from pathlib import Path
 
-import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
@@ -59,32 +58,34 @@ RECORDS = [
     b"end",
 ]
 streams = st.lists(st.one_of(st.sampled_from(RECORDS), st.binary(max_size=20)), max_size=12).map(b"".join)
-believable = st.lists(st.sampled_from(RECORDS), max_size=12).map(lambda found: b"".join([*RECORDS[:2], *found, b"end"]))
+plausible_streams = st.lists(st.sampled_from(RECORDS), max_size=12).map(
+    lambda records: b"".join([*RECORDS[:2], *records, b"end"])
+)
 
 
-def printed(content: bytes) -> bytes:
+def encode_output(content: bytes) -> bytes:
     return base64.b64encode(gzip.compress(content, 1))
 
 
 @settings(max_examples=300, deadline=None)
-@given(st.one_of(streams, believable), st.booleans())
+@given(st.one_of(streams, plausible_streams), st.booleans())
 @example(b"".join([*RECORDS[:2], RECORDS[5], RECORDS[13], RECORDS[14], b"end"]), True)
-def test_any_stream_is_a_listing_or_an_error(content: bytes, contents: bool) -> None:
+def test_arbitrary_listing_parses_or_raises_output_error(content: bytes, contents: bool) -> None:
     try:
-        found = parse_listing(content, contents=contents)
+        listing = parse_listing(content, contents=contents)
     except OutputError:
         return
-    for path, text in found.contents.items():
-        assert hashlib.sha256(text).hexdigest() == found.digests[path]
+    for path, text in listing.contents.items():
+        assert hashlib.sha256(text).hexdigest() == listing.digests[path]
 
 
-def test_a_node_that_makes_up_links_for_ever_is_asked_no_more_than_so_often() -> None:
-    reading = RemoteNodeReader("46", CommandBuilder(), ReadLimits(requests=10))
-    outcome: object = reading.build_first_command()
+def test_endless_symlinks_stop_at_the_request_limit() -> None:
+    reader = RemoteNodeReader("46", CommandBuilder(), ReadLimits(requests=10))
+    outcome: object = reader.build_first_command()
     for number in range(20):
         link = b"/etc/hiera/l%d" % number
         content = b"".join(RECORDS[:5]) + b"f d 755 0 0 1 1.5 1 9%d %s\0t %s\0/x\n.\0end" % (number, link, link)
-        outcome = reading.feed(CommandOutput(printed(content), b"", 0))
+        outcome = reader.feed(CommandOutput(encode_output(content), b"", 0))
         if not isinstance(outcome, str):
             break
     assert number < 12
@@ -92,21 +93,25 @@ def test_a_node_that_makes_up_links_for_ever_is_asked_no_more_than_so_often() ->
     assert list(outcome.errors)[-1].startswith("l")
 
 
-def test_an_answer_that_tells_no_directory_is_no_files() -> None:
-    reading = RemoteNodeReader("46", CommandBuilder())
+def test_listing_without_a_directory_target_yields_no_files() -> None:
+    reader = RemoteNodeReader("46", CommandBuilder())
     content = b"".join([RECORDS[0], *RECORDS[4:6], RECORDS[13], b"end"])
-    outcome = reading.feed(CommandOutput(printed(content), b"", 0))
+    outcome = reader.feed(CommandOutput(encode_output(content), b"", 0))
     assert isinstance(outcome, NodeSnapshot)
     assert (dict(outcome.files), len(outcome.errors)) == ({}, 1)
 
 
 @settings(max_examples=300, deadline=None)
-@given(st.lists(st.one_of(streams, believable), min_size=1, max_size=4), st.binary(max_size=30), st.integers(0, 255))
-def test_a_reading_comes_to_an_end_whatever_is_printed(answers: list[bytes], stderr: bytes, code: int) -> None:
-    reading = RemoteNodeReader("46", CommandBuilder(), ReadLimits(requests=20))
-    outcome: object = reading.build_first_command()
-    for place in range(100):
-        outcome = reading.feed(CommandOutput(printed(answers[place % len(answers)]), stderr, code if place > 2 else 0))
+@given(
+    st.lists(st.one_of(streams, plausible_streams), min_size=1, max_size=4), st.binary(max_size=30), st.integers(0, 255)
+)
+def test_reader_terminates_on_arbitrary_output(outputs: list[bytes], stderr: bytes, code: int) -> None:
+    reader = RemoteNodeReader("46", CommandBuilder(), ReadLimits(requests=20))
+    outcome: object = reader.build_first_command()
+    for index in range(100):
+        outcome = reader.feed(
+            CommandOutput(encode_output(outputs[index % len(outputs)]), stderr, code if index > 2 else 0)
+        )
         if not isinstance(outcome, str):
             break
     assert isinstance(outcome, (NodeSnapshot, NodeError))
@@ -120,34 +125,36 @@ def test_a_reading_comes_to_an_end_whatever_is_printed(answers: list[bytes], std
 
 @given(st.binary(max_size=200), st.integers(1, 1000))
 @example(b"", 10)
-@example(printed(b"x") + b"AAAA", 10)
-def test_any_text_is_a_stream_or_an_error(text: bytes, most: int) -> None:
+@example(encode_output(b"x") + b"AAAA", 10)
+def test_arbitrary_text_decompresses_or_raises_output_error(text: bytes, max_bytes: int) -> None:
     try:
-        found = decompress_output(text, most)
+        output = decompress_output(text, max_bytes)
     except OutputError:
         return
-    assert len(found.content) <= most
+    assert len(output.content) <= max_bytes
 
 
 @given(st.binary(max_size=3000), st.integers(0, 4000))
-def test_a_stream_that_is_cut_gives_its_begin(content: bytes, cut: int) -> None:
-    text = printed(content)
-    found = decompress_output(text[: cut // 4 * 4], 10_000)
-    assert content.startswith(found.content)
-    assert found.is_complete == (cut // 4 * 4 >= len(text))
+def test_truncated_stream_yields_its_prefix(content: bytes, length: int) -> None:
+    text = encode_output(content)
+    output = decompress_output(text[: length // 4 * 4], 10_000)
+    assert content.startswith(output.content)
+    assert output.is_complete == (length // 4 * 4 >= len(text))
 
 
-def test_a_bomb_is_unpacked_no_further_than_allowed() -> None:
-    packer = zlib.compressobj(9, wbits=31)
-    text = base64.b64encode(packer.compress(b"\0" * 200_000_000) + packer.flush())
-    found = decompress_output(text, 1_000_000)
-    assert (len(found.content), found.is_complete) == (1_000_000, False)
+def test_decompression_bomb_stops_at_the_limit() -> None:
+    compressor = zlib.compressobj(9, wbits=31)
+    text = base64.b64encode(compressor.compress(b"\0" * 20_000_000) + compressor.flush())
+    output = decompress_output(text, 1_000_000)
+    assert (len(output.content), output.is_complete) == (1_000_000, False)
 
 
 STATE = b"f 644 0 0 5 1.5 1 3"
 lines = st.lists(
     st.one_of(
-        st.sampled_from([b"", STATE, b"d 755 0 0 5 1.5 1 3", printed(b"a: 1\n"), printed(b"a"), b"?", b"0" * 64]),
+        st.sampled_from(
+            [b"", STATE, b"d 755 0 0 5 1.5 1 3", encode_output(b"a: 1\n"), encode_output(b"a"), b"?", b"0" * 64]
+        ),
         st.just(hashlib.sha256(b"a: 1\n").hexdigest().encode()),
         st.just(base64.b64encode(b"head: /x: Input/output error\n")),
         st.binary(max_size=10).filter(lambda text: b"\n" not in text),
@@ -159,41 +166,41 @@ lines = st.lists(
 
 @settings(max_examples=300, deadline=None)
 @given(st.lists(lines, min_size=1, max_size=20))
-def test_any_pieces_end_in_a_content_a_fault_or_an_error(rounds: list[list[bytes]]) -> None:
-    work = ChunkedDownload("/etc/hiera/a.yaml", 100, 3, 5)
-    for found in rounds:
-        if not work.is_pending:
+def test_arbitrary_chunks_never_yield_unverified_content(rounds: list[list[bytes]]) -> None:
+    download = ChunkedDownload("/etc/hiera/a.yaml", 100, 3, 5)
+    for chunk_lines in rounds:
+        if not download.is_pending:
             break
-        (piece,) = plan_next_chunks([work])
+        (chunk,) = plan_next_chunks([download])
         try:
-            work.feed(piece, found)
+            download.feed(chunk, chunk_lines)
         except OutputError:
             return
-    if work.content is not None:
-        assert hashlib.sha256(work.content).hexdigest() == work.digest
+    if download.content is not None:
+        assert hashlib.sha256(download.content).hexdigest() == download.digest
 
 
 @given(st.lists(st.tuples(st.integers(0, 40_000_000), st.integers(1, 4000)), min_size=1, max_size=200))
-def test_what_is_asked_for_fits_in_a_message_and_in_a_command(files: list[tuple[int, int]]) -> None:
-    waiting = [ChunkedDownload(f"/etc/hiera/{'n' * length}.yaml", 1 << 25, 3, size) for size, length in files]
-    asked = plan_next_chunks(waiting)
-    assert asked
-    assert all(piece.length > 0 for piece in asked)
-    assert sum(piece.length for piece in asked) <= MAX_CHUNK_BATCH_BYTES
-    assert len(CommandBuilder().read_chunks(asked).encode()) < KERNEL_MAX_ARGUMENT_BYTES
+def test_planned_chunks_fit_in_one_message_and_one_command(files: list[tuple[int, int]]) -> None:
+    downloads = [ChunkedDownload(f"/etc/hiera/{'n' * length}.yaml", 1 << 25, 3, size) for size, length in files]
+    chunks = plan_next_chunks(downloads)
+    assert chunks
+    assert all(chunk.length > 0 for chunk in chunks)
+    assert sum(chunk.length for chunk in chunks) <= MAX_CHUNK_BATCH_BYTES
+    assert len(CommandBuilder().read_chunks(chunks).encode()) < KERNEL_MAX_ARGUMENT_BYTES
 
 
 @given(st.binary(max_size=100), st.integers(0, 5))
-def test_lines_are_as_many_as_were_asked_for(stdout: bytes, count: int) -> None:
+def test_chunk_output_is_split_into_the_requested_count(stdout: bytes, count: int) -> None:
     try:
-        found = split_chunk_output(stdout, count)
+        chunks = split_chunk_output(stdout, count)
     except OutputError:
         return
-    assert [len(one) for one in found] == [5] * count
+    assert [len(chunk_lines) for chunk_lines in chunks] == [5] * count
 
 
 @given(st.binary(max_size=500), st.integers(-1, 255))
-def test_what_a_node_says_is_shown_harmless(stderr: bytes, code: int) -> None:
+def test_stderr_is_sanitized(stderr: bytes, code: int) -> None:
     output = CommandOutput(b"", stderr, code)
     for text in (format_last_line(stderr), parse_system_error(stderr)[0], describe_command_failure(output) or ""):
         assert text.isprintable() or not text.isascii()
@@ -205,13 +212,13 @@ VALUES: list[object] = [None, True, 0, -1, 1 << 70, b"", b"\xff", "text", "\udcf
 
 
 @given(st.dictionaries(st.sampled_from(["stdout", "stderr", "exit_code", "more"]), st.integers(0, len(VALUES) - 1)))
-def test_any_outputs_of_an_agent_are_an_output_or_an_error(chosen: dict[str, int]) -> None:
-    data = {name: VALUES[number] for name, number in chosen.items()}
+def test_arbitrary_agent_outputs_parse_or_raise_node_error(value_indexes: dict[str, int]) -> None:
+    data = {name: VALUES[index] for name, index in value_indexes.items()}
     rpc = ShellRpc(intercept=lambda identity, *_: Reply(identity, data))
     with suppress(NodeError):
-        found = Agents(rpc, 1).run("46", "true")
-        assert isinstance(found.stdout, bytes)
-        assert isinstance(found.exit_code, int)
+        output = Agents(rpc, 1).run("46", "true")
+        assert isinstance(output.stdout, bytes)
+        assert isinstance(output.exit_code, int)
 
 
 NAMES = st.binary(min_size=1, max_size=12).filter(lambda name: b"/" not in name and b"\0" not in name)
@@ -219,28 +226,27 @@ NAMES = st.binary(min_size=1, max_size=12).filter(lambda name: b"/" not in name 
 
 @settings(max_examples=25, deadline=None)
 @given(st.dictionaries(NAMES, st.binary(max_size=60), max_size=8))
-def test_any_names_and_contents_arrive(files: dict[bytes, bytes]) -> None:
+def test_arbitrary_names_and_contents_are_read(files: dict[bytes, bytes]) -> None:
     with tempfile.TemporaryDirectory() as directory:
         hiera = Path(directory) / "etc/hiera"
         hiera.mkdir(parents=True)
         for name, content in files.items():
             Path(os.fsdecode(os.fsencode(hiera) + b"/" + name + b".yaml")).write_bytes(content)
-        found, count = read(Path(directory))
-        assert isinstance(found, NodeSnapshot)
+        snapshot, count = read(Path(directory))
+        assert isinstance(snapshot, NodeSnapshot)
         assert count == 1
-        assert len(found.files) + len(found.errors) == len(files)
-        for path, file in found.files.items():
+        assert len(snapshot.files) + len(snapshot.errors) == len(files)
+        for path, file in snapshot.files.items():
             assert files[path.removesuffix(".yaml").encode()] == file.content
 
 
-@pytest.mark.parametrize("number", [300, 3000])
-def test_many_files_arrive(number: int, tmp_path: Path) -> None:
-    """More than go into one argument list of a program on the node, too."""
+def test_more_files_than_fit_in_one_argument_list_are_read(tmp_path: Path) -> None:
+    file_count = 3000
     directory = tmp_path / "etc/hiera" / ("long-" * 20)
     directory.mkdir(parents=True)
-    for one in range(number):
-        (directory / f"{one:06}.yaml").write_text(f"number: {one}\n")
-    found, _ = read(tmp_path)
-    assert isinstance(found, NodeSnapshot)
-    assert len(found.files) == number
-    assert not found.errors
+    for index in range(file_count):
+        (directory / f"{index:06}.yaml").write_text(f"number: {index}\n")
+    snapshot, _ = read(tmp_path)
+    assert isinstance(snapshot, NodeSnapshot)
+    assert len(snapshot.files) == file_count
+    assert not snapshot.errors

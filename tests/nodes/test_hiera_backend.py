@@ -1,4 +1,4 @@
-"""U15, F5: the Hiera backend is taken off nodes over the bus, and nothing of it is left."""
+"""U15, F5: removing the Hiera backend over the bus leaves nothing behind."""
 
 from __future__ import annotations
 
@@ -22,41 +22,43 @@ def product(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Product:
 
 @pytest.fixture
 def server(tmp_path: Path) -> Iterator[Server]:
-    with serve_configdb(tmp_path / "configdb.sqlite") as found:
-        found.populate()
-        yield found
+    with serve_configdb(tmp_path / "configdb.sqlite") as running_server:
+        running_server.populate()
+        yield running_server
 
 
-def test_nothing_is_left_on_nodes(laboratory: Laboratory, server: Server, product: Product) -> None:
-    """Real daemons: two nodes of the environment, one of them half done, one of another environment, one without."""
+def test_removal_leaves_nothing_on_the_nodes(laboratory: Laboratory, server: Server, product: Product) -> None:
+    """Nodes 1 and 2 have a complete and a partial installation, 3 is in another environment, and 4 has none."""
     # The daemons are shared, and have logged the files that earlier tests uploaded.
     earlier_lines = {line for node in laboratory.nodes.values() for line in node.log.splitlines()}
     nodes = [laboratory.nodes[name].root for name in ("1", "2", "3")]
-    with create_fuel_nodes(server, *nodes) as (whole, half, other):
-        other.environment = 7
-        other.create_files()
-        before = [snapshot_contents(node.root) for node in (whole, half)]
-        for node in (whole, half, other):
+    with create_fuel_nodes(server, *nodes) as (complete_node, partial_node, foreign_node):
+        foreign_node.environment = 7
+        foreign_node.create_files()
+        before = [snapshot_contents(node.root) for node in (complete_node, partial_node)]
+        for node in (complete_node, partial_node, foreign_node):
             node.run("on")
-        (half.root / "etc/hiera.yaml").write_text(FUEL_HIERA_YAML)
-        theirs = snapshot_contents(other.root)
-        assert all(find_secret_files(node.root) for node in (whole, half, other))
-        bus = ("--mco-config", laboratory.config)
-        looked = product(*REMOVE, *bus, "--dry-run", "--format", "json")
-        results = [one["result"] for one in looked.json["nodes"]]
-        assert (looked.code, results) == (0, ["found", "found", "other", "nothing"])
-        assert find_secret_files(whole.root)
-        done = product(*REMOVE, *bus, "--format", "json")
-        results = [one["result"] for one in done.json["nodes"]]
-        assert (done.code, results) == (0, ["removed", "removed", "other", "nothing"])
-        assert "CANARY" not in done.out + done.err
-        for node, there in zip((whole, half), before, strict=True):
-            assert (find_changed_paths(node.root, there), find_secret_files(node.root)) == ([], [])
-        assert snapshot_contents(other.root) == theirs
-        again = product(*REMOVE, *bus, "--node", "1,2,9", "--mco-timeout", 2)
-        assert again.code == 3
-        assert sorted(again.out.splitlines())[:2] == [f"node {name}: has nothing of the backend" for name in (1, 2)]
-        assert "node 9: failed: the node did not respond" in again.out
+        (partial_node.root / "etc/hiera.yaml").write_text(FUEL_HIERA_YAML)
+        foreign_contents = snapshot_contents(foreign_node.root)
+        assert all(find_secret_files(node.root) for node in (complete_node, partial_node, foreign_node))
+        bus_options = ("--mco-config", laboratory.config)
+        dry_run = product(*REMOVE, *bus_options, "--dry-run", "--format", "json")
+        results = [entry["result"] for entry in dry_run.json["nodes"]]
+        assert (dry_run.code, results) == (0, ["found", "found", "other", "nothing"])
+        assert find_secret_files(complete_node.root)
+        removal = product(*REMOVE, *bus_options, "--format", "json")
+        results = [entry["result"] for entry in removal.json["nodes"]]
+        assert (removal.code, results) == (0, ["removed", "removed", "other", "nothing"])
+        assert "CANARY" not in removal.out + removal.err
+        for node, original_contents in zip((complete_node, partial_node), before, strict=True):
+            assert (find_changed_paths(node.root, original_contents), find_secret_files(node.root)) == ([], [])
+        assert snapshot_contents(foreign_node.root) == foreign_contents
+        second_removal = product(*REMOVE, *bus_options, "--node", "1,2,9", "--mco-timeout", 2)
+        assert second_removal.code == 3
+        assert sorted(second_removal.out.splitlines())[:2] == [
+            f"node {name}: has nothing of the backend" for name in (1, 2)
+        ]
+        assert "node 9: failed: the node did not respond" in second_removal.out
         log = "".join(node.log for node in laboratory.nodes.values())
         new_lines = set(log.splitlines()) - earlier_lines
         assert new_lines

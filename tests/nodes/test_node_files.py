@@ -1,4 +1,4 @@
-"""Names from file systems."""
+"""Escaping file names and sorting node IDs."""
 
 import os
 
@@ -21,27 +21,27 @@ from configdb_sync.nodes.node_files import escape_name, is_printable_name
         ("\ud800", "\\ud800"),
     ],
 )
-def test_odd_names_are_shown_escaped(name: str, text: str) -> None:
+def test_unprintable_names_are_escaped(name: str, text: str) -> None:
     assert escape_name(name) == text
     assert is_printable_name(name) == (name == text)
 
 
 @given(st.binary(max_size=12), st.binary(max_size=12))
-def test_no_two_names_are_shown_alike(one: bytes, other: bytes) -> None:
-    assert (escape_name(os.fsdecode(one)) == escape_name(os.fsdecode(other))) == (one == other)
+def test_different_names_are_escaped_differently(first: bytes, second: bytes) -> None:
+    assert (escape_name(os.fsdecode(first)) == escape_name(os.fsdecode(second))) == (first == second)
 
 
-def test_identities_sort_as_people_count() -> None:
+def test_node_ids_sort_naturally() -> None:
     names = ["10", "2", "x", "07", "7", "1a", "", "x10", "x9"]
     assert sorted(names, key=natural_sort_key) == ["", "1a", "2", "07", "7", "10", "x", "x9", "x10"]
 
 
-def test_thousands_of_digits_are_a_name_too() -> None:
+def test_very_long_numbers_can_be_sorted() -> None:
     names = ["1" + "0" * 5000, "9" * 5000, "9" * 4999, "10"]
     assert sorted(names, key=natural_sort_key) == names[::-1]
 
 
 @given(st.lists(st.text()))
-def test_any_identities_can_be_sorted(names: list[str]) -> None:
-    backwards = names[::-1]
-    assert sorted(names, key=natural_sort_key) == sorted(backwards, key=natural_sort_key)
+def test_sort_order_does_not_depend_on_input_order(names: list[str]) -> None:
+    reversed_names = names[::-1]
+    assert sorted(names, key=natural_sort_key) == sorted(reversed_names, key=natural_sort_key)

@@ -1,4 +1,4 @@
-"""NodeReading a node by its own shell: the very commands, on trees made for it (U8, U14)."""
+"""Reading a node by running the real commands in a local shell (U8, U14)."""
 
 import hashlib
 import os
@@ -11,70 +11,70 @@ import tempfile
 from pathlib import Path
 
 import pytest
+from configdb_sync.nodes.remote.reader import RemoteNodeReader
 
 from configdb_sync.errors import NodeError
 from configdb_sync.nodes.directory import DirectoryNodes
 from configdb_sync.nodes.node_files import NodeSnapshot, ReadLimits
 from configdb_sync.nodes.remote.command_output import CommandOutput, decompress_output, parse_listing
 from configdb_sync.nodes.remote.commands import CommandBuilder, FileChunk
-from configdb_sync.nodes.remote.reading import RemoteNodeReader
 from tests.nodes import shell
 from tests.nodes.trees import ASTUTE, create_node
 from tests.support import fixtures
 
 
 def read(node: Path, limits: ReadLimits | None = None, *, commands: int = 1) -> NodeSnapshot:
-    found, count = shell.read(node, limits)
-    assert isinstance(found, NodeSnapshot), found
+    snapshot, count = shell.read(node, limits)
+    assert isinstance(snapshot, NodeSnapshot), snapshot
     assert count == commands
-    return found
+    return snapshot
 
 
-def whats(found: NodeSnapshot) -> dict[str, str]:
-    for path, fault in found.errors.items():
-        assert (fault.node, fault.file) == ("46", path)
-    return {path: fault.message for path, fault in found.errors.items()}
+def get_error_messages(snapshot: NodeSnapshot) -> dict[str, str]:
+    for path, error in snapshot.errors.items():
+        assert (error.node, error.file) == ("46", path)
+    return {path: error.message for path, error in snapshot.errors.items()}
 
 
-def test_all_files_come_in_one_answer_with_what_must_stay(tmp_path: Path) -> None:
+def test_one_command_reads_all_files_and_their_attributes(tmp_path: Path) -> None:
     node = create_node(tmp_path)
-    deep = node / "etc/hiera/override/configuration"
-    deep.mkdir(parents=True)
-    (deep / "cluster.yaml").write_bytes(b"a: \xff\0\n")
-    (deep / "cluster.yaml").chmod(0o640)
-    (deep / "empty.yaml").write_bytes(b"")
+    nested_dir = node / "etc/hiera/override/configuration"
+    nested_dir.mkdir(parents=True)
+    (nested_dir / "cluster.yaml").write_bytes(b"a: \xff\0\n")
+    (nested_dir / "cluster.yaml").chmod(0o640)
+    (nested_dir / "empty.yaml").write_bytes(b"")
     (node / "etc/hiera/README").write_text("no settings")
     (node / "etc/hiera/.hidden.yaml").write_text("x: 1\n")
     if os.geteuid() == 0:
-        os.chown(deep / "cluster.yaml", 7, 8)
-    found = read(node)
-    assert list(found.files) == [
+        os.chown(nested_dir / "cluster.yaml", 7, 8)
+    snapshot = read(node)
+    assert list(snapshot.files) == [
         ".hidden.yaml",
         "astute.yaml",
         "override/configuration/cluster.yaml",
         "override/configuration/empty.yaml",
     ]
-    assert found.errors == {}
-    astute = found.files["astute.yaml"]
+    assert snapshot.errors == {}
+    astute = snapshot.files["astute.yaml"]
     assert (astute.content, astute.target) == (ASTUTE, "/etc/fuel/cluster/16/astute.yaml")
-    cluster = found.files["override/configuration/cluster.yaml"]
-    state = (deep / "cluster.yaml").stat()
-    assert (cluster.mode, cluster.owner, cluster.group) == (0o640, state.st_uid, state.st_gid)
+    cluster = snapshot.files["override/configuration/cluster.yaml"]
+    file_stat = (nested_dir / "cluster.yaml").stat()
+    assert (cluster.mode, cluster.owner, cluster.group) == (0o640, file_stat.st_uid, file_stat.st_gid)
     assert (cluster.content, cluster.sha256) == (b"a: \xff\0\n", hashlib.sha256(b"a: \xff\0\n").hexdigest())
     assert cluster.target == "/etc/hiera/override/configuration/cluster.yaml"
 
 
-@pytest.mark.parametrize("number", [7, 13, 16, 37])
-def test_real_trees_read_as_from_a_directory(tmp_path: Path, number: int) -> None:
-    trees = fixtures.copy_environment(number, tmp_path / "trees")
-    directory = DirectoryNodes(trees, env=number)
+@pytest.mark.parametrize("env", [7, 13, 16, 37])
+def test_real_trees_read_the_same_as_from_a_directory(tmp_path: Path, env: int) -> None:
+    trees = fixtures.copy_environment(env, tmp_path / "trees")
+    directory = DirectoryNodes(trees, env=env)
     for expected in directory.read(directory.list_ids()):
         assert isinstance(expected, NodeSnapshot)
-        found = read(trees / f"node-{expected.node_id}")
-        assert (found.files, found.errors) == (expected.files, expected.errors)
+        snapshot = read(trees / f"node-{expected.node_id}")
+        assert (snapshot.files, snapshot.errors) == (expected.files, expected.errors)
 
 
-def test_each_file_that_cant_be_read_is_a_fault_and_the_others_go_on(tmp_path: Path) -> None:
+def test_unreadable_files_are_reported_and_the_others_are_read(tmp_path: Path) -> None:
     node = create_node(tmp_path)
     hiera = node / "etc/hiera"
     (hiera / "large.yaml").write_bytes(b"#" * 101)
@@ -89,14 +89,14 @@ def test_each_file_that_cant_be_read_is_a_fault_and_the_others_go_on(tmp_path: P
     os.mkfifo(hiera / "fifo.yaml")
     (hiera / "to-fifo.yaml").symlink_to("fifo.yaml")
     with socket.socket(socket.AF_UNIX) as listener:
-        here = os.open(hiera, os.O_RDONLY)
+        dir_fd = os.open(hiera, os.O_RDONLY)
         try:
-            listener.bind(f"/proc/self/fd/{here}/socket.yaml")
+            listener.bind(f"/proc/self/fd/{dir_fd}/socket.yaml")
         finally:
-            os.close(here)
-    found = read(node, ReadLimits(file_bytes=100))
-    assert sorted(found.files) == ["astute.yaml", "full.yaml"]
-    assert whats(found) == {
+            os.close(dir_fd)
+    snapshot = read(node, ReadLimits(file_bytes=100))
+    assert sorted(snapshot.files) == ["astute.yaml", "full.yaml"]
+    assert get_error_messages(snapshot) == {
         "dangling.yaml": "is a symlink to /etc/hiera/nothing.yaml, which does not exist",
         "deeper.yaml": "is a broken symlink",
         "fifo.yaml": "is not a regular file",
@@ -109,7 +109,7 @@ def test_each_file_that_cant_be_read_is_a_fault_and_the_others_go_on(tmp_path: P
     }
 
 
-NAMES = [
+UNPRINTABLE_NAMES = [
     b"line\nbreak.yaml",
     b"tab\t.yaml",
     b"end\n.yaml",
@@ -119,7 +119,7 @@ NAMES = [
     b"carriage\r.yaml",
     b"s\x01.yaml",
 ]
-PLAIN = [
+PRINTABLE_NAMES = [
     "quote'.yaml",
     'double".yaml',
     "$(touch x).yaml",
@@ -142,20 +142,20 @@ PLAIN = [
 ]
 
 
-def test_hostile_names_confuse_nobody(tmp_path: Path) -> None:
+def test_special_characters_in_names_are_handled(tmp_path: Path) -> None:
     node = create_node(tmp_path)
     hiera = os.fsencode(node / "etc/hiera")
-    for number, name in enumerate((*NAMES, *(name.encode() for name in PLAIN))):
+    for number, name in enumerate((*UNPRINTABLE_NAMES, *(name.encode() for name in PRINTABLE_NAMES))):
         Path(os.fsdecode(hiera + b"/" + name)).write_bytes(b"number: %d\n" % number)
-    for odd in (b"new\nline", b"bad\xfe"):
-        directory = Path(os.fsdecode(hiera + b"/" + odd))
+    for directory_name in (b"new\nline", b"bad\xfe"):
+        directory = Path(os.fsdecode(hiera + b"/" + directory_name))
         directory.mkdir()
         (directory / "inner.yaml").write_text("x: 1\n")
-    found = read(node)
-    for number, plain in enumerate(PLAIN, start=len(NAMES)):
-        assert found.files[plain].content == b"number: %d\n" % number
-    assert len(found.files) == len(PLAIN) + 1
-    assert whats(found) == dict.fromkeys(
+    snapshot = read(node)
+    for number, printable_name in enumerate(PRINTABLE_NAMES, start=len(UNPRINTABLE_NAMES)):
+        assert snapshot.files[printable_name].content == b"number: %d\n" % number
+    assert len(snapshot.files) == len(PRINTABLE_NAMES) + 1
+    assert get_error_messages(snapshot) == dict.fromkeys(
         [
             "back\\\\nslash.yaml",
             "back\\\\slash.yaml",
@@ -172,7 +172,7 @@ def test_hostile_names_confuse_nobody(tmp_path: Path) -> None:
     )
 
 
-def test_links_to_directories_are_followed_by_a_further_command(tmp_path: Path) -> None:
+def test_directory_symlinks_are_followed_by_another_command(tmp_path: Path) -> None:
     node = create_node(tmp_path)
     hiera = node / "etc/hiera"
     (node / "etc/elsewhere/deep").mkdir(parents=True)
@@ -184,13 +184,13 @@ def test_links_to_directories_are_followed_by_a_further_command(tmp_path: Path) 
     (hiera / "round").symlink_to(".")
     (node / "etc/elsewhere/deep/back").symlink_to("../../hiera")
     (hiera / "to-file").symlink_to("astute.yaml")
-    found = read(node, commands=2)
-    assert {path: file.target for path, file in found.files.items()} == {
+    snapshot = read(node, commands=2)
+    assert {path: file.target for path, file in snapshot.files.items()} == {
         "astute.yaml": "/etc/fuel/cluster/16/astute.yaml",
         "plugins/a.yaml": "/etc/elsewhere/a.yaml",
         "plugins/deep/c.yaml": "/etc/elsewhere/deep/c.yaml",
     }
-    assert whats(found) == {
+    assert get_error_messages(snapshot) == {
         "nowhere/": "can't be read: No such file or directory",
         "plugins/deep/b.yaml": "resolves to the same file as plugins/a.yaml, /etc/elsewhere/a.yaml",
         "plugins/deep/back/": "is a symlink to one of its parent directories",
@@ -198,7 +198,7 @@ def test_links_to_directories_are_followed_by_a_further_command(tmp_path: Path) 
     }
 
 
-def test_a_hiera_directory_that_is_a_link_is_followed(tmp_path: Path) -> None:
+def test_symlinked_hiera_directory_is_followed(tmp_path: Path) -> None:
     node = create_node(tmp_path)
     (node / "etc/hiera").rename(node / "etc/real")
     (node / "etc/hiera").symlink_to("real")
@@ -206,190 +206,196 @@ def test_a_hiera_directory_that_is_a_link_is_followed(tmp_path: Path) -> None:
     assert read(node).files["a.yaml"].target == "/etc/real/a.yaml"
 
 
-def test_a_directory_too_deep_is_a_fault(tmp_path: Path) -> None:
+def test_too_deep_directory_is_reported(tmp_path: Path) -> None:
     node = create_node(tmp_path)
-    deep = node / "etc/hiera" / "/".join("abcdefghijklmnop")
-    (deep / "q").mkdir(parents=True)
-    (deep / "x.yaml").write_text("x: 1\n")
-    (deep / "q/y.yaml").write_text("y: 1\n")
-    found = read(node)
-    assert "a/b/c/d/e/f/g/h/i/j/k/l/m/n/o/p/x.yaml" in found.files
-    assert whats(found) == {"a/b/c/d/e/f/g/h/i/j/k/l/m/n/o/p/q/": "is nested more than 16 directories deep"}
+    nested_dir = node / "etc/hiera" / "/".join("abcdefghijklmnop")
+    (nested_dir / "q").mkdir(parents=True)
+    (nested_dir / "x.yaml").write_text("x: 1\n")
+    (nested_dir / "q/y.yaml").write_text("y: 1\n")
+    snapshot = read(node)
+    assert "a/b/c/d/e/f/g/h/i/j/k/l/m/n/o/p/x.yaml" in snapshot.files
+    assert get_error_messages(snapshot) == {
+        "a/b/c/d/e/f/g/h/i/j/k/l/m/n/o/p/q/": "is nested more than 16 directories deep"
+    }
 
 
-def test_a_node_without_the_directory_is_an_error(tmp_path: Path) -> None:
-    found, count = shell.read(tmp_path)
-    assert isinstance(found, NodeError)
-    assert (found.message, found.node, count) == ("/etc/hiera does not exist", "46", 1)
+def test_missing_hiera_directory_is_a_node_error(tmp_path: Path) -> None:
+    error, count = shell.read(tmp_path)
+    assert isinstance(error, NodeError)
+    assert (error.message, error.node, count) == ("/etc/hiera does not exist", "46", 1)
 
 
-def test_files_beyond_one_message_come_in_pieces(tmp_path: Path) -> None:
-    """Every answer is below 2 MB (``shell.read`` looks)."""
+def test_files_larger_than_one_message_are_read_in_chunks(tmp_path: Path) -> None:
+    """``shell.read`` asserts that every reply is smaller than 2 MB."""
     node = create_node(tmp_path)
-    noise = random.Random(1)
+    generator = random.Random(1)
     sizes = {"a": 3_000_001, "b": 1_300_000, "c": 10, "d": 0, "e": 1_299_999}
     for name, size in sizes.items():
-        (node / f"etc/hiera/{name}.yaml").write_bytes(noise.randbytes(size))
+        (node / f"etc/hiera/{name}.yaml").write_bytes(generator.randbytes(size))
     (node / "etc/hiera/z.yaml").write_bytes(b"z: 1\n" * 1_000_000)
-    found = read(node, commands=6)
-    assert found.errors == {}
+    snapshot = read(node, commands=6)
+    assert snapshot.errors == {}
     for name in (*sizes, "z"):
-        assert found.files[f"{name}.yaml"].content == (node / f"etc/hiera/{name}.yaml").read_bytes()
+        assert snapshot.files[f"{name}.yaml"].content == (node / f"etc/hiera/{name}.yaml").read_bytes()
 
 
-def test_what_can_be_compressed_comes_at_once(tmp_path: Path) -> None:
+def test_compressible_files_are_read_in_one_command(tmp_path: Path) -> None:
     node = create_node(tmp_path)
     for name in "abcde":
-        (node / f"etc/hiera/{name}.yaml").write_bytes(b"".join(b"key%d: value\n" % one for one in range(100_000)))
+        (node / f"etc/hiera/{name}.yaml").write_bytes(b"".join(b"key%d: value\n" % index for index in range(100_000)))
     assert len(read(node).files) == 6
 
 
-def test_more_than_a_node_may_have_is_a_fault(tmp_path: Path) -> None:
+def test_node_size_limit_is_enforced(tmp_path: Path) -> None:
     node = create_node(tmp_path)
     for name in "abc":
         (node / f"etc/hiera/{name}.yaml").write_bytes(b"#" * 100)
-    found = read(node, ReadLimits(node_bytes=240))
-    assert len(found.files) == 3
-    assert set(whats(found).values()) == {"was not read, because the node's files exceed 240 bytes in total"}
+    snapshot = read(node, ReadLimits(node_bytes=240))
+    assert len(snapshot.files) == 3
+    assert set(get_error_messages(snapshot).values()) == {
+        "was not read, because the node's files exceed 240 bytes in total"
+    }
 
 
-class Changing:
-    """A reading during which files change: ``change`` is called between two commands."""
+class SteppedRead:
+    """Runs a read one command at a time, so that a test can change files in between."""
 
     def __init__(self, node: Path) -> None:
         self.node = node
-        self.reading = RemoteNodeReader("46", CommandBuilder(root=str(node)))
-        self.command = self.reading.build_first_command()
+        self.reader = RemoteNodeReader("46", CommandBuilder(root=str(node)))
+        self.command = self.reader.build_first_command()
 
     def step(self) -> NodeSnapshot | NodeError | None:
-        outcome = self.reading.feed(shell.run(self.command))
+        outcome = self.reader.feed(shell.run(self.command))
         if isinstance(outcome, str):
             self.command = outcome
             return None
         return outcome
 
 
-def test_a_file_that_changes_between_pieces_is_read_again(tmp_path: Path) -> None:
+def test_file_changed_between_chunks_is_read_again(tmp_path: Path) -> None:
     node = create_node(tmp_path)
     path = node / "etc/hiera/a.yaml"
     path.write_bytes(random.Random(1).randbytes(3_000_000))
-    work = Changing(node)
-    assert work.step() is None
-    assert work.step() is None
+    stepped_read = SteppedRead(node)
+    assert stepped_read.step() is None
+    assert stepped_read.step() is None
     content = random.Random(2).randbytes(2_000_000)
     path.write_bytes(content)
-    while (found := work.step()) is None:
+    while (snapshot := stepped_read.step()) is None:
         pass
-    assert isinstance(found, NodeSnapshot)
-    assert (found.errors, found.files["a.yaml"].content) == ({}, content)
+    assert isinstance(snapshot, NodeSnapshot)
+    assert (snapshot.errors, snapshot.files["a.yaml"].content) == ({}, content)
 
 
-def test_a_file_that_changes_for_ever_is_a_fault(tmp_path: Path) -> None:
+def test_file_that_keeps_changing_is_reported(tmp_path: Path) -> None:
     node = create_node(tmp_path)
     path = node / "etc/hiera/a.yaml"
     path.write_bytes(random.Random(1).randbytes(3_000_000))
-    work = Changing(node)
+    stepped_read = SteppedRead(node)
     for _ in range(10):
-        found = work.step()
-        if found is not None:
+        snapshot = stepped_read.step()
+        if snapshot is not None:
             break
         path.write_bytes(path.read_bytes()[1:])
-    assert isinstance(found, NodeSnapshot)
-    assert (list(found.files), whats(found)) == (["astute.yaml"], {"a.yaml": "kept changing while it was being read"})
+    assert isinstance(snapshot, NodeSnapshot)
+    assert (list(snapshot.files), get_error_messages(snapshot)) == (
+        ["astute.yaml"],
+        {"a.yaml": "kept changing while it was being read"},
+    )
 
 
-def test_a_file_that_goes_or_becomes_something_else_between_pieces_is_a_fault(tmp_path: Path) -> None:
+def test_file_removed_or_replaced_between_chunks_is_reported(tmp_path: Path) -> None:
     node = create_node(tmp_path)
     names = ("a", "b", "c", "d")
     for name in names:
         (node / f"etc/hiera/{name}.yaml").write_bytes(random.Random(name).randbytes(2_000_000))
-    work = Changing(node)
-    # The answer that was cut, then the list.
-    assert work.step() is None
-    assert work.step() is None
+    stepped_read = SteppedRead(node)
+    # The first command returns truncated output, and the second one only the listing.
+    assert stepped_read.step() is None
+    assert stepped_read.step() is None
     for name in names[1:]:
         (node / f"etc/hiera/{name}.yaml").unlink()
     os.mkfifo(node / "etc/hiera/c.yaml")
     (node / "etc/hiera/d.yaml").write_bytes(b"#" * 50_000_000)
-    while (found := work.step()) is None:
+    while (snapshot := stepped_read.step()) is None:
         pass
-    assert isinstance(found, NodeSnapshot)
-    assert sorted(found.files) == ["a.yaml", "astute.yaml"]
-    assert whats(found) == {
+    assert isinstance(snapshot, NodeSnapshot)
+    assert sorted(snapshot.files) == ["a.yaml", "astute.yaml"]
+    assert get_error_messages(snapshot) == {
         "b.yaml": "no longer exists",
         "c.yaml": "is not a regular file",
         "d.yaml": "is larger than 33554432 bytes",
     }
 
 
-def test_files_that_change_while_they_are_read_are_read_once_more(tmp_path: Path) -> None:
-    """Between digest and content: what comes behind has moved."""
+def test_files_changed_during_the_read_are_read_again(tmp_path: Path) -> None:
+    """The files grow between hashing and printing, which shifts everything after them in the stream."""
     node = create_node(tmp_path)
     for name in "abc":
         (node / f"etc/hiera/{name}.yaml").write_bytes(b"%c: 1\n" % ord(name))
     path = shell.wrap_program(
         tmp_path, "cat", f"for name in a b c; do echo more: 2 >>'{node}/etc/hiera/'$name.yaml; done"
     )
-    reading = RemoteNodeReader("46", CommandBuilder(root=str(node)))
-    found = reading.feed(shell.run(reading.build_first_command(), path))
-    assert isinstance(found, str)
-    while isinstance(found, str):
-        found = reading.feed(shell.run(found))
-    assert isinstance(found, NodeSnapshot)
-    assert found.errors == {}
-    contents = [found.files[f"{name}.yaml"].content for name in "abc"]
+    reader = RemoteNodeReader("46", CommandBuilder(root=str(node)))
+    outcome = reader.feed(shell.run(reader.build_first_command(), path))
+    assert isinstance(outcome, str)
+    while isinstance(outcome, str):
+        outcome = reader.feed(shell.run(outcome))
+    assert isinstance(outcome, NodeSnapshot)
+    assert outcome.errors == {}
+    contents = [outcome.files[f"{name}.yaml"].content for name in "abc"]
     assert contents == [b"a: 1\nmore: 2\n", b"b: 1\nmore: 2\n", b"c: 1\nmore: 2\n"]
-    assert found.files["astute.yaml"].content == ASTUTE
+    assert outcome.files["astute.yaml"].content == ASTUTE
 
 
-def test_a_command_ends_by_itself(tmp_path: Path) -> None:
-    """With all that it started."""
+def test_command_times_out_with_its_children(tmp_path: Path) -> None:
     node = create_node(tmp_path)
-    mark = tmp_path / "late"
-    path = shell.wrap_program(tmp_path, "cat", f"sleep 3; touch '{mark}'")
-    reading = RemoteNodeReader("46", CommandBuilder(timeout=1, root=str(node)))
-    found = reading.feed(shell.run(reading.build_first_command(), path))
-    assert isinstance(found, NodeError)
-    assert "timed out" in str(found)
-    assert not mark.exists()
+    marker = tmp_path / "late"
+    path = shell.wrap_program(tmp_path, "cat", f"sleep 3; touch '{marker}'")
+    reader = RemoteNodeReader("46", CommandBuilder(timeout=1, root=str(node)))
+    error = reader.feed(shell.run(reader.build_first_command(), path))
+    assert isinstance(error, NodeError)
+    assert "timed out" in str(error)
+    assert not marker.exists()
 
 
-def test_what_is_missing_on_a_node_is_said(tmp_path: Path) -> None:
+def test_missing_program_on_the_node_is_reported(tmp_path: Path) -> None:
     node = create_node(tmp_path)
-    few = tmp_path / "few"
-    few.mkdir()
+    bin_dir = tmp_path / "few"
+    bin_dir.mkdir()
     for name in ("timeout", "sh", "find", "xargs", "head", "base64"):
-        (few / name).symlink_to(f"/usr/bin/{name}")
-    reading = RemoteNodeReader("46", CommandBuilder(root=str(node)))
-    found = reading.feed(shell.run(reading.build_first_command(), str(few)))
-    assert isinstance(found, NodeError)
-    assert "cannot read the settings files" in str(found)
+        (bin_dir / name).symlink_to(f"/usr/bin/{name}")
+    reader = RemoteNodeReader("46", CommandBuilder(root=str(node)))
+    error = reader.feed(shell.run(reader.build_first_command(), str(bin_dir)))
+    assert isinstance(error, NodeError)
+    assert "cannot read the settings files" in str(error)
 
 
-def test_a_directory_that_cant_be_listed_and_a_file_that_cant_be_read() -> None:
+def test_permission_errors_are_reported() -> None:
     prefix = () if os.geteuid() else ("setpriv", "--reuid=65534", "--regid=65534", "--clear-groups")
-    top = Path(tempfile.mkdtemp(prefix="configdb-sync-"))
+    root = Path(tempfile.mkdtemp(prefix="configdb-sync-"))
     try:
-        top.chmod(0o755)
-        node = create_node(top)
+        root.chmod(0o755)
+        node = create_node(root)
         (node / "etc/hiera/closed").mkdir(mode=0)
         (node / "etc/hiera/secret.yaml").write_text("x: 1\n")
         (node / "etc/hiera/secret.yaml").chmod(0)
-        found, commands = shell.read(node, prefix=prefix)
-        assert isinstance(found, NodeSnapshot)
-        assert commands == 2
-        assert whats(found) == {
+        snapshot, command_count = shell.read(node, prefix=prefix)
+        assert isinstance(snapshot, NodeSnapshot)
+        assert command_count == 2
+        assert get_error_messages(snapshot) == {
             "closed/": "can't be listed",
             "secret.yaml": "can't be read: Permission denied",
         }
-        assert list(found.files) == ["astute.yaml"]
+        assert list(snapshot.files) == ["astute.yaml"]
     finally:
         (node / "etc/hiera/closed").chmod(0o700)
-        shutil.rmtree(top)
+        shutil.rmtree(root)
 
 
-def test_no_command_is_too_long_for_a_node_whatever_it_holds(tmp_path: Path) -> None:
-    """Hundreds of links to directories with long names full of quotes, each to be named in a further command."""
+def test_follow_up_commands_stay_below_the_argument_limit(tmp_path: Path) -> None:
+    """Hundreds of directory symlinks have long names full of quotes, and each must appear in a later command."""
     node = create_node(tmp_path)
     (node / "srv/settings").mkdir(parents=True)
     for number in range(400):
@@ -397,44 +403,44 @@ def test_no_command_is_too_long_for_a_node_whatever_it_holds(tmp_path: Path) -> 
         (node / f"srv/settings/{name}").mkdir()
         (node / f"srv/settings/{name}/a.yaml").write_text(f"a: {number}\n")
         (node / f"etc/hiera/{name}").symlink_to(node / f"srv/settings/{name}")
-    reading = RemoteNodeReader("46", CommandBuilder(root=str(node)))
-    found: object = reading.build_first_command()
-    longest = count = 0
-    while isinstance(found, str):
-        count, longest = count + 1, max(longest, len(found.encode()))
-        found = reading.feed(shell.run(found))
-    assert isinstance(found, NodeSnapshot)
-    assert found.errors == {}
-    assert len(found.files) == 401
+    reader = RemoteNodeReader("46", CommandBuilder(root=str(node)))
+    outcome: object = reader.build_first_command()
+    max_length = count = 0
+    while isinstance(outcome, str):
+        count, max_length = count + 1, max(max_length, len(outcome.encode()))
+        outcome = reader.feed(shell.run(outcome))
+    assert isinstance(outcome, NodeSnapshot)
+    assert outcome.errors == {}
+    assert len(outcome.files) == 401
     assert count > 2
-    assert longest < shell.KERNEL_MAX_ARGUMENT_BYTES
+    assert max_length < shell.KERNEL_MAX_ARGUMENT_BYTES
 
 
-def test_nobody_else_on_the_node_sees_what_is_printed(tmp_path: Path) -> None:
-    """systemu, by which the agent runs commands, makes the file for our output with everybody's rights."""
+def test_output_is_hidden_from_other_users_on_the_node(tmp_path: Path) -> None:
+    """The agent runs commands through systemu, which captures their output in a world-readable file."""
     node = create_node(tmp_path)
     directory = tmp_path / "systemu_node_1_2_0_3_1"
     directory.mkdir(mode=0o755)
     output = directory / "stdout"
     output.touch(0o644)
-    with output.open("rb") as opened_before:
+    with output.open("rb") as eavesdropper:
         with output.open("wb") as stdout:
             command = CommandBuilder(root=str(node)).read([f"{node}/etc/hiera".encode()])
             subprocess.run(["/bin/sh", "-c", command], stdout=stdout, check=True)
-        assert opened_before.read() == b""
+        assert eavesdropper.read() == b""
     assert stat.S_IMODE(directory.stat().st_mode) == 0o700
     assert stat.S_IMODE(output.stat().st_mode) == 0o600
     assert [path.name for path in directory.iterdir()] == ["stdout"]
-    found = parse_listing(decompress_output(output.read_bytes(), 1 << 20).content)
-    assert ASTUTE in found.contents.values()
+    listing = parse_listing(decompress_output(output.read_bytes(), 1 << 20).content)
+    assert ASTUTE in listing.contents.values()
 
 
-def test_commands_hold_paths_alone_and_fit_in_one_argument(tmp_path: Path) -> None:
+def test_chunk_command_fits_in_one_argument(tmp_path: Path) -> None:
     commands = CommandBuilder()
-    pieces = [FileChunk(f"/etc/hiera/{'x' * 200}{number}.yaml", 0, 10) for number in range(5)]
-    text = commands.read_chunks(pieces)
-    assert len(text.encode()) < shell.KERNEL_MAX_ARGUMENT_BYTES
-    assert "#" not in text.split("sh -c", 1)[0]
+    chunks = [FileChunk(f"/etc/hiera/{'x' * 200}{number}.yaml", 0, 10) for number in range(5)]
+    command = commands.read_chunks(chunks)
+    assert len(command.encode()) < shell.KERNEL_MAX_ARGUMENT_BYTES
+    assert "#" not in command.split("sh -c", 1)[0]
 
 
 @pytest.mark.parametrize(
@@ -449,10 +455,10 @@ def test_commands_hold_paths_alone_and_fit_in_one_argument(tmp_path: Path) -> No
         (CommandOutput(b"AAAA", b"", 0), "is not valid gzip"),
     ],
 )
-def test_an_answer_that_isnt_ours_is_an_error_of_that_node(output: CommandOutput, text: str) -> None:
-    reading = RemoteNodeReader("46", CommandBuilder())
-    reading.build_first_command()
-    found = reading.feed(output)
-    assert isinstance(found, NodeError)
-    assert text in str(found)
-    assert found.node == "46"
+def test_unexpected_output_is_a_node_error(output: CommandOutput, text: str) -> None:
+    reader = RemoteNodeReader("46", CommandBuilder())
+    reader.build_first_command()
+    error = reader.feed(output)
+    assert isinstance(error, NodeError)
+    assert text in str(error)
+    assert error.node == "46"

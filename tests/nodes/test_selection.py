@@ -1,4 +1,4 @@
-"""Nodes seen with what Nailgun knows of them (U4): pure, over a place that counts what it is asked."""
+"""Narrowing a node source to the nodes that Nailgun lists (U4)."""
 
 from __future__ import annotations
 
@@ -20,52 +20,59 @@ ROSTER = Roster(
 
 
 @dataclass
-class Place:
-    """Nodes 1, 2 and 30 (of another environment)."""
+class FakeNodes:
+    """Has the nodes 1, 2 and 30. Node 30 belongs to another environment."""
 
     location: str = "somewhere"
-    asked: int = 0
-    reads: list[str] = field(default_factory=list)
+    list_calls: int = 0
+    read_ids: list[str] = field(default_factory=list)
 
     def list_ids(self) -> Sequence[str]:
-        self.asked += 1
+        self.list_calls += 1
         return ["1", "2", "30"]
 
-    def read(self, identities: Sequence[str]) -> Iterator[NodeSnapshot | NodeError]:
-        self.reads += identities
-        yield from (NodeSnapshot(identity, {}, {}) for identity in identities)
+    def read(self, node_ids: Sequence[str]) -> Iterator[NodeSnapshot | NodeError]:
+        self.read_ids += node_ids
+        yield from (NodeSnapshot(node_id, {}, {}) for node_id in node_ids)
 
-    def write(self, identity: str, path: str, content: bytes, expected: NodeFile | None) -> NodeFile:
-        raise NodeFileError(f"{identity} {path}")
+    def write(self, node_id: str, path: str, content: bytes, expected: NodeFile | None) -> NodeFile:
+        raise NodeFileError(f"{node_id} {path}")
 
-    def remove(self, identity: str, expected: NodeFile) -> None:
-        raise NodeFileError(f"{identity} {expected.path}")
-
-
-def test_a_directory_with_nodes_that_nailgun_does_not_know() -> None:
-    place = Place()
-    known = SelectedNodes(place, ROSTER)
-    assert known.location == "somewhere"
-    assert known.list_ids() == ["1", "2", "10", "30"]
-    found = list(known.read(known.list_ids()))
-    assert [type(one).__name__ for one in found] == ["SkippedNode", "SkippedNode", "NodeRead", "NodeRead"]
-    left_out = {one.node_id: one.reason for one in found if isinstance(one, SkippedNode)}
-    assert "offline" in left_out["2"]
-    assert "not found at somewhere" in left_out["10"]
-    assert place.reads == ["1", "30"]
-    assert place.asked == 1  # asking may take as long as the bus's patience
+    def remove(self, node_id: str, expected: NodeFile) -> None:
+        raise NodeFileError(f"{node_id} {expected.path}")
 
 
-def test_a_bus_with_another_environments_nodes() -> None:
-    place = Place()
-    known = SelectedNodes(place, ROSTER, ROSTER.by_id)
-    assert known.list_ids() == ["1", "2", "10"]
-    list(known.read(known.list_ids()))
-    assert place.reads == ["1"]
+def test_without_member_ids_unlisted_nodes_are_read_too() -> None:
+    source = FakeNodes()
+    selection = SelectedNodes(source, ROSTER)
+    assert selection.location == "somewhere"
+    assert selection.list_ids() == ["1", "2", "10", "30"]
+    outcomes = list(selection.read(selection.list_ids()))
+    assert [type(outcome).__name__ for outcome in outcomes] == [
+        "SkippedNode",
+        "SkippedNode",
+        "NodeSnapshot",
+        "NodeSnapshot",
+    ]
+    skip_reasons = {outcome.node_id: outcome.reason for outcome in outcomes if isinstance(outcome, SkippedNode)}
+    assert "offline" in skip_reasons["2"]
+    assert "not found at somewhere" in skip_reasons["10"]
+    assert source.read_ids == ["1", "30"]
+    assert source.list_calls == 1  # listing can take as long as the discovery timeout
 
 
-def test_nobody_to_read_asks_nobody() -> None:
-    place = Place()
-    known = SelectedNodes(place, Roster("x", 5, ROSTER.nodes[1:2]), {"2"})
-    assert [one.node_id for one in known.read(known.list_ids()) if isinstance(one, NodeSnapshot)] == ["2"]
-    assert place.reads == []
+def test_nodes_of_other_environments_are_ignored() -> None:
+    source = FakeNodes()
+    selection = SelectedNodes(source, ROSTER, ROSTER.by_id)
+    assert selection.list_ids() == ["1", "2", "10"]
+    list(selection.read(selection.list_ids()))
+    assert source.read_ids == ["1"]
+
+
+def test_source_is_not_read_if_all_nodes_are_skipped() -> None:
+    source = FakeNodes()
+    selection = SelectedNodes(source, Roster("x", 5, ROSTER.nodes[1:2]), {"2"})
+    assert [
+        outcome.node_id for outcome in selection.read(selection.list_ids()) if isinstance(outcome, NodeSnapshot)
+    ] == ["2"]
+    assert source.read_ids == []

@@ -1,4 +1,4 @@
-"""Nodes tried by ``doctor``: what each way of not working looks like (U8)."""
+"""The node health check that ``doctor`` runs, and how it reports each kind of failure (U8)."""
 
 from __future__ import annotations
 
@@ -12,23 +12,23 @@ import pytest
 from configdb_sync.mcollective.outcomes import ErrorReply, NoReply, Outcome, Reply, ReplyCounts
 from configdb_sync.nodes.mcollective import NodeCheck, check_over_bus
 
-SOUND = b"configdb-sync 1\0t /etc/hiera\0/etc/hiera\0end"
-THERE = ErrorReply("1", 1, "File / already exists and may not be overwritten")
+EMPTY_LISTING = b"configdb-sync 1\0t /etc/hiera\0/etc/hiera\0end"
+FILE_EXISTS_REPLY = ErrorReply("1", 1, "File / already exists and may not be overwritten")
 
 
-class Agents:
-    """Answers for node 1 with one outcome each."""
+class FakeRpc:
+    """A fake bus on which node 1 returns a fixed outcome for each agent."""
 
-    def __init__(self, shell: Outcome, upload: Outcome) -> None:
-        self.outcomes = {"execute_shell_command": shell, "uploadfile": upload}
-        self.asked: list[tuple[str, Mapping[str, Any]]] = []
+    def __init__(self, shell_outcome: Outcome, upload_outcome: Outcome) -> None:
+        self.outcomes = {"execute_shell_command": shell_outcome, "uploadfile": upload_outcome}
+        self.requests: list[tuple[str, Mapping[str, Any]]] = []
         self.counts = ReplyCounts()
 
     def call(
         self, agent: str, action: str, data: Mapping[str, Any], identities: Sequence[str], **_: Any
     ) -> Iterator[Outcome]:
         del action
-        self.asked.append((agent, data))
+        self.requests.append((agent, data))
         return iter([self.outcomes[agent]] if "1" in identities else [])
 
     def call_each(self, *_: Any, **__: Any) -> Iterator[Outcome]:
@@ -38,49 +38,55 @@ class Agents:
         raise NotImplementedError
 
 
-def shell(stream: bytes = SOUND, code: int = 0, stderr: bytes = b"", sent: int = 0) -> Reply:
-    packed = base64.b64encode(gzip.compress(stream))
-    return Reply("1", {"stdout": packed if stream else b"", "stderr": stderr, "exit_code": code}, sent)
+def build_shell_reply(
+    stream: bytes = EMPTY_LISTING, exit_code: int = 0, stderr: bytes = b"", sent_at: int = 0
+) -> Reply:
+    encoded_stream = base64.b64encode(gzip.compress(stream))
+    return Reply("1", {"stdout": encoded_stream if stream else b"", "stderr": stderr, "exit_code": exit_code}, sent_at)
 
 
-def tried(one: Outcome, other: Outcome = THERE) -> NodeCheck:
-    (found,) = check_over_bus(Agents(one, other), ["1"], timeout=5, now=lambda: 1000.0)
-    return found
+def check_node(shell_outcome: Outcome, upload_outcome: Outcome = FILE_EXISTS_REPLY) -> NodeCheck:
+    (check,) = check_over_bus(FakeRpc(shell_outcome, upload_outcome), ["1"], timeout=5, now=lambda: 1000.0)
+    return check
 
 
-def test_a_sound_node() -> None:
-    assert tried(shell()) == NodeCheck("1")
+def test_healthy_node() -> None:
+    assert check_node(build_shell_reply()) == NodeCheck("1")
 
 
-def test_a_clock_that_is_ahead_or_behind() -> None:
-    assert tried(shell(sent=1090)).clock_offset == 90
-    assert tried(shell(sent=10)).clock_offset == -990
+def test_clock_offset() -> None:
+    assert check_node(build_shell_reply(sent_at=1090)).clock_offset == 90
+    assert check_node(build_shell_reply(sent_at=10)).clock_offset == -990
 
 
 @pytest.mark.parametrize(
-    ("one", "other", "said"),
+    ("shell_outcome", "upload_outcome", "message"),
     [
-        (NoReply("1", "no reply"), THERE, "did not respond: no reply"),
-        (ErrorReply("1", 5, "no method"), THERE, "the agent failed: no method"),
-        (shell(b"", 42), THERE, "could not be started"),
-        (shell(b"", 1, b"sh: gzip: not found"), THERE, "gzip: not found"),
-        (shell(b"configdb-sync 1\0t /etc/hiera\0\0end"), THERE, "/etc/hiera does not exist"),
-        (shell(b"configdb-sync 1\0t /etc/hiera\0/etc/hiera\0u /etc/hiera/x\0end"), THERE, "1 directories below"),
-        (shell(b"nonsense\0"), THERE, "expected header"),
-        (shell(), NoReply("1", "no reply"), "uploadfile agent is not working: the node did not respond"),
-        (shell(), ErrorReply("1", 4, "no such input"), "uploadfile agent is not working: the agent failed"),
-        (shell(), Reply("1", {"msg": b"File was uploaded!"}), "should have rejected"),
+        (NoReply("1", "no reply"), FILE_EXISTS_REPLY, "did not respond: no reply"),
+        (ErrorReply("1", 5, "no method"), FILE_EXISTS_REPLY, "the agent failed: no method"),
+        (build_shell_reply(b"", 42), FILE_EXISTS_REPLY, "could not be started"),
+        (build_shell_reply(b"", 1, b"sh: gzip: not found"), FILE_EXISTS_REPLY, "gzip: not found"),
+        (build_shell_reply(b"configdb-sync 1\0t /etc/hiera\0\0end"), FILE_EXISTS_REPLY, "/etc/hiera does not exist"),
+        (
+            build_shell_reply(b"configdb-sync 1\0t /etc/hiera\0/etc/hiera\0u /etc/hiera/x\0end"),
+            FILE_EXISTS_REPLY,
+            "1 directories below",
+        ),
+        (build_shell_reply(b"nonsense\0"), FILE_EXISTS_REPLY, "expected header"),
+        (build_shell_reply(), NoReply("1", "no reply"), "uploadfile agent is not working: the node did not respond"),
+        (build_shell_reply(), ErrorReply("1", 4, "no such input"), "uploadfile agent is not working: the agent failed"),
+        (build_shell_reply(), Reply("1", {"msg": b"File was uploaded!"}), "should have rejected"),
     ],
 )
-def test_what_is_wrong_is_said(one: Outcome, other: Outcome, said: str) -> None:
-    error = tried(one, other).error
+def test_failure_is_reported(shell_outcome: Outcome, upload_outcome: Outcome, message: str) -> None:
+    error = check_node(shell_outcome, upload_outcome).error
     assert error is not None
-    assert said in error.message
+    assert message in error.message
     assert error.node == "1"
 
 
-def test_nothing_is_written_and_nobody_is_asked_in_vain() -> None:
-    agents = Agents(shell(), THERE)
-    list(check_over_bus(agents, ["1"], timeout=5, now=lambda: 0.0))
-    assert agents.asked[1][1]["path"] == "/"
-    assert agents.asked[1][1]["overwrite"] is False
+def test_upload_probe_cannot_overwrite_anything() -> None:
+    rpc = FakeRpc(build_shell_reply(), FILE_EXISTS_REPLY)
+    list(check_over_bus(rpc, ["1"], timeout=5, now=lambda: 0.0))
+    assert rpc.requests[1][1]["path"] == "/"
+    assert rpc.requests[1][1]["overwrite"] is False

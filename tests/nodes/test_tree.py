@@ -1,4 +1,4 @@
-"""Paths walked inside a tree ("Directory trees": nothing outside it is read or written)."""
+"""Resolving paths inside a node tree without escaping from it."""
 
 import os
 from collections.abc import Callable
@@ -13,15 +13,15 @@ from configdb_sync.nodes.tree import ResolvedPath
 from tests.nodes.trees import count_open_descriptors, create_node, open_tree
 
 
-def test_links_lead_to_the_target_as_the_node_has_it(tmp_path: Path) -> None:
+def test_symlinks_resolve_as_on_the_node(tmp_path: Path) -> None:
     for absolute in (False, True):
         node = create_node(tmp_path / str(absolute), absolute=absolute)
-        with open_tree(node) as tree, tree.resolve("/etc/hiera/astute.yaml") as place:
-            assert place.target == "/etc/fuel/cluster/16/astute.yaml"
-            assert (place.name, place.is_file, place.is_symlink) == ("astute.yaml", True, True)
+        with open_tree(node) as tree, tree.resolve("/etc/hiera/astute.yaml") as resolved:
+            assert resolved.target == "/etc/fuel/cluster/16/astute.yaml"
+            assert (resolved.name, resolved.is_file, resolved.is_symlink) == ("astute.yaml", True, True)
 
 
-def test_links_as_text_lead_there_too(tmp_path: Path) -> None:
+def test_flattened_symlinks_are_followed(tmp_path: Path) -> None:
     node = create_node(tmp_path)
     for path, text in (
         ("etc/hiera/astute.yaml", "../astute.yaml"),
@@ -29,14 +29,14 @@ def test_links_as_text_lead_there_too(tmp_path: Path) -> None:
     ):
         (node / path).unlink()
         (node / path).write_text(text)
-    with open_tree(node) as tree, tree.resolve("/etc/hiera/astute.yaml") as place:
-        assert place.target == "/etc/fuel/cluster/16/astute.yaml"
+    with open_tree(node) as tree, tree.resolve("/etc/hiera/astute.yaml") as resolved:
+        assert resolved.target == "/etc/fuel/cluster/16/astute.yaml"
     (node / "etc/hiera/astute.yaml").write_text("/etc/astute.yaml")
     (node / "etc/hiera/second.yaml").symlink_to("astute.yaml")
     with open_tree(node) as tree:
         for name in ("astute", "second"):
-            with tree.resolve(f"/etc/hiera/{name}.yaml") as place:
-                assert place.target == "/etc/fuel/cluster/16/astute.yaml"
+            with tree.resolve(f"/etc/hiera/{name}.yaml") as resolved:
+                assert resolved.target == "/etc/fuel/cluster/16/astute.yaml"
 
 
 @pytest.mark.parametrize(
@@ -54,17 +54,17 @@ def test_links_as_text_lead_there_too(tmp_path: Path) -> None:
         b"x" * 5000,
     ],
 )
-def test_a_file_that_is_no_links_text_stays_itself(tmp_path: Path, content: bytes) -> None:
+def test_ordinary_file_is_not_mistaken_for_a_flattened_symlink(tmp_path: Path, content: bytes) -> None:
     node = create_node(tmp_path)
     (tmp_path / "outside.yaml").write_bytes(b"secret: 1\n")
     (node / "etc/hiera/{}").write_bytes(b"x: 1\n")
     (node / "etc/hiera/a: b").write_bytes(b"x: 1\n")
     (node / "etc/hiera/globals.yaml").write_bytes(content)
-    with open_tree(node) as tree, tree.resolve("/etc/hiera/globals.yaml") as place:
-        assert place.target == "/etc/hiera/globals.yaml"
+    with open_tree(node) as tree, tree.resolve("/etc/hiera/globals.yaml") as resolved:
+        assert resolved.target == "/etc/hiera/globals.yaml"
 
 
-def test_no_link_leads_out(tmp_path: Path) -> None:
+def test_symlinks_cannot_escape_the_tree(tmp_path: Path) -> None:
     node = create_node(tmp_path)
     outside = tmp_path / "outside"
     outside.mkdir()
@@ -77,14 +77,14 @@ def test_no_link_leads_out(tmp_path: Path) -> None:
     with open_tree(node) as tree:
         for path in ("up.yaml", "full.yaml", "directory/x.yaml", "far/x.yaml", "../../../outside/x.yaml"):
             try:
-                with tree.resolve(f"/etc/hiera/{path}") as place:
-                    assert place.file_stat is None
-                    assert place.target.startswith("/")
+                with tree.resolve(f"/etc/hiera/{path}") as resolved:
+                    assert resolved.file_stat is None
+                    assert resolved.target.startswith("/")
             except FileNotFoundError:
                 pass
 
 
-def test_circles_end(tmp_path: Path) -> None:
+def test_symlink_loops_raise_os_error(tmp_path: Path) -> None:
     node = create_node(tmp_path)
     hiera = node / "etc/hiera"
     (hiera / "a.yaml").symlink_to("b.yaml")
@@ -92,15 +92,15 @@ def test_circles_end(tmp_path: Path) -> None:
     (hiera / "text-a.yaml").write_text("text-b.yaml")
     (hiera / "text-b.yaml").write_text("text-a.yaml")
     (hiera / "self.yaml").write_text("self.yaml")
-    before = count_open_descriptors()
+    descriptor_count = count_open_descriptors()
     with open_tree(node) as tree:
         for name in ("a", "text-a", "self"):
             with pytest.raises(OSError, match="symbolic links"), tree.resolve(f"/etc/hiera/{name}.yaml"):
                 pass
-    assert count_open_descriptors() == before
+    assert count_open_descriptors() == descriptor_count
 
 
-def test_a_path_may_end_on_a_directory_or_the_top(tmp_path: Path) -> None:
+def test_path_may_resolve_to_a_directory_or_the_root(tmp_path: Path) -> None:
     node = create_node(tmp_path)
     (node / "etc/hiera/up").symlink_to("..")
     (node / "etc/hiera/top").symlink_to("/")
@@ -115,7 +115,7 @@ def test_a_path_may_end_on_a_directory_or_the_top(tmp_path: Path) -> None:
                 assert content in os.listdir(directory.descriptor)  # noqa: PTH208  a descriptor, no path
 
 
-def test_a_name_in_an_open_directory_leads_where_its_path_leads(tmp_path: Path) -> None:
+def test_open_directory_resolves_names_like_the_tree(tmp_path: Path) -> None:
     node = create_node(tmp_path)
     hiera = node / "etc/hiera"
     (hiera / "deep").mkdir()
@@ -127,12 +127,12 @@ def test_a_name_in_an_open_directory_leads_where_its_path_leads(tmp_path: Path) 
     (hiera / "deep/circle.yaml").symlink_to("circle.yaml")
     (hiera / "deep/directory").symlink_to("..")
     (hiera / "alias").symlink_to("deep")
-    before = count_open_descriptors()
+    descriptor_count = count_open_descriptors()
 
-    def led(at: Callable[[str], AbstractContextManager[ResolvedPath]], name: str) -> object:
+    def describe(resolve: Callable[[str], AbstractContextManager[ResolvedPath]], name: str) -> object:
         try:
-            with at(name) as place:
-                return place.target, place.is_symlink, place.file_stat and place.file_stat.st_ino
+            with resolve(name) as resolved:
+                return resolved.target, resolved.is_symlink, resolved.file_stat and resolved.file_stat.st_ino
         except OSError as error:
             return error.errno
 
@@ -140,17 +140,17 @@ def test_a_name_in_an_open_directory_leads_where_its_path_leads(tmp_path: Path) 
         for path in ("/etc/hiera/deep", "/etc/hiera/alias", "/etc/hiera/deep/directory/deep"):
             with tree.open_directory(path) as directory:
                 for name in (*sorted(os.listdir(directory.descriptor)), "none", "."):  # noqa: PTH208
-                    assert led(directory.resolve, name) == led(tree.resolve, f"{path}/{name}"), name
+                    assert describe(directory.resolve, name) == describe(tree.resolve, f"{path}/{name}"), name
         with pytest.raises(NotADirectoryError), tree.open_directory("/etc/hiera/deep/plain.yaml"):
             pass
         with pytest.raises(FileNotFoundError), tree.open_directory("/etc/hiera/none"):
             pass
-    assert count_open_descriptors() == before
+    assert count_open_descriptors() == descriptor_count
 
 
-def test_descriptors_are_closed_whatever_happens(tmp_path: Path) -> None:
+def test_descriptors_are_closed_on_errors(tmp_path: Path) -> None:
     node = create_node(tmp_path)
-    before = count_open_descriptors()
+    descriptor_count = count_open_descriptors()
     with open_tree(node) as tree:
         for path in ("/etc/hiera/astute.yaml", "/etc/none/x", "/etc/astute.yaml/x", "/etc/hiera"):
             try:
@@ -158,45 +158,35 @@ def test_descriptors_are_closed_whatever_happens(tmp_path: Path) -> None:
                     raise KeyError
             except (KeyError, OSError):
                 pass
-    assert count_open_descriptors() == before
+    assert count_open_descriptors() == descriptor_count
 
 
-STEPS = st.lists(
+PATH_COMPONENTS = st.lists(
     st.sampled_from(["..", ".", "", "etc", "hiera", "astute.yaml", "loop", "out", "abs", "outside"]),
     max_size=8,
 )
 
 
-@settings(max_examples=300)
-@given(STEPS)
-def test_whatever_the_path_it_is_as_in_a_changed_root(steps: list[str]) -> None:
-    node = _odd_node()
-    path = "/" + "/".join(steps)
-    with open_tree(node) as tree:
-        try:
-            with tree.resolve(path) as place:
-                found = place.file_stat
-        except OSError:
-            return
-    if found is not None:
-        inside = {(state.st_dev, state.st_ino) for state in (item.lstat() for item in [node, *node.rglob("*")])}
-        assert (found.st_dev, found.st_ino) in inside
-
-
-_MADE: list[Path] = []
-
-
-def _odd_node() -> Path:
-    assert _MADE
-    return _MADE[0]
-
-
-@pytest.fixture(autouse=True, scope="module")
-def _one_odd_node(tmp_path_factory: pytest.TempPathFactory) -> None:
-    root = tmp_path_factory.mktemp("odd")
+@pytest.fixture(scope="module")
+def node_with_symlinks(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    root = tmp_path_factory.mktemp("symlinks")
     node = create_node(root)
     (root / "outside").mkdir()
     (node / "etc/loop").symlink_to("../etc/hiera")
     (node / "etc/hiera/out").symlink_to("../../../outside")
     (node / "etc/hiera/abs").symlink_to("/etc/loop/../hiera")
-    _MADE[:] = [node]
+    return node
+
+
+@settings(max_examples=300)
+@given(components=PATH_COMPONENTS)
+def test_any_path_stays_inside_the_tree(node_with_symlinks: Path, components: list[str]) -> None:
+    with open_tree(node_with_symlinks) as tree:
+        try:
+            with tree.resolve("/" + "/".join(components)) as resolved:
+                file_stat = resolved.file_stat
+        except OSError:
+            return
+    if file_stat is not None:
+        entries = [node_with_symlinks, *node_with_symlinks.rglob("*")]
+        assert any(os.path.samestat(file_stat, entry.lstat()) for entry in entries)

@@ -1,4 +1,4 @@
-"""NodeReading a node: every settings file or a fault, the others go on (U8, U14)."""
+"""Reading a local node tree. An unreadable file does not affect the others (U8, U14)."""
 
 import hashlib
 import os
@@ -13,26 +13,26 @@ from configdb_sync.nodes.node_files import NodeSnapshot, ReadLimits
 from tests.nodes.trees import ASTUTE, count_open_descriptors, create_node, open_nodes, read_node
 
 
-def test_all_yaml_files_are_read_with_what_must_stay(tmp_path: Path) -> None:
+def test_all_yaml_files_are_read_with_their_attributes(tmp_path: Path) -> None:
     node = create_node(tmp_path)
-    deep = node / "etc/hiera/override/configuration"
-    deep.mkdir(parents=True)
-    (deep / "cluster.yaml").write_bytes(b"a: 1\n")
-    (deep / "cluster.yaml").chmod(0o640)
+    nested_dir = node / "etc/hiera/override/configuration"
+    nested_dir.mkdir(parents=True)
+    (nested_dir / "cluster.yaml").write_bytes(b"a: 1\n")
+    (nested_dir / "cluster.yaml").chmod(0o640)
     (node / "etc/hiera/README").write_text("no settings")
     (node / "etc/hiera/.hidden.yaml").write_text("x: 1\n")
-    found = read_node(open_nodes(tmp_path))
-    assert list(found.files) == [".hidden.yaml", "astute.yaml", "override/configuration/cluster.yaml"]
-    assert found.errors == {}
-    astute = found.files["astute.yaml"]
+    snapshot = read_node(open_nodes(tmp_path))
+    assert list(snapshot.files) == [".hidden.yaml", "astute.yaml", "override/configuration/cluster.yaml"]
+    assert snapshot.errors == {}
+    astute = snapshot.files["astute.yaml"]
     assert (astute.content, astute.target) == (ASTUTE, "/etc/fuel/cluster/16/astute.yaml")
-    cluster = found.files["override/configuration/cluster.yaml"]
+    cluster = snapshot.files["override/configuration/cluster.yaml"]
     assert (cluster.mode, cluster.owner, cluster.group) == (0o640, os.geteuid(), os.getegid())
     assert cluster.sha256 == hashlib.sha256(b"a: 1\n").hexdigest()
     assert cluster.target == "/etc/hiera/override/configuration/cluster.yaml"
 
 
-def test_each_file_that_cant_be_read_is_a_fault_and_the_others_go_on(tmp_path: Path) -> None:
+def test_unreadable_files_are_reported_and_the_others_are_read(tmp_path: Path) -> None:
     node = create_node(tmp_path)
     hiera = node / "etc/hiera"
     (hiera / "large.yaml").write_bytes(b"#" * 101)
@@ -44,18 +44,18 @@ def test_each_file_that_cant_be_read_is_a_fault_and_the_others_go_on(tmp_path: P
     os.mkfifo(hiera / "fifo.yaml")
     (hiera / "to-fifo.yaml").symlink_to("fifo.yaml")
     with socket.socket(socket.AF_UNIX) as listener:
-        here = os.open(hiera, os.O_RDONLY)
+        dir_fd = os.open(hiera, os.O_RDONLY)
         try:
-            listener.bind(f"/proc/self/fd/{here}/socket.yaml")
+            listener.bind(f"/proc/self/fd/{dir_fd}/socket.yaml")
         finally:
-            os.close(here)
+            os.close(dir_fd)
     os.close(os.open(os.fsencode(hiera) + b"/bad\xff.yaml", os.O_WRONLY | os.O_CREAT, 0o600))
     (hiera / "line\nbreak.yaml").write_text("x: 1\n")
-    before = count_open_descriptors()
-    found = read_node(DirectoryNodes(tmp_path, env=16, limits=ReadLimits(file_bytes=100)))
-    assert count_open_descriptors() == before
-    assert sorted(found.files) == ["astute.yaml", "full.yaml"]
-    assert {path: fault.message for path, fault in found.errors.items()} == {
+    descriptor_count = count_open_descriptors()
+    snapshot = read_node(DirectoryNodes(tmp_path, env=16, limits=ReadLimits(file_bytes=100)))
+    assert count_open_descriptors() == descriptor_count
+    assert sorted(snapshot.files) == ["astute.yaml", "full.yaml"]
+    assert {path: error.message for path, error in snapshot.errors.items()} == {
         "bad\\xff.yaml": "the name is not printable UTF-8",
         "dangling.yaml": "is a symlink to /etc/hiera/nothing.yaml, which does not exist",
         "deeper.yaml": "can't be read: No such file or directory",
@@ -67,26 +67,26 @@ def test_each_file_that_cant_be_read_is_a_fault_and_the_others_go_on(tmp_path: P
         "socket.yaml": "is not a regular file",
         "to-fifo.yaml": "is not a regular file",
     }
-    for path, fault in found.errors.items():
-        assert (fault.node, fault.file) == ("46", path)
+    for path, error in snapshot.errors.items():
+        assert (error.node, error.file) == ("46", path)
 
 
-def test_a_directory_that_cant_be_listed_is_a_fault_for_all_below_it(tmp_path: Path) -> None:
+def test_directory_error_applies_to_all_files_below_it(tmp_path: Path) -> None:
     node = create_node(tmp_path)
     hiera = node / "etc/hiera"
     (hiera / "plugins").symlink_to("/var/lib/plugins")
     (hiera / "override").mkdir()
     (hiera / "override/again").symlink_to("..")
     os.mkdir(os.fsencode(hiera) + b"/odd\xff")  # noqa: PTH102  bytes
-    found = read_node(open_nodes(tmp_path))
-    assert set(found.errors) == {"plugins/", "override/again/", "odd\\xff/"}
-    assert found.find_error("plugins/ldap.yaml") is found.errors["plugins/"]
-    assert found.find_error("plugins/deep/ldap.yaml") is found.errors["plugins/"]
-    assert found.find_error("override/plugins.yaml") is None
-    assert found.errors["override/again/"].message == "is a symlink to one of its parent directories"
+    snapshot = read_node(open_nodes(tmp_path))
+    assert set(snapshot.errors) == {"plugins/", "override/again/", "odd\\xff/"}
+    assert snapshot.find_error("plugins/ldap.yaml") is snapshot.errors["plugins/"]
+    assert snapshot.find_error("plugins/deep/ldap.yaml") is snapshot.errors["plugins/"]
+    assert snapshot.find_error("override/plugins.yaml") is None
+    assert snapshot.errors["override/again/"].message == "is a symlink to one of its parent directories"
 
 
-def test_a_link_to_a_directory_is_followed_as_on_the_node(tmp_path: Path) -> None:
+def test_directory_symlink_is_followed(tmp_path: Path) -> None:
     node = create_node(tmp_path)
     (node / "var/plugins").mkdir(parents=True)
     (node / "var/plugins/ldap.yaml").write_bytes(b"a: 1\n")
@@ -94,42 +94,42 @@ def test_a_link_to_a_directory_is_followed_as_on_the_node(tmp_path: Path) -> Non
     assert read_node(open_nodes(tmp_path)).files["plugins/ldap.yaml"].target == "/var/plugins/ldap.yaml"
 
 
-def test_a_hiera_directory_that_is_a_link_is_followed_inside_the_tree(tmp_path: Path) -> None:
+def test_symlinked_hiera_directory_is_followed_inside_the_tree(tmp_path: Path) -> None:
     node = create_node(tmp_path)
     (node / "etc/hiera").rename(node / "etc/data")
     (node / "etc/hiera").symlink_to("/etc/data")
     assert read_node(open_nodes(tmp_path)).files["astute.yaml"].target == "/etc/fuel/cluster/16/astute.yaml"
 
 
-def test_one_file_by_two_paths_is_read_once(tmp_path: Path) -> None:
+def test_file_with_two_paths_is_read_once(tmp_path: Path) -> None:
     node = create_node(tmp_path)
     hiera = node / "etc/hiera"
     (hiera / "globals.yaml").write_bytes(b"a: 1\n")
     (hiera / "alias.yaml").symlink_to("globals.yaml")
     (hiera / "zz.yaml").symlink_to("../astute.yaml")
-    found = read_node(open_nodes(tmp_path))
-    assert sorted(found.files) == ["astute.yaml", "globals.yaml"]
-    assert found.errors["alias.yaml"].message == "resolves to the same file as globals.yaml, /etc/hiera/globals.yaml"
-    assert "same file as astute.yaml" in found.errors["zz.yaml"].message
+    snapshot = read_node(open_nodes(tmp_path))
+    assert sorted(snapshot.files) == ["astute.yaml", "globals.yaml"]
+    assert snapshot.errors["alias.yaml"].message == "resolves to the same file as globals.yaml, /etc/hiera/globals.yaml"
+    assert "same file as astute.yaml" in snapshot.errors["zz.yaml"].message
 
 
-def test_hostile_depth_number_and_size_are_bounded(tmp_path: Path) -> None:
+def test_depth_entry_and_size_limits_are_enforced(tmp_path: Path) -> None:
     node = create_node(tmp_path)
-    place = node / "etc/hiera"
+    directory = node / "etc/hiera"
     for _ in range(40):
-        place /= "d"
-        place.mkdir()
-        (place / "x.yaml").write_bytes(b"a: 1\n")
-    found = read_node(open_nodes(tmp_path))
-    assert len(found.files) == 17
-    assert [fault.message for fault in found.errors.values()] == ["is nested more than 16 directories deep"]
-    found = read_node(DirectoryNodes(tmp_path, env=16, limits=ReadLimits(entries=5)))
-    assert [fault.message for fault in found.errors.values()] == ["the Hiera directory has more than 5 entries"]
-    small = DirectoryNodes(tmp_path, env=16, limits=ReadLimits(node_bytes=len(ASTUTE) + 5))
-    assert sorted(read_node(small).files) == ["astute.yaml", "d/x.yaml"]
+        directory /= "d"
+        directory.mkdir()
+        (directory / "x.yaml").write_bytes(b"a: 1\n")
+    snapshot = read_node(open_nodes(tmp_path))
+    assert len(snapshot.files) == 17
+    assert [error.message for error in snapshot.errors.values()] == ["is nested more than 16 directories deep"]
+    snapshot = read_node(DirectoryNodes(tmp_path, env=16, limits=ReadLimits(entries=5)))
+    assert [error.message for error in snapshot.errors.values()] == ["the Hiera directory has more than 5 entries"]
+    limited_nodes = DirectoryNodes(tmp_path, env=16, limits=ReadLimits(node_bytes=len(ASTUTE) + 5))
+    assert sorted(read_node(limited_nodes).files) == ["astute.yaml", "d/x.yaml"]
 
 
-def test_a_node_without_the_directory_is_an_error_for_that_node(tmp_path: Path) -> None:
+def test_invalid_node_directories_are_node_errors(tmp_path: Path) -> None:
     create_node(tmp_path, "46")
     (tmp_path / "node-47").mkdir()
     (tmp_path / "node-48").mkdir()
@@ -137,10 +137,10 @@ def test_a_node_without_the_directory_is_an_error_for_that_node(tmp_path: Path) 
     (tmp_path / "node-49").symlink_to("node-46")
     (tmp_path / "node-50").symlink_to("nowhere")
     nodes = open_nodes(tmp_path)
-    found = list(nodes.read([*nodes.list_ids(), "51", "../46", "", "a\0b", "46\n"]))
-    assert isinstance(found[0], NodeSnapshot)
-    errors = [str(item) for item in found[1:] if isinstance(item, NodeError)]
-    assert len(errors) == len(found) - 1
+    outcomes = list(nodes.read([*nodes.list_ids(), "51", "../46", "", "a\0b", "46\n"]))
+    assert isinstance(outcomes[0], NodeSnapshot)
+    errors = [str(outcome) for outcome in outcomes[1:] if isinstance(outcome, NodeError)]
+    assert len(errors) == len(outcomes) - 1
     for error, text in zip(
         errors,
         [
@@ -159,19 +159,18 @@ def test_a_node_without_the_directory_is_an_error_for_that_node(tmp_path: Path) 
         assert re.match(text, error), error
 
 
-def test_one_node_is_read_at_a_time(tmp_path: Path) -> None:
-    for identity in ("1", "2"):
-        create_node(tmp_path, identity)
-    walk = open_nodes(tmp_path).read(["1", "2"])
-    next(walk)
+def test_nodes_are_read_lazily(tmp_path: Path) -> None:
+    for node_id in ("1", "2"):
+        create_node(tmp_path, node_id)
+    outcomes = open_nodes(tmp_path).read(["1", "2"])
+    next(outcomes)
     (tmp_path / "node-2/etc/hiera/late.yaml").write_bytes(b"a: 1\n")
-    second = next(walk)
+    second = next(outcomes)
     assert isinstance(second, NodeSnapshot)
     assert "late.yaml" in second.files
 
 
-def test_directories_that_turn_into_links_meanwhile_lead_nowhere(tmp_path: Path) -> None:
-    """A race: the directory is at one moment a directory, at the next a link out of the tree."""
+def test_concurrent_swap_for_a_symlink_cannot_escape_the_tree(tmp_path: Path) -> None:
     node = create_node(tmp_path)
     outside = tmp_path / "outside"
     outside.mkdir()
@@ -192,7 +191,7 @@ def test_directories_that_turn_into_links_meanwhile_lead_nowhere(tmp_path: Path)
     worker = threading.Thread(target=swap)
     worker.start()
     try:
-        seen = {
+        contents = {
             file.content
             for _ in range(200)
             for path, file in read_node(open_nodes(tmp_path)).files.items()
@@ -201,4 +200,4 @@ def test_directories_that_turn_into_links_meanwhile_lead_nowhere(tmp_path: Path)
     finally:
         stop.set()
         worker.join()
-    assert seen <= {b"a: 1\n"}
+    assert contents <= {b"a: 1\n"}

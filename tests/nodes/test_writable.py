@@ -1,4 +1,4 @@
-"""Which files may be written, in node trees and over MCollective alike: the setting ``writable`` (F4, F5, U10)."""
+"""The ``writable`` setting, for both local trees and MCollective (F4, F5, U10)."""
 
 from __future__ import annotations
 
@@ -19,8 +19,8 @@ from configdb_sync.settings.loader import DEFAULT_WRITABLE
 from tests.nodes.shell import ShellRpc
 from tests.nodes.trees import ASTUTE, create_node, snapshot
 
-NEW = b"uid: '46'\ndeployment_id: 16\nmore: 1\n"
-Open = Callable[..., Nodes]
+NEW_CONTENT = b"uid: '46'\ndeployment_id: 16\nmore: 1\n"
+NodesFactory = Callable[..., Nodes]
 
 
 @pytest.fixture
@@ -29,111 +29,113 @@ def node(tmp_path: Path) -> Path:
 
 
 @pytest.fixture(params=["directory", "mcollective"])
-def nodes(request: pytest.FixtureRequest, node: Path) -> Open:
-    def make(writable: Sequence[str] = DEFAULT_WRITABLE, env: int = 16, **more: Any) -> Nodes:
+def open_nodes(request: pytest.FixtureRequest, node: Path) -> NodesFactory:
+    def create(writable: Sequence[str] = DEFAULT_WRITABLE, env: int = 16, **options: Any) -> Nodes:
         if request.param == "directory":
             return DirectoryNodes(node.parent, env=env, writable=writable)
-        return MCollectiveNodes(ShellRpc(**more), env=env, root=str(node), writable=writable)
+        return MCollectiveNodes(ShellRpc(**options), env=env, root=str(node), writable=writable)
 
-    return make
-
-
-def file_of(nodes: Nodes, path: str = "astute.yaml") -> NodeFile:
-    (found,) = nodes.read(["46"])
-    assert isinstance(found, NodeSnapshot), found
-    return found.files[path]
+    return create
 
 
-def link(path: Path, target: str) -> None:
+def read_file(nodes: Nodes, path: str = "astute.yaml") -> NodeFile:
+    (node_snapshot,) = nodes.read(["46"])
+    assert isinstance(node_snapshot, NodeSnapshot), node_snapshot
+    return node_snapshot.files[path]
+
+
+def replace_with_symlink(path: Path, target: str) -> None:
     path.unlink(missing_ok=True)
     path.symlink_to(target)
 
 
 @pytest.fixture
-def role(node: Path) -> Path:
-    """A node as fuel-astute's connect_facts leaves it: /etc/astute.yaml leads to the file of a role."""
+def role_file(node: Path) -> Path:
+    """The role file that /etc/astute.yaml points to after fuel-astute's connect_facts."""
     path = node / "etc/primary-controller.yaml"
     path.write_bytes(ASTUTE)
-    link(node / "etc/astute.yaml", "primary-controller.yaml")
-    link(node / "etc/hiera/astute.yaml", "../astute.yaml")
+    replace_with_symlink(node / "etc/astute.yaml", "primary-controller.yaml")
+    replace_with_symlink(node / "etc/hiera/astute.yaml", "../astute.yaml")
     return path
 
 
-def test_the_file_of_a_role_is_written_where_astute_yaml_leads_to_it(nodes: Open, role: Path) -> None:
-    way = nodes()
-    written = way.write("46", "astute.yaml", NEW, file_of(way))
-    assert role.read_bytes() == NEW
-    assert (written.target, written) == ("/etc/primary-controller.yaml", file_of(way))
-    assert (role.parent / "astute.yaml").is_symlink()
+def test_role_file_is_written_if_astute_yaml_links_to_it(open_nodes: NodesFactory, role_file: Path) -> None:
+    nodes = open_nodes()
+    written_file = nodes.write("46", "astute.yaml", NEW_CONTENT, read_file(nodes))
+    assert role_file.read_bytes() == NEW_CONTENT
+    assert (written_file.target, written_file) == ("/etc/primary-controller.yaml", read_file(nodes))
+    assert (role_file.parent / "astute.yaml").is_symlink()
 
 
-def test_the_file_of_a_role_that_astute_yaml_does_not_lead_to_is_left_alone(
-    nodes: Open, node: Path, role: Path
+def test_role_file_is_not_written_if_astute_yaml_links_elsewhere(
+    open_nodes: NodesFactory, node: Path, role_file: Path
 ) -> None:
-    link(node / "etc/hiera/other.yaml", "../other-role.yaml")
+    replace_with_symlink(node / "etc/hiera/other.yaml", "../other-role.yaml")
     (node / "etc/other-role.yaml").write_bytes(ASTUTE)
-    way = nodes()
-    file = file_of(way, "other.yaml")
+    nodes = open_nodes()
+    file = read_file(nodes, "other.yaml")
     before = snapshot(node)
     with pytest.raises(
         NodeFileError, match=r"resolves to /etc/other-role\.yaml, .*writable setting allows /etc/hiera,"
     ):
-        way.write("46", "other.yaml", NEW, file)
+        nodes.write("46", "other.yaml", NEW_CONTENT, file)
     assert snapshot(node) == before
 
 
-def test_only_a_plain_name_is_a_role(nodes: Open, node: Path) -> None:
+def test_role_pattern_matches_only_a_plain_file_name(open_nodes: NodesFactory, node: Path) -> None:
     (node / "etc/deep").mkdir()
     for target in ("deep/role.yaml", "shadow", "role.yaml.bak"):
         (node / "etc" / target).write_bytes(ASTUTE)
-        link(node / "etc/astute.yaml", target)
-        link(node / "etc/hiera/astute.yaml", "../astute.yaml")
-        way = nodes()
+        replace_with_symlink(node / "etc/astute.yaml", target)
+        replace_with_symlink(node / "etc/hiera/astute.yaml", "../astute.yaml")
+        nodes = open_nodes()
         with pytest.raises(NodeFileError, match="writable setting allows"):
-            way.write("46", "astute.yaml", NEW, file_of(way))
+            nodes.write("46", "astute.yaml", NEW_CONTENT, read_file(nodes))
         assert (node / "etc" / target).read_bytes() == ASTUTE
 
 
-def test_a_link_that_leads_elsewhere_since_the_file_was_read_is_found(nodes: Open, node: Path, role: Path) -> None:
+def test_astute_link_retargeted_after_reading_is_detected(
+    open_nodes: NodesFactory, node: Path, role_file: Path
+) -> None:
     (node / "etc/compute.yaml").write_bytes(ASTUTE)
-    way = nodes()
-    file = file_of(way)
-    link(node / "etc/hiera/astute.yaml", "../primary-controller.yaml")
-    link(node / "etc/astute.yaml", "compute.yaml")
+    nodes = open_nodes()
+    file = read_file(nodes)
+    replace_with_symlink(node / "etc/hiera/astute.yaml", "../primary-controller.yaml")
+    replace_with_symlink(node / "etc/astute.yaml", "compute.yaml")
     with pytest.raises((NodeFileError, FileChangedError)):
-        way.write("46", "astute.yaml", NEW, file)
-    assert role.read_bytes() == ASTUTE
+        nodes.write("46", "astute.yaml", NEW_CONTENT, file)
+    assert role_file.read_bytes() == ASTUTE
 
 
-def test_another_environments_directory_is_never_written(nodes: Open, node: Path) -> None:
-    other = node / "etc/fuel/cluster/17"
-    other.mkdir()
-    (other / "astute.yaml").write_bytes(ASTUTE)
-    link(node / "etc/astute.yaml", "fuel/cluster/17/astute.yaml")
-    link(node / "etc/hiera/astute.yaml", "../astute.yaml")
-    way = nodes()
-    file = file_of(way)
+def test_directory_of_another_environment_is_not_written(open_nodes: NodesFactory, node: Path) -> None:
+    other_directory = node / "etc/fuel/cluster/17"
+    other_directory.mkdir()
+    (other_directory / "astute.yaml").write_bytes(ASTUTE)
+    replace_with_symlink(node / "etc/astute.yaml", "fuel/cluster/17/astute.yaml")
+    replace_with_symlink(node / "etc/hiera/astute.yaml", "../astute.yaml")
+    nodes = open_nodes()
+    file = read_file(nodes)
     with pytest.raises(NodeFileError, match=r"cluster/17/astute\.yaml.*writable setting allows .*/etc/fuel/cluster/16"):
-        way.write("46", "astute.yaml", NEW, file)
-    assert nodes(env=17).write("46", "astute.yaml", NEW, file).content == NEW
+        nodes.write("46", "astute.yaml", NEW_CONTENT, file)
+    assert open_nodes(env=17).write("46", "astute.yaml", NEW_CONTENT, file).content == NEW_CONTENT
 
 
-def test_what_the_setting_names_is_written_and_nothing_else(nodes: Open, node: Path) -> None:
+def test_only_configured_paths_are_written(open_nodes: NodesFactory, node: Path) -> None:
     (node / "srv/directory").mkdir(parents=True)
     (node / "srv/plugin.yaml").write_bytes(b"x: 1\n")
-    link(node / "etc/hiera/plugin.yaml", "../../srv/plugin.yaml")
-    link(node / "etc/hiera/directory", "../../srv/directory")
+    replace_with_symlink(node / "etc/hiera/plugin.yaml", "../../srv/plugin.yaml")
+    replace_with_symlink(node / "etc/hiera/directory", "../../srv/directory")
     with pytest.raises(NodeFileError, match="writable setting allows"):
-        nodes().write("46", "directory/new.yaml", NEW, None)
-    way = nodes(["/srv/"])
-    assert way.write("46", "plugin.yaml", NEW, file_of(way, "plugin.yaml")).content == NEW
-    assert way.write("46", "directory/new.yaml", NEW, None).target == "/srv/directory/new.yaml"
+        open_nodes().write("46", "directory/new.yaml", NEW_CONTENT, None)
+    nodes = open_nodes(["/srv/"])
+    assert nodes.write("46", "plugin.yaml", NEW_CONTENT, read_file(nodes, "plugin.yaml")).content == NEW_CONTENT
+    assert nodes.write("46", "directory/new.yaml", NEW_CONTENT, None).target == "/srv/directory/new.yaml"
     with pytest.raises(NodeFileError, match=r"writable setting allows /srv\)"):
-        way.write("46", "astute.yaml", NEW, file_of(way))
+        nodes.write("46", "astute.yaml", NEW_CONTENT, read_file(nodes))
 
 
 @pytest.mark.parametrize(
-    "place",
+    "entry",
     [
         *("", "/", "//", "etc/hiera", "./x", "/etc/../root", "/etc/./x", "/etc//x", "/etc/hiera\n"[:4] + "\n/x", "~/x"),
         *(
@@ -154,22 +156,22 @@ def test_what_the_setting_names_is_written_and_nothing_else(nodes: Open, node: P
         ),
     ],
 )
-def test_what_would_open_more_than_it_says_is_refused(place: str) -> None:
+def test_overly_broad_or_malformed_entry_is_rejected(entry: str) -> None:
     with pytest.raises(SettingsError, match="writable setting is invalid"):
-        parse_writable_setting(["/etc/hiera", place], 16)
+        parse_writable_setting(["/etc/hiera", entry], 16)
 
 
-def test_without_an_environment_no_directory_of_one_is_open() -> None:
-    found = parse_writable_setting()
-    assert found.paths == ("/etc/hiera", "/etc/astute.yaml")
-    assert parse_writable_setting(env=16).paths == (*found.paths, "/etc/fuel/cluster/16")
+def test_environment_entries_are_dropped_without_an_environment() -> None:
+    writable_paths = parse_writable_setting()
+    assert writable_paths.paths == ("/etc/hiera", "/etc/astute.yaml")
+    assert parse_writable_setting(env=16).paths == (*writable_paths.paths, "/etc/fuel/cluster/16")
 
 
 @given(st.text(alphabet="/.abc<>\n\0é0", max_size=20), st.integers(1, 99))
-def test_no_target_leaves_its_directory(rest: str, env: int) -> None:
-    found = parse_writable_setting(env=env)
-    if found.allows_via_astute_link(f"/etc/{rest}.yaml"):
-        assert rest
-        assert not set(rest) & set("/\0\n")
-    assert not found.allows(f"/etc/fuel/cluster/{env}0/{rest}")
-    assert not found.allows(f"/etc/hiera{rest}") or not rest or rest.startswith("/")
+def test_patterns_do_not_match_outside_their_directory(suffix: str, env: int) -> None:
+    writable_paths = parse_writable_setting(env=env)
+    if writable_paths.allows_via_astute_link(f"/etc/{suffix}.yaml"):
+        assert suffix
+        assert not set(suffix) & set("/\0\n")
+    assert not writable_paths.allows(f"/etc/fuel/cluster/{env}0/{suffix}")
+    assert not writable_paths.allows(f"/etc/hiera{suffix}") or not suffix or suffix.startswith("/")

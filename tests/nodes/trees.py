@@ -1,4 +1,4 @@
-"""Trees that tests make, and what is compared of them."""
+"""Helpers that create, read and compare node trees."""
 
 import hashlib
 import os
@@ -13,9 +13,9 @@ from configdb_sync.nodes.tree import NodeTree
 ASTUTE = b"uid: '46'\ndeployment_id: 16\n"
 
 
-def create_node(root: Path, identity: str = "46", env: int = 16, *, absolute: bool = False) -> Path:
-    """Make a tree with the links of Fuel 9, relative or absolute."""
-    node = root / f"node-{identity}"
+def create_node(root: Path, node_id: str = "46", env: int = 16, *, absolute: bool = False) -> Path:
+    """Create a node tree with the symlink layout of Fuel 9, using relative or absolute links."""
+    node = root / f"node-{node_id}"
     cluster = node / f"etc/fuel/cluster/{env}"
     cluster.mkdir(parents=True)
     (cluster / "astute.yaml").write_bytes(ASTUTE)
@@ -33,38 +33,38 @@ def open_nodes(root: Path) -> DirectoryNodes:
     return DirectoryNodes(root, env=16)
 
 
-def read_node(nodes: DirectoryNodes, identity: str = "46") -> NodeSnapshot:
-    (found,) = nodes.read([identity])
-    assert isinstance(found, NodeSnapshot), found
-    return found
+def read_node(nodes: DirectoryNodes, node_id: str = "46") -> NodeSnapshot:
+    (node_snapshot,) = nodes.read([node_id])
+    assert isinstance(node_snapshot, NodeSnapshot), node_snapshot
+    return node_snapshot
 
 
-def read_node_file(nodes: DirectoryNodes, path: str, identity: str = "46") -> NodeFile:
-    return read_node(nodes, identity).files[path]
+def read_node_file(nodes: DirectoryNodes, path: str, node_id: str = "46") -> NodeFile:
+    return read_node(nodes, node_id).files[path]
 
 
-def snapshot(top: Path) -> dict[str, tuple[object, ...]]:
-    """Return what every path below ``top`` is, so that any change of it shows."""
-    found: dict[str, tuple[object, ...]] = {}
-    for path in sorted(top.rglob("*")):
-        state = path.lstat()
+def snapshot(root: Path) -> dict[str, tuple[object, ...]]:
+    """Return the mode, owner, group and content digest of every path below ``root``."""
+    entries: dict[str, tuple[object, ...]] = {}
+    for path in sorted(root.rglob("*")):
+        file_stat = path.lstat()
         if path.is_symlink():
             content: object = str(path.readlink())
         elif path.is_file():
             content = hashlib.sha256(path.read_bytes()).hexdigest()
         else:
             content = None
-        found[str(path.relative_to(top))] = (state.st_mode, state.st_uid, state.st_gid, content)
-    return found
+        entries[str(path.relative_to(root))] = (file_stat.st_mode, file_stat.st_uid, file_stat.st_gid, content)
+    return entries
 
 
 @contextmanager
 def open_tree(node: Path) -> Iterator[NodeTree]:
-    top = os.open(node, os.O_RDONLY | os.O_DIRECTORY)
+    root_fd = os.open(node, os.O_RDONLY | os.O_DIRECTORY)
     try:
-        yield NodeTree(top)
+        yield NodeTree(root_fd)
     finally:
-        os.close(top)
+        os.close(root_fd)
 
 
 def count_open_descriptors() -> int:

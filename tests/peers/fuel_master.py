@@ -1,8 +1,8 @@
-"""The web server of a Fuel Master: nginx with what Fuel's own settings of it say, before Nailgun and Keystone.
+"""A Fuel Master's web server: nginx, configured as Fuel does, in front of Nailgun and Keystone.
 
-http leads to https, as with ``force_https``. Keystone is asked under the name that it has behind the web server, so it
-says that its versions are where nobody may go. As on a master, requests to Keystone lose their query string, and HEAD
-is refused.
+HTTP redirects to HTTPS, as with ``force_https``. Keystone receives its internal host name, so its version documents
+advertise URLs that clients must not use. As on a real master, requests to Keystone lose their query string and HEAD
+requests are rejected.
 """
 
 from __future__ import annotations
@@ -21,11 +21,11 @@ from tests.support.ports import find_free_port
 
 _NGINX_CONFIG = """
 server {{
-    listen 127.0.0.1:{plain};
-    return 301 https://$host:{secure}$request_uri;
+    listen 127.0.0.1:{http_port};
+    return 301 https://$host:{https_port}$request_uri;
 }}
 server {{
-    listen 127.0.0.1:{secure} ssl;
+    listen 127.0.0.1:{https_port} ssl;
     ssl_certificate {certificate};
     ssl_certificate_key {key};
     client_max_body_size 10M;
@@ -53,7 +53,7 @@ server {{
 
 @dataclass(frozen=True)
 class FuelMaster:
-    """Its addresses: ``plain`` leads to ``secure``."""
+    """The web server's URLs. ``http_url`` redirects to ``https_url``."""
 
     http_url: str
     https_url: str
@@ -63,12 +63,12 @@ class FuelMaster:
 def run_server(
     directory: Path, nailgun_url: str, keystone_url: str, key_pair: tuple[Path, Path]
 ) -> Iterator[FuelMaster]:
-    """Yield the web server before the Nailgun and the Keystone at these addresses, with this certificate and key."""
+    """Run nginx in front of Nailgun and Keystone. ``key_pair`` is its certificate and private key."""
     (directory / "static").mkdir(parents=True)
-    plain, secure = find_free_port(), find_free_port()
-    text = _NGINX_CONFIG.format(
-        plain=plain,
-        secure=secure,
+    http_port, https_port = find_free_port(), find_free_port()
+    config = _NGINX_CONFIG.format(
+        http_port=http_port,
+        https_port=https_port,
         certificate=key_pair[0],
         key=key_pair[1],
         keystone=urlsplit(keystone_url).netloc,
@@ -77,11 +77,11 @@ def run_server(
     )
     log = directory / "log"
     with log.open("wb") as output:
-        process = subprocess.Popen(configure_nginx(directory, text), stdout=output, stderr=output, cwd=directory)
+        process = subprocess.Popen(configure_nginx(directory, config), stdout=output, stderr=output, cwd=directory)
     try:
-        for port in (plain, secure):
+        for port in (http_port, https_port):
             _wait_until_ready(process, port, log)
-        yield FuelMaster(f"http://127.0.0.1:{plain}", f"https://127.0.0.1:{secure}")
+        yield FuelMaster(f"http://127.0.0.1:{http_port}", f"https://127.0.0.1:{https_port}")
     finally:
         process.terminate()
         process.wait(timeout=START_TIMEOUT_SECONDS)

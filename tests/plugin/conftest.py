@@ -15,8 +15,8 @@ import pytest
 
 from configdb_sync.common.clock import SystemClock
 from tests.lab import laboratory
+from tests.lab.certificates import create_master_certificate
 from tests.lab.laboratory import Laboratory
-from tests.nailgun.test_tls import self_signed
 from tests.plugin import jail as jails
 from tests.plugin.jail import Jail
 from tests.support.nailgun import Nailgun, serve_nailgun
@@ -102,7 +102,7 @@ def nailgun_server(master: Jail, tmp_path: Path) -> NailgunServer:
 
     @contextlib.contextmanager
     def serve(nailgun: Nailgun) -> Iterator[None]:
-        certificate, key = self_signed(tmp_path)
+        certificate, key = create_master_certificate(tmp_path)
         key_directory = master.root / "var/lib/fuel/keys/master/nginx"
         key_directory.mkdir(parents=True, exist_ok=True)
         shutil.copy(certificate, key_directory / "nginx.crt")

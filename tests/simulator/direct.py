@@ -1,4 +1,4 @@
-"""A simulated node asked without a bus."""
+"""Calls simulated nodes directly, without a broker."""
 
 from __future__ import annotations
 
@@ -18,21 +18,20 @@ NOW = 1_480_000_000
 
 @dataclass
 class DirectRpc(SequentialRpc):
-    """Asks simulated nodes, each message encoded and signed as on the bus."""
+    """An ``Rpc`` for simulated nodes. Messages are encoded and signed as on the real bus."""
 
     nodes: SimulatedNodes
     counts: ReplyCounts = field(default_factory=ReplyCounts)
 
     def call_node(self, identity: str, agent: str, action: str, data: Mapping[str, Any]) -> Outcome:
-        """Return what the node answers."""
         body = envelope.build_rpc_request(agent, action, SIGNER.caller, data)
         raw = envelope.build_request(SIGNER, body=body, agent=agent, request_id="1" * 32, now=NOW)
-        for sending in self.nodes.handle_request(raw, identity, NOW):
-            found = envelope.parse_rpc_reply(envelope.parse_reply(sending.body, SIGNER).body)
-            if found.code == 0:
-                return Reply(identity, found.data)
-            return ErrorReply(identity, found.code, found.text)
-        return NoReply(identity, "nothing came")
+        for message in self.nodes.handle_request(raw, identity, NOW):
+            reply = envelope.parse_rpc_reply(envelope.parse_reply(message.body, SIGNER).body)
+            if reply.code == 0:
+                return Reply(identity, reply.data)
+            return ErrorReply(identity, reply.code, reply.text)
+        return NoReply(identity, "no reply")
 
     def discover(self, *, timeout: float, expected: Collection[str] = ()) -> list[str]:
         return list(self.nodes.trees)

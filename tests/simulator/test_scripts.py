@@ -1,4 +1,4 @@
-"""The simulator's own idea of the commands, held against a real shell on the same tree."""
+"""Compares the simulator's implementation of the node scripts with a real shell on the same tree."""
 
 from __future__ import annotations
 
@@ -31,9 +31,9 @@ from tests.support.simulator.tree import Directory, File, Link, Tree, load_tree
 Outcome = Any
 
 
-def odd_node(top: Path) -> Path:
-    """Make a tree with everything that a simulated tree can hold."""
-    node = create_node(top)
+def create_unusual_node(root: Path) -> Path:
+    """Create a node with every kind of entry that the simulator supports."""
+    node = create_node(root)
     hiera = node / "etc/hiera"
     for name in ("a.yaml", "a b.yaml", "new\nline.yaml", "back\\slash.yaml", "bad\udcff.yaml", ".yaml"):
         (hiera / name).write_text(f"name: {len(name)}\n")
@@ -53,33 +53,33 @@ def odd_node(top: Path) -> Path:
     return node
 
 
-class Both:
-    """One tree twice: on disk behind a shell, and in memory."""
+class TreePair:
+    """The same tree twice: on disk behind a real shell, and in the simulator."""
 
     def __init__(self, node: Path) -> None:
         self.node = node
         self.tree = Tree(load_tree(node))
-        simulated = SimulatedNodes({"46": self.tree}, SIGNER)
-        token = iter(f"{number:08x}" for number in range(1000))
-        options: dict[str, Any] = {"env": 16, "generate_token": lambda: next(token)}
+        simulation = SimulatedNodes({"46": self.tree}, SIGNER)
+        tokens = iter(f"{number:08x}" for number in range(1000))
+        options: dict[str, Any] = {"env": 16, "generate_token": lambda: next(tokens)}
         self.real = MCollectiveNodes(ShellRpc(), root=str(node), **options)
-        self.simulated = MCollectiveNodes(DirectRpc(simulated), **options)
+        self.simulated = MCollectiveNodes(DirectRpc(simulation), **options)
 
-    def same(self, act: Callable[[MCollectiveNodes], Outcome]) -> Outcome:
-        """Do something on both; return what came of it, which must be the same."""
-        real, simulated = (_outcome(act, nodes) for nodes in (self.real, self.simulated))
-        assert simulated == real
-        assert self.in_memory() == self.on_disk()
-        return real
+    def assert_same(self, operation: Callable[[MCollectiveNodes], Outcome]) -> Outcome:
+        """Run an operation on both trees, assert that the results and trees are equal, and return the result."""
+        real_result, simulated_result = (_run_operation(operation, nodes) for nodes in (self.real, self.simulated))
+        assert simulated_result == real_result
+        assert self.describe_memory() == self.describe_disk()
+        return real_result
 
-    def on_disk(self) -> dict[str, object]:
-        return {path: _facts(entry) for path, entry in load_tree(self.node).items()}
+    def describe_disk(self) -> dict[str, object]:
+        return {path: _describe_entry(entry) for path, entry in load_tree(self.node).items()}
 
-    def in_memory(self) -> dict[str, object]:
-        return {path: _facts(entry) for path, entry in self.tree.iter_entries()}
+    def describe_memory(self) -> dict[str, object]:
+        return {path: _describe_entry(entry) for path, entry in self.tree.iter_entries()}
 
 
-def _facts(entry: object) -> object:
+def _describe_entry(entry: object) -> object:
     if isinstance(entry, File):
         return entry.content, entry.mode, entry.owner, entry.group
     if isinstance(entry, Directory):
@@ -88,82 +88,86 @@ def _facts(entry: object) -> object:
     return entry.target
 
 
-def _outcome(act: Callable[[MCollectiveNodes], Outcome], nodes: MCollectiveNodes) -> Outcome:
+def _run_operation(operation: Callable[[MCollectiveNodes], Outcome], nodes: MCollectiveNodes) -> Outcome:
     try:
-        return act(nodes)
+        return operation(nodes)
     except ConfigDBSyncError as error:
         return type(error), str(error)
 
 
-def read(nodes: MCollectiveNodes) -> Outcome:
-    (found,) = nodes.read(["46"])
-    assert isinstance(found, NodeSnapshot), found
-    return dict(found.files), {path: str(fault) for path, fault in found.errors.items()}
+def read_files(nodes: MCollectiveNodes) -> Outcome:
+    (snapshot,) = nodes.read(["46"])
+    assert isinstance(snapshot, NodeSnapshot), snapshot
+    return dict(snapshot.files), {path: str(error) for path, error in snapshot.errors.items()}
 
 
 @pytest.mark.parametrize("size", [0, 200, 65_536, 65_537])
-def test_a_hiera_yaml_reads_the_same(tmp_path: Path, size: int) -> None:
-    node = odd_node(tmp_path)
+def test_hiera_yaml_matches_the_shell(tmp_path: Path, size: int) -> None:
+    node = create_unusual_node(tmp_path)
     (node / "etc/puppet").mkdir()
     (node / "etc/puppet/hiera.yaml").symlink_to("../hiera.yaml")
     (node / "etc/hiera.yaml").write_bytes(b"#" * size)
-    found = Both(node).same(_hiera_yaml)
-    assert found == (b"#" * size if size <= 65_536 else None)
+    content = TreePair(node).assert_same(_read_hiera_yaml)
+    assert content == (b"#" * size if size <= 65_536 else None)
 
 
-def _hiera_yaml(nodes: MCollectiveNodes) -> bytes | None:
-    (found,) = nodes.read(["46"])
-    assert isinstance(found, NodeSnapshot), found
-    return found.hiera_yaml
+def _read_hiera_yaml(nodes: MCollectiveNodes) -> bytes | None:
+    (snapshot,) = nodes.read(["46"])
+    assert isinstance(snapshot, NodeSnapshot), snapshot
+    return snapshot.hiera_yaml
 
 
-def test_a_tree_reads_the_same(tmp_path: Path) -> None:
-    files, faults = Both(odd_node(tmp_path)).same(read)
+def test_reading_matches_the_shell(tmp_path: Path) -> None:
+    files, errors = TreePair(create_unusual_node(tmp_path)).assert_same(read_files)
     assert len(files) == 7
-    assert len(faults) == 9
+    assert len(errors) == 9
 
 
 PATHS = ["astute.yaml", "a.yaml", "new.yaml", "deep/er/b.yaml", "made/for/it.yaml", "made/x.yaml", "linked/c.yaml"]
-MORE = ["linked/new.yaml", "file/x.yaml", "nowhere/x.yaml", "dangling.yaml", "directory.yaml", "round/a.yaml"]
-step = st.tuples(
+UNUSUAL_PATHS = ["linked/new.yaml", "file/x.yaml", "nowhere/x.yaml", "dangling.yaml", "directory.yaml", "round/a.yaml"]
+write_steps = st.tuples(
     st.sampled_from(["write", "create", "remove", "stale"]),
-    st.sampled_from(PATHS + MORE),
+    st.sampled_from(PATHS + UNUSUAL_PATHS),
     st.sampled_from([b"", b"\n", b"a: 1\n", b"b: 2\n" * 3]),
 )
 
 
 @settings(max_examples=12, deadline=None)
-@given(st.lists(step, min_size=1, max_size=6))
-def test_any_writes_end_the_same(steps: list[tuple[str, str, bytes]]) -> None:
+@given(st.lists(write_steps, min_size=1, max_size=6))
+def test_writing_matches_the_shell(steps: list[tuple[str, str, bytes]]) -> None:
     with tempfile.TemporaryDirectory() as directory:
-        both = Both(odd_node(Path(directory)))
-        first, _ = read(both.real)
-        for doing, path, content in steps:
-            now, _ = read(both.simulated)
-            expected = {"write": now.get(path), "remove": now.get(path), "stale": first.get(path)}.get(doing)
-            if doing == "remove":
+        trees = TreePair(create_unusual_node(Path(directory)))
+        original_files, _ = read_files(trees.real)
+        for action, path, content in steps:
+            current_files, _ = read_files(trees.simulated)
+            expected = {
+                "write": current_files.get(path),
+                "remove": current_files.get(path),
+                "stale": original_files.get(path),
+            }.get(action)
+            if action == "remove":
                 if expected is not None:
-                    both.same(lambda nodes, file=expected: nodes.remove("46", file))  # type: ignore[misc]
+                    trees.assert_same(lambda nodes, file=expected: nodes.remove("46", file))  # type: ignore[misc]
             else:
-                both.same(
+                trees.assert_same(
                     lambda nodes, path=path, content=content, file=expected: nodes.write(  # type: ignore[misc]
                         "46", path, content, file
                     )
                 )
-        both.same(read)
+        trees.assert_same(read_files)
 
 
-def test_large_files_come_in_pieces_in_memory_too(tmp_path: Path) -> None:
+def test_chunked_reading_matches_the_shell(tmp_path: Path) -> None:
     node = create_node(tmp_path)
     shutil.copy("/bin/bash", node / "etc/hiera/bash.yaml")
     (node / "etc/hiera/more.yaml").write_bytes(bytes(range(256)) * 20_000 + (node / "etc/hiera/bash.yaml").read_bytes())
-    Both(node).same(read)
+    TreePair(node).assert_same(read_files)
 
 
 @pytest.mark.parametrize(
     "command", ["ls", "sh -c 'id'", "'", "", CommandBuilder().read([b"/x"]).replace("find", "fond")]
 )
-def test_what_the_product_doesnt_send_is_not_found(command: str) -> None:
+def test_unknown_commands_are_not_found(command: str) -> None:
     assert execute(Tree({}), command).exit_code == 127
     assert execute(Tree({}), "true").exit_code == 0
 
@@ -180,7 +184,7 @@ UPLOAD = {
 
 
 @pytest.mark.parametrize(
-    ("changed", "code"),
+    ("changes", "code"),
     [
         ({}, 0),
         ({"content": b"\n\n"}, 4),
@@ -194,12 +198,12 @@ UPLOAD = {
         ({"path": b"/etc/there", "overwrite": False}, 1),
     ],
 )
-def test_uploads_are_judged_as_the_agent_does(changed: dict[str, Any], code: int) -> None:
+def test_upload_inputs_are_validated_like_the_real_agent(changes: dict[str, Any], code: int) -> None:
     """B19."""
     tree = Tree({"/etc": Directory(), "/etc/there": File(b"")})
-    found = call_agent(tree, "uploadfile", "upload", {**UPLOAD, **changed})
-    assert found is not None
-    assert found.code == code
+    reply = call_agent(tree, "uploadfile", "upload", {**UPLOAD, **changes})
+    assert reply is not None
+    assert reply.code == code
     assert (tree.get_entry("/etc/x") is not None) == (code == 0)
 
 
@@ -207,61 +211,66 @@ def test_uploads_are_judged_as_the_agent_does(changed: dict[str, Any], code: int
     ("data", "code", "exit_code"),
     [({}, 4, None), ({"cmd": 7}, 4, None), ({"cmd": b""}, 0, 42), ({"cmd": b"a\0"}, 0, 42), ({"cmd": b"true"}, 0, 0)],
 )
-def test_commands_are_judged_as_the_agent_does(data: dict[str, Any], code: int, exit_code: int | None) -> None:
-    found = call_agent(Tree({}), "execute_shell_command", "execute", data)
-    assert found is not None
-    assert (found.code, found.data["exit_code"]) == (code, exit_code)
-    wrong = call_agent(Tree({}), "execute_shell_command", "run", data)
-    assert wrong is not None
-    assert wrong.code == 4
+def test_command_inputs_are_validated_like_the_real_agent(
+    data: dict[str, Any], code: int, exit_code: int | None
+) -> None:
+    reply = call_agent(Tree({}), "execute_shell_command", "execute", data)
+    assert reply is not None
+    assert (reply.code, reply.data["exit_code"]) == (code, exit_code)
+    unknown_action_reply = call_agent(Tree({}), "execute_shell_command", "run", data)
+    assert unknown_action_reply is not None
+    assert unknown_action_reply.code == 4
     assert call_agent(Tree({}), "puppet", "run", data) is None
 
 
-def test_a_node_heeds_only_what_is_for_it() -> None:
+def test_node_handles_only_valid_requests_for_itself() -> None:
     rpc = DirectRpc(SimulatedNodes({"46": Tree({})}, SIGNER))
-    (found,) = rpc.call("execute_shell_command", "execute", {"cmd": "true"}, ["46"], timeout=1)
-    assert isinstance(found, Reply)
-    (failed,) = rpc.call("execute_shell_command", "erase", {"cmd": "true"}, ["46"], timeout=1)
-    assert isinstance(failed, ErrorReply)
-    other = DirectRpc(SimulatedNodes({"47": Tree({})}, SIGNER))
-    assert not isinstance(next(other.call("uploadfile", "upload", {}, ["46"], timeout=1)), Reply)
+    (reply,) = rpc.call("execute_shell_command", "execute", {"cmd": "true"}, ["46"], timeout=1)
+    assert isinstance(reply, Reply)
+    (error_reply,) = rpc.call("execute_shell_command", "erase", {"cmd": "true"}, ["46"], timeout=1)
+    assert isinstance(error_reply, ErrorReply)
+    other_rpc = DirectRpc(SimulatedNodes({"47": Tree({})}, SIGNER))
+    assert not isinstance(next(other_rpc.call("uploadfile", "upload", {}, ["46"], timeout=1)), Reply)
 
 
-def test_a_message_that_isnt_one_is_met_with_silence_and_the_next_is_heard() -> None:
+def test_invalid_messages_are_ignored() -> None:
     nodes = SimulatedNodes({"46": Tree({})}, SIGNER)
     body = envelope.build_rpc_request("execute_shell_command", "execute", SIGNER.caller, {"cmd": "true"})
-    good = envelope.build_request(SIGNER, body=body, agent="execute_shell_command", request_id="1" * 32, now=NOW)
-    other = replace(SIGNER, psk=b"another key")
-    forged = envelope.build_request(other, body=body, agent="execute_shell_command", request_id="1" * 32, now=NOW)
-    heard = [
-        len(list(nodes.handle_request(raw, "46", NOW))) for raw in (good, b"\x04\x08?", good, forged, good, b"", good)
+    valid = envelope.build_request(SIGNER, body=body, agent="execute_shell_command", request_id="1" * 32, now=NOW)
+    wrong_signer = replace(SIGNER, psk=b"another key")
+    forged = envelope.build_request(
+        wrong_signer, body=body, agent="execute_shell_command", request_id="1" * 32, now=NOW
+    )
+    reply_counts = [
+        len(list(nodes.handle_request(raw, "46", NOW)))
+        for raw in (valid, b"\x04\x08?", valid, forged, valid, b"", valid)
     ]
-    assert heard == [1, 0, 1, 0, 1, 0, 1]
-    assert not list(nodes.handle_request(good, "46", NOW + SIGNER.ttl + 1))
-    assert not list(nodes.handle_request(good, "47", NOW))
+    assert reply_counts == [1, 0, 1, 0, 1, 0, 1]
+    assert not list(nodes.handle_request(valid, "46", NOW + SIGNER.ttl + 1))
+    assert not list(nodes.handle_request(valid, "47", NOW))
 
 
-def test_the_file_of_a_role_is_written_only_where_astute_yaml_leads_to_it(tmp_path: Path) -> None:
+def test_role_file_is_written_only_if_astute_yaml_links_to_it(tmp_path: Path) -> None:
     node = create_node(tmp_path)
     for name in ("primary-controller.yaml", "other.yaml"):
         (node / "etc" / name).write_text("uid: '46'\n")
     (node / "etc/astute.yaml").unlink()
     (node / "etc/astute.yaml").symlink_to("primary-controller.yaml")
     (node / "etc/hiera/other.yaml").symlink_to("../other.yaml")
-    both = Both(node)
+    trees = TreePair(node)
     for path in ("astute.yaml", "other.yaml"):
-        both.same(lambda nodes, path=path: nodes.write("46", path, b"debug: true\n", _file(nodes, path)))  # type: ignore[misc]
+        trees.assert_same(lambda nodes, path=path: nodes.write("46", path, b"debug: true\n", _read_file(nodes, path)))  # type: ignore[misc]
     assert (node / "etc/primary-controller.yaml").read_text() == "debug: true\n"
     assert (node / "etc/other.yaml").read_text() == "uid: '46'\n"
 
 
-def _file(nodes: MCollectiveNodes, path: str) -> Any:
-    (found,) = nodes.read(["46"])
-    assert isinstance(found, NodeSnapshot)
-    return found.files[path]
+def _read_file(nodes: MCollectiveNodes, path: str) -> Any:
+    (snapshot,) = nodes.read(["46"])
+    assert isinstance(snapshot, NodeSnapshot)
+    return snapshot.files[path]
 
 
 def test_simulated_nodes_have_no_hiera_backend(tmp_path: Path) -> None:
     rpc = DirectRpc(SimulatedNodes({"46": Tree(load_tree(create_node(tmp_path)))}, SIGNER, {}))
-    order = RemovalRequest(16, explicit_nodes=False, dry_run=False)
-    assert list(remove_over_bus(rpc, b"", ["46"], order, timeout=5)) == [RemovalResult("46")]
+    request = RemovalRequest(16, explicit_nodes=False, dry_run=False)
+    assert list(remove_over_bus(rpc, b"", ["46"], request, timeout=5)) == [RemovalResult("46")]

@@ -1,11 +1,10 @@
-"""A Nailgun to talk to: a real HTTP server (Werkzeug) that answers with the stored answers of real ones.
+"""A fake Nailgun: a real HTTP server that serves responses recorded from real ones.
 
-Authentication is on, as on every master, and is refused as the real ones do: the routes, which of them are public, and
-the refusals are those of Nailgun 9.0.1, 9.2, newton and ocata. As the master's web server does it serves Keystone too,
-below ``/keystone/``.
+Authentication is enabled, as on every master. The routes, the public routes and the error responses match Nailgun
+9.0.1, 9.2, Newton and Ocata. Like the master's web server, it also serves Keystone below ``/keystone/``.
 
-``orchestrator/deployment`` isn't stored: it is made of the files that the same Nailguns wrote for nodes, as the data's
-README says. What nodes are like, and what goes wrong, is set on the object while it serves.
+``orchestrator/deployment`` was not recorded; it is built from the files that the same servers wrote for their nodes.
+Tests can change the nodes and inject failures by modifying the object while it is being served.
 """
 
 from __future__ import annotations
@@ -48,7 +47,7 @@ _ROUTES = {
     r"/notifications/?": ("GET", "POST", "PUT"),
     r"/notifications/(?P<id>\d+)/?": ("GET", "PUT", "DELETE"),
 }
-"""Nailgun's own routes, those that concern the product, and the methods that each has (api/v1/urls.py, handlers)."""
+"""The Nailgun routes that concern us, and their methods, from Nailgun's ``api/v1/urls.py`` and handlers."""
 _PUBLIC_ROUTES = {r"/nodes/?": "POST", r"/nodes/agent/?": "PUT", r"/clusters/(?P<env>\d+)/plugin_links/?": "POST"}
 _API_PATH = re.compile(r"/api(?:/v1)?(?P<path>/.*)")
 _TOPICS = ("discover", "done", "error", "warning", "release")
@@ -57,10 +56,10 @@ _LINK_FIELDS = {"title": str, "url": str, "description": str, "hidden": bool}
 
 @dataclass
 class Nailgun:
-    """What the server answers with.
+    """The WSGI application and the data that it serves.
 
-    ``authentication``: whether it wants a token. ``keystone`` issues them; ``token``: the only one that it takes
-    instead; ``takes``: tells it instead, of a user with the role admin.
+    By default it accepts the tokens that ``keystone`` has issued. Set ``token`` to accept only that one, or
+    ``validate_token`` to decide with a callback. Such tokens have the admin role.
     """
 
     version: dict[str, Any]
@@ -77,29 +76,29 @@ class Nailgun:
     links: list[dict[str, Any]] = field(default_factory=list)
     notifications: list[dict[str, Any]] = field(default_factory=list)
     custom_data: list[dict[str, Any]] = field(default_factory=list)
-    """What someone uploaded in place of deployment data, by ``uid``: a node's, or ``common`` (from 9.2 on)."""
+    """Deployment data uploaded by an operator. Each ``uid`` is a node ID or, since 9.2, ``common``."""
     url: str = ""
     is_9_0: bool = False
-    """Whether it is 9.0.1: it tells nothing in parts."""
+    """Whether this is 9.0.1, which does not support split deployment data."""
 
     @property
     def env(self) -> int:
-        """The number of its only environment."""
+        """The ID of the only environment."""
         return int(self.cluster["id"])
 
     @property
     def login(self) -> dict[str, str]:
-        """The variables of a login to it, by the Keystone that its web server has."""
+        """The ``OS_*`` variables for logging in through this server's Keystone."""
         login = {"OS_USERNAME": USER, "OS_PASSWORD": PASSWORD, "OS_PROJECT_NAME": PROJECT}
         return login | {"OS_AUTH_URL": f"{self.url}/keystone/v3"}
 
-    def get_node(self, identity: str) -> dict[str, Any]:
-        """One of ``nodes``, to be changed."""
-        return next(node for node in self.nodes if str(node["id"]) == identity)
+    def get_node(self, node_id: str) -> dict[str, Any]:
+        """Return a node, which the caller may modify."""
+        return next(node for node in self.nodes if str(node["id"]) == node_id)
 
-    def get_deployment_data(self, identity: str) -> dict[str, Any]:
-        """The deployment data of a node, to be changed."""
-        return next(item for item in self.deployment if item["uid"] == identity)
+    def get_deployment_data(self, node_id: str) -> dict[str, Any]:
+        """Return a node's deployment data, which the caller may modify."""
+        return next(entry for entry in self.deployment if entry["uid"] == node_id)
 
     def set_all_statuses(self, status: str) -> Nailgun:
         """Set the status of all nodes."""
@@ -108,46 +107,45 @@ class Nailgun:
         return self
 
     def disable_authentication(self) -> Nailgun:
-        """Switch authentication off; from newton on Nailgun fails then whatever it is asked."""
+        """Disable authentication. Since Newton, every request then fails."""
         self.authentication = False
         return self
 
     def __call__(self, environ: Any, start_response: Any) -> Any:
-        """Answer a request (WSGI)."""
         return self._handle_request(Request(environ))(environ, start_response)
 
     def _handle_request(self, request: Request) -> Response:
         if request.path.startswith("/keystone/"):
             return self.keystone.respond(request, request.path.removeprefix("/keystone"))
         self.requests.append((request.full_path.rstrip("?"), request.headers.get("X-Auth-Token")))
-        found = _API_PATH.fullmatch(request.path)
-        if found is None:
+        match = _API_PATH.fullmatch(request.path)
+        if match is None:
             return Response("<html>404 Not Found</html>", 404, content_type="text/html")
-        if found["path"] in self.handlers:
-            return self.handlers[found["path"]](request)
-        return self._check_access(request, found["path"]) or self._dispatch(request, found["path"])
+        if match["path"] in self.handlers:
+            return self.handlers[match["path"]](request)
+        return self._check_access(request, match["path"]) or self._dispatch(request, match["path"])
 
     @property
     def _is_newton_or_later(self) -> bool:
         return not str(self.version["release"]).startswith("9.")
 
     def _check_access(self, request: Request, path: str) -> Response | None:
-        """As Nailgun's middleware does, before it looks whether there is such a route."""
-        public = any(
+        """Check the token like Nailgun's middleware, which runs before routing."""
+        is_public = any(
             re.match(route + "$", path) and request.method == method for route, method in _PUBLIC_ROUTES.items()
         )
         if not self.authentication:
-            # What newton asks for the role is set by the authentication alone.
+            # Newton's role check depends on data that only the authentication middleware sets.
             return (
                 Response("Internal Server Error", 500, content_type="text/plain") if self._is_newton_or_later else None
             )
-        if public:
+        if is_public:
             return None
         token = request.headers.get("X-Auth-Token", "")
         if not self._is_valid_token(token):
-            refusal = Response("Authentication required", 401, content_type="text/html; charset=UTF-8")
-            refusal.headers["WWW-Authenticate"] = "Keystone uri='http://10.20.0.2:35357/'"
-            return refusal
+            response = Response("Authentication required", 401, content_type="text/html; charset=UTF-8")
+            response.headers["WWW-Authenticate"] = "Keystone uri='http://10.20.0.2:35357/'"
+            return response
         if (
             self._is_newton_or_later
             and request.method != "GET"
@@ -163,14 +161,14 @@ class Nailgun:
 
     def _dispatch(self, request: Request, path: str) -> Response:
         routes = ((re.fullmatch(route, path), methods) for route, methods in _ROUTES.items())
-        found, methods = next(((found, methods) for found, methods in routes if found), (None, ()))
-        if found is None:
+        match, methods = next(((match, methods) for match, methods in routes if match), (None, ()))
+        if match is None:
             return Response("not found", 404, content_type="text/html")
         if request.method not in methods:
             return Response("None", 405, {"Allow": ", ".join(methods)}, content_type="text/html")
         if not {"application/json", "*/*"} & set(re.split(r"[,;]\s*", request.headers.get("Accept", "*/*"))):
             return Response("", 415, content_type="text/html")
-        if "env" in found.groupdict() and int(found["env"]) != self.env and request.method != "POST":
+        if "env" in match.groupdict() and int(match["env"]) != self.env and request.method != "POST":
             return _build_error(404, "Cluster not found")
         handlers: dict[str, Callable[[Request, dict[str, str]], Response]] = {
             "version": lambda *_: _build_response({**self.version, "auth_required": self.authentication}),
@@ -181,42 +179,42 @@ class Nailgun:
             "notifications": self._handle_notifications,
             "nodes": lambda *_: self._handle_nodes(request),
         }
-        name = [word for word in path.split("/") if word and not word.isdigit()][-1]
+        name = [segment for segment in path.split("/") if segment and not segment.isdigit()][-1]
         if name == "clusters":
-            handlers[name] = lambda *_: _build_response(self.cluster if "env" in found.groupdict() else [self.cluster])
+            handlers[name] = lambda *_: _build_response(self.cluster if "env" in match.groupdict() else [self.cluster])
         if name not in handlers or (request.method != "GET" and name not in {"plugin_links", "notifications"}):
             return _build_error(400, "this stub doesn't do that")
-        return handlers[name](request, found.groupdict())
+        return handlers[name](request, match.groupdict())
 
     def _handle_nodes(self, request: Request) -> Response:
-        asked = request.args.get("cluster_id")
-        return _build_response([node for node in self.nodes if asked is None or asked == str(self.env)])
+        cluster_id = request.args.get("cluster_id")
+        return _build_response([node for node in self.nodes if cluster_id is None or cluster_id == str(self.env)])
 
     def _handle_defaults(self, request: Request) -> Response:
-        """As Nailgun computes it: of the nodes that are asked for, all of which must be there, and of the master."""
-        asked = [name for name in request.args.get("nodes", "").split(",") if name]
-        if {*asked} - {str(node["id"]) for node in self.nodes}:
+        """Return the default data of the master and the requested nodes, which must all exist."""
+        node_ids = [node_id for node_id in request.args.get("nodes", "").split(",") if node_id]
+        if {*node_ids} - {str(node["id"]) for node in self.nodes}:
             return _build_error(404, "NodeCollection not found")
-        found = [item for item in self.deployment if not asked or item["uid"] in {*asked, "master"}]
-        common = {} if self.is_9_0 else _find_common_data(found)
-        rest = [{key: value for key, value in item.items() if key not in common} for item in found]
+        entries = [entry for entry in self.deployment if not node_ids or entry["uid"] in {*node_ids, "master"}]
+        common = {} if self.is_9_0 else _find_common_data(entries)
+        node_entries = [{key: value for key, value in entry.items() if key not in common} for entry in entries]
         return _build_response(
-            self._apply_split_option(request, [*rest, *([{**common, "uid": "common"}] if common else [])])
+            self._apply_split_option(request, [*node_entries, *([{**common, "uid": "common"}] if common else [])])
         )
 
     def _apply_split_option(self, request: Request, data: list[dict[str, Any]]) -> list[dict[str, Any]]:
-        """What is common to all nodes stands by itself if that was asked for, and is laid under each node's else."""
-        common = next((item for item in data if item["uid"] == "common"), None)
+        """Return common data separately if the request has ``split``. Otherwise merge it into each node's data."""
+        common = next((entry for entry in data if entry["uid"] == "common"), None)
         if common is None or (not self.is_9_0 and request.args.get("split") in {"1", "t", "true"}):
             return data
-        shared = {key: value for key, value in common.items() if key != "uid"}
-        return [_deep_merge(shared, item) for item in data if item is not common]
+        common_values = {key: value for key, value in common.items() if key != "uid"}
+        return [_deep_merge(common_values, entry) for entry in data if entry is not common]
 
-    def _handle_links(self, request: Request, place: dict[str, str]) -> Response:
-        """As Nailgun does since 8.0; that an address stands once in an environment is new in newton."""
-        if request.method == "GET" and "id" not in place:
+    def _handle_links(self, request: Request, path_args: dict[str, str]) -> Response:
+        """Handle plugin links like Nailgun 8.0 and later. Newton added the rule that URLs are unique."""
+        if request.method == "GET" and "id" not in path_args:
             return _build_response(self.links)
-        link = next((one for one in self.links if str(one["id"]) == place.get("id")), None)
+        link = next((other_link for other_link in self.links if str(other_link["id"]) == path_args.get("id")), None)
         if request.method != "POST" and link is None:
             return _build_error(404, "ClusterPluginLink not found")
         if request.method == "GET":
@@ -226,59 +224,67 @@ class Nailgun:
             self.links.remove(link)
             return Response(status=204)
         body = request.get_json()
-        lacks = [name for name in ("title", "url") if link is None and name not in body]
-        odd = [
+        missing_fields = [name for name in ("title", "url") if link is None and name not in body]
+        invalid_fields = [
             name
             for name, value in body.items()
             if name not in _LINK_FIELDS or not isinstance(value, _LINK_FIELDS[name])
         ]
-        if lacks or odd or not 1 <= len(body.get("title", "x")) <= 50:
+        if missing_fields or invalid_fields or not 1 <= len(body.get("title", "x")) <= 50:
             return _build_error(400, "Failed validating the object")
-        if self._is_newton_or_later and any(one is not link and one["url"] == body.get("url") for one in self.links):
+        if self._is_newton_or_later and any(
+            other_link is not link and other_link["url"] == body.get("url") for other_link in self.links
+        ):
             return _build_error(
                 409, f"Cluster plugin link with URL {body['url']} and cluster ID={self.env} already exists"
             )
         if link is not None:
             link.update(body)
             return _build_response(link)
-        if int(place["env"]) != self.env:
-            # The database refuses it, and nothing foresees that.
+        if int(path_args["env"]) != self.env:
+            # Nailgun does not handle the foreign key violation.
             return Response("Unexpected exception, please check logs", 500, content_type="text/plain")
-        number = 1 + max((one["id"] for one in self.links), default=0)
-        self.links.append({"description": None, "hidden": False, **body, "id": number})
+        link_id = 1 + max((other_link["id"] for other_link in self.links), default=0)
+        self.links.append({"description": None, "hidden": False, **body, "id": link_id})
         return _build_response(self.links[-1], 201)
 
-    def _handle_notifications(self, request: Request, place: dict[str, str]) -> Response:
-        found = [one for one in self.notifications if str(one["id"]) == place.get("id", str(one["id"]))]
-        if "id" in place and not found:
+    def _handle_notifications(self, request: Request, path_args: dict[str, str]) -> Response:
+        matches = [
+            notification
+            for notification in self.notifications
+            if str(notification["id"]) == path_args.get("id", str(notification["id"]))
+        ]
+        if "id" in path_args and not matches:
             return _build_error(404, "Notification not found")
         if request.method == "GET":
-            return _build_response(found[0] if "id" in place else found)
+            return _build_response(matches[0] if "id" in path_args else matches)
         if request.method == "DELETE":
-            self.notifications.remove(found[0])
+            self.notifications.remove(matches[0])
             return Response(status=204)
         body = request.get_json()
         if request.method == "POST":
             if body.get("topic") not in _TOPICS:
                 return _build_error(400, "Notification topic is not found or invalid")
-            number = 1 + max((one["id"] for one in self.notifications), default=0)
-            self.notifications.append({"status": "unread", **body, "id": number})
+            notification_id = 1 + max((notification["id"] for notification in self.notifications), default=0)
+            self.notifications.append({"status": "unread", **body, "id": notification_id})
             return _build_response(self.notifications[-1], 201)
-        changes = [{"id": found[0]["id"], **body}] if "id" in place else body
+        changes = [{"id": matches[0]["id"], **body}] if "id" in path_args else body
         if not all(change.get("status") in {"read", "unread"} for change in changes):
             return _build_error(400, "Bad status")
         for change in changes:
-            next(one for one in self.notifications if one["id"] == change["id"])["status"] = change["status"]
-        return _build_response(found[0] if "id" in place else found)
+            next(notification for notification in self.notifications if notification["id"] == change["id"])[
+                "status"
+            ] = change["status"]
+        return _build_response(matches[0] if "id" in path_args else matches)
 
 
-def _find_common_data(found: list[dict[str, Any]]) -> dict[str, Any]:
-    nodes = [item for item in found if item["uid"] != "master"]
-    first = nodes[0] if nodes else {}
+def _find_common_data(entries: list[dict[str, Any]]) -> dict[str, Any]:
+    nodes = [entry for entry in entries if entry["uid"] != "master"]
+    first_node = nodes[0] if nodes else {}
     return {
         key: value
-        for key, value in first.items()
-        if key != "uid" and all(key in one and one[key] == value for one in nodes)
+        for key, value in first_node.items()
+        if key != "uid" and all(key in node and node[key] == value for node in nodes)
     }
 
 
@@ -291,15 +297,15 @@ def _build_response(value: Any, status: int = 200) -> Response:
 
 
 def load_nailgun(release: str) -> Nailgun:
-    """Return what a Nailgun of ``RELEASES`` answers; skips the test where the data isn't there.
+    """Return a fake Nailgun for one of ``RELEASES``. Skips the test if the recorded data is missing.
 
-    9.2 has the data of 9.0.1, ocata that of newton.
+    9.2 reuses the data of 9.0.1, and Ocata that of Newton.
     """
     directory = require_data() / "nailgun" / {"9.2": "9.0.1", "ocata": "newton"}.get(release, release)
-    number = {"ocata": "11.0", "newton": "10.0"}.get(release, "9.0" if release == "9.0.1" else release)
+    release_number = {"ocata": "11.0", "newton": "10.0"}.get(release, "9.0" if release == "9.0.1" else release)
     return Nailgun(
         is_9_0=release == "9.0.1",
-        version=json.loads((directory / "api_version.json").read_text()) | {"release": number},
+        version=json.loads((directory / "api_version.json").read_text()) | {"release": release_number},
         cluster=json.loads((directory / "api_clusters_.json").read_text()),
         nodes=json.loads((directory / "api_nodes__cluster_id.json").read_text()),
         attributes=json.loads((directory / "api_clusters__attributes.json").read_text()),
@@ -309,7 +315,7 @@ def load_nailgun(release: str) -> Nailgun:
 
 @functools.cache
 def _load_deployment_data(directory: Path) -> str:
-    """Return the deployment data as JSON text: whoever reads it may change what it gets."""
+    """Return the deployment data as JSON text, so that callers cannot modify the cached value."""
     if (directory / "cluster.yaml").exists():
         common = _read_yaml(directory / "cluster.yaml")
         return json.dumps([_deep_merge(common, _read_yaml(path)) for path in sorted(directory.glob("node-*.yaml"))])
@@ -317,25 +323,22 @@ def _load_deployment_data(directory: Path) -> str:
 
 
 def _read_yaml(path: Path) -> dict[str, Any]:
-    found: dict[str, Any] = yaml.load(path.read_text(), Loader=getattr(yaml, "CSafeLoader", yaml.SafeLoader))
-    return found
+    document: dict[str, Any] = yaml.load(path.read_text(), Loader=getattr(yaml, "CSafeLoader", yaml.SafeLoader))
+    return document
 
 
-def _deep_merge(one: dict[str, Any], other: dict[str, Any]) -> dict[str, Any]:
-    """Lay ``other`` over ``one``, mappings into mappings, as newton's Nailgun does with a node's own data."""
-    found = copy.deepcopy(one)
-    for key, value in other.items():
-        inner = found.get(key)
-        found[key] = _deep_merge(inner, value) if isinstance(inner, dict) and isinstance(value, dict) else value
-    return found
+def _deep_merge(base: dict[str, Any], overrides: dict[str, Any]) -> dict[str, Any]:
+    """Merge ``overrides`` into a copy of ``base`` recursively, as Newton's Nailgun does with a node's data."""
+    merged = copy.deepcopy(base)
+    for key, value in overrides.items():
+        existing = merged.get(key)
+        merged[key] = _deep_merge(existing, value) if isinstance(existing, dict) and isinstance(value, dict) else value
+    return merged
 
 
 @contextlib.contextmanager
 def serve_nailgun(nailgun: Any, tls: tuple[Path, Path] | None = None) -> Iterator[str]:
-    """Serve it on a free port of loopback and give its address, which is also in ``nailgun.url``.
-
-    It may be any application, one that it is a part of.
-    """
+    """Serve a WSGI application on a free loopback port. Yields its URL and also stores it in ``nailgun.url``."""
     context = None
     if tls is not None:
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
@@ -347,7 +350,7 @@ def serve_nailgun(nailgun: Any, tls: tuple[Path, Path] | None = None) -> Iterato
 
 @contextlib.contextmanager
 def serve_with_login(nailgun: Nailgun, tls: tuple[Path, Path] | None = None) -> Iterator[str]:
-    """Serve it as ``serving`` does, with a login to it in the variables meanwhile."""
+    """Like ``serve_nailgun``, but also set the ``OS_*`` variables for logging in."""
     with serve_nailgun(nailgun, tls) as url, pytest.MonkeyPatch.context() as patch:
         for name, value in nailgun.login.items():
             patch.setenv(name, value)
@@ -355,19 +358,19 @@ def serve_with_login(nailgun: Nailgun, tls: tuple[Path, Path] | None = None) -> 
 
 
 @contextlib.contextmanager
-def serve_redirects(to: str, seen: list[tuple[str, str | None]], status: int = 301) -> Iterator[str]:
-    """Serve what the master's web server does on http 8000: lead every request to the address ``to``, same path.
+def serve_redirects(target_url: str, requests: list[tuple[str, str | None]], status: int = 301) -> Iterator[str]:
+    """Redirect every request to the same path on ``target_url``, like the master's web server on port 8000.
 
-    ``seen`` gets paths and tokens, a path with its method if that isn't GET.
+    Each request's path and token are appended to ``requests``. The path is prefixed with the method unless it is GET.
     """
 
     def application(environ: Any, start_response: Any) -> Any:
         request = Request(environ)
         path = request.full_path.rstrip("?")
-        asked = path if request.method == "GET" else f"{request.method} {path}"
-        seen.append((asked, request.headers.get("X-Auth-Token")))
-        answer = Response("<html>moved</html>", status, {"Location": f"{to}{path}"}, content_type="text/html")
-        return answer(environ, start_response)
+        request_line = path if request.method == "GET" else f"{request.method} {path}"
+        requests.append((request_line, request.headers.get("X-Auth-Token")))
+        response = Response("<html>moved</html>", status, {"Location": f"{target_url}{path}"}, content_type="text/html")
+        return response(environ, start_response)
 
     with _run_server(application, None) as port:
         yield f"http://127.0.0.1:{port}"

@@ -1,4 +1,4 @@
-"""A node's side of MCollective's messages: reads requests and writes replies, for what stands in for nodes."""
+"""The node's side of the MCollective protocol, for fake nodes: parses requests and builds replies."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ _MAX_NAME_BYTES = 200
 
 @dataclass(frozen=True)
 class RpcRequest:
-    """What a node is asked to do."""
+    """The body of an RPC request."""
 
     agent: str
     action: RubyValue
@@ -33,7 +33,7 @@ class RpcRequest:
 
 
 def parse_request(raw: bytes, signer: Signer) -> Envelope:
-    """Return a request. Raises ``ForgedError`` for a wrong hash, ``UnreadableMessageError`` for what isn't one."""
+    """Verify and parse a request. Raises the same errors as ``parse_envelope``."""
     return parse_envelope(raw, signer, "agent")
 
 
@@ -50,13 +50,11 @@ def parse_rpc_request(body: bytes) -> RpcRequest:
             data.pop("process_results", True) is not False,
         )
     except MarshalError as error:
-        raise UnreadableMessageError(
-            f"a request whose body of {len(body)} bytes can't be read: {error.message}"
-        ) from None
+        raise UnreadableMessageError(f"unreadable request: body of {len(body)} bytes: {error.message}") from None
 
 
 def build_reply(signer: Signer, *, body: bytes, agent: str, request_id: str, now: int) -> bytes:
-    """Return a node's reply with ``body`` to a request."""
+    """Return a signed reply that contains ``body``."""
     return build_envelope(
         signer,
         {"senderid": signer.identity, "requestid": request_id, "senderagent": agent, "msgtime": now, "body": body},

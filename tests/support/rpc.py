@@ -1,4 +1,4 @@
-"""What stands in for the bus where nodes are asked one after the other."""
+"""A base class for fake buses that call nodes one at a time."""
 
 from __future__ import annotations
 
@@ -9,10 +9,10 @@ from configdb_sync.mcollective.outcomes import Outcome
 
 
 class SequentialRpc:
-    """Half of an ``outcomes.Rpc``: a double says what ``ask`` gives for one node."""
+    """Implements the call methods of ``Rpc`` in terms of ``call_node``, which subclasses provide."""
 
     def call_node(self, identity: str, agent: str, action: str, data: Mapping[str, Any]) -> Outcome:
-        """Return what comes of asking a node."""
+        """Call one node and return the outcome."""
         raise NotImplementedError
 
     def call(

@@ -19,9 +19,9 @@ from click.testing import CliRunner, Result
 from werkzeug.wrappers import Request, Response
 
 from tests.lab import nodes as lab_nodes
+from tests.lab.certificates import create_master_certificate
 from tests.lab.laboratory import Laboratory
 from tests.nailgun.conftest import create_small_nailgun
-from tests.nailgun.test_tls import self_signed
 from tests.support.keystone import PASSWORD
 from tests.support.nailgun import Nailgun, serve_nailgun
 from tests.support.product import Product
@@ -65,7 +65,7 @@ def master(product: Product, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) ->
     fake.nailgun.attributes = {"editable": {"configdb-sync": section}}
     paths = ("/clusters/5/attributes", "/clusters/5/changes", "/transactions/14")
     fake.nailgun.handlers = dict.fromkeys(paths, fake.handle)
-    certificate, key = self_signed(tmp_path)
+    certificate, key = create_master_certificate(tmp_path)
     monkeypatch.setattr(acceptance, "CERTIFICATE", str(certificate))
     monkeypatch.setattr(acceptance, "POLL_SECONDS", 0)
     monkeypatch.setenv("CONFIGDB_SYNC_STATE", str(product.state))
@@ -156,7 +156,7 @@ def test_unmet_preconditions_are_named(master: FakeMaster) -> None:
 
 
 def test_a_server_with_another_certificate_gets_no_password(master: FakeMaster, tmp_path: Path) -> None:
-    self_signed(tmp_path)
+    create_master_certificate(tmp_path)
     assert "Fingerprints did not match" in master.check().output
     assert master.nailgun.keystone.logins == []
 

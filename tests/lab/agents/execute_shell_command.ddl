@@ -6,12 +6,12 @@ metadata :name        => "execute_shell_command",
          :url         => "https://example.com/configdb-sync",
          :timeout     => 3600
 
-action "execute", :description => "Run a command and give what it printed" do
+action "execute", :description => "Run a command and return its output" do
   display :failed
 
   input :cmd,
         :prompt      => "Command",
-        :description => "What to run",
+        :description => "The command to run",
         :type        => :string,
         :validation  => ".*",
         :optional    => false,
@@ -19,7 +19,7 @@ action "execute", :description => "Run a command and give what it printed" do
 
   input :cwd,
         :prompt      => "Directory",
-        :description => "Where to run it",
+        :description => "The working directory",
         :type        => :string,
         :validation  => ".*",
         :optional    => true,
@@ -27,14 +27,14 @@ action "execute", :description => "Run a command and give what it printed" do
         :maxlength   => 0
 
   output :stdout,
-         :description => "What it printed",
+         :description => "The standard output",
          :display_as  => "Output"
 
   output :stderr,
-         :description => "What it complained of",
+         :description => "The standard error",
          :display_as  => "Errors"
 
   output :exit_code,
-         :description => "How it ended",
+         :description => "The exit code",
          :display_as  => "Exit code"
 end

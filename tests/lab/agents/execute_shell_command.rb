@@ -1,6 +1,6 @@
 module MCollective
   module Agent
-    # Answers as the agent of this name on a Fuel node does.
+    # Behaves like the agent of the same name on a Fuel node.
     class Execute_shell_command < RPC::Agent
       action "execute" do
         stdout, stderr = "", ""
@@ -9,19 +9,19 @@ module MCollective
                           "stderr" => stderr,
                           "cwd"    => request[:cwd] || "/tmp")
         shell.runcommand
-        reply[:stdout] = told(stdout)
-        reply[:stderr] = told(stderr)
-        reply[:exit_code] = ended(shell.status)
+        reply[:stdout] = encode_output(stdout)
+        reply[:stderr] = encode_output(stderr)
+        reply[:exit_code] = exit_code(shell.status)
       end
 
       private
 
-      # Plain ASCII travels as text, anything else as bytes.
-      def told(output)
+      # ASCII output is sent as text, anything else as bytes.
+      def encode_output(output)
         output.dup.force_encoding(output.b.ascii_only? ? Encoding::UTF_8 : Encoding::BINARY)
       end
 
-      def ended(status)
+      def exit_code(status)
         return -1 unless status
         return 128 + status.termsig if status.signaled?
         status.exitstatus || -1

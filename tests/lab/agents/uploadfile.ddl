@@ -11,7 +11,7 @@ action "upload", :description => "Write a file with owner and mode" do
 
   input :path,
         :prompt      => "Path",
-        :description => "Where the file is to be",
+        :description => "The path of the file",
         :type        => :string,
         :validation  => :shellsafe,
         :optional    => false,
@@ -19,7 +19,7 @@ action "upload", :description => "Write a file with owner and mode" do
 
   input :content,
         :prompt      => "Content",
-        :description => "What it is to hold",
+        :description => "The content of the file",
         :type        => :string,
         :validation  => "^.+$",
         :optional    => false,
@@ -27,21 +27,21 @@ action "upload", :description => "Write a file with owner and mode" do
 
   input :overwrite,
         :prompt      => "Overwrite",
-        :description => "Whether to write over a file that is there",
+        :description => "Whether to overwrite an existing file",
         :type        => :boolean,
         :optional    => false,
         :default     => false
 
   input :parents,
         :prompt      => "Parents",
-        :description => "Whether to make directories that are missing",
+        :description => "Whether to create missing directories",
         :type        => :boolean,
         :optional    => false,
         :default     => true
 
   input :user_owner,
         :prompt      => "Owner",
-        :description => "Whose it is to be",
+        :description => "The owner of the file",
         :type        => :string,
         :validation  => :shellsafe,
         :optional    => false,
@@ -50,7 +50,7 @@ action "upload", :description => "Write a file with owner and mode" do
 
   input :group_owner,
         :prompt      => "Group",
-        :description => "Which group's it is to be",
+        :description => "The group of the file",
         :type        => :string,
         :validation  => :shellsafe,
         :optional    => false,
@@ -68,13 +68,13 @@ action "upload", :description => "Write a file with owner and mode" do
 
   input :dir_permissions,
         :prompt      => "Mode of the directory",
-        :description => "Octal mode of the directory that it is in",
+        :description => "Octal mode of the parent directory",
         :type        => :string,
         :validation  => "^[0-7]{3,4}$",
         :optional    => true,
         :maxlength   => 4
 
   output :msg,
-         :description => "What was done",
+         :description => "A status message",
          :display_as  => "Result"
 end

@@ -2,8 +2,8 @@ require "fileutils"
 
 module MCollective
   module Agent
-    # Answers as the agent of this name on a Fuel node does, its faults included: it writes in place, follows links,
-    # and sets owner and mode only afterwards.
+    # Behaves like the agent of the same name on a Fuel node, including its flaws: it writes in place, follows symlinks,
+    # and sets the owner and mode only afterward.
     class Uploadfile < RPC::Agent
       action "upload" do
         path = request[:path]

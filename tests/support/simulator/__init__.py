@@ -1,1 +1,1 @@
-"""Nodes that aren't there: one process that is a thousand of them on the bus, to rehearse runs on and to test with."""
+"""A simulator that runs thousands of in-memory nodes on the message bus from one process."""

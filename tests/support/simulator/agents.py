@@ -1,4 +1,4 @@
-"""The two agents of a Fuel node on a tree in memory, with the rules of their declarations (B19)."""
+"""Fuel's two MCollective agents on an in-memory tree, including the input validation from their DDLs (B19)."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ _MAX_PATH_LENGTH = 256
 
 @dataclass(frozen=True)
 class AgentReply:
-    """What an agent replies: status code, text, outputs."""
+    """An agent's status code, status message and outputs."""
 
     code: int
     text: str = "OK"
@@ -26,14 +26,13 @@ class AgentReply:
 
 
 def call_agent(tree: Tree, agent: str, action: object, data: Mapping[str, Any]) -> AgentReply | None:
-    """Return what a node's agent answers; None for an agent that nodes don't have."""
-    found = _AGENTS.get(agent)
-    if found is None:
+    """Run an action and return the reply, or None if nodes do not have this agent."""
+    if agent not in _AGENTS:
         return None
-    name, act = found
-    if action != name:
+    declared_action, handler = _AGENTS[agent]
+    if action != declared_action:
         return AgentReply(4, f"Attempted to call action {action} for {agent} but it's not declared in the DDL")
-    return act(tree, data)
+    return handler(tree, data)
 
 
 def _execute_command(tree: Tree, data: Mapping[str, Any]) -> AgentReply:
@@ -56,7 +55,7 @@ def _execute_command(tree: Tree, data: Mapping[str, Any]) -> AgentReply:
 
 
 def _encode_output(content: bytes) -> str | bytes:
-    """Return an output as Ruby sends it: plain ASCII as text, anything else as bytes."""
+    """Encode output like the Ruby agent: ASCII as text, anything else as bytes."""
     return content.decode("ascii") if content.isascii() else content
 
 
@@ -65,22 +64,22 @@ def _build_empty_outputs() -> dict[str, None]:
 
 
 def _upload(tree: Tree, data: Mapping[str, Any]) -> AgentReply:
-    refusal = _validate_upload(data)
-    if refusal is not None:
-        return AgentReply(4, refusal, {"msg": None})
+    error = _validate_upload(data)
+    if error is not None:
+        return AgentReply(4, error, {"msg": None})
     path = data["path"].decode("utf-8", "surrogateescape")
-    real = tree.resolve(path)
-    there = tree.find(path)
-    if there is not None and not data["overwrite"]:
+    resolved_path = tree.resolve(path)
+    existing = tree.find(path)
+    if existing is not None and not data["overwrite"]:
         return AgentReply(1, f"File {path} already exists and may not be overwritten", {"msg": None})
-    if real is None or not isinstance(tree.find(posixpath.dirname(path)), Directory):
+    if resolved_path is None or not isinstance(tree.find(posixpath.dirname(path)), Directory):
         return AgentReply(1, f"Directory {posixpath.dirname(path)} does not exist", {"msg": None})
-    if isinstance(there, Directory):
+    if isinstance(existing, Directory):
         return AgentReply(5, f"Is a directory @ rb_sysopen - {path}", {"msg": None})
     mode = int(data["permissions"], 8)
     now = tree.tick()
-    old = there if isinstance(there, File) else File(b"", inode=now)
-    tree.put(real, replace(old, content=data["content"], mode=mode, owner=0, group=0, time=now))
+    file = existing if isinstance(existing, File) else File(b"", inode=now)
+    tree.put(resolved_path, replace(file, content=data["content"], mode=mode, owner=0, group=0, time=now))
     return AgentReply(0, data={"msg": "File was uploaded!"})
 
 
@@ -90,16 +89,14 @@ def _validate_upload(data: Mapping[str, Any]) -> str | None:
             return f"Action upload needs a {name} argument"
         if isinstance(data[name], bool) != (name in {"overwrite", "parents"}):
             return f"Cannot validate input {name}: value should be a {'boolean' if name == 'overwrite' else 'string'}"
-    rules = {
-        f"path: Input string is longer than {_MAX_PATH_LENGTH} character(s)": len(
-            data["path"].decode("utf-8", "replace")
-        )
-        <= _MAX_PATH_LENGTH,
+    is_short_enough = len(data["path"].decode("utf-8", "replace")) <= _MAX_PATH_LENGTH
+    checks = {
+        f"path: Input string is longer than {_MAX_PATH_LENGTH} character(s)": is_short_enough,
         "path: value should not have shell characters in it": not _UNSAFE_PATH_PATTERN.search(data["path"]),
         "content: value should match ^.+$": data["content"].strip(b"\n"),
         "permissions: value should match ^[0-7]{3,4}$": re.fullmatch(rb"[0-7]{3,4}", data["permissions"]),
     }
-    return next((f"Cannot validate input {rule}" for rule, kept in rules.items() if not kept), None)
+    return next((f"Cannot validate input {message}" for message, is_valid in checks.items() if not is_valid), None)
 
 
 _AGENTS: Mapping[str, tuple[bytes | str, Callable[[Tree, Mapping[str, Any]], AgentReply]]] = {

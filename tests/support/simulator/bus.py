@@ -1,4 +1,4 @@
-"""The simulator on the bus: one connection that is all nodes (B08, B18 and their like can so be rehearsed)."""
+"""Connects simulated nodes to a real broker, using one connection for all of them (B08, B18)."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ _EXPIRATION_MILLISECONDS = "4294967000"
 
 @dataclass
 class Simulator:
-    """Nodes on a broker. ``clock`` gives times; raises ``BusError`` where the broker can't be used or goes away."""
+    """Serves simulated nodes on a broker."""
 
     settings: BusSettings
     nodes: SimulatedNodes
@@ -29,55 +29,58 @@ class Simulator:
     _delayed_replies: list[tuple[float, int, str, OutgoingReply]] = field(default_factory=list)
     _sequence: itertools.count[int] = field(default_factory=itertools.count)
 
-    def run(self, stopped: Callable[[], bool], ready: Callable[[], None]) -> None:
-        """Be the nodes until ``stopped`` says so; ``ready`` is called once they can be asked."""
-        link = BrokerConnection(self.settings.hosts[0], self.settings, self.clock.monotonic, "simulator")
+    def run(self, should_stop: Callable[[], bool], on_ready: Callable[[], None]) -> None:
+        """Serve requests until ``should_stop`` returns true. ``on_ready`` is called once all nodes are subscribed.
+
+        Raises ``BusError`` if the broker is unusable.
+        """
+        connection = BrokerConnection(self.settings.hosts[0], self.settings, self.clock.monotonic, "simulator")
         try:
             collective = self.settings.signer.collective
-            for identity in self.nodes.trees:
-                link.subscribe(f"/exchange/{collective}_directed/{identity}", f"directed-{identity}")
+            for node_id in self.nodes.trees:
+                connection.subscribe(f"/exchange/{collective}_directed/{node_id}", f"directed-{node_id}")
             for agent in ("discovery", "execute_shell_command", "uploadfile"):
-                link.subscribe(f"/exchange/{collective}_broadcast/{agent}", f"broadcast-{agent}")
-            # What comes back from here shows that the broker has taken all subscriptions before it.
-            own = f"/exchange/{collective}_directed/{_READY_KEY}"
-            link.subscribe(own, _READY_KEY)
-            link.send(Destination(own, {}), b"ready")
-            while (message := link.receive(self.settings.limits.connect_timeout)) is not None:
+                connection.subscribe(f"/exchange/{collective}_broadcast/{agent}", f"broadcast-{agent}")
+            # When this message comes back, the broker has processed all earlier subscriptions.
+            echo_destination = f"/exchange/{collective}_directed/{_READY_KEY}"
+            connection.subscribe(echo_destination, _READY_KEY)
+            connection.send(Destination(echo_destination, {}), b"ready")
+            while (message := connection.receive(self.settings.limits.connect_timeout)) is not None:
                 if message.destination.endswith(_READY_KEY):
                     break
-                self._handle_request(link, message)
-            ready()
-            while not stopped():
-                self._send_due(link)
-                message = link.receive(self._get_wait_seconds())
+                self._handle_request(connection, message)
+            on_ready()
+            while not should_stop():
+                self._send_due(connection)
+                message = connection.receive(self._get_wait_seconds())
                 if message is not None:
-                    self._handle_request(link, message)
+                    self._handle_request(connection, message)
         finally:
-            link.close()
+            connection.close()
 
     def _get_wait_seconds(self) -> float:
         if not self._delayed_replies:
             return _POLL_SECONDS
         return min(_POLL_SECONDS, max(0.0, self._delayed_replies[0][0] - self.clock.monotonic()))
 
-    def _send_due(self, link: BrokerConnection) -> None:
+    def _send_due(self, connection: BrokerConnection) -> None:
         while self._delayed_replies and self._delayed_replies[0][0] <= self.clock.monotonic():
-            _, _, reply_to, sending = heapq.heappop(self._delayed_replies)
-            self._send(link, reply_to, sending)
+            _, _, reply_to, reply = heapq.heappop(self._delayed_replies)
+            self._send(connection, reply_to, reply)
 
-    def _handle_request(self, link: BrokerConnection, message: Message) -> None:
+    def _handle_request(self, connection: BrokerConnection, message: Message) -> None:
         if message.body is None or not message.reply_to:
             return
-        place, _, key = message.destination.rpartition("/")
-        identity = key if place.endswith("_directed") else None
+        exchange, _, routing_key = message.destination.rpartition("/")
+        node_id = routing_key if exchange.endswith("_directed") else None
         raw = decode(message.body, use_base64=self.settings.base64)
-        for sending in self.nodes.handle_request(raw, identity, int(self.clock.now().timestamp())):
-            if sending.delay:
-                due = self.clock.monotonic() + sending.delay
-                heapq.heappush(self._delayed_replies, (due, next(self._sequence), message.reply_to, sending))
+        for reply in self.nodes.handle_request(raw, node_id, int(self.clock.now().timestamp())):
+            if reply.delay:
+                send_at = self.clock.monotonic() + reply.delay
+                heapq.heappush(self._delayed_replies, (send_at, next(self._sequence), message.reply_to, reply))
             else:
-                self._send(link, message.reply_to, sending)
+                self._send(connection, message.reply_to, reply)
 
-    def _send(self, link: BrokerConnection, reply_to: str, sending: OutgoingReply) -> None:
-        headers = {"expiration": _EXPIRATION_MILLISECONDS, "mc_sender": sending.sender}
-        link.send(Destination(reply_to, headers), encode(sending.body, use_base64=self.settings.base64))
+    def _send(self, connection: BrokerConnection, reply_to: str, reply: OutgoingReply) -> None:
+        headers = {"expiration": _EXPIRATION_MILLISECONDS, "mc_sender": reply.sender}
+        connection.send(Destination(reply_to, headers), encode(reply.body, use_base64=self.settings.base64))

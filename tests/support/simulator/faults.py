@@ -1,4 +1,4 @@
-"""What nodes may be made to do wrong: each kind was seen, or is what an enemy would do."""
+"""Faults that can be injected into simulated nodes. Each has been seen in practice or models an attacker."""
 
 from __future__ import annotations
 
@@ -10,32 +10,32 @@ from configdb_sync.errors import SettingsError
 
 
 class FaultKind(StrEnum):
-    """A way to go wrong. Those with a number or a name take it behind a colon (``delay:2.5``)."""
+    """The kinds of fault. An argument follows a colon, as in ``delay:2.5``."""
 
     SILENT = "silent"
-    """Answers nothing, not even who it is."""
+    """Never replies, not even to discovery."""
     MUTE = "mute"
-    """Says who it is, and answers nothing else."""
+    """Replies only to discovery."""
     DELAY = "delay"
-    """Answers after so many seconds."""
+    """Replies after the given number of seconds."""
     DUPLICATE = "duplicate"
-    """Answers everything twice."""
+    """Sends every reply twice."""
     WRONG_HASH = "wrong-hash"
-    """Signs with another key."""
+    """Signs replies with the wrong key."""
     WRONG_REQUEST = "wrong-request"
-    """Answers to another request."""
+    """Replies with the wrong request ID."""
     FOREIGN = "foreign"
-    """Answers in the name of the node given."""
+    """Replies with the given node's identity."""
     CODE = "code"
-    """Replies with the status code given (1, 4 or 5)."""
+    """Replies with the given status code (1, 4 or 5)."""
     EXIT = "exit"
-    """Its commands end with the code given (42: not started) and print nothing."""
+    """Commands print nothing and exit with the given code. 42 means that they could not be started."""
     PARTIAL = "partial"
     """Loses the last byte of every upload."""
     BINARY = "binary"
-    """Its commands print bytes that mean nothing."""
+    """Commands print binary garbage."""
     OVERSIZE = "oversize"
-    """Its commands print so many bytes."""
+    """Commands print the given number of bytes."""
 
 
 _ARGUMENT_RANGES = {
@@ -48,41 +48,42 @@ _ARGUMENT_RANGES = {
 
 @dataclass(frozen=True)
 class Fault:
-    """One thing that a node does wrong."""
+    """A fault and its numeric or string argument."""
 
     kind: FaultKind
     number: float = 0.0
     name: str = ""
 
 
-def parse_faults(words: Iterable[str]) -> dict[str, Fault]:
-    """Return faults by identity from words like ``7=silent`` and ``8,9=delay:2.5``. Raises ``SettingsError``."""
-    found: dict[str, Fault] = {}
-    for word in words:
-        identities, equals, text = word.partition("=")
-        if not equals or not identities:
-            raise SettingsError(f"{word!r} is no fault of a node", hint="write NODE=KIND, as in 7=silent")
-        found |= dict.fromkeys(identities.split(","), parse_fault(text))
-    return found
+def parse_faults(specs: Iterable[str]) -> dict[str, Fault]:
+    """Parse specs such as ``7=silent`` and ``8,9=delay:2.5`` into faults by node ID. Raises ``SettingsError``."""
+    faults: dict[str, Fault] = {}
+    for spec in specs:
+        node_ids, separator, text = spec.partition("=")
+        if not separator or not node_ids:
+            raise SettingsError(f"invalid fault {spec!r}", hint="use NODE=KIND, as in 7=silent")
+        faults |= dict.fromkeys(node_ids.split(","), parse_fault(text))
+    return faults
 
 
 def parse_fault(text: str) -> Fault:
-    """Return the fault that a text like ``delay:2.5`` names. Raises ``SettingsError``."""
-    word, _, value = text.partition(":")
+    """Parse a fault such as ``delay:2.5``. Raises ``SettingsError``."""
+    name, _, argument = text.partition(":")
     try:
-        kind = FaultKind(word)
+        kind = FaultKind(name)
     except ValueError:
-        known = ", ".join(FaultKind)
-        raise SettingsError(f"{text!r} is no kind of fault", hint=f"there are: {known}") from None
+        raise SettingsError(f"unknown fault {text!r}", hint=f"use one of: {', '.join(FaultKind)}") from None
     if kind in _ARGUMENT_RANGES:
         low, high = _ARGUMENT_RANGES[kind]
         try:
-            number = float(value)
+            number = float(argument)
         except ValueError:
             number = low - 1
         if not low <= number <= high:
-            raise SettingsError(f"{text!r}: {kind} takes a number", hint=f"give one from {low:g} to {high:g}")
+            raise SettingsError(f"{text!r}: {kind} takes a number", hint=f"use a number from {low:g} to {high:g}")
         return Fault(kind, number)
-    if (kind is FaultKind.FOREIGN) != bool(value):
-        raise SettingsError(f"{text!r} is no kind of fault", hint="only foreign takes a name: foreign:8")
-    return Fault(kind, name=value)
+    if (kind is FaultKind.FOREIGN) != bool(argument):
+        raise SettingsError(
+            f"invalid fault {text!r}", hint="only foreign takes a node ID, and it requires one, as in foreign:8"
+        )
+    return Fault(kind, name=argument)

@@ -1,6 +1,6 @@
-"""The product's own commands on a tree in memory: does what ``nodes/remote/scripts`` do.
+"""Reimplements the scripts in ``nodes/remote/scripts`` on an in-memory tree.
 
-It is no shell: a command that the product doesn't send is "not found". Tests compare it with a real shell.
+This is not a shell: any other command fails with "not found". Tests compare its behavior with a real shell's.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ _MAX_DEPTH = 17
 
 
 def read(tree: Tree, arguments: Sequence[str]) -> bytes:
-    """Return what ``read.sh`` prints."""
+    """Return the output of ``read.sh``."""
     return _compress(_build_listing(tree, arguments))[: int(arguments[1])]
 
 
@@ -37,57 +37,60 @@ def _encode(text: str) -> bytes:
 
 
 def _build_listing(tree: Tree, arguments: Sequence[str]) -> bytes:
-    large, contents, directories = int(arguments[0]), arguments[2] == "cat", arguments[7:]
-    own = [entry for path in arguments[4:7] if isinstance(entry := tree.find(path), File)]
-    found = [b"configdb-sync 1\0"]
-    found += [b"h " + base64.b64encode(entry.content[: int(arguments[3])]) + b"\0" for entry in own[:1]]
+    max_size, contents, directories = int(arguments[0]), arguments[2] == "cat", arguments[7:]
+    hiera_yaml_files = [entry for path in arguments[4:7] if isinstance(entry := tree.find(path), File)]
+    records = [b"configdb-sync 1\0"]
+    records += [b"h " + base64.b64encode(entry.content[: int(arguments[3])]) + b"\0" for entry in hiera_yaml_files[:1]]
     names: list[str] = []
     for directory in directories:
-        real = tree.resolve(directory)
-        here = real if real and isinstance(tree.find(directory), Directory) else ""
-        found.append(_encode(f"t {directory}\0{here}\0"))
+        resolved_path = tree.resolve(directory)
+        target = resolved_path if resolved_path and isinstance(tree.find(directory), Directory) else ""
+        records.append(_encode(f"t {directory}\0{target}\0"))
         names += _walk(tree, directory, 0)
-    _append_entries(tree, names, large, found, contents=contents)
-    return b"".join(found) + b"end"
+    _append_entries(tree, names, max_size, records, contents=contents)
+    return b"".join(records) + b"end"
 
 
 def _walk(tree: Tree, path: str, depth: int) -> list[str]:
     entry = tree.get_entry(path) if depth else tree.find(path)
     if entry is None or depth > _MAX_DEPTH or (isinstance(entry, File) and not path.endswith(_YAML_SUFFIX)):
         return []
-    found = [path]
+    paths = [path]
     if isinstance(entry, Directory) and not path.endswith(_YAML_SUFFIX):
-        # A root may be a link: what lies in it has its path all the same.
-        real = path if depth else tree.resolve(path) or path
-        for name in tree.list_names(real):
-            found += [path + inner[len(real) :] for inner in _walk(tree, f"{real}/{name}", depth + 1)]
-    return found
+        # The root may be a symlink, but its entries are listed under the symlink's path.
+        resolved_path = path if depth else tree.resolve(path) or path
+        for name in tree.list_names(resolved_path):
+            paths += [
+                path + descendant[len(resolved_path) :]
+                for descendant in _walk(tree, f"{resolved_path}/{name}", depth + 1)
+            ]
+    return paths
 
 
-def _append_entries(tree: Tree, names: list[str], large: int, found: list[bytes], *, contents: bool) -> None:
-    hashed: list[tuple[str, bytes]] = []
+def _append_entries(tree: Tree, names: list[str], max_size: int, records: list[bytes], *, contents: bool) -> None:
+    yaml_files: list[tuple[str, bytes]] = []
     for name in names:
-        entry, linked = tree.find(name), isinstance(tree.get_entry(name), Link)
-        if linked:
-            real = tree.resolve(name)
-            found.append(_encode(f"t {name}\0" + (f"{real}\n.\0" if real else "\0")))
-        if isinstance(entry, File) and len(entry.content) > large and not linked:
-            found.append(_encode(f"x {name}\0"))
+        entry, is_symlink = tree.find(name), isinstance(tree.get_entry(name), Link)
+        if is_symlink:
+            resolved_path = tree.resolve(name)
+            records.append(_encode(f"t {name}\0" + (f"{resolved_path}\n.\0" if resolved_path else "\0")))
+        if isinstance(entry, File) and len(entry.content) > max_size and not is_symlink:
+            records.append(_encode(f"x {name}\0"))
             continue
         state = _format_state(tree, name)
         if state:
-            found.append(_encode(f"f {state} {name}\0"))
-        if name.endswith(_YAML_SUFFIX) and isinstance(entry, File) and len(entry.content) <= large:
-            hashed.append((name, entry.content))
-    if not hashed:
+            records.append(_encode(f"f {state} {name}\0"))
+        if name.endswith(_YAML_SUFFIX) and isinstance(entry, File) and len(entry.content) <= max_size:
+            yaml_files.append((name, entry.content))
+    if not yaml_files:
         return
-    found.append(b"s\0")
-    for name, content in hashed:
-        escaped = name.replace("\\", "\\\\").replace("\n", "\\n").replace("\r", "\\r")
-        start = "\\" if escaped != name else ""
-        found.append(_encode(f"{start}{hashlib.sha256(content).hexdigest()} *{escaped}\n"))
-    found.append(b"\n")
-    found += [content for _, content in hashed] if contents else []
+    records.append(b"s\0")
+    for name, content in yaml_files:
+        escaped_name = name.replace("\\", "\\\\").replace("\n", "\\n").replace("\r", "\\r")
+        prefix = "\\" if escaped_name != name else ""
+        records.append(_encode(f"{prefix}{hashlib.sha256(content).hexdigest()} *{escaped_name}\n"))
+    records.append(b"\n")
+    records += [content for _, content in yaml_files] if contents else []
 
 
 def _format_state(tree: Tree, path: str) -> str:
@@ -102,10 +105,10 @@ def _format_state(tree: Tree, path: str) -> str:
 
 
 def read_chunks(tree: Tree, arguments: Sequence[str]) -> bytes:
-    """Return what ``chunks.sh`` prints."""
+    """Return the output of ``chunks.sh``."""
     lines: list[bytes] = []
-    for place in range(0, len(arguments) - 2, 3):
-        path, offset, length = arguments[place], int(arguments[place + 1]), int(arguments[place + 2])
+    for index in range(0, len(arguments) - 2, 3):
+        path, offset, length = arguments[index], int(arguments[index + 1]), int(arguments[index + 2])
         entry, state = tree.find(path), _encode(_format_state(tree, path))
         if isinstance(entry, File):
             digest = b"" if offset else hashlib.sha256(entry.content).hexdigest().encode()
@@ -120,12 +123,12 @@ _TEMP_NAME_PATTERN = re.compile(r"\.configdb-sync\..{16}\.tmp")
 
 
 class ScriptExitError(Exception):
-    """A script says how it went, and ends."""
+    """Ends a simulated script with a status line, and optionally a path on a second line."""
 
-    def __init__(self, word: str, rest: str = "", more: str | None = None) -> None:
-        super().__init__(word)
-        line = f"configdb-sync 1 {word}{' ' if rest else ''}{rest}\n"
-        self.stdout = (line if more is None else f"{line}{more}\n").encode("utf-8", "surrogateescape")
+    def __init__(self, status: str, details: str = "", path: str | None = None) -> None:
+        super().__init__(status)
+        line = f"configdb-sync 1 {status}{' ' if details else ''}{details}\n"
+        self.stdout = (line if path is None else f"{line}{path}\n").encode("utf-8", "surrogateescape")
 
 
 def _compute_digest(content: bytes) -> str:
@@ -139,31 +142,31 @@ def _get_current_file(tree: Tree, path: str, target: str) -> File:
     return entry
 
 
-def _remove_stale_temp_dirs(tree: Tree, directory: str, temporary: str) -> None:
+def _remove_stale_temp_dirs(tree: Tree, directory: str, temp_name: str) -> None:
     for name in tree.list_names(directory):
-        if _TEMP_NAME_PATTERN.fullmatch(name) and name[:-12] == temporary[:-12]:
+        if _TEMP_NAME_PATTERN.fullmatch(name) and name[:-12] == temp_name[:-12]:
             tree.remove(f"{directory}/{name}")
 
 
-def _create_temp_dir(tree: Tree, directory: str, temporary: str, parts: Sequence[str]) -> None:
-    _remove_stale_temp_dirs(tree, directory, temporary)
-    tree.put(f"{directory}/{temporary}", Directory(0o700, inode=tree.tick()))
+def _create_temp_dir(tree: Tree, directory: str, temp_name: str, parts: Sequence[str]) -> None:
+    _remove_stale_temp_dirs(tree, directory, temp_name)
+    tree.put(f"{directory}/{temp_name}", Directory(0o700, inode=tree.tick()))
     for part in ("new", *parts):
-        tree.put(f"{directory}/{temporary}/{part}", File(b"", 0o600, time=tree.tick(), inode=tree.tick()))
+        tree.put(f"{directory}/{temp_name}/{part}", File(b"", 0o600, time=tree.tick(), inode=tree.tick()))
 
 
-def _join_parts(tree: Tree, place: str, new: str, parts: Sequence[str], drop: Callable[..., None]) -> File:
-    whole = tree.get_entry(f"{place}/new")
-    content = whole.content if isinstance(whole, File) else b""
+def _join_parts(tree: Tree, staging: str, new_sha256: str, parts: Sequence[str], abort: Callable[..., None]) -> File:
+    new_file = tree.get_entry(f"{staging}/new")
+    content = new_file.content if isinstance(new_file, File) else b""
     if parts:
-        pieces = [(part, tree.get_entry(f"{place}/{part}")) for part in parts]
+        part_files = [(part, tree.get_entry(f"{staging}/{part}")) for part in parts]
         content = b"".join(
             entry.content[:-1] if part.endswith("p") else entry.content
-            for part, entry in pieces
+            for part, entry in part_files
             if isinstance(entry, File)
         )
-    if _compute_digest(content) != new:
-        drop("damaged")
+    if _compute_digest(content) != new_sha256:
+        abort("damaged")
     return File(content, 0o600, time=tree.tick(), inode=tree.tick())
 
 
@@ -172,102 +175,113 @@ def _report_written(file: File) -> ScriptExitError:
 
 
 def _prune_directories(tree: Tree, base: str, path: str) -> None:
-    place = posixpath.dirname(f"{base}/{path}")
-    while place != base and isinstance(tree.get_entry(place), Directory) and tree.list_names(place) == [MARKER_FILE]:
-        tree.remove(place)
-        place = posixpath.dirname(place)
+    directory = posixpath.dirname(f"{base}/{path}")
+    while (
+        directory != base
+        and isinstance(tree.get_entry(directory), Directory)
+        and tree.list_names(directory) == [MARKER_FILE]
+    ):
+        tree.remove(directory)
+        directory = posixpath.dirname(directory)
 
 
 def _begin_replace(tree: Tree, arguments: list[str]) -> None:
-    path, target, sha256, temporary, link, *parts = arguments
+    path, target, sha256, temp_name, link, *parts = arguments
     if link and tree.resolve(link) != target:
         raise ScriptExitError("forbidden")
     if _compute_digest(_get_current_file(tree, path, target).content) != sha256:
         raise ScriptExitError("changed")
-    _create_temp_dir(tree, posixpath.dirname(target), temporary, parts)
+    _create_temp_dir(tree, posixpath.dirname(target), temp_name, parts)
     raise ScriptExitError("ready")
 
 
 def _finish_replace(tree: Tree, arguments: list[str]) -> None:
-    path, target, sha256, new, temporary, *parts = arguments
-    live = _get_current_file(tree, path, target)
-    place = f"{posixpath.dirname(target)}/{temporary}"
-    if tree.get_entry(place) is None:
-        raise _report_written(live) if _compute_digest(live.content) == new else ScriptExitError("lost")
+    path, target, sha256, new_sha256, temp_name, *parts = arguments
+    current_file = _get_current_file(tree, path, target)
+    staging = f"{posixpath.dirname(target)}/{temp_name}"
+    if tree.get_entry(staging) is None:
+        raise (
+            _report_written(current_file)
+            if _compute_digest(current_file.content) == new_sha256
+            else ScriptExitError("lost")
+        )
 
-    def drop(word: str) -> None:
-        tree.remove(place)
-        raise ScriptExitError(word)
+    def abort(status: str) -> None:
+        tree.remove(staging)
+        raise ScriptExitError(status)
 
-    file = _join_parts(tree, place, new, parts, drop)
-    if _compute_digest(live.content) != sha256:
-        drop("changed")
-    file = replace(file, mode=live.mode, owner=live.owner, group=live.group)
+    file = _join_parts(tree, staging, new_sha256, parts, abort)
+    if _compute_digest(current_file.content) != sha256:
+        abort("changed")
+    file = replace(file, mode=current_file.mode, owner=current_file.owner, group=current_file.group)
     tree.put(target, file)
-    tree.remove(place)
+    tree.remove(staging)
     raise _report_written(file)
 
 
 def _begin_create(tree: Tree, arguments: list[str]) -> None:
-    base, path, temporary, count, *rest = arguments
-    places, parts = rest[: int(count)], rest[int(count) :]
+    base, path, temp_name, count, *remaining = arguments
+    writable_paths, parts = remaining[: int(count)], remaining[int(count) :]
 
-    def within(place: str) -> None:
-        if not any(place == one or place.startswith(one + "/") for one in places):
-            raise ScriptExitError("forbidden", more=place)
+    def check_writable(candidate: str) -> None:
+        if not any(candidate == allowed or candidate.startswith(allowed + "/") for allowed in writable_paths):
+            raise ScriptExitError("forbidden", path=candidate)
 
-    def undo(word: str) -> None:
+    def roll_back(status: str) -> None:
         _prune_directories(tree, base, path)
-        raise ScriptExitError(word)
+        raise ScriptExitError(status)
 
-    here = tree.resolve(base) or ""
+    directory = tree.resolve(base) or ""
     if not isinstance(tree.find(base), Directory):
         raise ScriptExitError("failed")
-    *steps, name = path.split("/")
-    for step in steps:
-        place = f"{here}/{step}"
-        if not isinstance(tree.find(place), Directory):
-            if tree.get_entry(place) is not None:
-                undo("blocked")
-            within(place)
-            parent = tree.get_entry(here)
-            like = parent if isinstance(parent, Directory) else Directory()
-            tree.put(place, replace(like, inode=tree.tick()))
-            tree.put(f"{place}/{MARKER_FILE}", File(b"", 0o600, inode=tree.tick()))
-        here = tree.resolve(place) or place
-    within(f"{here}/{name}")
-    if tree.get_entry(f"{here}/{name}") is not None:
-        undo("dangling" if tree.find(f"{here}/{name}") is None else "appeared")
-    _create_temp_dir(tree, here, temporary, parts)
-    raise ScriptExitError("ready", more=here)
+    *components, name = path.split("/")
+    for component in components:
+        candidate = f"{directory}/{component}"
+        if not isinstance(tree.find(candidate), Directory):
+            if tree.get_entry(candidate) is not None:
+                roll_back("blocked")
+            check_writable(candidate)
+            parent = tree.get_entry(directory)
+            template = parent if isinstance(parent, Directory) else Directory()
+            tree.put(candidate, replace(template, inode=tree.tick()))
+            tree.put(f"{candidate}/{MARKER_FILE}", File(b"", 0o600, inode=tree.tick()))
+        directory = tree.resolve(candidate) or candidate
+    check_writable(f"{directory}/{name}")
+    if tree.get_entry(f"{directory}/{name}") is not None:
+        roll_back("dangling" if tree.find(f"{directory}/{name}") is None else "appeared")
+    _create_temp_dir(tree, directory, temp_name, parts)
+    raise ScriptExitError("ready", more=directory)
 
 
 def _finish_create(tree: Tree, arguments: list[str]) -> None:
-    directory, base, path, new, mode, temporary, *parts = arguments
-    target, place = f"{directory}/{posixpath.basename(path)}", f"{directory}/{temporary}"
+    directory, base, path, new_sha256, mode, temp_name, *parts = arguments
+    target, staging = f"{directory}/{posixpath.basename(path)}", f"{directory}/{temp_name}"
     parent = tree.get_entry(directory)
     if not isinstance(parent, Directory):
         raise ScriptExitError("changed")
-    if tree.get_entry(place) is None:
-        there = tree.get_entry(target)
+    if tree.get_entry(staging) is None:
+        existing = tree.get_entry(target)
         raise (
-            _report_written(there)
-            if isinstance(there, File) and _compute_digest(there.content) == new
+            _report_written(existing)
+            if isinstance(existing, File) and _compute_digest(existing.content) == new_sha256
             else ScriptExitError("lost")
         )
 
-    def undo(word: str) -> None:
-        tree.remove(place)
+    def roll_back(status: str) -> None:
+        tree.remove(staging)
         _prune_directories(tree, base, path)
-        raise ScriptExitError(word)
+        raise ScriptExitError(status)
 
     file = replace(
-        _join_parts(tree, place, new, parts, undo), mode=int(mode, 8), owner=parent.owner, group=parent.group
+        _join_parts(tree, staging, new_sha256, parts, roll_back),
+        mode=int(mode, 8),
+        owner=parent.owner,
+        group=parent.group,
     )
     if tree.get_entry(target) is not None:
-        undo("appeared")
+        roll_back("appeared")
     tree.put(target, file)
-    tree.remove(place)
+    tree.remove(staging)
     raise _report_written(file)
 
 
@@ -281,8 +295,8 @@ def _remove(tree: Tree, arguments: list[str]) -> None:
 
 
 def _discard(tree: Tree, arguments: list[str]) -> None:
-    directory, temporary, base, path = arguments
-    tree.remove(f"{directory}/{temporary}")
+    directory, temp_name, base, path = arguments
+    tree.remove(f"{directory}/{temp_name}")
     _prune_directories(tree, base, path)
     raise ScriptExitError("gone")
 
@@ -299,18 +313,18 @@ WRITE_SCRIPTS: Mapping[str, Callable[[Tree, list[str]], None]] = {
 
 _FIXED_OUTPUTS = {
     "true": CommandOutput(b"", b"", 0),
-    # Simulated nodes have no Hiera backend, and the only Ruby program that is sent looks for it.
+    # The only Ruby program ever sent removes the Hiera backend, which simulated nodes do not have.
     "ruby": CommandOutput(b'configdb-sync 1 {"environment":null,"found":[],"own":null,"error":null}\n', b"", 0),
 }
 _NOT_FOUND = CommandOutput(b"", b"sh: 1: not found\n", 127)
 
 
 def execute(tree: Tree, command: str) -> CommandOutput:
-    """Carry out a command on a node's tree."""
-    parsed = _parse_command(command)
-    if parsed is None:
+    """Run a command on a node's tree."""
+    invocation = _parse_command(command)
+    if invocation is None:
         return _NOT_FOUND
-    name, arguments = parsed
+    name, arguments = invocation
     if name in _FIXED_OUTPUTS:
         return _FIXED_OUTPUTS[name]
     if name == "read":
@@ -319,8 +333,8 @@ def execute(tree: Tree, command: str) -> CommandOutput:
         return CommandOutput(read_chunks(tree, arguments), b"", 0)
     try:
         WRITE_SCRIPTS[name](tree, list(arguments))
-    except ScriptExitError as said:
-        return CommandOutput(said.stdout, b"", 0)
+    except ScriptExitError as script_exit:
+        return CommandOutput(script_exit.stdout, b"", 0)
     return CommandOutput(b"", b"", 1)
 
 
@@ -335,5 +349,5 @@ def _parse_command(command: str) -> tuple[str, tuple[str, ...]] | None:
     if len(words) < 8 or words[0] != "timeout" or words[4:6] != ["sh", "-c"]:
         return None
     name = words[7]
-    known = name in {"read", "chunks", "ruby", *WRITE_SCRIPTS}
-    return (name, tuple(words[8:])) if known and words[6] == load_script(name) else None
+    is_known_script = name in {"read", "chunks", "ruby", *WRITE_SCRIPTS}
+    return (name, tuple(words[8:])) if is_known_script and words[6] == load_script(name) else None

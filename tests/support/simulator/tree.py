@@ -1,4 +1,4 @@
-"""A node's file system in memory, as far as settings files need one. Many nodes may share one base."""
+"""A minimal in-memory file system for one node. Many nodes can share the same base entries."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ _MAX_LINKS = 40
 
 @dataclass(frozen=True)
 class File:
-    """A regular file. ``time`` counts changes; ``inode`` tells one file from another."""
+    """A regular file. ``time`` is a logical modification time."""
 
     content: bytes = field(repr=False)
     mode: int = 0o644
@@ -47,7 +47,7 @@ Entry = File | Directory | Link
 
 
 class Tree:
-    """What one node has: the entries of ``base`` by absolute path, and its own changes over them."""
+    """One node's files: the read-only ``base`` entries by absolute path, overlaid with this node's changes."""
 
     def __init__(self, base: Mapping[str, Entry]) -> None:
         self.base = base
@@ -56,36 +56,36 @@ class Tree:
 
     @property
     def is_modified(self) -> bool:
-        """Whether anything was ever changed in it."""
+        """Whether the tree has ever been changed."""
         return bool(self._changes)
 
     def tick(self) -> int:
-        """Return a number that was never given before: a time of change, or an inode."""
+        """Return a new unique number, for use as a modification time or an inode."""
         self._clock += 1
         return self._clock
 
     def get_entry(self, path: str) -> Entry | None:
-        """Return what is at ``path``, links not followed."""
+        """Return the entry at ``path`` without following symlinks."""
         return self._changes[path] if path in self._changes else self.base.get(path)
 
     def put(self, path: str, entry: Entry) -> None:
-        """Put something at ``path``, whose directory is there and is no link."""
+        """Store an entry. The parent of ``path`` must exist and must not be a symlink."""
         self._changes[path] = entry
 
     def remove(self, path: str) -> None:
-        """Take away what is at ``path``, and all below it."""
-        for inner in [path, *self._list_descendants(path)]:
-            self._changes[inner] = None
+        """Remove ``path`` recursively."""
+        for removed_path in [path, *self._list_descendants(path)]:
+            self._changes[removed_path] = None
 
     def move(self, source: str, target: str) -> None:
-        """Rename what is at ``source``, which is no directory."""
+        """Rename a file or symlink."""
         entry = self.get_entry(source)
         assert entry is not None
         self.put(target, entry)
         self._changes[source] = None
 
     def list_names(self, directory: str) -> list[str]:
-        """Return the names in a directory, in order."""
+        """Return the sorted names in a directory."""
         return sorted(
             path[len(directory) + 1 :]
             for path in self._list_descendants(directory)
@@ -93,87 +93,89 @@ class Tree:
         )
 
     def resolve(self, path: str) -> str | None:
-        """Return where a path leads, links followed, as ``readlink -f`` does: its last name may be missing."""
-        links, done = 0, "/"
-        ahead = path.strip("/").split("/")
-        while ahead:
-            step = ahead.pop(0)
-            if step in {"", "."}:
+        """Resolve symlinks like ``readlink -f``: only the last component may be missing."""
+        link_count, resolved_path = 0, "/"
+        remaining = path.strip("/").split("/")
+        while remaining:
+            component = remaining.pop(0)
+            if component in {"", "."}:
                 continue
-            if step == "..":
-                done = posixpath.dirname(done)
+            if component == "..":
+                resolved_path = posixpath.dirname(resolved_path)
                 continue
-            here = posixpath.join(done, step)
-            entry = self.get_entry(here)
+            candidate = posixpath.join(resolved_path, component)
+            entry = self.get_entry(candidate)
             if isinstance(entry, Link):
-                links += 1
-                if links > _MAX_LINKS:
+                link_count += 1
+                if link_count > _MAX_LINKS:
                     return None
                 if entry.target.startswith("/"):
-                    done = "/"
-                ahead = [*entry.target.split("/"), *ahead]
-            elif isinstance(entry, Directory) or not any(ahead):
-                done = here
+                    resolved_path = "/"
+                remaining = [*entry.target.split("/"), *remaining]
+            elif isinstance(entry, Directory) or not any(remaining):
+                resolved_path = candidate
             else:
                 return None
-        return done
+        return resolved_path
 
     def find(self, path: str) -> Entry | None:
-        """Return what is at ``path``, links followed."""
-        real = self.resolve(path)
-        return Directory() if real == "/" else None if real is None else self.get_entry(real)
+        """Return the entry at ``path``, following symlinks."""
+        resolved_path = self.resolve(path)
+        return Directory() if resolved_path == "/" else None if resolved_path is None else self.get_entry(resolved_path)
 
     def iter_entries(self) -> Iterator[tuple[str, Entry]]:
-        """Yield all there is, by path."""
+        """Yield all (path, entry) pairs, sorted by path."""
         for path in sorted({*self.base, *self._changes}):
             entry = self.get_entry(path)
             if entry is not None:
                 yield path, entry
 
     def _list_descendants(self, directory: str) -> list[str]:
-        start = directory.rstrip("/") + "/"
-        found = [
-            path for path in (*self.base, *self._changes) if path.startswith(start) and self.get_entry(path) is not None
+        prefix = directory.rstrip("/") + "/"
+        paths = [
+            path
+            for path in (*self.base, *self._changes)
+            if path.startswith(prefix) and self.get_entry(path) is not None
         ]
-        return list(dict.fromkeys(found))
+        return list(dict.fromkeys(paths))
 
 
-def load_tree(top: Path) -> dict[str, Entry]:
-    """Return the tree of one node that lies below ``top`` on disk, as a base. Raises OSError."""
-    found: dict[str, Entry] = {}
-    number = 0
-    for directory, directories, files in os.walk(top):
+def load_tree(root: Path) -> dict[str, Entry]:
+    """Load a node's tree from disk, for use as the base of a ``Tree``."""
+    entries: dict[str, Entry] = {}
+    inode = 0
+    for directory, directories, files in os.walk(root):
         for name in sorted([*directories, *files]):
-            number += 1
+            inode += 1
             path = Path(directory, name)
-            entry = _load_entry(path, number)
+            entry = _load_entry(path, inode)
             if entry is not None:
-                found["/" + str(path.relative_to(top))] = entry
-    return found
+                entries["/" + str(path.relative_to(root))] = entry
+    return entries
 
 
-def _load_entry(path: Path, number: int) -> Entry | None:
-    state = path.lstat()
-    mode = stat.S_IMODE(state.st_mode)
-    if stat.S_ISLNK(state.st_mode):
-        return Link(str(path.readlink()), number)
-    if stat.S_ISDIR(state.st_mode):
-        return Directory(mode, state.st_uid, state.st_gid, 0, number)
-    if stat.S_ISREG(state.st_mode):
-        return File(path.read_bytes(), mode, state.st_uid, state.st_gid, 0, number)
+def _load_entry(path: Path, inode: int) -> Entry | None:
+    file_stat = path.lstat()
+    mode = stat.S_IMODE(file_stat.st_mode)
+    if stat.S_ISLNK(file_stat.st_mode):
+        return Link(str(path.readlink()), inode)
+    if stat.S_ISDIR(file_stat.st_mode):
+        return Directory(mode, file_stat.st_uid, file_stat.st_gid, 0, inode)
+    if stat.S_ISREG(file_stat.st_mode):
+        return File(path.read_bytes(), mode, file_stat.st_uid, file_stat.st_gid, 0, inode)
     return None
 
 
 _ASTUTE = """\
 ---
-uid: '{identity}'
-fqdn: node-{identity}.domain.tld
+uid: '{node_id}'
+fqdn: node-{node_id}.domain.tld
 deployment_id: {env}
 role: compute
 roles: [compute]
 debug: false
 nova:
-  db_password: made-{identity}
+  db_password: made-{node_id}
   workers: 4
 """
 _GLOBALS = """\
@@ -184,13 +186,13 @@ glance:
 """
 
 
-def build_sample_tree(identity: str, env: int) -> dict[str, Entry]:
-    """Return the tree of a node of environment ``env``, with the links of Fuel 9."""
+def build_sample_tree(node_id: str, env: int) -> dict[str, Entry]:
+    """Return a small tree with the symlink layout of Fuel 9."""
     cluster = f"/etc/fuel/cluster/{env}"
     directories = ("/etc", "/etc/hiera", "/etc/fuel", "/etc/fuel/cluster", cluster)
-    found: dict[str, Entry] = {path: Directory(inode=number) for number, path in enumerate(directories, start=2)}
-    found["/etc/hiera/astute.yaml"] = Link("/etc/astute.yaml", 10)
-    found["/etc/astute.yaml"] = Link(f"{cluster}/astute.yaml", 11)
-    found[f"{cluster}/astute.yaml"] = File(_ASTUTE.format(identity=identity, env=env).encode(), 0o640, inode=12)
-    found["/etc/hiera/globals.yaml"] = File(_GLOBALS.encode(), 0o640, inode=13)
-    return found
+    entries: dict[str, Entry] = {path: Directory(inode=inode) for inode, path in enumerate(directories, start=2)}
+    entries["/etc/hiera/astute.yaml"] = Link("/etc/astute.yaml", 10)
+    entries["/etc/astute.yaml"] = Link(f"{cluster}/astute.yaml", 11)
+    entries[f"{cluster}/astute.yaml"] = File(_ASTUTE.format(node_id=node_id, env=env).encode(), 0o640, inode=12)
+    entries["/etc/hiera/globals.yaml"] = File(_GLOBALS.encode(), 0o640, inode=13)
+    return entries
