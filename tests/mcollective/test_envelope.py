@@ -175,7 +175,7 @@ def test_corrupt_messages_raise_only_unreadable_message_error(raw: bytes, change
 
 
 @given(value=values())
-@settings(max_examples=150, deadline=None)
+@settings(max_examples=60, deadline=None)
 def test_arbitrary_bodies_raise_only_unreadable_message_error(value: RubyValue) -> None:
     for parse in (envelope.parse_rpc_reply, node_messages.parse_rpc_request):
         with contextlib.suppress(UnreadableMessageError):

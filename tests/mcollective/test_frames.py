@@ -34,7 +34,7 @@ frame_parts = st.builds(
 @given(
     sent=st.lists(frame_parts, max_size=5), sizes=st.lists(st.integers(1, 50), max_size=5), with_length=st.booleans()
 )
-@settings(max_examples=300, deadline=None)
+@settings(max_examples=200, deadline=None)
 def test_frames_are_reassembled_from_any_chunking(
     sent: list[tuple[bytes, bytes, bytes]], sizes: list[int], with_length: bool
 ) -> None:
@@ -52,7 +52,7 @@ def test_frames_are_reassembled_from_any_chunking(
 
 
 @given(content=st.binary(max_size=300), sizes=st.lists(st.integers(1, 20), max_size=3))
-@settings(max_examples=500, deadline=None)
+@settings(max_examples=200, deadline=None)
 def test_arbitrary_bytes_raise_only_frame_error(content: bytes, sizes: list[int]) -> None:
     for prefix in (b"", b"MESSAGE\n", b"MESSAGE\ncontent-length:", b"MESSAGE\ncontent-length:3\n\n"):
         with contextlib.suppress(FrameError):

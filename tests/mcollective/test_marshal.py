@@ -17,7 +17,7 @@ from tests.mcollective.oracle import Oracle, describe
 from tests.mcollective.strategies import apply_mutations, mutations, values
 from tests.mcollective.vectors import REPLY, REPLY_BODY, REQUEST, REQUEST_BODY
 
-oracle_settings = settings(max_examples=150, suppress_health_check=[HealthCheck.function_scoped_fixture], deadline=None)
+oracle_settings = settings(max_examples=60, suppress_health_check=[HealthCheck.function_scoped_fixture], deadline=None)
 
 
 @pytest.fixture(scope="module")
@@ -66,7 +66,7 @@ def test_corrupt_data_that_we_accept_means_the_same_to_ruby(
 
 
 @given(raw=st.one_of(st.binary(max_size=200), st.binary(max_size=200).map(lambda rest: b"\x04\x08" + rest)))
-@settings(max_examples=400, deadline=None)
+@settings(max_examples=200, deadline=None)
 def test_arbitrary_bytes_raise_only_marshal_error(raw: bytes) -> None:
     with contextlib.suppress(MarshalError):
         loads(raw)

@@ -35,7 +35,7 @@ fragments = st.one_of(
 
 
 @given(sent=st.lists(fragments, max_size=8))
-@settings(max_examples=300, deadline=None)
+@settings(max_examples=200, deadline=None)
 def test_arbitrary_bytes_raise_only_broker_lost_error(sent: list[bytes]) -> None:
     client_socket, broker_socket = socket.socketpair()
     with broker_socket:

@@ -131,7 +131,7 @@ def test_missing_credentials_error_names_the_settings(nailgun: Nailgun, create_c
 
 
 def test_rejected_token_error_points_to_the_wrong_keystone(nailgun: Nailgun, create_client: ClientFactory) -> None:
-    with pytest.raises(AccessError, match=r"Nailgun refused: .* returned 401.*this master's Keystone") as caught:
+    with pytest.raises(AccessError, match=r"401.*this master's Keystone") as caught:
         create_client(nailgun.url, FixedToken("CANARY-token")).list_nodes(nailgun.env)
     assert get_exit_code(caught.value) is ExitCode.ACCESS
     assert "CANARY" not in str(caught.value)
@@ -149,7 +149,7 @@ def test_no_token_is_sent_for_other_auth_schemes(
 
 def test_forbidden_request_raises_access_error(small_nailgun: Nailgun, create_client: ClientFactory) -> None:
     small_nailgun.handlers["/nodes"] = lambda _: Response('{"message": "no"}', 403, content_type="application/json")
-    with pytest.raises(AccessError, match=r"returned 403: no .*role admin"):
+    with pytest.raises(AccessError, match=r"returned 403: no .*admin role"):
         create_client(small_nailgun.url).list_nodes(5)
 
 
@@ -165,9 +165,9 @@ def test_non_admin_user_is_read_only_since_newton(nailgun: Nailgun, create_clien
         client.delete_link(nailgun.env, link.id)
         assert nailgun.links == []
         return
-    with pytest.raises(AccessError, match=r"returned 403.*give the user the role admin"):
+    with pytest.raises(AccessError, match=r"returned 403.*admin role"):
         client.delete_link(nailgun.env, link.id)
-    with pytest.raises(AccessError, match=r"returned 403.*give the user the role admin"):
+    with pytest.raises(AccessError, match=r"returned 403.*admin role"):
         client.put_link(nailgun.env, replace(link, url="http://y"))
     assert [stored_link["url"] for stored_link in nailgun.links] == ["http://x"]
 

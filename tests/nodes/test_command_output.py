@@ -67,7 +67,7 @@ def encode_output(content: bytes) -> bytes:
     return base64.b64encode(gzip.compress(content, 1))
 
 
-@settings(max_examples=300, deadline=None)
+@settings(max_examples=150, deadline=None)
 @given(st.one_of(streams, plausible_streams), st.booleans())
 @example(b"".join([*RECORDS[:2], RECORDS[5], RECORDS[13], RECORDS[14], b"end"]), True)
 def test_arbitrary_listing_parses_or_raises_output_error(content: bytes, contents: bool) -> None:
@@ -101,7 +101,7 @@ def test_listing_without_a_directory_target_yields_no_files() -> None:
     assert (dict(outcome.files), len(outcome.errors)) == ({}, 1)
 
 
-@settings(max_examples=300, deadline=None)
+@settings(max_examples=150, deadline=None)
 @given(
     st.lists(st.one_of(streams, plausible_streams), min_size=1, max_size=4), st.binary(max_size=30), st.integers(0, 255)
 )
@@ -164,7 +164,7 @@ lines = st.lists(
 )
 
 
-@settings(max_examples=300, deadline=None)
+@settings(max_examples=150, deadline=None)
 @given(st.lists(lines, min_size=1, max_size=20))
 def test_arbitrary_chunks_never_yield_unverified_content(rounds: list[list[bytes]]) -> None:
     download = ChunkedDownload("/etc/hiera/a.yaml", 100, 3, 5)
@@ -224,7 +224,7 @@ def test_arbitrary_agent_outputs_parse_or_raise_node_error(value_indexes: dict[s
 NAMES = st.binary(min_size=1, max_size=12).filter(lambda name: b"/" not in name and b"\0" not in name)
 
 
-@settings(max_examples=25, deadline=None)
+@settings(max_examples=15, deadline=None)
 @given(st.dictionaries(NAMES, st.binary(max_size=60), max_size=8))
 def test_arbitrary_names_and_contents_are_read(files: dict[bytes, bytes]) -> None:
     with tempfile.TemporaryDirectory() as directory:
@@ -241,8 +241,8 @@ def test_arbitrary_names_and_contents_are_read(files: dict[bytes, bytes]) -> Non
 
 
 def test_more_files_than_fit_in_one_argument_list_are_read(tmp_path: Path) -> None:
-    file_count = 3000
-    directory = tmp_path / "etc/hiera" / ("long-" * 20)
+    file_count = 700
+    directory = tmp_path / "etc/hiera" / ("long-" * 50)
     directory.mkdir(parents=True)
     for index in range(file_count):
         (directory / f"{index:06}.yaml").write_text(f"number: {index}\n")

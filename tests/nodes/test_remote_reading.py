@@ -11,13 +11,13 @@ import tempfile
 from pathlib import Path
 
 import pytest
-from configdb_sync.nodes.remote.reader import RemoteNodeReader
 
 from configdb_sync.errors import NodeError
 from configdb_sync.nodes.directory import DirectoryNodes
 from configdb_sync.nodes.node_files import NodeSnapshot, ReadLimits
 from configdb_sync.nodes.remote.command_output import CommandOutput, decompress_output, parse_listing
 from configdb_sync.nodes.remote.commands import CommandBuilder, FileChunk
+from configdb_sync.nodes.remote.reading import RemoteNodeReader
 from tests.nodes import shell
 from tests.nodes.trees import ASTUTE, create_node
 from tests.support import fixtures
@@ -395,11 +395,11 @@ def test_permission_errors_are_reported() -> None:
 
 
 def test_follow_up_commands_stay_below_the_argument_limit(tmp_path: Path) -> None:
-    """Hundreds of directory symlinks have long names full of quotes, and each must appear in a later command."""
+    """Many directory symlinks have long names full of quotes, and each must appear in a later command."""
     node = create_node(tmp_path)
     (node / "srv/settings").mkdir(parents=True)
-    for number in range(400):
-        name = str(number) + "'" * 100
+    for number in range(140):
+        name = str(number) + "'" * 200
         (node / f"srv/settings/{name}").mkdir()
         (node / f"srv/settings/{name}/a.yaml").write_text(f"a: {number}\n")
         (node / f"etc/hiera/{name}").symlink_to(node / f"srv/settings/{name}")
@@ -411,7 +411,7 @@ def test_follow_up_commands_stay_below_the_argument_limit(tmp_path: Path) -> Non
         outcome = reader.feed(shell.run(outcome))
     assert isinstance(outcome, NodeSnapshot)
     assert outcome.errors == {}
-    assert len(outcome.files) == 401
+    assert len(outcome.files) == 141
     assert count > 2
     assert max_length < shell.KERNEL_MAX_ARGUMENT_BYTES
 

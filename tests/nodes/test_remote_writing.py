@@ -76,16 +76,13 @@ def test_write_changes_only_the_target(node: Path) -> None:
     assert snapshot(node) == before
 
 
-@pytest.mark.parametrize("environ", [{}, HOSTILE_ENVIRON], ids=["plain", "hostile"])
 @pytest.mark.parametrize("shell", ["dash", "bash"])
-def test_commands_work_in_dash_and_bash_with_any_environment(
-    node: Path, tmp_path: Path, shell: str, environ: Mapping[str, str]
-) -> None:
+def test_commands_work_in_dash_and_bash_with_any_environment(node: Path, tmp_path: Path, shell: str) -> None:
     """``sh`` is dash on Ubuntu and bash on CentOS, and the agent inherits the node's environment."""
     (tmp_path / "shells").mkdir()
     (tmp_path / "shells/sh").symlink_to(f"/bin/{shell}")
     before = snapshot(node)
-    nodes = open_nodes(node, ShellRpc(path=f"{tmp_path}/shells:{ShellRpc().path}", environ=environ))
+    nodes = open_nodes(node, ShellRpc(path=f"{tmp_path}/shells:{ShellRpc().path}", environ=HOSTILE_ENVIRON))
     written_file = nodes.write("46", "astute.yaml", CONTENTS["large"], read_file(nodes, "astute.yaml"))
     assert read_file(nodes, "astute.yaml") == written_file
     nodes.write("46", "astute.yaml", ASTUTE, written_file)

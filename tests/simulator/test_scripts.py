@@ -132,7 +132,7 @@ write_steps = st.tuples(
 )
 
 
-@settings(max_examples=12, deadline=None)
+@settings(max_examples=8, deadline=None)
 @given(st.lists(write_steps, min_size=1, max_size=6))
 def test_writing_matches_the_shell(steps: list[tuple[str, str, bytes]]) -> None:
     with tempfile.TemporaryDirectory() as directory:

@@ -381,7 +381,7 @@ def _run_server(application: Any, context: ssl.SSLContext | None) -> Iterator[in
     server = make_server("127.0.0.1", 0, application, threaded=True, ssl_context=context, request_handler=None)
     server.log = lambda *_: None  # type: ignore[method-assign]
     server.handle_error = lambda *_: None  # type: ignore[method-assign]
-    thread = threading.Thread(target=server.serve_forever, kwargs={"poll_interval": 0.05}, daemon=True)
+    thread = threading.Thread(target=server.serve_forever, kwargs={"poll_interval": 0.01}, daemon=True)
     thread.start()
     try:
         yield server.server_port

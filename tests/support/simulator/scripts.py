@@ -250,7 +250,7 @@ def _begin_create(tree: Tree, arguments: list[str]) -> None:
     if tree.get_entry(f"{directory}/{name}") is not None:
         roll_back("dangling" if tree.find(f"{directory}/{name}") is None else "appeared")
     _create_temp_dir(tree, directory, temp_name, parts)
-    raise ScriptExitError("ready", more=directory)
+    raise ScriptExitError("ready", path=directory)
 
 
 def _finish_create(tree: Tree, arguments: list[str]) -> None:
