@@ -28,15 +28,15 @@ def parse_names(names: Names | None, kind: str) -> tuple[str, ...]:
     """
     if names is None:
         return ()
-    distinct = tuple(dict.fromkeys(map(str, [names] if isinstance(names, (str, int)) else names)))
-    if not distinct:
+    distinct_names = tuple(dict.fromkeys(map(str, [names] if isinstance(names, (str, int)) else names)))
+    if not distinct_names:
         raise SettingsError(f"the list of {kind}s is empty", hint=f"name at least one {kind}")
-    for name in distinct:
+    for name in distinct_names:
         if not name.strip() or not name.isprintable():
             raise SettingsError(
                 f"{name[:MAX_NAME_LENGTH]!a} is not the name of a {kind}", hint="see `configdb-sync node list`"
             )
-    return distinct
+    return distinct_names
 
 
 class Selection(NamedTuple):
@@ -59,7 +59,7 @@ def parse_selection(node: Names | None, role: Names | None) -> Selection:
 def resolve_scopes(inventory: Inventory, node: Names | None, role: Names | None, *, all_nodes: bool) -> list[Scope]:
     """Return the distinct scopes. Raises ``SettingsError`` unless exactly one kind is given."""
     if [node is not None, role is not None, bool(all_nodes)].count(True) != 1:
-        raise SettingsError("an override needs exactly one kind of scope", hint="give --node, --role or --all")
+        raise SettingsError("an override needs exactly one kind of scope", hint="give `node`, `role` or `all_nodes`")
     scopes = [Scope("node", inventory.resolve_id(name)) for name in parse_names(node, "node")]
     scopes += [Scope("role", name) for name in parse_names(role, "role")]
     return [ALL_NODES] if all_nodes else list(dict.fromkeys(scopes))

@@ -12,7 +12,7 @@ from configdb_sync.api.session import Session
 from configdb_sync.common.jsonvalues import ABSENT, Document, Json
 from configdb_sync.common.names import RECORDS_DATA_SOURCE, LevelPath
 from configdb_sync.configdb import changes, edits
-from configdb_sync.configdb.model import OVERRIDES, VALUES, Definition
+from configdb_sync.configdb.model import OVERRIDES, VALUES
 from configdb_sync.errors import SettingsError
 from configdb_sync.hiera.keys import format_key
 from configdb_sync.inventory.keys import parse_key
@@ -21,14 +21,15 @@ from configdb_sync.overrides import raw_edits
 from configdb_sync.overrides.raw_documents import RawDocuments, RawResult
 from configdb_sync.overrides.rules import DamagedRulesError, mask_records
 from configdb_sync.overrides.validation import Secret, check_value, unwrap_value
-from configdb_sync.queries.key_places import KINDS, PlacedKey, find_places
+
+_KINDS = (VALUES, OVERRIDES)
 
 
 @dataclass(frozen=True)
 class Config:
     """The raw documents of one environment, with ConfigDB's meaning: a top-level key is replaced whole.
 
-    ``level`` defaults to the environment's own. A method that writes makes one history entry, which records ``reason``,
+    ``level`` defaults to the environment's own. A method that writes adds one history entry, which records ``reason``,
     and renders the rules again. It raises ``SettingsError`` or ``UnknownNameError`` for invalid arguments, in which
     case nothing has changed, ``BusyError`` if a sync keeps the environment locked, and ``ConfigDBError``.
     """
@@ -69,48 +70,6 @@ class Config:
             return {name: (values[name], origin) for name, (_, origin) in lookup.items()}
         path = parse_key(key)
         return {format_key(path): (edits.get(values, path), lookup[path[0]][1])}
-
-    def find(
-        self, key: Key, *, data_source: str | None = None, level: Level = None, kind: str | None = None
-    ) -> list[PlacedKey]:
-        """Return the documents that have a key, with masked values. Raises ``NoSuchKeyError`` if there are none.
-
-        All levels are searched, or those from the environment's down to ``level``.
-        """
-        path = parse_key(key)
-        _check_kind(kind)
-        if data_source == RECORDS_DATA_SOURCE:
-            raise SettingsError(
-                f"{RECORDS_DATA_SOURCE} cannot be searched", hint="name a level with --level; / is the root"
-            )
-        with self._open() as documents:
-            storage, inventory = documents.manager.storage, documents.manager.inventory
-            sources = storage.data_sources if data_source is None else [data_source]
-            definitions = [Definition(documents.locate((), name).definition, name, None) for name in sources]
-            ends = [(), *(node.levels for node in inventory.nodes), *inventory.vacant_levels]
-            if level is not None:
-                ends = [documents.resolve_levels(parse_level(level), allow_new=True)]
-            levels = dict.fromkeys(end[:depth] for end in ends for depth in range(len(end) + 1))
-            masker = storage.extend_masker(self.session.masker, ends)
-            kinds = (kind,) if kind else KINDS
-            matches = list(
-                find_places(
-                    storage.client,
-                    self.environment_id,
-                    definitions,
-                    levels,
-                    path,
-                    kinds=kinds,
-                    parallel=self.session.reader_threads,
-                )
-            )
-        if not matches:
-            location = f"{data_source or 'any data source'} at {'any' if level is None else 'that'} level"
-            raise edits.NoSuchKeyError(
-                f"there is no key {format_key(path)} in {location}",
-                hint=f"`configdb-sync find {format_key(path)} --env {self.environment_id}` shows similar keys",
-            )
-        return [replace(match, value=masker.mask(path, match.value)) for match in matches]
 
     def resolve_level(self, level: Level) -> LevelPath:
         """Return the complete path of a level, which need not exist yet."""
@@ -233,7 +192,7 @@ class Config:
 def _require_data_source(data_source: str | None) -> str:
     """Return the data source of an operation that cannot infer it. Raises ``SettingsError`` for None."""
     if data_source is None:
-        raise SettingsError("the data source is not named", hint="name it with --data-source")
+        raise SettingsError("no data source was given", hint="give `data_source`")
     return data_source
 
 
@@ -242,17 +201,17 @@ def _suggest_new_node() -> Iterator[None]:
     try:
         yield
     except UnknownNodeError as error:
-        raise replace(error, hint=f"{error.hint}; for a future node, give its ID and --new-node") from None
+        raise replace(error, hint=f"{error.hint}; for a future node, give its ID and `new_node`") from None
 
 
 def _check_kind(kind: str | None) -> None:
-    if kind not in {None, *KINDS}:
-        raise SettingsError(f"{kind!r} is not a kind of document", hint=f"use {' or '.join(KINDS)}")
+    if kind not in {None, *_KINDS}:
+        raise SettingsError(f"{kind!r} is not a kind of document", hint=f"use {' or '.join(_KINDS)}")
 
 
 def _check_selection(kind: str, *, has_key: bool, all_keys: bool) -> None:
     if has_key == all_keys:
-        raise SettingsError("give either --key or --all-keys", hint=f"--all-keys selects all {kind} of this level")
+        raise SettingsError("give either `key` or `all_keys`", hint=f"`all_keys` selects all {kind} of this level")
 
 
 def _mask_if_records(documents: RawDocuments, data_source: str, document: Document) -> Json:
@@ -272,7 +231,7 @@ def _resolve_targets(
     if not names and not roles:
         return [documents.resolve_levels(parse_level(level), allow_new=new_node)]
     if level is not None:
-        raise SettingsError("--level excludes --node and --role", hint="name the nodes with --node or --role")
+        raise SettingsError("`level` cannot be combined with `node` or `role`", hint="give only one of them")
     paths = [documents.resolve_levels(((inventory.addresses.node_level, name),), allow_new=new_node) for name in names]
     paths += [member.levels for name in roles for member in inventory.find_by_role(name)]
     return list(dict.fromkeys(paths))

@@ -45,7 +45,7 @@ def _strip_rendered_blocks(
     Without its ledger a block would become a permanent raw override. Without any rules it would stop every sync.
     """
     # A document belongs to its innermost level.
-    has_overrides = {(stored.levels[-1:], stored.data_source): bool(stored.overrides) for stored in documents}
+    has_overrides = {(entry.levels[-1:], entry.data_source): bool(entry.overrides) for entry in documents}
     discards_rules = has_overrides.get(((), RECORDS_DATA_SOURCE)) is False
     client, environment_id = storage.client, storage.environment_id
     for levels in (*(node.levels for node in inventory.nodes), *inventory.vacant_levels):

@@ -1,7 +1,4 @@
-"""One Fuel environment and the operations on it.
-
-``api.runs`` is imported on first use: queries need neither the node transports nor the tenant registry that it loads.
-"""
+"""One Fuel environment and the operations on it."""
 
 from __future__ import annotations
 
@@ -9,26 +6,26 @@ from collections.abc import Callable
 from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Literal
+from typing import Literal
 
+from configdb_sync.api import runs
 from configdb_sync.api.arguments import Key, Names, parse_selection
 from configdb_sync.api.config import Config
 from configdb_sync.api.history import History
 from configdb_sync.api.nodes import EnvironmentNodes
 from configdb_sync.api.overrides import Overrides
 from configdb_sync.api.queries import Queries
+from configdb_sync.api.runs import SyncJob
 from configdb_sync.api.session import Session
 from configdb_sync.common.clock import generate_run_id
 from configdb_sync.hiera.layers import PuppetCaller
 from configdb_sync.inventory.keys import parse_key
 from configdb_sync.queries.results import Comparison, LookupResult, SearchResult
-from configdb_sync.queries.search import parse_pattern
-
-if TYPE_CHECKING:
-    from configdb_sync.api.runs import SyncJob
-    from configdb_sync.sync.plan import Plan
-    from configdb_sync.sync.report import ProgressListener, Report
-    from configdb_sync.sync.run_options import Stage
+from configdb_sync.queries.search import KeyMatch, parse_pattern
+from configdb_sync.queries.stored_keys import StoredKey
+from configdb_sync.sync.plan import Plan
+from configdb_sync.sync.report import ProgressListener, Report
+from configdb_sync.sync.run_options import Stage
 
 Side = Literal["node", "configdb"]
 """The side that wins when a change is ambiguous."""
@@ -54,8 +51,6 @@ class Environment:
 
     def check_source(self) -> None:
         """Raise ``ConfigDBSyncError`` unless a sync could reach the nodes' files. Nothing is changed."""
-        from configdb_sync.api import runs
-
         runs.check_source(self.session, self.source, runs.build_options(self.session.settings, self.id))
 
     @property
@@ -78,14 +73,12 @@ class Environment:
     ) -> Plan:
         """Return what ``sync`` would change, without changing anything (U20).
 
-        ``node`` and ``role`` select nodes; the default is all. ``accept`` resolves ambiguous changes in favour of one
+        ``node`` and ``role`` select nodes; the default is all. ``accept`` resolves ambiguous changes in favor of one
         side. ``listener`` is notified as each node finishes.
 
-        Raises ``SettingsError`` for invalid arguments or a missing source, and another ``ConfigDBSyncError`` if ConfigDB,
-        Nailgun or the message bus fails. Problems with single nodes are part of the plan.
+        Raises ``SettingsError`` for invalid arguments or a missing source, and another ``ConfigDBSyncError`` if
+        ConfigDB, Nailgun or the message bus fails. Problems with single nodes are part of the plan.
         """
-        from configdb_sync.api import runs
-
         options = runs.build_options(self.session.settings, self.id, accept=accept)
         with runs.open_run(self.session, self.source, options, listener, selection=parse_selection(node, role)) as run:
             return runs.PrintablePlan(**vars(run.plan()))
@@ -115,10 +108,8 @@ class Environment:
 
         Raises what ``plan`` raises, ``BusyError`` if another run keeps the environment locked, and
         ``PlanChangedError`` if the digest does not match. Once work on the nodes has begun, failures
-        are reported instead of raised: check ``Report.exit``.
+        are reported instead of raised: check ``Report.exit_code``.
         """
-        from configdb_sync.api import runs
-
         session = replace(self.session, run_id=run_id or generate_run_id())
         options = runs.build_options(session.settings, self.id, accept=accept)
         options = replace(options, plan_digest=digest, stage=stage)
@@ -150,7 +141,7 @@ class Environment:
         Args:
             key: A number in it selects an item of a list.
             node, role: The nodes to ask. At least one is required, and all must read the same value.
-            merge: Hiera's merge behaviour: ``first``, ``unique``, ``hash`` or ``deep``.
+            merge: Hiera's merge behavior: ``first``, ``unique``, ``hash`` or ``deep``.
             explain: Also list the documents that have the key.
             files: Read this directory of node trees instead of ConfigDB.
             hiera_yaml: Use the hierarchy in this file instead of the node's own.
@@ -164,7 +155,7 @@ class Environment:
             explain=explain,
             files=None if files is None else Path(files),
             hiera_yaml=None if hiera_yaml is None else Path(hiera_yaml),
-            asker=PuppetCaller(calling_class, calling_module),
+            caller=PuppetCaller(calling_class, calling_module),
         )
 
     def find(
@@ -175,7 +166,7 @@ class Environment:
         exact: bool = False,
         node: Names | None = None,
         role: Names | None = None,
-    ) -> SearchResult:
+    ) -> SearchResult[KeyMatch]:
         """Return the keys that end in ``pattern``, whose segments are globs, on all or the selected nodes (U26).
 
         ``value`` is a glob too, unless ``exact`` is set. It matches a secret only if it equals it.
@@ -183,6 +174,19 @@ class Environment:
         """
         queries = Queries(self.session, self.id, parse_selection(node, role))
         return queries.find(parse_pattern(pattern, value, exact=exact))
+
+    def find_stored(
+        self,
+        pattern: Key,
+        *,
+        value: str | None = None,
+        exact: bool = False,
+        node: Names | None = None,
+        role: Names | None = None,
+    ) -> SearchResult[StoredKey]:
+        """Like ``find``, but return the levels at which each key is stored as a value or as an override (U16)."""
+        queries = Queries(self.session, self.id, parse_selection(node, role))
+        return queries.find_stored(parse_pattern(pattern, value, exact=exact))
 
     def compare(
         self,

@@ -55,15 +55,15 @@ class History:
         """Return the newest entries: 20 by default, or all within ``since``. Runs do not need ConfigDB."""
         if limit is not None and limit < 1:
             raise SettingsError(f"the limit {limit} is not positive", hint="give 1 or more")
-        span = parse_duration(since, "--since") if isinstance(since, str) else since
+        span = parse_duration(since, "`since`") if isinstance(since, str) else since
         start = None if span is None else self.session.clock.now() - span
         limit = limit or (_DEFAULT_LIMIT if start is None else _NO_LIMIT)
         selected_id = self.session.settings.env if self.environment_id is None else self.environment_id
-        with self._open_runs() as past_runs:
-            runs = past_runs.list_recent(selected_id, limit, since=start)
+        with self._open_runs() as run_store:
+            runs = run_store.list_recent(selected_id, limit, since=start)
             # An environment's plugin settings may name another ConfigDB, so those with runs count too.
             environment_ids = (
-                set(filter(past_runs.get_last_sync_times, past_runs.list_environments()))
+                set(filter(run_store.get_last_sync_times, run_store.list_environments()))
                 if selected_id is None
                 else {selected_id}
             )
@@ -71,7 +71,9 @@ class History:
         try:
             if selected_id is None:
                 with self.session.open_client(policy=_NO_RETRIES) as client:
-                    environment_ids.update(stored.id for stored in client.list_environments() if stored.id > 0)
+                    environment_ids.update(
+                        environment.id for environment in client.list_environments() if environment.id > 0
+                    )
         except ConfigDBSyncError as error:
             errors.append(error)
             environment_ids = set(filter(self._has_other_configdb, environment_ids))
@@ -94,7 +96,7 @@ class History:
             raise (
                 log.errors[0]
                 if log.errors
-                else NoSuchEntryError("the history is empty", hint="check --env and --state")
+                else NoSuchEntryError("the history is empty", hint="check `env` and `state`")
             )
         entry = log.entries[0]
         if isinstance(entry, ChangeEntry):
@@ -135,21 +137,21 @@ class History:
         with session.open_client(policy=_NO_RETRIES) as client:
             rule_set = OverrideStorage.open(client, environment_id).read_rules()
         if rule_set.revision == 0:
-            # Only the nodes' ledgers tell an empty history from a lost one.
+            # Only the nodes' ledgers can distinguish an empty history from a lost one.
             with open_manager(session, environment_id) as manager:
                 rule_set = manager.read_rules()
         masker = rule_set.extend_masker(session.masker)
         return [ChangeEntry.from_change(environment_id, change, masker) for change in reversed(rule_set.history)]
 
     def _show_run(self, run_id: str) -> RunDetails:
-        with self._open_runs() as past_runs:
-            run = past_runs.find(run_id)
+        with self._open_runs() as run_store:
+            run = run_store.find(run_id)
             if self.environment_id not in {None, run.environment}:
                 raise NoSuchEntryError(
-                    f"run {run.id} is of environment {run.environment}, not {self.environment_id}",
-                    hint="omit --env",
+                    f"run {run.id} belongs to environment {run.environment}, not {self.environment_id}",
+                    hint="omit `env`",
                 )
-            return RunDetails(run, past_runs.list_nodes(run.id), past_runs.get_report(run.id))
+            return RunDetails(run, run_store.list_nodes(run.id), run_store.get_report(run.id))
 
     def _show_change(self, environment_id: int, revision: int) -> ChangeDetails:
         session = self.session.for_environment(environment_id)
@@ -165,7 +167,7 @@ class History:
 class DocumentHistory:
     """The versions of one raw document. A version is a number or ``"last"``; version 0 is the empty document.
 
-    The methods raise ``NoSuchEntryError`` for a version that is not kept. Those that write make a history entry, and
+    The methods raise ``NoSuchEntryError`` for a version that is not kept. Those that write add a history entry, and
     never turn a block that a rule rendered into a raw override.
     """
 

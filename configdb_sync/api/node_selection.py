@@ -6,14 +6,12 @@ from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
 
-from configdb_sync.api.arguments import Names, Selection, parse_selection
+from configdb_sync.api.arguments import Selection
 from configdb_sync.api.session import Session
 from configdb_sync.api.sources import MCOLLECTIVE, NAILGUN, open_source
-from configdb_sync.api.workspace import Workspace
-from configdb_sync.errors import EnvironmentMismatchError, SettingsError, UnknownNameError
+from configdb_sync.errors import EnvironmentMismatchError, UnknownNameError
 from configdb_sync.inventory.discovery import select_in_source
 from configdb_sync.inventory.nodes import Node, UnknownNodeError, is_node_id, select_nodes
-from configdb_sync.nailgun.model import MASTER_UID
 from configdb_sync.sync.run_options import RunOptions
 
 
@@ -28,25 +26,10 @@ def select_node_ids(
     Raises ``UnknownNodeError``, ``AmbiguousNodeError``, and what ``open_source`` raises.
     """
     node_ids = list(filter(is_node_id, selection.names))
-    rest = Selection(tuple(name for name in selection.names if not is_node_id(name)), selection.roles)
-    if not rest.is_all:
-        node_ids += _resolve(session, environment_id, source, rest, prefer_stored=prefer_stored)
+    unresolved = Selection(tuple(name for name in selection.names if not is_node_id(name)), selection.roles)
+    if not unresolved.is_all:
+        node_ids += _resolve(session, environment_id, source, unresolved, prefer_stored=prefer_stored)
     return tuple(dict.fromkeys(node_ids))
-
-
-def select_bus_identities(
-    session: Session, environment_id: int | None, *, node: Names | None, role: Names | None
-) -> tuple[str, ...]:
-    """Like ``select_node_ids`` for the message bus, where IDs and ``master`` need no environment."""
-    names, roles = parse_selection(node, role)
-    if environment_id is not None and not names and not roles:
-        raise SettingsError("--env has no effect without --node or --role", hint="add one of them, or omit --env")
-    identities = tuple(name for name in names if name == MASTER_UID or is_node_id(name))
-    rest = Selection(tuple(name for name in names if name not in identities), roles)
-    if not rest.is_all:
-        env = Workspace.from_session(session).environment(environment_id)
-        identities += select_node_ids(env.session, env.id, MCOLLECTIVE, rest, prefer_stored=True)
-    return tuple(dict.fromkeys(identities))
 
 
 def list_nailgun_nodes(session: Session, environment_id: int) -> list[Node] | None:
@@ -61,29 +44,29 @@ def list_nailgun_nodes(session: Session, environment_id: int) -> list[Node] | No
 def _resolve(
     session: Session, environment_id: int, source: str | Path, selection: Selection, *, prefer_stored: bool
 ) -> Sequence[str]:
-    listed = list_nailgun_nodes(session, environment_id) or []
+    nailgun_nodes = list_nailgun_nodes(session, environment_id) or []
     if source == NAILGUN:
         # Nodes that are about to be deleted still have roles, but no deployment data.
         with open_source(session, source, RunOptions(environment_id)) as node_source:
             available_ids = set(node_source.nodes.list_ids())
-        listed = [node for node in listed if node.id in available_ids]
+        nailgun_nodes = [node for node in nailgun_nodes if node.id in available_ids]
     # Nailgun knows neither level values nor roles such as primary-controller.
     with suppress(UnknownNodeError):
-        return [node.id for node in select_nodes(listed, *selection)]
-    stored: Sequence[Node] = ()
+        return [node.id for node in select_nodes(nailgun_nodes, *selection)]
+    stored_nodes: Sequence[Node] = ()
     with session.open_client() as client, suppress(UnknownNameError):
-        stored = session.load_inventory(client, environment_id).nodes
+        stored_nodes = session.load_inventory(client, environment_id).nodes
     if prefer_stored:
         with suppress(UnknownNodeError):
-            return [node.id for node in select_nodes(stored, *selection)]
+            return [node.id for node in select_nodes(stored_nodes, *selection)]
     # Without a list of members, the bus omits silent nodes. Selecting one must fail the run, not shrink it.
-    is_incomplete = source == MCOLLECTIVE and not listed and session.list_member_ids(environment_id) is None
-    expected_ids = [node.id for node in stored] if is_incomplete else []
+    is_incomplete = source == MCOLLECTIVE and not nailgun_nodes and session.list_member_ids(environment_id) is None
+    expected_ids = [node.id for node in stored_nodes] if is_incomplete else []
     with open_source(session, source, RunOptions(environment_id)) as node_source:
         return select_in_source(
             node_source.nodes,
             *selection,
             environment_id=environment_id,
-            known=[*listed, *stored],
+            known=[*nailgun_nodes, *stored_nodes],
             expected_ids=expected_ids,
         )

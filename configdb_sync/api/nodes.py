@@ -1,7 +1,4 @@
-"""``Environment.nodes``: list, inspect, replace and forget nodes (U32, U35).
-
-The node transports are imported on first use, because most commands do not need them.
-"""
+"""``Environment.nodes``: list, inspect, replace and forget nodes (U32, U35)."""
 
 from __future__ import annotations
 
@@ -9,11 +6,12 @@ from collections.abc import Sequence
 from contextlib import closing, suppress
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from configdb_sync.api.arguments import Names, parse_names, parse_selection
+from configdb_sync.api.node_selection import list_nailgun_nodes
 from configdb_sync.api.override_manager import open_manager
 from configdb_sync.api.session import Session
+from configdb_sync.api.sources import MCOLLECTIVE, NAILGUN, find_last_source
 from configdb_sync.common.names import format_names
 from configdb_sync.errors import SettingsError
 from configdb_sync.inventory.nodes import Node, UnknownNodeError
@@ -23,9 +21,7 @@ from configdb_sync.overrides.manager import ChangeRequest, OverrideManager
 from configdb_sync.overrides.node_data import RawAddress
 from configdb_sync.overrides.results import ChangeResult, OverrideStatus
 from configdb_sync.overrides.rules import Scope
-
-if TYPE_CHECKING:
-    from configdb_sync.sync.forget import Census, ForgetResult
+from configdb_sync.sync.forget import Census, ForgetResult, NodeCollector
 
 
 @dataclass(frozen=True)
@@ -47,10 +43,10 @@ class Replacement:
     @property
     def warnings(self) -> list[str]:
         """What the user still has to do."""
-        moved = self.result.change.removed if self.result.change else ()
+        moved_rules = self.result.change.removed if self.result.change else ()
         warnings = [
             f"the file {name} still names the old node; update it before applying it again"
-            for name in sorted({rule.manager for rule in moved if rule.manager})
+            for name in sorted({rule.manager for rule in moved_rules if rule.manager})
         ]
         return [*warnings, _describe_raw_overrides(self.raw_overrides)] if self.raw_overrides else warnings
 
@@ -101,7 +97,7 @@ class EnvironmentNodes:
             if old_id == new_id:
                 raise SettingsError(f"node {old_id} cannot replace itself", hint="name two different nodes")
             if not new_node and all(node.id != new_id for node in manager.inventory.nodes):
-                raise UnknownNodeError(f"there is no node {new_id}", hint="use --new-node if it will be added later")
+                raise UnknownNodeError(f"there is no node {new_id}", hint="pass `new_node` if it will be added later")
             raw_overrides = _list_raw_overrides(manager, old_id)
             scopes = Scope("node", old_id), Scope("node", new_id)
             request = ChangeRequest("replace", lambda current: edits.move_rules(current, *scopes), reason)
@@ -121,24 +117,18 @@ class EnvironmentNodes:
         directory of the last sync is used. A node that has rules or raw overrides of its own is kept unless
         ``remove_overrides`` is set. Failures to remove a document are part of the result.
         """
-        from configdb_sync.sync.forget import NodeCollector
-
         names = parse_names(node, "node")
         if remove_overrides and not remove:
-            raise SettingsError("--remove-overrides needs --remove", hint="give --remove too")
+            raise SettingsError("`remove_overrides` needs `remove`", hint="add `remove`")
         with (
             open_manager(self.session, self.environment_id, lock=remove) as manager,
             closing(self.session.open_database()) as database,
         ):
-            # Only now: the sync that held the lock before may have added nodes.
+            # Take the census under the lock, because the previous lock holder may have added nodes.
             collector = NodeCollector(manager, database, self._take_census())
             return collector.forget(names, remove_overrides=remove_overrides) if remove else collector.find(names)
 
     def _take_census(self) -> Census:
-        from configdb_sync.api.node_selection import list_nailgun_nodes
-        from configdb_sync.api.sources import MCOLLECTIVE, NAILGUN, find_last_source
-        from configdb_sync.sync.forget import Census
-
         source, has_nailgun = self.source, self.session.settings.nailgun is not None
         if source is None and not has_nailgun:
             with suppress(SettingsError):
@@ -152,11 +142,11 @@ class EnvironmentNodes:
         if not has_nailgun:
             raise SettingsError(
                 "only Nailgun or a directory of node trees can show that a node is gone",
-                hint="give --nailgun URL or --from DIR; a node that is silent on the bus may only be switched off",
+                hint="set `nailgun` or give a directory as `source`; a silent node may just be powered off",
             )
-        listed = list_nailgun_nodes(self.session, self.environment_id)
-        nodes |= {node.id: node for node in listed or ()}
-        return Census([*nodes.values()], is_environment_gone=listed is None)
+        nailgun_nodes = list_nailgun_nodes(self.session, self.environment_id)
+        nodes |= {node.id: node for node in nailgun_nodes or ()}
+        return Census([*nodes.values()], is_environment_gone=nailgun_nodes is None)
 
 
 def _list_raw_overrides(manager: OverrideManager, node_id: str) -> list[RawAddress]:

@@ -79,11 +79,11 @@ def export_file(manager: OverrideManager, name: str | None, *, with_secrets: boo
 def apply_file(manager: OverrideManager, file: OverridesFile, options: ApplyOptions) -> ApplyResult:
     """Set the rules of a file in one change; see ``Overrides.apply``."""
     file_edit, expired_keys = _resolve_entries(manager, file, options)
-    undeclared: tuple[Rule, ...] = ()
+    undeclared_rules: tuple[Rule, ...] = ()
 
     def edit(current: RuleSet) -> list[Rule | Proposal]:
-        nonlocal undeclared
-        undeclared = () if options.prune else file_edit.find_undeclared(current)
+        nonlocal undeclared_rules
+        undeclared_rules = () if options.prune else file_edit.find_undeclared(current)
         return file_edit.apply(current, prune=options.prune)
 
     request = ChangeRequest("apply", edit, options.reason, replace_damaged=options.force)
@@ -91,14 +91,14 @@ def apply_file(manager: OverrideManager, file: OverridesFile, options: ApplyOpti
         request = replace(request, check=file_edit.check_takeovers)
     result = manager.change(request, dry_run=options.dry_run)
     taken_over = file_edit.find_taken_over(result.change) if result.change else ()
-    return ApplyResult(**vars(result), taken_over=taken_over, undeclared=undeclared, expired_keys=expired_keys)
+    return ApplyResult(**vars(result), taken_over=taken_over, undeclared=undeclared_rules, expired_keys=expired_keys)
 
 
 def _resolve_entries(
     manager: OverrideManager, file: OverridesFile, options: ApplyOptions
 ) -> tuple[FileEdit, tuple[KeyPath, ...]]:
     """Resolve node names and references. Return the edit, and the keys of the entries that have expired."""
-    proposals, expired, expired_keys = [], {}, []
+    proposals, expired_entries, expired_keys = [], {}, []
     for index, entry in enumerate(file.content.overrides):
         with locate_errors(file.path, index):
             key = parse_key(entry.key)
@@ -107,7 +107,7 @@ def _resolve_entries(
                 expired_keys.append(key)
                 # The node and the secret of an expired entry may be long gone.
                 with suppress(UnknownNodeError, AmbiguousNodeError):
-                    expired[_resolve_scope(manager, entry), key, True] = expires_at
+                    expired_entries[_resolve_scope(manager, entry), key, True] = expires_at
                 continue
             value, sensitive = _resolve_value(entry, key, file.path.parent if file.path else Path())
             rule = Rule(
@@ -132,7 +132,7 @@ def _resolve_entries(
                 change_type=entry.change_type or options.change_type,
             )
         )
-    return FileEdit(file.content.name, proposals, expired, manager.now), tuple(expired_keys)
+    return FileEdit(file.content.name, proposals, expired_entries, manager.now), tuple(expired_keys)
 
 
 def _resolve_scope(manager: OverrideManager, entry: Entry) -> Scope:

@@ -12,6 +12,7 @@ from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.overrides.manager import OverrideManager
 from configdb_sync.overrides.storage import OverrideStorage
 from configdb_sync.store.lease import lock_environment
+from configdb_sync.tenants.task import TaskOwners
 
 
 @contextmanager
@@ -38,9 +39,6 @@ def open_manager(session: Session, environment_id: int, *, lock: bool = False) -
 @contextmanager
 def _lock(session: Session, environment_id: int) -> Iterator[Callable[[str], None]]:
     """Lock an environment, and yield a function that raises if a data source must not be written."""
-    # Imported here because read-only commands do not need the tenant registry.
-    from configdb_sync.tenants.task import TaskOwners
-
     settings = session.settings
     with (
         closing(session.open_database()) as database,

@@ -59,7 +59,7 @@ class SetOptions(TypedDict, total=False):
 class Overrides:
     """The overrides of one environment.
 
-    A method that changes rules makes one history entry, and renders the rules into ConfigDB at once. The nodes' files
+    A method that changes rules adds one history entry, and renders the rules into ConfigDB at once. The nodes' files
     change at the next sync. It raises ``SettingsError`` for invalid arguments, in which case nothing has changed,
     ``BusyError`` if a sync keeps the environment locked, and ``ConfigDBError``.
     """
@@ -106,9 +106,9 @@ class Overrides:
             expires_at = _compute_expiry(until, duration, manager.now)
             scopes = resolve_scopes(manager.inventory, node, role, all_nodes=all_nodes)
             proposals = []
-            for key, given in assignments:
+            for key, argument in assignments:
                 path = parse_key(key)
-                value, spelling = unwrap_value(path, given)
+                value, spelling = unwrap_value(path, argument)
                 for scope in scopes:
                     rule = Rule(
                         scope=scope,
@@ -120,7 +120,7 @@ class Overrides:
                         author=manager.author,
                         created_at=manager.now,
                         expires_at=expires_at,
-                        sensitive=isinstance(given, Secret),
+                        sensitive=isinstance(argument, Secret),
                     )
                     proposals.append(Proposal(rule, spelling, new_key, new_node, change_type))
             request = ChangeRequest("set", lambda current: edits.set_rules(current, proposals), reason)
@@ -179,8 +179,8 @@ class Overrides:
             reason: For the history entry. Each rule's own reason is in the file.
             new_key, new_node, change_type, dry_run: As for ``set_many``.
         """
-        parsed = file if isinstance(file, OverridesFile) else read_file(Path(file))
-        parsed.check_environment(self.environment_id)
+        overrides_file = file if isinstance(file, OverridesFile) else read_file(Path(file))
+        overrides_file.check_environment(self.environment_id)
         options = ApplyOptions(
             prune=prune,
             force=force,
@@ -191,7 +191,7 @@ class Overrides:
             dry_run=dry_run,
         )
         with open_manager(self.session, self.environment_id, lock=not dry_run) as manager:
-            return apply_file(manager, parsed, options)
+            return apply_file(manager, overrides_file, options)
 
     def adopt(
         self,
@@ -270,8 +270,8 @@ def _add_last_writes(
 
     @cache
     def read_last_write(source: str, levels: LevelPath) -> DocumentVersion | None:
-        newest = next(iter(versions.list_versions(documents.locate(levels, source), OVERRIDES)), None)
-        return newest if newest and newest.comment != EXTERNAL_CHANGE_COMMENT else None
+        version = next(iter(versions.list_versions(documents.locate(levels, source), OVERRIDES)), None)
+        return version if version and version.comment != EXTERNAL_CHANGE_COMMENT else None
 
     def add_last_write(status: OverrideStatus) -> OverrideStatus:
         if isinstance(status.override, Rule):

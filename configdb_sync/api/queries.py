@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field, replace
@@ -29,7 +30,8 @@ from configdb_sync.queries import comparison, explanation
 from configdb_sync.queries.comparison import Difference
 from configdb_sync.queries.node_settings import read_node_settings
 from configdb_sync.queries.results import Comparison, LookupResult, MissingKeyError, SearchResult
-from configdb_sync.queries.search import Pattern, Search, group_matches
+from configdb_sync.queries.search import KeyMatch, Pattern, Search, group_matches
+from configdb_sync.queries.stored_keys import StoredKey, find_stored_keys
 
 
 @dataclass
@@ -39,7 +41,7 @@ class _StoredNodes:
     client: ConfigDBClient
     environment: model.StoredEnvironment
     nodes: Sequence[Node]
-    arrangement: LayerBuilder
+    layer_builder: LayerBuilder
     parallel: int
     notes: list[str] = field(default_factory=list)
 
@@ -47,18 +49,18 @@ class _StoredNodes:
         """Yield one node at a time: the settings of all nodes may not fit into memory."""
         levels = {node.id: node.levels for node in self.nodes}
         is_empty = True
-        for node_id, result in read_node_settings(
-            self.client, self.environment, levels, self.arrangement, parallel=self.parallel
+        for node_id, settings in read_node_settings(
+            self.client, self.environment, levels, self.layer_builder, parallel=self.parallel
         ):
-            if isinstance(result, NodeError):
-                self.notes.append(f"node {node_id} is skipped: {result.message}")
+            if isinstance(settings, NodeError):
+                self.notes.append(f"node {node_id} is skipped: {settings.message}")
             else:
                 is_empty = False
-                yield result
+                yield settings
         if is_empty:
             raise UnknownNameError(
-                f"ConfigDB has no settings of a node of environment {self.environment.id}",
-                hint=f"`configdb-sync sync --env {self.environment.id} --from ...` uploads them",
+                f"ConfigDB has no node settings for environment {self.environment.id}",
+                hint=f"upload them with `configdb-sync sync --env {self.environment.id}`",
             )
 
     def read_documents(self, key: KeyPath | None) -> dict[str, comparison.NodeDocuments]:
@@ -87,62 +89,89 @@ class Queries:
         explain: bool,
         files: Path | None,
         hiera_yaml: Path | None,
-        asker: PuppetCaller,
+        caller: PuppetCaller,
     ) -> LookupResult:
         """Look a key up on the selected nodes, which must agree."""
         if self.selection.is_all:
-            raise SettingsError("a lookup needs a node", hint="give --node or --role")
-        behaviour = _parse_merge(merge)
-        order = None if hiera_yaml is None else _read_hierarchy(hiera_yaml)
-        notes = [f"{hiera_yaml}: {note}" for note in order.notes] if order else []
+            raise SettingsError("a lookup needs a node", hint="give `node` or `role`")
+        strategy = _parse_merge(merge)
+        custom_hierarchy = None if hiera_yaml is None else _read_hierarchy(hiera_yaml)
+        notes = [f"{hiera_yaml}: {note}" for note in custom_hierarchy.notes] if custom_hierarchy else []
         with ExitStack() as stack:
             if files is None:
-                stored = stack.enter_context(self._open())
-                arrangement = replace(stored.arrangement, hierarchy=order, caller=asker)
-                nodes = replace(stored, arrangement=arrangement, notes=notes).read()
-                client, environment = stored.client, stored.environment
+                stored_nodes = stack.enter_context(self._open())
+                layer_builder = replace(stored_nodes.layer_builder, hierarchy=custom_hierarchy, caller=caller)
+                nodes = replace(stored_nodes, layer_builder=layer_builder, notes=notes).read()
+                client, environment = stored_nodes.client, stored_nodes.environment
             else:
-                nodes = self._read_files(files, LayerBuilder(self.session.settings.data_sources, order, asker), notes)
+                nodes = self._read_files(
+                    files, LayerBuilder(self.session.settings.data_sources, custom_hierarchy, caller), notes
+                )
                 client, environment = None, None
             try:
-                first, result = _look_up_on_nodes(nodes, key, behaviour)
-                details = explanation.explain(client, environment, first, key, behaviour) if explain else None
+                first_node, lookup = _look_up_on_nodes(nodes, key, strategy)
+                if explain:
+                    masker = self._load_masker(first_node.levels)
+                    details = explanation.explain(client, environment, first_node, key, strategy, masker=masker)
+                    lookup = replace(lookup, explanation=details)
             except HieraLookupError as error:
                 raise SettingsError(f"{format_key(key)}: {error}", hint="Hiera on the node fails as well") from None
-        document = None if details is None else explanation.to_json(details, key, self._load_masker(first.levels))
-        return replace(result, explanation=document, notes=(*notes, *result.notes))
+        return replace(lookup, notes=(*notes, *lookup.notes))
 
-    def find(self, pattern: Pattern) -> SearchResult:
+    def find(self, pattern: Pattern) -> SearchResult[KeyMatch]:
         """Return the keys that match a pattern."""
-        with self._open() as stored:
-            masker = stored.extend_masker(self.session.masker)
+        with self._open() as stored_nodes:
+            masker = stored_nodes.extend_masker(self.session.masker)
             search = Search(pattern, masker)
-            hits = group_matches(
+            matches = group_matches(
                 (node.node, layer.name, path, value)
-                for node in stored.read()
+                for node in stored_nodes.read()
                 for layer in node.all_layers
                 for path, value in search.find_matches(layer.name, layer.document)
             )
-        masked = tuple(replace(hit, value=masker.mask(hit.path, hit.value)) for hit in hits)
-        return SearchResult(masked, tuple(stored.notes))
+        masked_matches = tuple(replace(match, value=masker.mask(match.path, match.value)) for match in matches)
+        return SearchResult(masked_matches, tuple(stored_nodes.notes))
+
+    def find_stored(self, pattern: Pattern) -> SearchResult[StoredKey]:
+        """Return the matching keys at all levels, or at those that the selected nodes read."""
+        with self.session.open_client() as client:
+            inventory = self.session.load_inventory(client, self.environment_id)
+            storage = OverrideStorage.open(client, self.environment_id)
+            innermost_paths = [(), *(node.levels for node in inventory.select(*self.selection))]
+            if self.selection.is_all:
+                innermost_paths += inventory.vacant_levels
+            masker = storage.extend_masker(self.session.masker, innermost_paths)
+            matches = find_stored_keys(
+                client,
+                self.environment_id,
+                {source: storage.definitions[source] for source in storage.data_sources},
+                dict.fromkeys(path[:depth] for path in innermost_paths for depth in range(len(path) + 1)),
+                Search(pattern, masker),
+                parallel=self.session.reader_threads,
+            )
+        return SearchResult(tuple(replace(match, value=masker.mask(match.path, match.value)) for match in matches))
 
     def compare_nodes(self, key: KeyPath | None) -> Comparison:
         """Compare the selected nodes with each other."""
-        with self._open() as stored:
-            if key is None and len(stored.nodes) == 1 and not self.selection.is_all:
-                raise SettingsError(f"only node {stored.nodes[0].id} is selected", hint="name several: --node 1,2")
-            documents = stored.read_documents(key)
+        with self._open() as stored_nodes:
+            if key is None and len(stored_nodes.nodes) == 1 and not self.selection.is_all:
+                raise SettingsError(
+                    f"only node {stored_nodes.nodes[0].id} is selected", hint="name at least two with `node`"
+                )
+            documents = stored_nodes.read_documents(key)
             differences = comparison.compare_nodes(documents) if key is None else comparison.compare_key(documents, key)
             if key is not None and not differences:
-                raise _build_key_error("no node has the key", key, stored.read())
-            masker = stored.extend_masker(self.session.masker)
+                raise _build_key_error("no node has the key", key, stored_nodes.read())
+            masker = stored_nodes.extend_masker(self.session.masker)
         keys = tuple((_mask(difference, masker),) for difference in differences)
-        return Comparison((self.environment_id,), keys, len(documents), tuple(stored.notes))
+        return Comparison((self.environment_id,), keys, len(documents), tuple(stored_nodes.notes), key)
 
     def compare_environments(self, other: Queries, key: KeyPath | None) -> Comparison:
         """Compare the values that occur in this environment and in another."""
         if self.selection.names:
-            raise SettingsError("--node excludes two environments", hint="name one environment, or use --role")
+            raise SettingsError(
+                "`node` cannot be combined with two environments", hint="name one environment, or use `role`"
+            )
         with self._open() as first, other._open() as second:
             sides = first.read_documents(key), second.read_documents(key)
             if key is not None and not any(comparison.compare_key(side, key) for side in sides):
@@ -154,7 +183,7 @@ class Queries:
             if key is None or is_overlapping(key, pair[0].path)
         )
         environment_ids = self.environment_id, other.environment_id
-        return Comparison(environment_ids, keys, sum(map(len, sides)), (*first.notes, *second.notes))
+        return Comparison(environment_ids, keys, sum(map(len, sides)), (*first.notes, *second.notes), key)
 
     @contextmanager
     def _open(self) -> Iterator[_StoredNodes]:
@@ -176,20 +205,20 @@ class Queries:
                 return self.session.masker  # Files can be queried before the first sync.
             return storage.extend_masker(self.session.masker, level_paths)
 
-    def _read_files(self, directory: Path, arrangement: LayerBuilder, notes: list[str]) -> Iterator[NodeSettings]:
+    def _read_files(self, directory: Path, layer_builder: LayerBuilder, notes: list[str]) -> Iterator[NodeSettings]:
         source = DirectoryNodes(directory, env=self.environment_id, writable=self.session.settings.writable)
         reader = HieraReader()
-        for result in source.read(select_in_source(source, *self.selection, environment_id=self.environment_id)):
-            if isinstance(result, NodeError):
-                raise result
+        for node_files in source.read(select_in_source(source, *self.selection, environment_id=self.environment_id)):
+            if isinstance(node_files, NodeError):
+                raise node_files
             node_hierarchy = None
-            if result.hiera_yaml is not None and arrangement.hierarchy is None:
+            if node_files.hiera_yaml is not None and layer_builder.hierarchy is None:
                 try:
-                    node_hierarchy = hierarchy.parse(result.hiera_yaml)
+                    node_hierarchy = hierarchy.parse(node_files.hiera_yaml)
                 except DocumentError as error:
-                    notes.append(f"The hiera.yaml of node {result.node_id} is not followed: {error.message}")
-            documents = {path: reader.read(file.content).values for path, file in result.files.items()}
-            yield arrangement.build_from_files(result.node_id, documents, node_hierarchy)
+                    notes.append(f"The hiera.yaml of node {node_files.node_id} is ignored: {error.message}")
+            documents = {path: reader.read(file.content).values for path, file in node_files.files.items()}
+            yield layer_builder.build_from_files(node_files.node_id, documents, node_hierarchy)
 
 
 def _look_up_on_nodes(
@@ -197,22 +226,22 @@ def _look_up_on_nodes(
 ) -> tuple[NodeSettings, LookupResult]:
     """Return the first node, and the result that all nodes share."""
     first = next(nodes)
-    answer = explanation.look_up(first, key, merge)
+    first_lookup = explanation.look_up(first, key, merge)
     node_ids = [first.node]
     for node in nodes:
-        other = explanation.look_up(node, key, merge)
-        if other.exists != answer.exists or not is_json_equal(other.value, answer.value):
+        lookup = explanation.look_up(node, key, merge)
+        if lookup.exists != first_lookup.exists or not is_json_equal(lookup.value, first_lookup.value):
             raise SettingsError(
                 f"nodes {first.node} and {node.node} read different values for {format_key(key)}",
-                hint="name one node, or see all values with `configdb-sync compare --key`",
+                hint=f"name one node, or see all values with `configdb-sync diff --key {shlex.quote(format_key(key))}`",
             )
         node_ids.append(node.node)
     notes = [f"The hiera.yaml of node {first.node}: {note}" for note in first.notes]
     notes += [
-        f"The variable {name} is not known here; it counts as empty." for name in sorted(answer.unknown_variables)
+        f"The variable {name} is unknown and is treated as empty." for name in sorted(first_lookup.unknown_variables)
     ]
-    error = None if answer.exists else _build_key_error(f"node {first.node} has no key", key, [first])
-    return first, LookupResult(answer.value, tuple(node_ids), notes=tuple(notes), error=error)
+    error = None if first_lookup.exists else _build_key_error(f"node {first.node} has no key", key, [first])
+    return first, LookupResult(first_lookup.value, tuple(node_ids), notes=tuple(notes), error=error)
 
 
 def _build_key_error(message: str, key: KeyPath, nodes: Iterable[NodeSettings]) -> MissingKeyError:
@@ -226,7 +255,7 @@ def _parse_merge(name: str) -> MergeStrategy:
         return MergeStrategy(name)
     except ValueError:
         choices = ", ".join(merge.value for merge in MergeStrategy)
-        raise SettingsError(f"{name!r} is not a merge behaviour", hint=f"use one of {choices}") from None
+        raise SettingsError(f"{name!r} is not a merge behavior", hint=f"use one of {choices}") from None
 
 
 def _read_hierarchy(path: Path) -> hierarchy.Hierarchy:

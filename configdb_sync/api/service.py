@@ -26,10 +26,10 @@ _MAX_LOCK_WAIT_SECONDS = 5.0
 
 @dataclass(frozen=True)
 class ServiceApi:
-    """Implements ``tenants.requests.Documents``. Thread-safe.
+    """Reads and writes documents for the tenant service. Thread-safe.
 
-    Methods raise ``ConfigDBError``. That includes ``DamagedRulesError``: without the rules, nothing tells which values
-    are sensitive.
+    Methods raise ``ConfigDBError``. That includes ``DamagedRulesError``: without the rules, it is unknown which
+    values are sensitive.
     """
 
     session: Session
@@ -56,7 +56,7 @@ class ServiceApi:
         return OverrideStorage.open(self.get_client(), environment_id).extend_masker(self.session.masker, [levels])
 
     def read_effective(self, address: DocumentAddress) -> Document:
-        """Return a document's effective data, with only the values of sensitive rules masked."""
+        """Return a document's effective data, with only the values of sensitive rules masked_document."""
         return self._read_effective(address)[1]
 
     def put_overrides(
@@ -64,7 +64,7 @@ class ServiceApi:
     ) -> None:
         """Replace the raw overrides of a document. Rendered blocks stay, whether they are repeated or omitted.
 
-        ``check`` receives what ``read_effective`` returns, and may raise to refuse the write. Raises ``BusyError``
+        ``check`` receives what ``read_effective`` returns, and may raise to reject the write. Raises ``BusyError``
         while a sync holds the environment, and ``SettingsError`` for a masked value or a node that is gone.
         """
         settings = replace(self.session.settings, wait=min(self.session.settings.wait, _MAX_LOCK_WAIT_SECONDS))
@@ -76,9 +76,11 @@ class ServiceApi:
                 manager.inventory.resolve_levels(address.levels)
 
             def update(_: Document) -> dict[str, Json]:
-                effective, masked = self._read_effective(address)
-                check(masked)
-                return _select_raw_blocks(overrides, effective, masked, rendered=documents.read(address, OVERRIDES)[1])
+                effective, masked_document = self._read_effective(address)
+                check(masked_document)
+                return _select_raw_blocks(
+                    overrides, effective, masked_document, rendered=documents.read(address, OVERRIDES)[1]
+                )
 
             result = documents.write([RawEdit(address, OVERRIDES, update)], build_request("tenant API PUT", None))
         for error in result.errors:
@@ -89,15 +91,17 @@ class ServiceApi:
         return effective, self.load_masker(address.env, address.levels).mask_sensitive((), effective)
 
 
-def _select_raw_blocks(body: Document, effective: Document, masked: Document, *, rendered: Document) -> dict[str, Json]:
+def _select_raw_blocks(
+    body: Document, effective: Document, masked_document: Document, *, rendered: Document
+) -> dict[str, Json]:
     """Return the raw overrides in a request body that may be an edited copy of the ``masked`` effective data."""
-    raw = {}
-    for key, submitted in body.items():
-        block = effective[key] if is_json_equal(submitted, masked.get(key, ABSENT)) else submitted
+    raw_blocks = {}
+    for key, submitted_block in body.items():
+        block = effective[key] if is_json_equal(submitted_block, masked_document.get(key, ABSENT)) else submitted_block
         if contains_mask(dumps(block)):
             raise SettingsError(
                 f"the value of {format_key([key])} contains a mask instead of a secret", hint="give the secret"
             )
         if not is_json_equal(block, rendered.get(key, ABSENT)):
-            raw[key] = block
-    return raw
+            raw_blocks[key] = block
+    return raw_blocks

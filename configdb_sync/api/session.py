@@ -40,14 +40,15 @@ from configdb_sync.store.bootstrap import open_store
 from configdb_sync.store.database import Database
 from configdb_sync.store.engine import with_key_file
 from configdb_sync.store.keyring import Keyring
+from configdb_sync.store.records import load_fqdns
+from configdb_sync.store.versions import VersionStore
+from configdb_sync.sync.version_history import create_recorder
+from configdb_sync.tenants.registry import Registry, open_registry
 
 if TYPE_CHECKING:
     from configdb_sync.nailgun.client import NailgunClient
-    from configdb_sync.store.versions import VersionStore
-    from configdb_sync.tenants.registry import Registry
-
 MASTER = Master()
-"""Where a Fuel Master's files are: on this machine, if it is one."""
+"""The files of the Fuel master, if this machine is one."""
 _LOG = logging.getLogger(__name__)
 _SHORT_TIMEOUTS = TransferLimits(connect=3.0, read=5.0, total=10.0)
 
@@ -63,8 +64,8 @@ def _get_local_user() -> str:
 class Session:
     """Settings, and the resources that are created from them on first use.
 
-    ``run`` and ``author`` are recorded with every change. ``environment_id`` is the environment whose plugin settings
-    are included in ``settings``, if any. ``load_settings`` reads the settings for another environment.
+    ``run_id`` and ``author`` are recorded with every change. ``environment_id`` is the environment whose plugin
+    settings are included in ``settings``, if any. ``load_settings`` reads the settings for another environment.
     ``shared_client`` is used instead of a new connection, and is left open.
     """
 
@@ -89,17 +90,17 @@ class Session:
 
     @functools.cached_property
     def state(self) -> StateDirectory:
-        """The state directory, made if it does not exist."""
+        """The state directory, created if it does not exist."""
         return open_state(locate_state(self.settings.state, os.environ, is_root=os.geteuid() == 0))
 
     @functools.cached_property
     def masker(self) -> Masker:
-        """Shows values without secrets."""
+        """Masks secrets in values."""
         return Masker(self.state.read_mask_key())
 
     @property
     def service_id(self) -> str:
-        """A service's own identity, made from that of its run: not of the form of a request's."""
+        """The ID of a service in logs. It is derived from the run ID, but cannot be mistaken for a request ID."""
         return f"service-{self.run_id.removeprefix('req-')[:8]}"
 
     @property
@@ -111,13 +112,13 @@ class Session:
 
     @property
     def reader_threads(self) -> int:
-        """How many threads a query reads ConfigDB with. SQLite in this process never waits: more would be slower."""
-        local = self.settings.configdb == EMBEDDED and self.configdb_database_url.startswith("sqlite")
-        return 1 if local else self.settings.parallel
+        """The number of threads for reading ConfigDB. In-process SQLite is CPU-bound, so it gets one."""
+        is_local = self.settings.configdb == EMBEDDED and self.configdb_database_url.startswith("sqlite")
+        return 1 if is_local else self.settings.parallel
 
     @property
     def database_url(self) -> str:
-        """URL of the product's own database."""
+        """URL of the database for runs, records and tenants."""
         return with_key_file(self.settings.database or self.state.database_url, self.settings.key_file)
 
     @functools.cached_property
@@ -127,27 +128,23 @@ class Session:
 
     @property
     def environ(self) -> dict[str, str]:
-        """The variables that a login to Keystone is read from: the settings' login replaces this process's ``OS_*``.
+        """The process environment for a Keystone login, with the ``OS_*`` variables of the ``login`` setting.
 
         Raises ``SettingsError`` if a file that the login names does not exist.
         """
-        others = {name: value for name, value in os.environ.items() if not name.startswith("OS_")}
-        return others | dict(self.settings.validate_login())
+        variables = {name: value for name, value in os.environ.items() if not name.startswith("OS_")}
+        return variables | dict(self.settings.validate_login())
 
     def open_database(self) -> Database:
-        """Open the product's own database, its tables up to date."""
+        """Open the database for runs, records and tenants, and migrate it if necessary."""
         return open_store(self.database_url)
 
     def open_registry(self, connections: int = 8) -> Registry:
         """Open the registry of tenants."""
-        from configdb_sync.tenants.registry import Registry, open_registry
-
         return Registry(open_registry(self.database_url, connections=connections))
 
     def load_known_fqdns(self, environment: int) -> dict[str, tuple[str, ...]]:
-        """Return the FQDNs under which earlier runs saw nodes, by identity."""
-        from configdb_sync.store.records import load_fqdns
-
+        """Return the FQDNs that earlier runs recorded, by node ID."""
         with closing(self.open_database()) as database:
             return load_fqdns(database, environment)
 
@@ -159,9 +156,9 @@ class Session:
         )
 
     def connect_nailgun(self, *, fail_fast: bool = False) -> NailgunClient | None:
-        """Return a client of the Nailgun that the settings name, None if they name none.
+        """Return a Nailgun client, or None if Nailgun is not configured.
 
-        ``hasty``: it stops trying after a few seconds.
+        With ``fail_fast``, the client gives up after a few seconds.
         """
         settings = self.settings
         if settings.nailgun is None:
@@ -174,19 +171,15 @@ class Session:
 
     @functools.cached_property
     def versions(self) -> VersionStore:
-        """The versions that the product itself keeps; ``client`` closes the store."""
-        from configdb_sync.store.versions import VersionStore
-
+        """The local store of document versions, for servers that keep none. ``open_client`` closes it."""
         return VersionStore(self.open_database, self.settings.keep_versions, self.clock)
 
     @contextmanager
     def open_client(self, *, comment: str | None = None, policy: RetryPolicy | None = None) -> Iterator[ConfigDBClient]:
-        """Yield a client of the ConfigDB that the settings name. The history records its changes (U17).
+        """Yield a client of the configured ConfigDB, whose writes are recorded in the history (U17).
 
-        ``policy``: how often to retry, if not as often as a run does.
+        ``policy`` replaces the default retry policy.
         """
-        from configdb_sync.sync.version_history import create_recorder
-
         if self.shared_client is not None:
             yield self.shared_client
             return
@@ -218,7 +211,7 @@ class Session:
         return MASTER.list_node_ids(environment)
 
     def get_default_trust(self, url: str) -> Trust:
-        """Return what verifies the server at ``url`` if the settings name no CA file for it (U12)."""
+        """Return the TLS trust settings for a server that has no CA file configured (U12)."""
         from configdb_sync.nailgun.connect import get_nailgun_trust, is_master_web_server
 
         nailgun_url = self.settings.nailgun
@@ -227,7 +220,7 @@ class Session:
         return Trust()
 
     def _get_url_on_nailgun(self) -> str | None:
-        """Return the address on Nailgun, for a Keystone whose catalog has no ConfigDB (U5)."""
+        """Return ConfigDB's URL on Nailgun, the fallback if Keystone's catalog has none (U5)."""
         nailgun = self.connect_nailgun()
         if nailgun is None:
             return None
@@ -267,24 +260,24 @@ def open_session(
 def _load_settings(
     explicit_settings: Mapping[str, Any], file: Path | None, env: int | None, *, staged: bool, ask_nailgun: bool
 ) -> Settings:
-    def read_with(layers: Sequence[SettingsLayer]) -> Settings:
+    def read_with_layers(layers: Sequence[SettingsLayer]) -> Settings:
         settings = read_settings(explicit_settings, os.environ, file, layers)
         return drop_nailgun_without_login(add_master_defaults(settings, MASTER, os.environ), layers)
 
     if env is None:
-        return read_with(())
+        return read_with_layers(())
 
-    def ask(layers: Sequence[SettingsLayer]) -> PluginSection | None:
-        return _fetch_plugin_settings(Session(read_with(layers)), env)
+    def fetch_from_nailgun(layers: Sequence[SettingsLayer]) -> PluginSection | None:
+        return _fetch_plugin_settings(Session(read_with_layers(layers)), env)
 
     layers = load_plugin_layers(
         MASTER,
         Path(configdb_sync.__file__).parent,
         env,
         staged=staged,
-        fetch_from_nailgun=ask if ask_nailgun else None,
+        fetch_from_nailgun=fetch_from_nailgun if ask_nailgun else None,
     )
-    return read_with(layers)
+    return read_with_layers(layers)
 
 
 def _fetch_plugin_settings(session: Session, env: int) -> PluginSection | None:
@@ -296,7 +289,7 @@ def _fetch_plugin_settings(session: Session, env: int) -> PluginSection | None:
             plugin = client.get_plugin_settings(env, PLUGIN_NAME)
             origin = f"Nailgun {client.url} ({PLUGIN_NAME})"
     except ConfigDBSyncError as error:
-        # What needs Nailgun fails later, with a better message.
-        _LOG.info("Nailgun was not asked for settings: %s", error)
+        # Operations that need Nailgun fail later, with a better message.
+        _LOG.info("cannot read the plugin settings from Nailgun: %s", error)
         return None
     return PluginSection(origin, plugin.values, plugin.metadata) if plugin is not None and plugin.enabled else None

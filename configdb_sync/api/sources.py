@@ -14,27 +14,28 @@ from typing import TYPE_CHECKING
 
 from configdb_sync.api.session import Session
 from configdb_sync.errors import SettingsError
+from configdb_sync.nailgun.client import NailgunClient
 from configdb_sync.nailgun.roster import Roster, get_skip_reason
 from configdb_sync.nodes.directory import DirectoryNodes
+from configdb_sync.nodes.nailgun import NailgunNodes
 from configdb_sync.nodes.node_files import BUS_LOCATION, DIRECTORY_LOCATION_PREFIX, NAILGUN_LOCATION, Nodes
 from configdb_sync.nodes.selection import SelectedNodes
 from configdb_sync.settings.loader import Settings
 from configdb_sync.store.runs import RunStore
 from configdb_sync.sync.deployment import format_note
 from configdb_sync.sync.file_source import FileSource
+from configdb_sync.sync.nailgun_source import NailgunSource
 from configdb_sync.sync.node_work import DocumentSource
 from configdb_sync.sync.run_options import RunOptions
 
 if TYPE_CHECKING:
     from configdb_sync.mcollective.bus_settings import BusSettings
     from configdb_sync.mcollective.client import BusRpc
-    from configdb_sync.nailgun.client import NailgunClient
-
 MCOLLECTIVE = "mcollective"
-"""The value of ``--from`` for the nodes themselves. A directory of that name is ``./mcollective``."""
+"""The source that reads the nodes over the message bus. A directory of that name is ``./mcollective``."""
 
 NAILGUN = "nailgun"
-"""The value of ``--from`` for Nailgun's deployment data."""
+"""The source that reads Nailgun's deployment data."""
 
 
 @dataclass(frozen=True)
@@ -62,7 +63,7 @@ def find_last_source(session: Session, environment_id: int) -> str | Path:
         return NAILGUN
     raise SettingsError(
         f"no source was given, and environment {environment_id} has not been synced yet",
-        hint="give --from mcollective, --from DIR or --from nailgun",
+        hint="set `source` to mcollective, nailgun or a directory of node trees",
     )
 
 
@@ -72,8 +73,8 @@ def open_source(
 ) -> Iterator[NodeSource]:
     """Yield the nodes of an environment from ``mcollective``, ``nailgun``, or a directory of node trees.
 
-    If the settings name Nailgun, it says which nodes there are (U4). Raises ``SettingsError``, ``NailgunError``,
-    ``AccessError``, ``EnvironmentMismatchError`` if Nailgun has no such environment.
+    If the settings name Nailgun, it provides the list of nodes (U4). Raises ``SettingsError``, ``NailgunError``,
+    ``AccessError``, and ``EnvironmentMismatchError`` if Nailgun has no such environment.
     """
     with ExitStack() as stack:
         nailgun = session.connect_nailgun()
@@ -82,7 +83,7 @@ def open_source(
             stack.enter_context(nailgun)
             roster = Roster(nailgun.url, options.environment, nailgun.list_nodes(options.environment))
         if source == NAILGUN:
-            yield _from_nailgun(nailgun, roster)
+            yield _open_nailgun_source(nailgun, roster)
         elif source == MCOLLECTIVE:
             bus = stack.enter_context(open_bus(session.settings))
             yield NodeSource(_select_on_bus(session, bus, roster, options, on_note), roster)
@@ -114,33 +115,32 @@ def _select_on_bus(
     return SelectedNodes(nodes, None, member_ids, options.nodes, report_ignored)
 
 
-def _list_expected_ids(roster: Roster, wanted: tuple[str, ...]) -> tuple[str, ...]:
-    """Return the IDs of the nodes that should respond: the ``wanted`` ones, else all that are ready."""
+def _list_expected_ids(roster: Roster, requested_ids: tuple[str, ...]) -> tuple[str, ...]:
+    """Return the IDs of the nodes that should respond: the requested ones, else all that are ready."""
     return tuple(
-        node.uid for node in roster.nodes if get_skip_reason(node) is None and (not wanted or node.uid in wanted)
+        node.uid
+        for node in roster.nodes
+        if get_skip_reason(node) is None and (not requested_ids or node.uid in requested_ids)
     )
 
 
-def _from_nailgun(nailgun: NailgunClient | None, roster: Roster | None) -> NodeSource:
+def _open_nailgun_source(nailgun: NailgunClient | None, roster: Roster | None) -> NodeSource:
     if nailgun is None or roster is None:
-        raise SettingsError("Nailgun's address is not set", hint="give --nailgun https://<master>:8443")
-    from configdb_sync.nodes.nailgun import NailgunNodes
-    from configdb_sync.sync.nailgun_source import NailgunSource
-
+        raise SettingsError("Nailgun's address is not set", hint="set `nailgun` to https://<master>:8443")
     nodes = NailgunNodes(nailgun, roster)
     nodes.list_ids()
     return NodeSource(nodes, roster, NailgunSource(nodes))
 
 
 def open_bus(settings: Settings) -> BusRpc:
-    """Return the bus that the settings name; it connects on first use. Raises ``SettingsError``."""
+    """Return a client of the message bus, which connects on first use. Raises ``SettingsError``."""
     from configdb_sync.mcollective.client import BusRpc
 
     return BusRpc(load_bus_settings(settings))
 
 
 def load_bus_settings(settings: Settings) -> BusSettings:
-    """Return the settings of the bus: MCollective's own, with the limits of ours.
+    """Return MCollective's client settings, with the connection limits from ``settings``.
 
     Raises ``SettingsError``, also for unusable TLS files: a retry would not help.
     """
@@ -149,7 +149,7 @@ def load_bus_settings(settings: Settings) -> BusSettings:
 
     settings.get_file("mco_config")
     limits = BusLimits(connect_timeout=settings.mco_connect_limit, attempts=settings.mco_attempts)
-    # A replaced letter does not matter: the settings on a Fuel master set the identity.
+    # This is only a fallback: on a Fuel master, MCollective's settings include the identity.
     identity = re.sub(r"[^A-Za-z0-9_.-]", "-", socket.gethostname())[:200] or "localhost"
     config = read_config(settings.mco_config, os.environ, identity=identity, uid=os.getuid(), limits=limits)
     for number, host in enumerate(config.hosts, 1):

@@ -7,11 +7,16 @@ from contextlib import closing
 from pathlib import Path
 from typing import Self
 
+from configdb_sync.api.arguments import Names, Selection, parse_selection
 from configdb_sync.api.environment import Environment
 from configdb_sync.api.history import History
+from configdb_sync.api.node_selection import select_node_ids
 from configdb_sync.api.session import Session, open_session
+from configdb_sync.api.sources import MCOLLECTIVE
 from configdb_sync.common.clock import Clock
 from configdb_sync.errors import SettingsError
+from configdb_sync.inventory.nodes import is_node_id
+from configdb_sync.nailgun.model import MASTER_UID
 from configdb_sync.settings import parsers
 from configdb_sync.settings.loader import MAX_ENVIRONMENT_ID, check_setting_names
 from configdb_sync.store.approvals import Approvals
@@ -21,7 +26,7 @@ from configdb_sync.store.runs import RunStore
 class Workspace:
     """A state directory and the settings that go with it. Use it as a context manager.
 
-    ``state`` and ``settings`` are the settings listed in ``docs/operations.md``. Like command-line options, they take
+    ``state`` and ``settings`` have the names of the settings file. Like command-line options, they take
     precedence over ``CONFIGDB_SYNC_*`` variables and over ``settings_file`` (U3). ``author`` is recorded in the
     history and defaults to the local user. ``clock`` defaults to the system clock.
 
@@ -112,8 +117,22 @@ class Workspace:
         # An environment's plugin settings may name another ConfigDB, so past runs count too. Runs that synced no
         # node do not: a mistyped ID must not become an environment.
         with closing(self.session.open_database()) as database:
-            past_runs = RunStore(database, self.session.clock)
-            return sorted(stored_ids.union(filter(past_runs.get_last_sync_times, past_runs.list_environments())))
+            run_store = RunStore(database, self.session.clock)
+            return sorted(stored_ids.union(filter(run_store.get_last_sync_times, run_store.list_environments())))
+
+    def select_bus_identities(
+        self, environment_id: int | None, *, node: Names | None, role: Names | None
+    ) -> tuple[str, ...]:
+        """Return the MCollective identities of the selected nodes. Node IDs and ``master`` need no environment."""
+        names, roles = parse_selection(node, role)
+        if environment_id is not None and not names and not roles:
+            raise SettingsError("`env` has no effect without `node` or `role`", hint="add one of them, or omit `env`")
+        identities = tuple(name for name in names if name == MASTER_UID or is_node_id(name))
+        unresolved = Selection(tuple(name for name in names if name not in identities), roles)
+        if not unresolved.is_all:
+            env = self.environment(environment_id)
+            identities += select_node_ids(env.session, env.id, MCOLLECTIVE, unresolved, prefer_stored=True)
+        return tuple(dict.fromkeys(identities))
 
     def _find_only_environment(self) -> int:
         environment_ids = self.list_environment_ids()
@@ -123,5 +142,5 @@ class Workspace:
         reason = f"there are several: {listing}" if environment_ids else "none has been synced yet"
         raise SettingsError(
             f"no environment was given, and {reason}",
-            hint="give --env N, or set CONFIGDB_SYNC_ENV or `env` in the settings file",
+            hint="give `env`, or set CONFIGDB_SYNC_ENV",
         )

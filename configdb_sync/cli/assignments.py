@@ -2,24 +2,17 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 from configdb_sync.common.jsonvalues import Json
 from configdb_sync.common.masking import is_secret_path
 from configdb_sync.configdb import typed
 from configdb_sync.errors import SettingsError
 from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.inventory.keys import parse_assignment
-
-if TYPE_CHECKING:
-    from configdb_sync.overrides.validation import Untyped
+from configdb_sync.overrides.validation import Untyped, unwrap_value
 
 
 def parse_argument(assignment: str, secret_hint: str) -> tuple[KeyPath, Untyped]:
-    """Parse ``KEY=VALUE``. Raises ``SettingsError``, also as ``refuse_secrets`` does."""
-    # Imported here to keep --help fast.
-    from configdb_sync.overrides.validation import Untyped, unwrap_value
-
+    """Parse ``KEY=VALUE``. Raises ``SettingsError``, also as ``reject_secrets`` does."""
     key, text = parse_assignment(assignment)
     value, _ = unwrap_value(key, Untyped(text))
     reject_secrets(key, value, secret_hint)

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
 
+from configdb_sync.api import Environment
 from configdb_sync.cli import completion
 from configdb_sync.cli.assignments import parse_argument, reject_secrets
 from configdb_sync.cli.help import CommandGroup
@@ -16,25 +16,23 @@ from configdb_sync.cli.options import (
     F,
     data_source_option,
     file_option,
-    format_option,
     level_option,
     read_text,
+    reason_option,
     selection_options,
     with_environment,
 )
+from configdb_sync.cli.output import output_option
+from configdb_sync.cli.override_options import dry_run_option
+from configdb_sync.cli.override_output import show_raw_result
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.common.jsonvalues import Json
 from configdb_sync.common.masking import is_secret_path
-from configdb_sync.common.names import format_level_path, format_names, sanitize_line
+from configdb_sync.common.names import sanitize_line
 from configdb_sync.configdb import typed
 from configdb_sync.errors import SettingsError
-from configdb_sync.hiera.keys import KeyPath, format_key
+from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.inventory.keys import parse_key
-
-if TYPE_CHECKING:
-    from configdb_sync.api import Environment
-    from configdb_sync.overrides.raw_documents import RawResult
-    from configdb_sync.queries.key_places import PlacedKey
 
 _USE_FILE_HINT = "give it with --value-file FILE, or --value-file - for standard input"
 _MAX_VALUE_LENGTH = 60
@@ -42,23 +40,21 @@ _KEY_HELP = 'A key: a.b, or a."b.c" if a segment contains a dot.'
 
 _key_option = click.option("--key", "-k", metavar="KEY", shell_complete=completion.complete_keys, help=_KEY_HELP)
 _all_keys_option = click.option("--all-keys", "--yes", is_flag=True, help="All keys of the data source at this level.")
-_reason_option = click.option("--reason", metavar="TEXT", help="Reason for the change, for the history.")
-_dry_run_option = click.option("--dry-run", is_flag=True, help="Only show what would change on the nodes.")
 
 
 def _value_options(function: F) -> F:
     options = [
-        click.option("--value", "-v", metavar="TEXT", help="The value. Never a secret: others see a command line."),
+        click.option("--value", "-v", metavar="TEXT", help="The value. Not for secrets: other users can see it."),
         file_option("--value-file", text="File that contains the value; - is standard input.", stdin=True),
         click.option("--type", "-t", "type_name", type=click.Choice(typed.TYPES), help="Type of the value."),
         click.option("--new-key", is_flag=True, help="Accept a key that no node of the level has."),
         click.option("--new-node", is_flag=True, help="Accept a node that has not been synced yet."),
         click.option("--change-type", is_flag=True, help="Accept a value of another type than the one it replaces."),
     ]
-    decorated: Any = function
+    command: Any = function
     for option in reversed(options):
-        decorated = option(decorated)
-    return decorated  # type: ignore[no-any-return]
+        command = option(command)
+    return command  # type: ignore[no-any-return]
 
 
 @click.group("config", cls=CommandGroup)
@@ -68,10 +64,10 @@ def config() -> None:
 
 @config.command("get", example="configdb-sync config get --env 1 --level nodes=3 --data-source globals --key debug")
 @with_environment(*CONNECTION_SETTINGS, min_id=0)
-@data_source_option("The data source.  [default, with --key: all of them]")
+@data_source_option()
 @level_option
 @_key_option
-@format_option(*typed.FORMATS)
+@output_option(Any, formats=("text", *typed.FORMATS))
 @click.option("--show-lookup", "-s", is_flag=True, help="Show which level each key comes from.")
 @click.option("--values", is_flag=True, help="Only the values of this level.")
 @click.option("--overrides", is_flag=True, help="Only the overrides of this level.")
@@ -81,30 +77,29 @@ def get_value(
     data_source: str | None,
     level: str | None,
     key: str | None,
-    form: str,
+    output_format: str,
     show_lookup: bool,
     values: bool,
     overrides: bool,
 ) -> None:
     """Print a data source, or one key of it.
 
-    Prints what the nodes get: values and overrides merged. With a key, but without a level or a data source, it shows
-    where the key is, secrets masked. --level / is the root, as are --values and --overrides without a level.
+    Prints values and overrides merged, as the nodes get them. The formats text and plain are the same. To see in which
+    data sources and at which levels a key is stored, use `configdb-sync find KEY --stored`.
     """
-    if show_lookup + values + overrides > 1:
-        raise SettingsError("--show-lookup, --values and --overrides exclude each other", hint="give one of them")
-    kind = "values" if values else "overrides" if overrides else None
-    is_one_document = data_source is not None and (level is not None or kind is not None)
-    if key is not None and not show_lookup and not is_one_document:
-        _show_matches(
-            env.id, parse_key(key), env.config.find(key, data_source=data_source, level=level, kind=kind), form
+    if data_source is None:
+        raise SettingsError(
+            "no data source was given",
+            hint="give --data-source, or search all of them with `configdb-sync find KEY --stored`",
         )
-    elif data_source is None:
-        raise SettingsError("the data source is not named", hint="name it with --data-source")
-    elif show_lookup:
-        click.echo(typed.render_lookup(env.config.get_with_levels(data_source, key, level=level), form))
+    if show_lookup + values + overrides > 1:
+        raise SettingsError("--show-lookup, --values and --overrides cannot be combined", hint="give only one of them")
+    value_format = "plain" if output_format == "text" else output_format
+    if show_lookup:
+        click.echo(typed.render_lookup(env.config.get_with_levels(data_source, key, level=level), value_format))
     else:
-        click.echo(typed.render(env.config.get(data_source, key, level=level, kind=kind), form))
+        kind = "values" if values else "overrides" if overrides else None
+        click.echo(typed.render(env.config.get(data_source, key, level=level, kind=kind), value_format))
 
 
 @config.command("set", example="configdb-sync config set --env 1 --data-source globals --key debug --type bool -v true")
@@ -113,8 +108,8 @@ def get_value(
 @level_option
 @_key_option
 @_value_options
-@_reason_option
-@_dry_run_option
+@reason_option
+@dry_run_option
 def set_value(
     env: Environment,
     *,
@@ -128,8 +123,8 @@ def set_value(
 
     Without --key, it writes the whole data source. A sync replaces a node's own values: use `override set` for those.
     """
-    result = env.config.set(key=key, value=_read_value(key, value, value_file, type_name), **options)
-    return _show_result(result, "set", dry_run=options["dry_run"])
+    raw_result = env.config.set(key=key, value=_read_value(key, value, value_file, type_name), **options)
+    return show_raw_result(raw_result, "set", dry_run=options["dry_run"])
 
 
 @config.command("del", example="configdb-sync config del --env 1 --data-source globals --key debug")
@@ -138,11 +133,11 @@ def set_value(
 @level_option
 @_key_option
 @_all_keys_option
-@_reason_option
-@_dry_run_option
+@reason_option
+@dry_run_option
 def delete_value(env: Environment, **options: Any) -> ExitCode:
     """Delete a value at a level of the hierarchy."""
-    return _show_result(env.config.delete(**options), "deleted", dry_run=options["dry_run"])
+    return show_raw_result(env.config.delete(**options), "deleted", dry_run=options["dry_run"])
 
 
 @config.command("override", example="configdb-sync config override --env 1 --node 3,node-4 --set debug=true --dry-run")
@@ -153,8 +148,8 @@ def delete_value(env: Environment, **options: Any) -> ExitCode:
 @_key_option
 @click.option("--set", "assignments", multiple=True, metavar="KEY=VALUE", help="A key and its value; repeat it.")
 @_value_options
-@_reason_option
-@_dry_run_option
+@reason_option
+@dry_run_option
 def override(
     env: Environment,
     *,
@@ -173,8 +168,8 @@ def override(
     values: list[tuple[str | KeyPath | None, Json]] = [parse_argument(text, _USE_FILE_HINT) for text in assignments]
     if not assignments or any(option is not None for option in (key, value, value_file, type_name)):
         values.insert(0, (key, _read_value(key, value, value_file, type_name)))
-    result = env.config.override(values, **options)
-    return _show_result(result, "overridden", dry_run=options["dry_run"])
+    raw_result = env.config.override(values, **options)
+    return show_raw_result(raw_result, "overridden", dry_run=options["dry_run"])
 
 
 @config.command("rm-override", example="configdb-sync config rm-override --env 1 --node 3 --key debug")
@@ -192,29 +187,29 @@ def override(
     help=f"{_KEY_HELP} Repeat it.",
 )
 @_all_keys_option
-@_reason_option
-@_dry_run_option
+@reason_option
+@dry_run_option
 def remove_override(env: Environment, *, keys: tuple[str, ...], **options: Any) -> ExitCode:
     """Remove raw overrides.
 
     Of several nodes, those without the override are skipped. To remove a rule, use `configdb-sync override unset`.
     """
-    result = env.config.remove_override(*keys, **options)
-    return _show_result(result, "no longer overridden", dry_run=options["dry_run"])
+    raw_result = env.config.remove_override(*keys, **options)
+    return show_raw_result(raw_result, "no longer overridden", dry_run=options["dry_run"])
 
 
 def _read_value(key: str | None, text: str | None, file: Path | None, type_name: str | None) -> Json:
     if text is not None and file is not None:
-        raise SettingsError("--value and --value-file exclude each other", hint="give one of them")
+        raise SettingsError("--value cannot be combined with --value-file", hint="give only one of them")
     if type_name is None:
-        raise SettingsError("the type of the value is missing", hint=f"--type {'|'.join(typed.TYPES)}")
+        raise SettingsError("the type of the value is missing", hint=f"give --type {'|'.join(typed.TYPES)}")
     if file is not None:
-        text = read_text(file, "the value file", "name it with --value-file")
+        text = read_text(file, "the value file", "check --value-file")
         text = text.removesuffix("\n").removesuffix("\r") if type_name == "str" else text
         return typed.parse(text, type_name, f"the value file {file}")
     if text is None:
         if type_name != "null":
-            raise SettingsError("the value is missing", hint="--value TEXT, --value-file FILE, or --value-file -")
+            raise SettingsError("the value is missing", hint="give --value TEXT or --value-file FILE")
         return None
     path = () if key is None else parse_key(key)
     subject = (
@@ -223,36 +218,3 @@ def _read_value(key: str | None, text: str | None, file: Path | None, type_name:
     value = typed.parse(text, type_name, subject)
     reject_secrets(path, value, _USE_FILE_HINT)
     return value
-
-
-def _show_matches(environment_id: int, key: KeyPath, matches: Sequence[PlacedKey], form: str) -> None:
-    from configdb_sync.cli.override_output import format_value
-    from configdb_sync.queries.key_places import alike
-
-    if form != "plain":
-        entries = [
-            {
-                "data_source": match.data_source,
-                "level": format_level_path(match.levels),
-                "kind": match.kind,
-                "value": match.value,
-            }
-            for match in matches
-        ]
-        click.echo(typed.render({"environment": environment_id, "key": list(key), "places": entries}, form))
-        return
-    for group in alike(matches):
-        first, level = group[0], "the root"
-        if first.levels:
-            level = f"{first.levels[-1][0]} {format_names(match.levels[-1][1] for match in group)}"
-        click.echo(
-            sanitize_line(
-                f"{first.data_source}  {format_key(key)} = {format_value(first.value)}  ({first.kind} at {level})"
-            )
-        )
-
-
-def _show_result(result: RawResult, verb: str, *, dry_run: bool) -> ExitCode:
-    from configdb_sync.cli.config_output import show_raw_result
-
-    return show_raw_result(result, verb, dry_run=dry_run)

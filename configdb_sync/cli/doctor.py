@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from configdb_sync.api import Workspace
 from configdb_sync.cli.help import command
 from configdb_sync.cli.listing import ListOutput, list_options
 from configdb_sync.cli.options import (
@@ -324,12 +325,11 @@ def ping(session: Session, *, environment: int | None, output: ListOutput, **sel
     Waits 5 seconds, or as long as --mco-timeout says; with --node or --role only until these nodes have answered.
     Changes nothing.
     """
-    from configdb_sync.api.node_selection import select_bus_identities
     from configdb_sync.api.sources import open_bus
 
     settings = session.settings
     timeout = settings.mco_timeout if settings.origins["mco_timeout"] == "--mco-timeout" else _PATIENCE
-    expected = select_bus_identities(session, environment, **selection)
+    expected = Workspace.from_session(session).select_bus_identities(environment, **selection)
     with open_bus(settings) as bus:
         found = bus.discover(timeout=timeout, expected=expected)
     missing = [name for name in expected if name not in found]

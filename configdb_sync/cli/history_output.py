@@ -1,77 +1,203 @@
-"""Print runs, changes and the versions of documents (U14, U17). Commands import this module when they run."""
+"""Print runs, changes and the versions of documents (U14, U17)."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import asdict
+from dataclasses import replace
+from datetime import datetime
+from typing import Any
 
 import click
 import msgspec
 
-from configdb_sync.cli.listing import ListOutput
-from configdb_sync.cli.output import show_json, show_lines
+from configdb_sync.cli.output import DATA_FORMATS, show_json, show_lines
 from configdb_sync.cli.override_output import format_assignment, format_origin, show_wrapped
-from configdb_sync.common.jsonvalues import Json
+from configdb_sync.cli.tables import Table, TableOutput
 from configdb_sync.common.names import format_level_path, format_names, sanitize_line
 from configdb_sync.configdb.model import DocumentAddress, DocumentVersion
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
-from configdb_sync.hiera.keys import format_key
-from configdb_sync.history.entries import ChangeDetails, Entry, Log, RunDetails, get_time
+from configdb_sync.hiera.keys import KeyPath, format_key
+from configdb_sync.history.entries import ChangeDetails, ChangeEntry, Log, RunDetails
 from configdb_sync.history.versions import VersionDiff
 from configdb_sync.overrides.expiry import format_time
-from configdb_sync.overrides.rules import Change
-from configdb_sync.store.runs import StoredRun
-from configdb_sync.sync.diff import LeafChange, change_json
-from configdb_sync.sync.render.json_values import run_json
-from configdb_sync.sync.render.text import format_log_time, format_run, render_run
+from configdb_sync.overrides.rules import Change, Rule
+from configdb_sync.store.runs import RunNode, StoredRun
+from configdb_sync.sync.diff import LeafChange
+from configdb_sync.sync.render.wording import format_count
+
+SHORT_RUN_ID_LENGTH = 12
 
 
-def show_log(log: Log, output: ListOutput) -> None:
-    """Print runs and changes, and why changes are missing if any are."""
+class RunRow(msgspec.Struct, tag_field="type", tag="run"):
+    """A run. The counts are null if it has no report."""
+
+    id: str
+    time: datetime
+    environment: int
+    kind: str
+    author: str
+    summary: str
+    stage: str | None
+    finished: datetime | None
+    outcome: str
+    exit: int | None
+    nodes: int | None
+    uploads: int | None
+    writes: int | None
+    problems: int | None
+    bytes: int | None
+    host: str
+    pid: int
+    source: str
+    digest: str | None
+
+
+class ChangeRow(msgspec.Struct, tag_field="type", tag="change"):
+    """A change of override rules or raw documents."""
+
+    id: str
+    time: datetime
+    environment: int
+    kind: str
+    author: str
+    summary: str
+    reason: str | None
+
+
+class HistoryOutput(msgspec.Struct):
+    """Runs and changes, the newest first. If changes could not be read, the errors give the reason."""
+
+    errors: list[str]
+    entries: list[RunRow | ChangeRow]
+
+
+class LeafChangeRow(msgspec.Struct):
+    """A changed key. The values are masked, shortened JSON texts, and null where the key is absent."""
+
+    key: KeyPath
+    before: str | None
+    after: str | None
+
+
+class BlockChangeRow(msgspec.Struct):
+    """A changed top-level key of a raw document. The changes are null if its versions are no longer kept."""
+
+    data_source: str
+    level: str
+    kind: str
+    key: KeyPath
+    changes: list[LeafChangeRow] | None
+
+
+class RunDetailsOutput(RunRow):
+    """A run with its result on each node, and the output of `sync --format json` if it has a report."""
+
+    node_results: list[RunNode]
+    report: dict[str, Any] | None
+
+
+class ChangeDetailsOutput(ChangeRow):
+    """A change with the rules that it removed and added, and the raw blocks that it wrote. Secrets are masked."""
+
+    removed: tuple[Rule, ...]
+    added: tuple[Rule, ...]
+    blocks: list[BlockChangeRow]
+
+
+class _DocumentOutput(msgspec.Struct):
+    environment: int
+    level: str
+    data_source: str
+    kind: str
+
+
+class VersionListOutput(_DocumentOutput):
+    """The versions of a document, the newest first."""
+
+    versions: list[DocumentVersion]
+
+
+class VersionDiffOutput(_DocumentOutput):
+    """The changes between two versions of a document."""
+
+    old: int
+    new: int
+    changes: list[LeafChangeRow]
+
+
+ENTRY_TABLE = Table(
+    "entries",
+    RunRow | ChangeRow,
+    ("id", "time", "environment", "kind", "author", "summary"),
+    truncate=("author", "summary"),
+    formatters={
+        "id": lambda row: row.id[:SHORT_RUN_ID_LENGTH],
+        "kind": lambda row: _format_run_kind(row) if isinstance(row, RunRow) else row.kind,
+        "summary": lambda row: f"{row.summary}: {row.reason}" if getattr(row, "reason", None) else row.summary,
+    },
+    headings={"environment": "env"},
+)
+VERSION_TABLE = Table(
+    "versions",
+    DocumentVersion,
+    ("number", "time", "author", "run", "comment"),
+    truncate=("author", "comment"),
+    formatters={
+        "time": lambda version: version.time[:16].replace("T", " "),
+        "run": lambda version: (version.run or "")[:SHORT_RUN_ID_LENGTH],
+    },
+)
+VERSION_DIFF_TABLE = Table("changes", LeafChangeRow, ("key", "before", "after"), truncate=("before", "after"))
+
+
+def show_log(log: Log, output: TableOutput) -> None:
+    """Print runs and changes, with a warning if changes could not be read."""
     _show_errors(log.errors)
-    if output.is_text:
-        show_lines([*map(_format_entry, log.entries)] or ["No runs or changes were found."])
-    else:
-        output.show(map(_serialise_entry, log.entries), {"errors": [str(error) for error in log.errors]})
+    rows = [
+        _build_run_row(entry) if isinstance(entry, StoredRun) else _build_change_row(entry) for entry in log.entries
+    ]
+    table = ENTRY_TABLE
+    if len({row.environment for row in rows}) == 1:
+        table = replace(table, default_columns=[column for column in table.default_columns if column != "environment"])
+    replace(output, table=table).show(
+        HistoryOutput([str(error) for error in log.errors], rows), empty_message="There are no runs or changes."
+    )
 
 
-def show_details(details: RunDetails | ChangeDetails, output: ListOutput) -> None:
-    """Print one run or change. Raises ``SettingsError`` if it is not available as Markdown."""
+def show_details(details: RunDetails | ChangeDetails, output: TableOutput) -> None:
+    """Print one run or change. Raises ``SettingsError`` if Markdown is requested but not available."""
     if isinstance(details, RunDetails):
         _show_run(details, output)
         return
-    _refuse_markdown(output)
-    if output.is_table:
-        output.show([_serialise_entry(details)])
-    elif output.is_text:
+    _reject_markdown(output)
+    if output.is_text:
         show_wrapped(_format_change(details))
     else:
-        show_json(_serialise_change(details), output.form)
+        _show_entry(_build_change_details(details), output)
 
 
-def show_versions(address: DocumentAddress, kind: str, versions: Sequence[DocumentVersion], output: ListOutput) -> None:
+def show_versions(
+    address: DocumentAddress, kind: str, versions: Sequence[DocumentVersion], output: TableOutput
+) -> None:
     """Print the versions of a document."""
-    if not output.is_text:
-        output.show(map(asdict, versions), _serialise_address(address, kind))
-        return
-    if not versions:
-        click.echo(sanitize_line(f"{address.data_source} at {address.level_text} has no {kind}."))
-    for version in versions:
-        cells = (f"{version.number:>4}", version.time, version.author, version.run, version.comment)
-        click.echo(sanitize_line("  ".join(filter(None, cells))))
+    replace(output, table=VERSION_TABLE).show(
+        VersionListOutput(address.env, address.level_text, address.data_source, kind, list(versions)),
+        empty_message=sanitize_line(f"{address.data_source} at {address.level_text} has no {kind}."),
+    )
 
 
-def show_diff(diff: VersionDiff, output: ListOutput) -> None:
+def show_version_diff(diff: VersionDiff, output: TableOutput) -> None:
     """Print the differences between two versions."""
-    _refuse_markdown(output)
+    _reject_markdown(output)
     address = diff.address
     if output.is_text:
         heading = f"{address.data_source} at {address.level_text}, {diff.kind}: version {diff.old} to {diff.new}"
         show_lines(map(sanitize_line, [heading, *map(_format_leaf, diff.changes)]))
-    else:
-        output.show(
-            map(change_json, diff.changes), _serialise_address(address, diff.kind) | {"old": diff.old, "new": diff.new}
-        )
+        return
+    changes = _build_leaf_rows(diff.changes)
+    replace(output, table=VERSION_DIFF_TABLE).show(
+        VersionDiffOutput(address.env, address.level_text, address.data_source, diff.kind, diff.old, diff.new, changes)
+    )
 
 
 def _show_errors(errors: Iterable[ConfigDBSyncError]) -> None:
@@ -79,28 +205,97 @@ def _show_errors(errors: Iterable[ConfigDBSyncError]) -> None:
         click.echo(sanitize_line(f"Warning: changes are missing, because they cannot be read: {error}"), err=True)
 
 
-def _refuse_markdown(output: ListOutput) -> None:
-    if output.form == "markdown":
+def _reject_markdown(output: TableOutput) -> None:
+    if output.format == "markdown":
         raise SettingsError("only a run's report is available as Markdown", hint="use --format text")
 
 
-def _show_run(details: RunDetails, output: ListOutput) -> None:
+def _show_entry(entry: RunDetailsOutput | ChangeDetailsOutput, output: TableOutput) -> None:
+    if output.format in DATA_FORMATS and not output.columns:
+        show_json(entry, output.format)
+    else:
+        output.show(HistoryOutput([], [entry]))
+
+
+def _show_run(details: RunDetails, output: TableOutput) -> None:
     run, report = details.run, details.report
     _show_errors(details.errors)
-    if output.is_table:
-        output.show([_serialise_entry(run)])
-    elif not output.is_text:
-        extra = {"done": [asdict(node) for node in details.nodes], "report": report and report["json"]}
-        show_json(_serialise_entry(run) | extra, output.form)
-    elif output.form != "markdown":
-        show_lines(render_run(run, details.nodes, report))
+    if not output.is_text:
+        row = msgspec.structs.asdict(_build_run_row(run))
+        json_report = None if report is None else report["json"]
+        _show_entry(RunDetailsOutput(**row, node_results=list(details.nodes), report=json_report), output)
+    elif output.format == "text":
+        show_lines(_format_run(details))
     elif report is None:
-        raise SettingsError(f"run {run.id} left no report", hint="show it with --format text")
+        raise SettingsError(f"run {run.id} has no report", hint="use --format text")
     else:
         click.echo("\n".join(report["markdown"]))
 
 
-def _summarise(change: Change) -> str:
+def _build_run_row(run: StoredRun) -> RunRow:
+    return RunRow(
+        id=run.id,
+        time=run.started,
+        environment=run.environment,
+        kind=run.kind,
+        author=run.author,
+        summary=_summarize_run(run),
+        stage=run.stage,
+        finished=run.finished,
+        outcome=run.outcome,
+        exit=run.exit,
+        nodes=run.nodes,
+        uploads=run.uploads,
+        writes=run.writes,
+        problems=run.problems,
+        bytes=run.bytes,
+        host=run.host,
+        pid=run.pid,
+        source=run.source,
+        digest=run.digest,
+    )
+
+
+def _build_change_row(entry: ChangeEntry) -> ChangeRow:
+    change = entry.change
+    return ChangeRow(
+        id=str(change.revision),
+        time=change.time,
+        environment=entry.environment_id,
+        kind=change.action,
+        author=change.author,
+        summary=_summarize_change(change),
+        reason=change.reason,
+    )
+
+
+def _build_change_details(details: ChangeDetails) -> ChangeDetailsOutput:
+    blocks = [
+        BlockChangeRow(
+            block.data_source,
+            format_level_path(block.levels),
+            block.kind,
+            (block.key,),
+            None if leaves is None else _build_leaf_rows(leaves),
+        )
+        for block, leaves in details.differences.items()
+    ]
+    row = msgspec.structs.asdict(_build_change_row(details))
+    return ChangeDetailsOutput(**row, removed=details.change.removed, added=details.change.added, blocks=blocks)
+
+
+def _build_leaf_rows(leaves: Iterable[LeafChange]) -> list[LeafChangeRow]:
+    return [LeafChangeRow(leaf.path, leaf.before, leaf.after) for leaf in leaves]
+
+
+def _summarize_run(run: StoredRun) -> str:
+    if run.nodes is None:
+        return run.outcome
+    problems = f"{format_count(run.problems, 'problem')}, " if run.problems else ""
+    return f"{run.outcome}: {problems}{run.uploads} uploaded, {run.writes} written"
+
+
+def _summarize_change(change: Change) -> str:
     rules = (*change.added, *change.removed)
     keys = [*(rule.key for rule in rules), *((block.key,) for block in change.blocks)]
     targets = [str(rule.scope) for rule in rules] or [format_level_path(block.levels) for block in change.blocks]
@@ -109,15 +304,25 @@ def _summarise(change: Change) -> str:
     return f"{format_names(dict.fromkeys(map(format_key, keys)))} for {format_names(dict.fromkeys(targets))}"
 
 
-def _format_entry(entry: Entry) -> str:
-    if isinstance(entry, StoredRun):
-        return format_run(entry)
-    change = entry.change
-    reason = f": {change.reason}" if change.reason else ""
-    return sanitize_line(
-        f"{change.revision:<12}  {format_log_time(change.time)}  env {entry.environment_id}  {change.action:<9}"
-        f"  {_summarise(change)}  {change.author}{reason}"
-    )
+def _format_run_kind(run: StoredRun | RunRow) -> str:
+    return run.kind if run.stage is None else f"{run.kind} {run.stage}"
+
+
+def _format_run(details: RunDetails) -> Iterator[str]:
+    """Yield a run's origin, followed by its report or, without one, the nodes that it completed."""
+    run = details.run
+    yield f"Run {run.id}: {run.outcome}"
+    yield sanitize_line(f"  {_format_run_kind(run)} of environment {run.environment} from {run.source}")
+    yield sanitize_line(f"  started {format_time(run.started)} by {run.author} on {run.host} (process {run.pid})")
+    if run.digest:
+        yield f"  plan digest {run.digest}"
+    yield ""
+    if details.report is not None:
+        yield from details.report["text"]
+        return
+    yield f"The run has no report. It completed {format_count(len(details.nodes), 'node')}:"
+    for node in details.nodes:
+        yield f"  node {sanitize_line(node.node)}: {node.outcome}, {node.uploads} uploaded, {node.writes} written"
 
 
 def _format_change(details: ChangeDetails) -> Iterator[str]:
@@ -136,39 +341,3 @@ def _format_change(details: ChangeDetails) -> Iterator[str]:
 def _format_leaf(leaf: LeafChange) -> str:
     sides = " -> ".join(text for text in (leaf.before, leaf.after) if text is not None)
     return f"  {leaf.sign} {format_key(leaf.path)}: {sides}"
-
-
-def _serialise_entry(entry: Entry) -> dict[str, Json]:
-    time = get_time(entry).isoformat(timespec="seconds")
-    if isinstance(entry, StoredRun):
-        return {"id": entry.id, "type": "run", "time": time, **run_json(entry)}
-    change = entry.change
-    return {
-        "id": str(change.revision),
-        "type": "change",
-        "time": time,
-        "environment": entry.environment_id,
-        "kind": change.action,
-        "author": change.author,
-        "reason": change.reason,
-        "summary": _summarise(change),
-    }
-
-
-def _serialise_change(details: ChangeDetails) -> dict[str, Json]:
-    blocks = [
-        {
-            "data_source": block.data_source,
-            "level": format_level_path(block.levels),
-            "kind": block.kind,
-            "key": [block.key],
-            "changes": None if leaves is None else [change_json(leaf) for leaf in leaves],
-        }
-        for block, leaves in details.differences.items()
-    ]
-    removed, added = msgspec.to_builtins([details.change.removed, details.change.added])
-    return _serialise_entry(details) | {"removed": removed, "added": added, "blocks": blocks}
-
-
-def _serialise_address(address: DocumentAddress, kind: str) -> dict[str, Json]:
-    return {"environment": address.env, "level": address.level_text, "data_source": address.data_source, "kind": kind}

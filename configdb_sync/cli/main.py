@@ -24,13 +24,13 @@ COMMANDS: Mapping[str, Mapping[str, tuple[str, str]]] = {
         "plan": ("runs.plan", "Show what `sync` would change."),
         "sync": ("runs.sync", "Upload the nodes' settings and write their files."),
         "status": ("status.status", "Show the status and the last run of environments."),
-        "watch": ("watch.watch", "Find what differs between runs, changing nothing."),
+        "watch": ("watch.watch", "Check for drift and other problems."),
         "approve": ("runs.approve", "Approve unsafe changes by their digest."),
     },
     "Values": {
         "lookup": ("queries.lookup_key", "Print what Puppet on a node reads for a key."),
         "find": ("queries.find_keys", "Find keys and values on all nodes."),
-        "compare": ("queries.compare", "Show how nodes or environments differ."),
+        "diff": ("diff.diff", "Compare nodes, environments or versions."),
     },
     "Overrides and nodes": {
         "override": ("override.override", "Override keys for a node, a role or all nodes."),
@@ -39,7 +39,6 @@ COMMANDS: Mapping[str, Mapping[str, tuple[str, str]]] = {
     },
     "History": {
         "history": ("history.history", "List runs and changes, and undo a change."),
-        "diff": ("history.diff", "Show the changes between two versions."),
     },
     "Checks": {
         "doctor": ("doctor.doctor", "Show all settings and test every connection."),

@@ -24,6 +24,7 @@ import msgspec
 
 from configdb_sync.cli.help import is_quiet
 from configdb_sync.common.jsonvalues import OUTPUT_VERSION
+from configdb_sync.common.names import sanitize_line
 from configdb_sync.configdb import typed
 from configdb_sync.errors import SettingsError
 
@@ -97,10 +98,24 @@ def write_file_atomically(path: Path, text: str, mode: int = 0o600) -> None:
         raise
 
 
+def write_output_file(path: Path, text: str, flag: str, *, mode: int = 0o600) -> None:
+    """Write the file that the option ``flag`` names, atomically. Raises ``SettingsError``."""
+    try:
+        write_file_atomically(path.absolute(), text, mode)
+    except OSError as error:
+        raise SettingsError(f"cannot write {path}: {error.strerror}", hint=f"give another file with {flag}") from error
+
+
 def show_note(text: str) -> None:
     """Print a note on standard error, unless ``--quiet`` was given."""
     if not is_quiet():
         click.echo(text, err=True)
+
+
+def show_notes(notes: Iterable[str]) -> None:
+    """Print several notes, with control characters escaped."""
+    for note in notes:
+        show_note(sanitize_line(note))
 
 
 _MAX_PROGRESS_LINES = 10

@@ -1,7 +1,4 @@
-"""``configdb-sync override``: set, remove, list and adopt overrides (U25, U27, U32).
-
-What a command needs to run is imported inside it, to keep ``--help`` fast.
-"""
+"""``configdb-sync override``: set, remove, list and adopt overrides (U25, U27, U32)."""
 
 from __future__ import annotations
 
@@ -9,18 +6,20 @@ import functools
 import sys
 from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
+import msgspec
 
-from configdb_sync.cli import completion
+from configdb_sync.api import Environment, Secret
+from configdb_sync.cli import completion, execution
 from configdb_sync.cli.assignments import parse_argument
 from configdb_sync.cli.help import CommandGroup
-from configdb_sync.cli.listing import ListOutput, list_options
 from configdb_sync.cli.options import (
     BUS_SETTINGS,
     NAILGUN_SETTINGS,
     read_text,
+    reason_option,
     selection_options,
     target_option,
     with_environment,
@@ -33,20 +32,45 @@ from configdb_sync.cli.override_options import (
     dry_run_option,
     new_key_option,
     new_node_option,
-    reason_option,
 )
+from configdb_sync.cli.override_output import format_adoption, format_status, show_outcome, show_result, show_wrapped
+from configdb_sync.cli.tables import Table, TableOutput, table_options
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.common.jsonvalues import ABSENT
+from configdb_sync.common.value_format import format_value
 from configdb_sync.errors import SettingsError
 from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.inventory.keys import parse_assignment
-
-if TYPE_CHECKING:
-    from configdb_sync.api import Environment, Secret
-    from configdb_sync.overrides.results import ChangeResult
+from configdb_sync.overrides.results import ChangeResult, OverrideRecord
 
 _USE_FILE_HINT = "use --from-file KEY=FILE, or --from-file KEY=- for standard input"
 _SYNC_SETTINGS = ("writable", "parallel", "unsafe_share", "time_limit", "keep_runs", *NAILGUN_SETTINGS, *BUS_SETTINGS)
+
+
+class OverrideList(msgspec.Struct):
+    """The rules of an environment, followed by its raw overrides."""
+
+    environment: int
+    overrides: list[OverrideRecord]
+
+
+def _format_state_cell(record: OverrideRecord) -> str:
+    return ", ".join(dict.fromkeys(group.state.value for group in record.states)) or record.state
+
+
+_OVERRIDES = Table(
+    "overrides",
+    OverrideRecord,
+    ("key", "value", "applies_to", "state", "expires_at", "reason"),
+    truncate=("value", "state", "reason"),
+    formatters={
+        "value": lambda record: "(removed)" if record.remove else format_value(record.value),
+        "applies_to": lambda record: f"{record.level} (raw)" if record.kind == "raw" else record.applies_to,
+        "state": _format_state_cell,
+    },
+    headings={"applies_to": "for", "expires_at": "expires"},
+    omit_if_empty=("expires_at", "reason"),
+)
 
 
 @click.group("override", cls=CommandGroup)
@@ -55,7 +79,7 @@ def override() -> None:
 
 
 def _with_change_options(change_rules: Callable[..., ChangeResult]) -> Callable[..., ExitCode]:
-    """Add the options that ``set`` and ``unset`` share, print the command's result, and carry out ``--sync``."""
+    """Add the options that ``set`` and ``unset`` share, print the command's result, and handle ``--sync``."""
 
     @with_environment(*CHANGE_SETTINGS, *_SYNC_SETTINGS, source=True)
     @selection_options
@@ -65,15 +89,11 @@ def _with_change_options(change_rules: Callable[..., ChangeResult]) -> Callable[
     @click.option("--sync", is_flag=True, help="Then sync the whole environment.")
     @functools.wraps(change_rules)
     def run(env: Environment, *, dry_run: bool, sync: bool, **options: Any) -> ExitCode:
-        from configdb_sync.cli.override_output import show_result
-
         if not sync:
-            _refuse_sync_options()
+            _reject_sync_options()
             return show_result(change_rules(env, dry_run=dry_run, **options), dry_run=dry_run)
         if dry_run:
             raise SettingsError("--sync cannot be combined with --dry-run", hint="give only one of them")
-        from configdb_sync.cli import execution
-
         env.check_source()
         exit_code = show_result(change_rules(env, **options), syncing=True)
         click.echo()
@@ -82,7 +102,7 @@ def _with_change_options(change_rules: Callable[..., ChangeResult]) -> Callable[
     return run
 
 
-def _refuse_sync_options() -> None:
+def _reject_sync_options() -> None:
     context = click.get_current_context()
     for option in context.command.params:
         if option.name in {"source", *_SYNC_SETTINGS} and context.params[option.name] is not None:
@@ -122,8 +142,6 @@ def set_overrides(
 
 def _read_secrets(assignments: Sequence[str]) -> list[tuple[KeyPath, Secret]]:
     """Read the file of each ``KEY=FILE``, without its final line break."""
-    from configdb_sync.api import Secret
-
     if not all(assignment.partition("=")[2] for assignment in assignments):
         raise SettingsError("--from-file needs KEY=FILE", hint="for example: --from-file nova.db_password=-")
     files = [(key, Path(name)) for key, name in map(parse_assignment, assignments)]
@@ -151,25 +169,23 @@ def unset_overrides(env: Environment, *, keys: Sequence[str], **options: Any) ->
 @with_environment(*READ_SETTINGS, min_id=0)
 @selection_options
 @click.option("--expiring", metavar="DURATION", help="Only rules that have expired, or expire within this time.")
-@list_options(
-    "overrides",
-    *("kind", "key", "value", "remove", "applies_to", "data_source", "state"),
-    *("reason", "author", "created_at", "expires_at", "manager"),
-)
-def list_overrides(env: Environment, *, output: ListOutput, **filters: Any) -> None:
+@click.option("--details", is_flag=True, help="Show each override's author, reason, and state on each node.")
+@table_options(OverrideList, _OVERRIDES)
+def list_overrides(env: Environment, *, details: bool, output: TableOutput, **filters: Any) -> None:
     """List rules and raw overrides, with their state.
 
     On each node an override is pending (the file does not have it yet), synced, shadowed or blocked.
     """
-    from configdb_sync.cli.override_output import format_status, show_wrapped
-
     statuses = env.overrides.list(**filters)
-    if not output.is_text:
-        output.show((status.to_json() for status in statuses), {"environment": env.id})
-    elif statuses:
+    if details and statuses and output.is_text:
         show_wrapped(line for status in statuses for line in format_status(status))
     else:
-        click.echo("No override matches." if any(filters.values()) else f"Environment {env.id} has no overrides.")
+        output.show(
+            OverrideList(env.id, [status.to_record() for status in statuses]),
+            empty_message="No override matches."
+            if any(filters.values())
+            else f"Environment {env.id} has no overrides.",
+        )
     for warning in env.overrides.check_upgrade():
         show_wrapped([f"Warning: {warning.message}"], err=True)
 
@@ -187,8 +203,6 @@ def adopt_overrides(env: Environment, *, keys: Sequence[str], dry_run: bool, yes
     Shows a rule for each key that differs from Fuel's value, and asks before it changes anything. An override at the
     environment's level becomes a rule for all nodes. KEY is a top-level key. Exits with 3 if an override stays raw.
     """
-    from configdb_sync.cli.override_output import format_adoption, show_outcome, show_wrapped
-
     if yes and dry_run:
         raise SettingsError("--yes cannot be combined with --dry-run", hint="give only one of them")
     if not (yes or dry_run or _is_interactive()):

@@ -1,20 +1,20 @@
-"""``configdb-sync override export`` and ``apply``: rules as a file under version control (U28).
-
-What a command needs to run is imported inside it, to keep ``--help`` fast.
-"""
+"""``configdb-sync override export`` and ``apply``: rules as a file under version control (U28)."""
 
 from __future__ import annotations
 
 import functools
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
+from datetime import datetime
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
+import msgspec
 
+from configdb_sync.api import Environment
 from configdb_sync.cli.help import DocumentedCommand
-from configdb_sync.cli.options import file_option, format_option, read_text, with_environment
-from configdb_sync.cli.output import show_json, write_file_atomically
+from configdb_sync.cli.options import file_option, read_text, reason_option, with_environment
+from configdb_sync.cli.output import output_option, show_json, write_output_file
 from configdb_sync.cli.override_options import (
     CHANGE_SETTINGS,
     READ_SETTINGS,
@@ -22,17 +22,46 @@ from configdb_sync.cli.override_options import (
     dry_run_option,
     new_key_option,
     new_node_option,
-    reason_option,
 )
+from configdb_sync.cli.override_output import show_result
 from configdb_sync.common.exit_codes import ExitCode
+from configdb_sync.common.jsonvalues import Json
 from configdb_sync.common.names import format_names, sanitize_line
-from configdb_sync.errors import SettingsError
-from configdb_sync.hiera.keys import format_key
+from configdb_sync.hiera.keys import KeyPath, format_key
+from configdb_sync.overrides.file import OverridesFile, parse_file
+from configdb_sync.overrides.results import ApplyResult, OverrideRecord
+from configdb_sync.overrides.rules import Rule, Scope
+from configdb_sync.sync.render.wording import format_count
 
-if TYPE_CHECKING:
-    from configdb_sync.api import Environment
-    from configdb_sync.overrides.file import OverridesFile
-    from configdb_sync.overrides.results import ApplyResult
+
+class RuleRow(msgspec.Struct):
+    """A rule with its masked value."""
+
+    key: KeyPath
+    value: Json
+    remove: bool
+    scope: Scope
+    data_source: str | None
+    reason: str | None
+    expires_at: datetime | None
+    manager: str | None
+
+
+class ApplyOutput(msgspec.Struct):
+    """The rules that an overrides file changed, and the state of all rules that it declares."""
+
+    name: str
+    environment: int
+    dry_run: bool
+    added: list[RuleRow]
+    removed: list[RuleRow]
+    taken_over: list[RuleRow]
+    undeclared: list[RuleRow]
+    overrides: list[OverrideRecord]
+    expired_keys: tuple[KeyPath, ...]
+    replaced_damaged: bool
+    warnings: list[str]
+    errors: list[str]
 
 
 @click.command("export", cls=DocumentedCommand, example="configdb-sync override export --name cloud -o cloud.yaml")
@@ -45,16 +74,11 @@ def export_overrides(env: Environment, *, output: Path | None, name: str | None,
 
     Each secret becomes a reference to an environment variable, which must be set when the file is applied.
     """
-    from configdb_sync.sync.render.wording import format_count
-
     result = env.overrides.export(name=name, with_secrets=with_secrets)
     if output is None or str(output) == "-":
         click.echo(result.text, nl=False)
     else:
-        try:
-            write_file_atomically(output.absolute(), result.text)
-        except OSError as error:
-            raise SettingsError(f"{output} cannot be written: {error.strerror}", hint="check --output") from error
+        write_output_file(output, result.text, "--output")
         click.echo(f"Wrote {format_count(len(result.rules), 'rule')} to {output}.")
     if result.variables:
         _warn("Secrets are left out. Set these variables before you apply the file:")
@@ -72,8 +96,6 @@ def _with_file(command: Callable[..., ExitCode]) -> Callable[..., ExitCode]:
     @click.argument("path", metavar="FILE", type=click.Path(allow_dash=True, path_type=Path))
     @functools.wraps(command)
     def run(*, path: Path, environment: int | None, **options: Any) -> ExitCode:
-        from configdb_sync.overrides.file import parse_file
-
         file = parse_file(read_text(path, "the overrides file", "check the path"), None if str(path) == "-" else path)
         return command(file=file, environment=environment or file.content.environment, **options)
 
@@ -93,9 +115,9 @@ def _with_file(command: Callable[..., ExitCode]) -> Callable[..., ExitCode]:
 @new_key_option
 @new_node_option
 @change_type_option
-@format_option("text", "json")
+@output_option(ApplyOutput)
 def apply_overrides(
-    env: Environment, *, file: OverridesFile, dry_run: bool, exit_code: bool, form: str, **options: Any
+    env: Environment, *, file: OverridesFile, dry_run: bool, exit_code: bool, output_format: str, **options: Any
 ) -> ExitCode:
     """Set the rules of an overrides file.
 
@@ -103,11 +125,9 @@ def apply_overrides(
     file or the command line. If the file names an environment, that is the default for --env. FILE may be - for
     standard input.
     """
-    from configdb_sync.cli.override_output import show_result
-
     result = env.overrides.apply(file, dry_run=dry_run, **options)
-    if form == "json":
-        show_json({"name": file.content.name, "environment": env.id, "dry_run": dry_run, **result.to_json()})
+    if output_format != "text":
+        show_json(_build_apply_output(file.content.name, env.id, result, dry_run=dry_run), output_format)
     else:
         show_result(result, dry_run=dry_run)
     for note in _format_notes(result):
@@ -115,6 +135,38 @@ def apply_overrides(
     if result.errors:
         return ExitCode.PARTIAL
     return ExitCode.DRIFT if exit_code and result.change else ExitCode.OK
+
+
+def _build_apply_output(name: str, environment_id: int, result: ApplyResult, *, dry_run: bool) -> ApplyOutput:
+    def build_rows(rules: Iterable[Rule]) -> list[RuleRow]:
+        return [
+            RuleRow(
+                key=rule.key,
+                value=result.masker.mask(rule.key, rule.value),
+                remove=rule.remove,
+                scope=rule.scope,
+                data_source=rule.data_source,
+                reason=rule.reason,
+                expires_at=rule.expires_at,
+                manager=rule.manager,
+            )
+            for rule in rules
+        ]
+
+    return ApplyOutput(
+        name=name,
+        environment=environment_id,
+        dry_run=dry_run,
+        added=build_rows(result.change.added if result.change else ()),
+        removed=build_rows(result.change.removed if result.change else ()),
+        taken_over=build_rows(result.taken_over),
+        undeclared=build_rows(result.undeclared),
+        overrides=[status.to_record() for status in result.statuses],
+        expired_keys=result.expired_keys,
+        replaced_damaged=result.replaced_damaged,
+        warnings=[f"{warning.message} ({format_names(node_ids)})" for warning, node_ids in result.warnings.items()],
+        errors=[str(error) for error in result.errors],
+    )
 
 
 def _format_notes(result: ApplyResult) -> Iterator[str]:

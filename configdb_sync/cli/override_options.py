@@ -7,7 +7,6 @@ from configdb_sync.cli.options import CONNECTION_SETTINGS
 READ_SETTINGS = (*CONNECTION_SETTINGS, "levels", "data_sources")
 CHANGE_SETTINGS = (*READ_SETTINGS, "tenant", "wait")
 
-reason_option = click.option("--reason", metavar="TEXT", help="Why the change is made.")
 dry_run_option = click.option("--dry-run", is_flag=True, help="Show what would change, and change nothing.")
 new_key_option = click.option("--new-key", is_flag=True, help="Accept a key that none of the nodes has.")
 new_node_option = click.option(

@@ -1,4 +1,4 @@
-"""Print overrides and the results of changing them (U25, U27). Commands import this module when they run."""
+"""Print overrides and the results of changing them (U25, U27)."""
 
 from __future__ import annotations
 
@@ -8,30 +8,52 @@ from collections.abc import Iterable, Iterator, Sequence
 
 import click
 
-from configdb_sync.cli.output import show_lines
+from configdb_sync.cli.output import show_lines, show_notes
 from configdb_sync.common.exit_codes import ExitCode
-from configdb_sync.common.jsonvalues import ABSENT, JsonOrAbsent, dumps
+from configdb_sync.common.jsonvalues import ABSENT, JsonOrAbsent
 from configdb_sync.common.masking import Masker
-from configdb_sync.common.names import sanitize_line
+from configdb_sync.common.names import format_names, sanitize_line
+from configdb_sync.common.value_format import format_distinct_values, format_value
 from configdb_sync.hiera.keys import format_key
 from configdb_sync.overrides.expiry import format_time
+from configdb_sync.overrides.node_data import RawOverride
+from configdb_sync.overrides.raw_documents import RawResult
 from configdb_sync.overrides.results import AdoptionResult, ChangeResult, OverrideStatus, ValueChange
 from configdb_sync.overrides.rules import Rule
 from configdb_sync.overrides.states import State
 from configdb_sync.sync.render.wording import format_count, format_node_ids
 
 _WIDTH = 80
-_MAX_VALUE_LENGTH = 200
 _MAX_VALUE_CHANGES = 20
 
 
 def show_result(result: ChangeResult, *, dry_run: bool = False, syncing: bool = False) -> ExitCode:
-    """Print a change of rules and what happens next. Return ``Exit.PARTIAL`` if it could not be rendered.
+    """Print a change of rules and what happens next. Return ``ExitCode.PARTIAL`` if it could not be rendered.
 
     ``syncing`` means that a sync follows, so the user is not told to run one.
     """
     show_wrapped(format_result(result))
     return show_outcome(result, dry_run=dry_run, syncing=syncing)
+
+
+def show_raw_result(result: RawResult, verb: str, *, dry_run: bool) -> ExitCode:
+    """Print the changed keys of each document, then the effect on the nodes. ``verb`` is a past participle."""
+    for document in result.documents:
+        address, keys = document.address, format_names(map(format_key, document.changed_keys))
+        outcome = f"{'would be ' if dry_run else ''}{verb}: {keys}" if keys else "nothing to do"
+        click.echo(
+            sanitize_line(f"{address.data_source} at {address.level_text}, environment {address.env}: {outcome}.")
+        )
+    show_wrapped(format_result(result))
+    for status in result.statuses:
+        if isinstance(status.override, RawOverride) and status.nodes and not status.has_effect:
+            click.echo(
+                sanitize_line(f"Warning: the raw override of {format_key(status.key)} has no effect on any node.")
+            )
+    show_notes(result.notes)
+    if result.change is None and not (dry_run or result.errors) and any(edit.changed_keys for edit in result.documents):
+        return ExitCode.OK  # There is no history entry, which show_outcome would take for "nothing changed".
+    return show_outcome(result, dry_run=dry_run)
 
 
 def show_outcome(result: ChangeResult, *, dry_run: bool = False, syncing: bool = False) -> ExitCode:
@@ -55,28 +77,30 @@ def show_wrapped(lines: Iterable[str], *, err: bool = False) -> None:
     """Print lines with control characters escaped, wrapped between words at 80 columns."""
     for line in map(sanitize_line, lines):
         indent = " " * (len(line) - len(line.lstrip()) + 4)
-        wrapped = textwrap.wrap(line, _WIDTH, subsequent_indent=indent, break_long_words=False, break_on_hyphens=False)
+        wrapped_lines = textwrap.wrap(
+            line, _WIDTH, subsequent_indent=indent, break_long_words=False, break_on_hyphens=False
+        )
         if err:
-            click.echo("\n".join(wrapped), err=True)
+            click.echo("\n".join(wrapped_lines), err=True)
         else:
-            show_lines(wrapped)
+            show_lines(wrapped_lines)
 
 
 def format_result(result: ChangeResult, max_changes: int = _MAX_VALUE_CHANGES) -> Iterator[str]:
     """Yield lines about the rules that change, the values that change with them, and the warnings."""
-    added = set(result.change.added if result.change else ())
-    added_ids = {rule.id for rule in added}
-    removed = list(result.change.removed if result.change else ())
+    added_rules = set(result.change.added if result.change else ())
+    added_ids = {rule.id for rule in added_rules}
+    removed_rules = list(result.change.removed if result.change else ())
     for status in result.statuses:
         rule = status.override
         if not isinstance(rule, Rule):
             yield from format_status(status)
             continue
-        yield f"{'Set' if rule in added else 'Unchanged:'} {format_rule(rule, result.masker)}"
-        for old_rule in list(filter(rule.replaces, removed)) if rule in added else ():
+        yield f"{'Set' if rule in added_rules else 'Unchanged:'} {format_rule(rule, result.masker)}"
+        for old_rule in list(filter(rule.replaces, removed_rules)) if rule in added_rules else ():
             if old_rule.id != rule.id and old_rule.id in added_ids:
                 continue  # The same change sets a new temporary rule, and that is what replaces it.
-            removed.remove(old_rule)
+            removed_rules.remove(old_rule)
             yield f"  replaces {format_rule(old_rule, result.masker)}"
             if old_rule.manager != rule.manager:
                 origin = f"the file {old_rule.manager}" if old_rule.manager else "the command line"
@@ -84,7 +108,7 @@ def format_result(result: ChangeResult, max_changes: int = _MAX_VALUE_CHANGES) -
         if rule in result.covered:
             yield f"  temporarily covers {format_rule(result.covered[rule], result.masker)}"
         yield from (f"  {state}" for state in _format_states(status))
-    for rule in removed:
+    for rule in removed_rules:
         origin = f" (from the file {rule.manager})" if rule.manager else ""
         yield f"Unset {format_rule(rule, result.masker)}{origin}"
     yield from _format_value_changes(result.value_changes, max_changes)
@@ -143,11 +167,6 @@ def format_assignment(rule: Rule, masked_value: JsonOrAbsent) -> str:
     return f"{format_key(rule.key)} = {value}{source} for {rule.scope}{expiry}"
 
 
-def format_value(masked_value: JsonOrAbsent) -> str:
-    """Return a value as one short line of JSON."""
-    return "(absent)" if masked_value is ABSENT else sanitize_line(dumps(masked_value), _MAX_VALUE_LENGTH)
-
-
 def _format_states(status: OverrideStatus) -> list[str]:
     if not status.nodes:
         return ["expired" if status.is_expired else "applies to no known node"]
@@ -162,7 +181,7 @@ def _format_value_changes(changes: Sequence[ValueChange], limit: int) -> Iterato
         yield f"Changes in {source} on {format_node_ids(node_ids)}:"
         for change in group:
             sign = "+" if change.before is ABSENT else "-" if change.after is ABSENT else "~"
-            before, after = format_value(change.before), format_value(change.after)
+            before, after = format_distinct_values([change.before, change.after])
             yield f"    {sign} {format_key(change.key)}: {before} -> {after}"
     if len(changes) > limit:
         yield f"... and {format_count(len(changes) - limit, 'more change')}"

@@ -1,210 +1,188 @@
-"""The commands that query an environment's settings: lookup, find, compare (U24, U26)."""
+"""``configdb-sync lookup`` and ``find``: query an environment's settings (U24, U26)."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterator
+from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
+import msgspec
 
+from configdb_sync.api import Environment
 from configdb_sync.cli import completion
 from configdb_sync.cli.help import command
-from configdb_sync.cli.listing import ListOutput, list_options
 from configdb_sync.cli.options import (
     CONNECTION_SETTINGS,
     file_option,
-    format_option,
     read_text,
     selection_options,
     target_option,
     with_environment,
-    with_session,
 )
-from configdb_sync.cli.output import show_note
-from configdb_sync.common.exit_codes import ExitCode
-from configdb_sync.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent, dumps_canonical
+from configdb_sync.cli.output import output_option, show_json, show_note, show_notes
+from configdb_sync.cli.tables import Table, TableOutput, table_options
+from configdb_sync.common.jsonvalues import Json
+from configdb_sync.common.names import format_level_path, sanitize_line
+from configdb_sync.common.value_format import format_value
+from configdb_sync.configdb import typed
 from configdb_sync.errors import SettingsError
-from configdb_sync.hiera.keys import format_key
+from configdb_sync.hiera.keys import KeyPath, format_key
+from configdb_sync.hiera.lookup import MergeStrategy
+from configdb_sync.queries.explanation import Explanation
+from configdb_sync.queries.search import KeyMatch
+from configdb_sync.queries.stored_keys import StoredKey
 
-if TYPE_CHECKING:
-    from configdb_sync.api import Environment
-    from configdb_sync.api.session import Session
-    from configdb_sync.queries.comparison import Difference
-    from configdb_sync.queries.results import Comparison
+QUERY_SETTINGS = (*CONNECTION_SETTINGS, "data_sources", "levels", "parallel")
 
-_MAX_LISTED_NODES = 12
-_MAX_VALUE_LENGTH = 100
-_QUERY = (*CONNECTION_SETTINGS, "data_sources", "levels", "parallel")
-_MERGES = ("first", "unique", "hash", "deep")
+
+class EffectiveKeyRow(msgspec.Struct):
+    """A key with one of its masked values, and the nodes that have this value."""
+
+    data_source: str
+    key: KeyPath
+    value: Json
+    nodes: tuple[str, ...]
+
+
+class StoredKeyRow(msgspec.Struct):
+    """A key with one of its masked values, and the levels at which it is stored as a value or as an override."""
+
+    data_source: str
+    key: KeyPath
+    value: Json
+    kind: str
+    levels: tuple[str, ...]
+
+
+class EffectiveKeyList(msgspec.Struct):
+    """The matching keys in the nodes' effective data."""
+
+    environment: int
+    keys: list[EffectiveKeyRow]
+
+
+class StoredKeyList(msgspec.Struct):
+    """The matching keys in the stored documents."""
+
+    environment: int
+    keys: list[StoredKeyRow]
+
+
+def _format_nodes_cell(row: EffectiveKeyRow) -> str:
+    return ", ".join(row.nodes) if len(row.nodes) <= 3 else f"{len(row.nodes)} nodes"
+
+
+_EFFECTIVE_KEYS = Table(
+    "keys",
+    EffectiveKeyRow,
+    ("data_source", "key", "nodes", "value"),
+    truncate=("value",),
+    formatters={"value": lambda row: format_value(row.value), "nodes": _format_nodes_cell},
+    headings={"data_source": "source"},
+)
+_STORED_KEYS = Table(
+    "keys",
+    StoredKeyRow,
+    ("data_source", "key", "kind", "levels", "value"),
+    truncate=("levels", "value"),
+    formatters={"value": lambda row: format_value(row.value)},
+    headings={"data_source": "source"},
+)
 
 
 @command("lookup", example="configdb-sync lookup debug --env 1 --node 3 --explain")
-@with_environment(*_QUERY)
+@with_environment(*QUERY_SETTINGS)
 @selection_options
 @click.argument("key", shell_complete=completion.complete_keys)
-@click.option("--merge", type=click.Choice(_MERGES), default="first", show_default=True, help="Hiera's merge behavior.")
+@click.option(
+    "--merge",
+    type=click.Choice([strategy.value for strategy in MergeStrategy]),
+    default=MergeStrategy.FIRST.value,
+    show_default=True,
+    help="Hiera's merge behavior.",
+)
 @click.option("--explain", is_flag=True, help="Show all documents that have the key, and which one wins.")
-@target_option("--from", "files", type=click.Path(path_type=Path), metavar="DIR", help="Ask node trees, not ConfigDB.")
-@file_option("--hiera-yaml", "hiera_yaml", text="A hiera.yaml to go by instead of the node's own.")
-@click.option("--class", "calling_class", metavar="NAME", help="The Puppet class that asks.")
-@click.option("--module", "calling_module", metavar="NAME", help="The Puppet module that asks.")
-@format_option("plain", "json", "yaml")
-def lookup_key(env: Environment, *, key: str, form: str, **options: Any) -> None:
+@target_option(
+    "--from", "files", type=click.Path(path_type=Path), metavar="DIR", help="Read these node trees instead of ConfigDB."
+)
+@file_option("--hiera-yaml", "hiera_yaml", text="Use this hiera.yaml instead of the node's.")
+@click.option("--class", "calling_class", metavar="NAME", help="The Puppet class that makes the lookup.")
+@click.option("--module", "calling_module", metavar="NAME", help="The Puppet module that makes the lookup.")
+@output_option(Explanation | Any)
+def lookup_key(env: Environment, *, key: str, output_format: str, **options: Any) -> None:
     """Print what Puppet on a node reads for a key.
 
     Reads ConfigDB with all overrides or, with --from, the node's files. Data sources are searched in the order of the
     node's hiera.yaml, or in Fuel's default order if that is unknown. Needs --node or --role; several nodes must read
     the same value. Secrets are masked only with --explain.
     """
-    from configdb_sync.configdb import typed
-
-    result = env.lookup(key, **options)
-    if result.explanation is not None:
-        click.echo(
-            _format_explanation(result.explanation) if form == "plain" else typed.render(result.explanation, form)
-        )
-    elif result.exists:
-        click.echo(typed.render(result.value, form))
-    _show_notes(result.notes)
-    if result.error is not None:
-        raise result.error
+    lookup = env.lookup(key, **options)
+    if lookup.explanation is None:
+        if lookup.exists:
+            click.echo(typed.render(lookup.value, "plain" if output_format == "text" else output_format))
+    elif output_format == "text":
+        click.echo("\n".join(map(sanitize_line, _format_explanation(lookup.explanation))))
+    else:
+        show_json(lookup.explanation, output_format)
+    show_notes(lookup.notes)
+    if lookup.error is not None:
+        raise lookup.error
 
 
 @command("find", example="configdb-sync find '*_password' --env 1")
-@with_environment(*_QUERY)
+@with_environment(*QUERY_SETTINGS, min_id=0)
 @selection_options
 @click.argument("pattern", shell_complete=completion.complete_keys)
-@click.option("--value", metavar="TEXT", help="Only keys with this value; * and ? stand for any text.")
-@file_option("--value-file", text="File with the value as it is, for a secret; - is standard input.", stdin=True)
-@list_options("keys", "data_source", "key", "value", "nodes")
+@click.option("--value", metavar="TEXT", help="Only keys with this value, in which * and ? are wildcards.")
+@file_option("--value-file", text="Read an exact value, such as a secret, from FILE; - is standard input.", stdin=True)
+@click.option(
+    "--stored", is_flag=True, help="Show the levels at which a key is stored, instead of its effective values."
+)
+@table_options(EffectiveKeyList | StoredKeyList, _EFFECTIVE_KEYS, _STORED_KEYS)
 def find_keys(
-    env: Environment, *, pattern: str, value: str | None, value_file: Path | None, output: ListOutput, **selection: Any
+    env: Environment,
+    *,
+    pattern: str,
+    value: str | None,
+    value_file: Path | None,
+    stored: bool,
+    output: TableOutput,
+    **selection: Any,
 ) -> None:
     """Find keys and values on all nodes.
 
-    PATTERN matches the end of a key: `user` finds `rabbit.user`, too. Each part may contain *, ? and [...]. Secrets are
-    masked; a value finds a secret only if it is equal.
+    PATTERN matches the end of a key, so `user` also finds `rabbit.user`. Each segment may contain *, ? and [...].
+    Secrets are masked, and match a value only exactly.
     """
     if value_file is not None:
         if value is not None:
-            raise SettingsError("--value and --value-file exclude each other", hint="give one of them")
-        value = read_text(value_file, "the value file", "name it with --value-file")
-        value = value.removesuffix("\n").removesuffix("\r")
-    result = env.find(pattern, value=value, exact=value_file is not None, **selection)
-    _show_notes(result.notes)
-    if not output.is_text:
-        keys = [
-            {"data_source": hit.data_source, "key": list(hit.path), "value": hit.value, "nodes": list(hit.nodes)}
-            for hit in result.matches
-        ]
-        output.show(keys, {"environment": env.id})
-        return
-    for hit in result.matches:
-        click.echo(f"{hit.data_source}  {format_key(hit.path)} = {_format_group(hit.value, hit.nodes)}")
-    if not result.matches:
+            raise SettingsError("--value cannot be combined with --value-file", hint="give only one of them")
+        value = read_text(value_file, "the value file", "check --value-file").removesuffix("\n").removesuffix("\r")
+    search = env.find_stored if stored else env.find
+    search_result = search(pattern, value=value, exact=value_file is not None, **selection)
+    show_notes(search_result.notes)
+    rows: list[Any] = [_build_row(match) for match in search_result.matches]
+    if not rows and output.is_text:
         # The value may be a secret, so it is not repeated.
-        show_note(f"no key in environment {env.id} matches {pattern}{'' if value is None else ' with that value'}")
-
-
-@command("compare", example="configdb-sync compare --env 1 --key nova.state_path")
-@with_session(*_QUERY)
-@target_option(
-    "--env",
-    "environments",
-    metavar="N[,M]",
-    help="The environment, or two to compare.  [default: the setting env, else the only environment]",
-)
-@selection_options
-@click.option(
-    "--key", "-k", metavar="KEY", shell_complete=completion.complete_keys, help="Compare one key of all nodes."
-)
-@click.option("--exit-code", is_flag=True, help="Exit with 10 if there is a difference.")
-@list_options("differences", "data_source", "key", "environment", "value", "nodes")
-def compare(
-    session: Session, *, environments: str | None, exit_code: bool, output: ListOutput, **options: Any
-) -> ExitCode:
-    """Show how nodes or environments differ.
-
-    Compares two or more nodes (--node 1,2), all nodes of one environment, or the values that occur in two environments
-    (--env 1,2). Values are grouped; the group with the fewest nodes comes first.
-    """
-    from configdb_sync.api import Workspace
-
-    with Workspace.from_session(session) as workspace:
-        env, *other = map(workspace.environment, _parse_environment_ids(environments))
-        result = env.compare(*other, **options)
-    _show_notes(result.notes)
-    if output.is_text:
-        _show_comparison(result)
+        show_note(f"No key in environment {env.id} matches {pattern}{'' if value is None else ' with that value'}.")
+    elif stored:
+        replace(output, table=_STORED_KEYS).show(StoredKeyList(env.id, rows))
     else:
-        entries = [_serialize_difference(sides, result.environment_ids) for sides in result.keys]
-        rows = [{**entry, **group} for entry in entries for group in entry["groups"]]
-        output.show(entries, {"environments": list(result.environment_ids)}, rows=rows)
-    return ExitCode.DRIFT if exit_code and result.has_differences else ExitCode.OK
+        output.show(EffectiveKeyList(env.id, rows))
 
 
-def _parse_environment_ids(text: str | None) -> list[int | None]:
-    if text is None:
-        return [None]
-    parts = [part.strip() for part in text.split(",")]
-    if not 1 <= len(parts) <= 2 or not all(part.isascii() and part.isdigit() and int(part) > 0 for part in parts):
-        raise SettingsError(f"--env {text!r} is not one or two environments' numbers", hint="like --env 1 or 1,2")
-    return [int(part) for part in parts]
+def _build_row(match: KeyMatch | StoredKey) -> EffectiveKeyRow | StoredKeyRow:
+    if isinstance(match, KeyMatch):
+        return EffectiveKeyRow(match.data_source, match.path, match.value, match.nodes)
+    levels = tuple(map(format_level_path, match.levels))
+    return StoredKeyRow(match.data_source, match.path, match.value, match.kind, levels)
 
 
-def _show_notes(notes: Iterable[str]) -> None:
-    for note in notes:
-        show_note(note)
-
-
-def _format_explanation(explanation: Document) -> str:
-    value = _format_value(explanation["value"]) if explanation["found"] else "not found"
-    lines = [f"{format_key(explanation['key'])} on node {explanation['node']}: {value}"]
-    for layer in explanation["layers"]:
-        value = _format_value(layer["value"]) if "value" in layer else "(its block lacks this key)"
-        lines.append(f"  {layer['outcome']:<8} {layer['data_source']}  {layer['level']}  {layer['kind']}: {value}")
-    return "\n".join(lines)
-
-
-def _show_comparison(result: Comparison) -> None:
-    for sides in result.keys:
-        click.echo(f"{sides[0].data_source}  {format_key(sides[0].path) or '(whole)'}")
-        for environment_id, difference in zip(result.environment_ids, sides, strict=True):
-            label = f"environment {environment_id}: " if len(sides) > 1 else ""
-            for text in [_format_group(group.value, group.nodes) for group in difference.groups] or ["absent"]:
-                click.echo(f"  {label}{text}")
-    if result.keys:
-        return
-    if len(result.environment_ids) > 1:
-        click.echo(f"environments {' and '.join(map(str, result.environment_ids))} have the same values")
-    else:
-        click.echo("there is no difference" if result.node_count > 1 else "there is only one node")
-
-
-def _serialize_difference(sides: Sequence[Difference], environment_ids: Sequence[int]) -> dict[str, Json]:
-    return {
-        "data_source": sides[0].data_source,
-        "key": list(sides[0].path),
-        "groups": [
-            {
-                "environment": environment_id,
-                **({} if group.value is ABSENT else {"value": group.value}),
-                "nodes": list(group.nodes),
-            }
-            for environment_id, difference in zip(environment_ids, sides, strict=True)
-            for group in difference.groups
-        ],
-    }
-
-
-def _format_value(value: JsonOrAbsent) -> str:
-    if value is ABSENT:
-        return "absent"
-    text = value if isinstance(value, str) and value.isprintable() and value else dumps_canonical(value)
-    return text if len(text) <= _MAX_VALUE_LENGTH else f"{text[:_MAX_VALUE_LENGTH]}..."
-
-
-def _format_group(value: JsonOrAbsent, node_ids: Sequence[str]) -> str:
-    listed = ", ".join(node_ids[:_MAX_LISTED_NODES]) + (", ..." if len(node_ids) > _MAX_LISTED_NODES else "")
-    return f"{_format_value(value)}  ({len(node_ids)} node{'' if len(node_ids) == 1 else 's'}: {listed})"
+def _format_explanation(explanation: Explanation) -> Iterator[str]:
+    value = format_value(explanation.value) if explanation.exists else "not found"
+    yield f"{format_key(explanation.key)} on node {explanation.node}: {value}"
+    for layer in explanation.layers:
+        value = "(the block lacks this key)" if layer.value is msgspec.UNSET else format_value(layer.value)
+        yield f"  {layer.outcome:<8} {layer.data_source}  {layer.level}  {layer.kind}: {value}"

@@ -240,7 +240,9 @@ def _content(path: Path) -> bytes:
 
 F = TypeVar("F", bound=Callable[..., Any])
 
-_NO_SETTINGS = frozenset({*PARSERS, "settings_file", "help", "service", "environments", "last", "form", "chosen"})
+_NO_SETTINGS = frozenset(
+    {*PARSERS, "settings_file", "help", "service", "environments", "last", "output_format", "columns"}
+)
 """Parameters of the services' commands that the settings file has elsewhere, or that are for people."""
 ENABLED = "enabled"
 """The one key that is no option: whether ``configdb-sync admin services apply`` runs the service on this machine."""

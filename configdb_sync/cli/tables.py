@@ -6,6 +6,7 @@ import csv
 import functools
 import io
 import shutil
+import sys
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
@@ -41,6 +42,8 @@ class Table:
     """Functions from a row to the text of a cell, by column. They apply to the default table only."""
     headings: Mapping[str, str] = field(default_factory=dict)
     """Shorter headings for the default table, by column."""
+    omit_if_empty: Collection[str] = ()
+    """The default columns that are left out if no row has a value for them."""
 
     @property
     def columns(self) -> tuple[str, ...]:
@@ -49,16 +52,21 @@ class Table:
 
     def format(self, rows: Iterable[Any]) -> list[str]:
         """Return the lines of the default table, fitted to the terminal or, without one, to 80 columns."""
-        columns = self.default_columns
-        cells = [
-            [
-                self.formatters[column](row) if column in self.formatters else value
-                for column, value in _read_cells(row, columns, keep_datetimes=True)
-            ]
+        cell_rows = [
+            dict(_read_cells(row, self.default_columns, keep_datetimes=True))
+            | {column: format_cell(row) for column, format_cell in self.formatters.items()}
             for row in rows
         ]
-        headings = [self.headings.get(column, column) for column in columns]
-        return format_table(headings, cells, truncate=[self.headings.get(column, column) for column in self.truncate])
+        columns = [
+            column
+            for column in self.default_columns
+            if column not in self.omit_if_empty or any(_format_table_cell(cells[column]) for cells in cell_rows)
+        ]
+        return format_table(
+            [self.headings.get(column, column) for column in columns],
+            ([cells[column] for column in columns] for cells in cell_rows),
+            truncate=[self.headings.get(column, column) for column in self.truncate],
+        )
 
 
 @dataclass(frozen=True)
@@ -134,33 +142,45 @@ def format_table(
 ) -> list[str]:
     """Return a heading line and one line per row.
 
-    The columns named in ``truncate`` are shortened, the widest first, until the table fits the terminal.
+    The columns named in ``truncate`` are shortened, the widest first, until the table fits the terminal. Other cells
+    are never shortened. An unusually long one takes space from the rest of its row instead of widening all rows.
     """
     # Deferred: most commands print no table.
     from rich.cells import cell_len, set_cell_size
 
     lines = [list(headings), *([sanitize_line(_format_table_cell(value)) for value in row] for row in rows)]
-    widths = [max(map(cell_len, column)) for column in zip(*lines, strict=True)]
-    min_widths = [
-        max(len(heading), _MIN_COLUMN_WIDTH) if heading in truncate else width
-        for heading, width in zip(headings, widths, strict=True)
+    # Without any column to shorten, a regular grid is more useful than a narrow one.
+    max_total = shutil.get_terminal_size().columns - len(_COLUMN_GAP) * (len(headings) - 1) if truncate else sys.maxsize
+    column_lengths = [sorted(map(cell_len, column)) for column in zip(*lines, strict=True)]
+    usual_lengths = [
+        max(len(heading), _MIN_COLUMN_WIDTH if heading in truncate else lengths[len(lengths) * 3 // 4])
+        for heading, lengths in zip(headings, column_lengths, strict=True)
     ]
-    widths = _fit_widths(widths, min_widths, shutil.get_terminal_size().columns - len(_COLUMN_GAP) * (len(widths) - 1))
+    column_widths = _fit_widths([lengths[-1] for lengths in column_lengths], usual_lengths, max_total)
 
     def fit_cell(text: str, width: int) -> str:
         return set_cell_size(text, width) if cell_len(text) <= width else f"{set_cell_size(text, width - 1)}…"
 
-    return [_COLUMN_GAP.join(map(fit_cell, line, widths)).rstrip() for line in lines]
+    def fit_line(cells: Sequence[str]) -> str:
+        min_widths = [
+            min(cell_len(text), _MIN_COLUMN_WIDTH) if heading in truncate else cell_len(text)
+            for heading, text in zip(headings, cells, strict=True)
+        ]
+        widths = _fit_widths(list(map(max, column_widths, min_widths)), min_widths, max_total)
+        return _COLUMN_GAP.join(map(fit_cell, cells, widths)).rstrip()
+
+    return [fit_line(cells) for cells in lines]
 
 
 def _fit_widths(widths: Sequence[int], min_widths: Sequence[int], max_total: int) -> list[int]:
-    """Cap all widths at the largest value that keeps their sum within ``max_total``, but respect ``min_widths``."""
-    capped_widths = list(widths)
-    for cap in range(max_total, -1, -1):
-        capped_widths = [min(width, max(cap, minimum)) for width, minimum in zip(widths, min_widths, strict=True)]
-        if sum(capped_widths) <= max_total:
+    """Narrow the widest columns until their sum is at most ``max_total``, or all have their minimum width."""
+    fitted_widths = [min(width, max(max_total, minimum)) for width, minimum in zip(widths, min_widths, strict=True)]
+    for _ in range(sum(fitted_widths) - max_total):
+        indexes = [index for index, width in enumerate(fitted_widths) if width > min_widths[index]]
+        if not indexes:
             break
-    return capped_widths
+        fitted_widths[max(indexes, key=fitted_widths.__getitem__)] -= 1
+    return fitted_widths
 
 
 def format_csv(headings: Sequence[str], rows: Iterable[Sequence[Any]]) -> str:

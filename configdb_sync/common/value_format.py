@@ -6,6 +6,7 @@ never contains part of a secret.
 
 from __future__ import annotations
 
+import itertools
 import json
 from collections.abc import Sequence
 
@@ -63,6 +64,32 @@ def format_difference(
     return _shorten(before_text, max_length), _shorten(after_text, max_length)
 
 
+def format_value(masked_value: JsonOrAbsent, max_length: int = MAX_VALUE_LENGTH) -> str:
+    """Return the start of a value that is already masked, as JSON."""
+    return _shorten(_dump(masked_value), max_length)
+
+
+def format_distinct_values(masked_values: Sequence[JsonOrAbsent], max_length: int = MAX_VALUE_LENGTH) -> list[str]:
+    """Like ``format_value`` for several values of one key, but show the part in which long values differ."""
+    texts = [_dump(value, sort_keys=True) for value in masked_values]
+    # In sorted order, a text shares its longest prefix with one of its neighbors.
+    prefix_lengths = dict.fromkeys(sorted(texts), 0)
+    for first, second in itertools.pairwise(list(prefix_lengths)):
+        prefix_lengths[second] = _find_first_difference(first, second)
+        prefix_lengths[first] = max(prefix_lengths[first], prefix_lengths[second])
+
+    def shorten(text: str) -> str:
+        if len(text) > max_length and prefix_lengths[text] > max_length // 2:
+            text = _ELLIPSIS + text[prefix_lengths[text] - max_length // 4 :]
+        return _shorten(text, max_length)
+
+    return [shorten(text) for text in texts]
+
+
+def _dump(value: JsonOrAbsent, *, sort_keys: bool = False) -> str:
+    return "(absent)" if value is ABSENT else json.dumps(value, ensure_ascii=False, sort_keys=sort_keys)
+
+
 def _find_first_difference(first: Sequence[Json], second: Sequence[Json]) -> int:
     """Return the length of the common prefix of two strings or lists."""
     for index, pair in enumerate(zip(first, second, strict=False)):
@@ -72,7 +99,7 @@ def _find_first_difference(first: Sequence[Json], second: Sequence[Json]) -> int
 
 
 def _dump_masked(path: Sequence[str], value: Json, masker: Masker, *, sort_keys: bool = False) -> str:
-    return json.dumps(masker.mask(path, value), ensure_ascii=False, sort_keys=sort_keys)
+    return _dump(masker.mask(path, value), sort_keys=sort_keys)
 
 
 def _dump_first_items(path: Sequence[str], items: list[Json], masker: Masker, max_length: int) -> str:

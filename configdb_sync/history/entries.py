@@ -41,7 +41,7 @@ Entry: TypeAlias = StoredRun | ChangeEntry
 
 @dataclass(frozen=True)
 class Log:
-    """Runs and changes, the newest first. ``errors`` says why changes are missing, if any are."""
+    """Runs and changes, the newest first. ``errors`` explains why changes are missing, if any are."""
 
     entries: Sequence[Entry]
     errors: Sequence[ConfigDBSyncError] = ()
@@ -52,7 +52,7 @@ class RunDetails:
     """A run with what it did on each node.
 
     Attributes:
-        report: Its report as ``json``, ``text`` and ``markdown``, or None if it left none.
+        report: Its report as ``json``, ``text`` and ``markdown``, or None if it has none.
         errors: If the last entry was requested, why a later change may be missing.
     """
 
@@ -83,8 +83,8 @@ def read_details(documents: RawDocuments, histories: HistoryProvider, change: Ch
     """Look up what a change did to raw documents. Raises ``ConfigDBError``."""
     storage = documents.manager.storage
     differences: dict[BlockChange, Sequence[diff.LeafChange] | None] = dict.fromkeys(change.blocks)
-    readable = [block for block in change.blocks if block.data_source in storage.definitions]
-    for (address, kind), blocks in group_blocks(documents, readable).items():
+    readable_blocks = [block for block in change.blocks if block.data_source in storage.definitions]
+    for (address, kind), blocks in group_blocks(documents, readable_blocks).items():
         before = read_blocks(histories, address, kind, {block.key: block.before for block in blocks})
         after = read_blocks(histories, address, kind, {block.key: block.after for block in blocks})
         for block in blocks:

@@ -27,7 +27,7 @@ class NoSuchEntryError(SettingsError):
 
 
 class UndoConflictError(SettingsError):
-    """What an entry changed has been changed again since."""
+    """A rule or key was changed again after the entry that is to be undone."""
 
 
 def find_change(rule_set: RuleSet, revision: int | None) -> Change:
@@ -37,7 +37,7 @@ def find_change(rule_set: RuleSet, revision: int | None) -> Change:
             return change
     if revision is None:
         raise NoSuchEntryError(
-            "no change has been recorded", hint=f"{_LIST_HINT}, with --data-source that of a document"
+            "no change has been recorded", hint=f"{_LIST_HINT}; give `data_source` to undo a version of a document"
         )
     problem = "is no longer kept" if 0 < revision <= rule_set.revision else "does not exist"
     raise NoSuchEntryError(f"change {revision} {problem}", hint=_LIST_HINT)
@@ -85,13 +85,15 @@ def read_blocks(
     """Find blocks in a document's versions, given their digests by key. Those that are no longer kept are omitted."""
     blocks: dict[str, JsonOrAbsent] = {key: ABSENT for key, digest in digests.items() if digest == _ABSENT_DIGEST}
     versions = _iter_versions(histories, address, kind)
-    while (missing := digests.keys() - blocks.keys()) and (document := next(versions, None)) is not None:
-        blocks |= {key: document[key] for key in missing if compute_digest(document.get(key, ABSENT)) == digests[key]}
+    while (missing_keys := digests.keys() - blocks.keys()) and (document := next(versions, None)) is not None:
+        blocks |= {
+            key: document[key] for key in missing_keys if compute_digest(document.get(key, ABSENT)) == digests[key]
+        }
     return blocks
 
 
 def restore_blocks(
-    changed: Sequence[BlockChange],
+    changed_blocks: Sequence[BlockChange],
     originals: dict[str, JsonOrAbsent],
     build_conflict: Callable[[BlockChange], UndoConflictError],
     document: Json,
@@ -100,7 +102,7 @@ def restore_blocks(
 
     A block that is already restored is no conflict, so that an interrupted undo can be repeated.
     """
-    for block in changed:
+    for block in changed_blocks:
         if compute_digest(document.get(block.key, ABSENT)) not in {block.before, block.after}:
             raise build_conflict(block)
         document = replace_value(document, (block.key,), originals[block.key])
@@ -113,12 +115,12 @@ def _iter_versions(histories: HistoryProvider, address: DocumentAddress, kind: s
 
 
 def _reverse_rules(change: Change, current: RuleSet) -> list[Rule]:
-    actual = {rule.id: rule for rule in current.rules}
-    expected = {rule.id: rule for rule in change.added}
+    current_rules = {rule.id: rule for rule in current.rules}
+    added_rules = {rule.id: rule for rule in change.added}
     for rule in (*change.added, *change.removed):
-        if actual.get(rule.id) != expected.get(rule.id):
+        if current_rules.get(rule.id) != added_rules.get(rule.id):
             raise _build_conflict(current, change, rule)
-    return [*(rule for rule in current.rules if rule.id not in expected), *change.removed]
+    return [*(rule for rule in current.rules if rule.id not in added_rules), *change.removed]
 
 
 def _reverse_blocks(
@@ -140,12 +142,15 @@ def _reverse_blocks(
 
 def _build_conflict(rule_set: RuleSet, change: Change, subject: Rule | BlockChange) -> UndoConflictError:
     prefix = f"change {change.revision} cannot be undone: {subject} was changed again by"
-    for later in reversed(rule_set.history):
-        ids = {*(rule.id for rule in (*later.added, *later.removed)), *(block.id for block in later.blocks)}
-        if later.revision > change.revision and subject.id in ids:
+    for later_change in reversed(rule_set.history):
+        ids = {
+            *(rule.id for rule in (*later_change.added, *later_change.removed)),
+            *(block.id for block in later_change.blocks),
+        }
+        if later_change.revision > change.revision and subject.id in ids:
             return UndoConflictError(
-                f"{prefix} change {later.revision} ({later.action} by {later.author})",
-                hint=f"see `configdb-sync history show {later.revision}`, and undo that first",
+                f"{prefix} change {later_change.revision} ({later_change.action} by {later_change.author})",
+                hint=f"see `configdb-sync history show {later_change.revision}`, and undo that first",
             )
     return UndoConflictError(
         f"{prefix} a sync or another tool",

@@ -80,7 +80,7 @@ class DocumentVersions:
         if version.comment == RENDER_COMMENT or not blocks:
             raise SettingsError(
                 f"version {version.number} changed only what override rules manage",
-                hint="undo the change of rules, which `configdb-sync history list` shows, or use --to VERSION",
+                hint="undo the rule change in `configdb-sync history list`, or restore a version with `to`",
             )
         originals = {block.key: before.get(block.key, ABSENT) for block in blocks}
         update = partial(restore_blocks, blocks, originals, partial(self._build_conflict, version.number))
@@ -94,7 +94,7 @@ class DocumentVersions:
         problem = "no versions" if number is None else f"no version {number}"
         raise NoSuchEntryError(
             f"the {self.kind} of {self.address.data_source} at {self.address.level_text} have {problem}",
-            hint=f"kept: {', '.join(str(version.number) for version in self.versions) or 'none'}",
+            hint=f"available versions: {', '.join(str(version.number) for version in self.versions) or 'none'}",
         )
 
     def _read(self, number: int) -> dict[str, Json]:
@@ -125,8 +125,8 @@ class DocumentVersions:
 
     def _find_origin(self, number: int, key: str) -> DocumentVersion | None:
         """Return the version that gave a key the value it has in version ``number``, or None if that is not known."""
-        kept = {0, *(version.number for version in self.versions)}
-        while number - 1 in kept:
+        kept_numbers = {0, *(version.number for version in self.versions)}
+        while number - 1 in kept_numbers:
             if not is_json_equal(self._read(number - 1).get(key, ABSENT), self._read(number).get(key, ABSENT)):
                 return self._find(number)
             number -= 1
@@ -134,8 +134,8 @@ class DocumentVersions:
 
     def _build_conflict(self, number: int, block: BlockChange) -> UndoConflictError:
         origin = self._find_origin(self.versions[0].number, block.key)
-        later = f"version {origin.number}" if origin and origin.number > number else "another writer"
+        writer = f"version {origin.number}" if origin and origin.number > number else "another writer"
         return UndoConflictError(
-            f"version {number} cannot be undone: {format_key([block.key])} was changed again by {later}",
-            hint="undo that first, or restore a whole version with --to",
+            f"version {number} cannot be undone: {format_key([block.key])} was changed again by {writer}",
+            hint="undo that first, or restore a whole version with `to`",
         )

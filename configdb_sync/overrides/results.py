@@ -4,6 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
+from datetime import datetime
+from functools import partial
+from typing import Literal
+
+import msgspec
 
 from configdb_sync.common.jsonvalues import ABSENT, Json, JsonOrAbsent
 from configdb_sync.common.masking import Masker
@@ -12,9 +17,39 @@ from configdb_sync.configdb.model import DocumentVersion
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.overrides.node_data import RawAddress, RawOverride
-from configdb_sync.overrides.rules import Change, Rule
-from configdb_sync.overrides.states import NodeState
+from configdb_sync.overrides.rules import Change, Rule, Scope
+from configdb_sync.overrides.states import NodeState, State
 from configdb_sync.overrides.warnings import OverrideWarning
+
+
+class NodeStateRecord(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """The nodes on which an override has the same state."""
+
+    state: State
+    cause: str | None
+    nodes: list[str]
+
+
+class OverrideRecord(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """A rule or raw override with its masked value. Only a rule has a scope, and only a raw override has a level."""
+
+    kind: Literal["rule", "raw"]
+    key: KeyPath
+    value: Json
+    remove: bool
+    applies_to: str
+    data_source: str | None
+    state: str
+    states: list[NodeStateRecord]
+    expired: bool
+    ineffective: bool
+    scope: Scope | None = None
+    level: str | None = None
+    reason: str | None = None
+    author: str | None = None
+    created_at: datetime | None = None
+    expires_at: datetime | None = None
+    manager: str | None = None
 
 
 @dataclass(frozen=True)
@@ -55,35 +90,36 @@ class OverrideStatus:
             groups.setdefault(state, []).append(node_id)
         return groups
 
-    def to_json(self) -> dict[str, Json]:
-        """Return the masked JSON form, which ``cli/outputs.schema.json`` describes under ``override list``."""
-        rule = self.override if isinstance(self.override, Rule) else None
-        address = self.override.address if isinstance(self.override, RawOverride) else None
-        level = format_level_path(address.levels) if address else None
+    def to_record(self) -> OverrideRecord:
+        """Return the status as it appears in JSON output."""
         groups = self.group_nodes()
         summary = "; ".join(f"{state} ({format_names(node_ids)})" for state, node_ids in groups.items())
-        return {
-            "kind": "rule" if rule else "raw",
-            "key": list(self.key),
-            "value": None if self.value is ABSENT else self.value,
-            "remove": self.value is ABSENT,
-            "scope": rule and {"kind": rule.scope.kind, "name": rule.scope.name},
-            "level": level,
-            "applies_to": str(rule.scope) if rule else level,
-            "data_source": address.data_source if address else rule and rule.data_source,
-            "state": summary or ("expired" if self.is_expired else "no node"),
-            "states": [
-                {"state": state.state.value, "cause": state.cause, "nodes": node_ids}
-                for state, node_ids in groups.items()
-            ],
-            "reason": rule and rule.reason,
-            "author": rule and rule.author,
-            "created_at": rule and rule.created_at.isoformat(timespec="seconds"),
-            "expires_at": rule and rule.expires_at and rule.expires_at.isoformat(timespec="seconds"),
-            "expired": self.is_expired,
-            "ineffective": self.is_ineffective,
-            "manager": rule and rule.manager,
-        }
+        build_record = partial(
+            OverrideRecord,
+            key=self.key,
+            value=None if self.value is ABSENT else self.value,
+            remove=self.value is ABSENT,
+            state=summary or ("expired" if self.is_expired else "no node"),
+            states=[NodeStateRecord(state.state, state.cause, node_ids) for state, node_ids in groups.items()],
+            expired=self.is_expired,
+            ineffective=self.is_ineffective,
+        )
+        if isinstance(self.override, RawOverride):
+            address = self.override.address
+            level = format_level_path(address.levels)
+            return build_record(kind="raw", applies_to=level, data_source=address.data_source, level=level)
+        rule = self.override
+        return build_record(
+            kind="rule",
+            applies_to=str(rule.scope),
+            data_source=rule.data_source,
+            scope=rule.scope,
+            reason=rule.reason,
+            author=rule.author,
+            created_at=rule.created_at,
+            expires_at=rule.expires_at,
+            manager=rule.manager,
+        )
 
 
 @dataclass(frozen=True)
@@ -135,28 +171,6 @@ class ApplyResult(ChangeResult):
     taken_over: tuple[Rule, ...]
     undeclared: tuple[Rule, ...]
     expired_keys: tuple[KeyPath, ...]
-
-    def to_json(self) -> dict[str, Json]:
-        """Return the masked JSON form, which ``cli/outputs.schema.json`` describes under ``override apply``."""
-        rule_lists = {
-            "added": self.change.added if self.change else (),
-            "removed": self.change.removed if self.change else (),
-            "taken_over": self.taken_over,
-            "undeclared": self.undeclared,
-        }
-        return {
-            **{name: [self._describe(rule) for rule in rules] for name, rules in rule_lists.items()},
-            "overrides": [status.to_json() for status in self.statuses],
-            "expired_keys": [list(key) for key in self.expired_keys],
-            "replaced_damaged": self.replaced_damaged,
-            "warnings": [f"{warning.message} ({format_names(nodes)})" for warning, nodes in self.warnings.items()],
-            "errors": [str(error) for error in self.errors],
-        }
-
-    def _describe(self, rule: Rule) -> dict[str, Json]:
-        fields = OverrideStatus(rule, self.masker.mask(rule.key, rule.target), {}).to_json()
-        names = ("key", "value", "remove", "scope", "data_source", "reason", "expires_at", "manager")
-        return {name: fields[name] for name in names}
 
 
 @dataclass(frozen=True)

@@ -1,1 +1,1 @@
-"""Questions about an environment's settings: what Puppet reads, where a key is, how nodes differ."""
+"""Queries on an environment's settings: look up, find and compare keys."""

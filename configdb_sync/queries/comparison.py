@@ -1,11 +1,12 @@
-"""How the settings of nodes, or of environments, differ (U26). Pure."""
+"""Compare the settings of nodes or environments (U26). No I/O."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 
-from configdb_sync.common.jsonvalues import ABSENT, Document, Json, dumps_canonical, is_json_equal
+from configdb_sync.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent, dumps_canonical, is_json_equal
 from configdb_sync.configdb import edits
 from configdb_sync.hiera.keys import KeyPath
 
@@ -15,106 +16,103 @@ NodeDocuments = Mapping[str, Document]
 
 @dataclass(frozen=True)
 class ValueGroup:
-    """Nodes with the same value of a key; ``ABSENT`` for those that lack it."""
+    """The nodes that have the same value for a key. The value is ``ABSENT`` for nodes that lack the key."""
 
-    value: Json = field(repr=False)
+    value: JsonOrAbsent = field(repr=False)
     nodes: tuple[str, ...]
 
 
 @dataclass(frozen=True)
 class Difference:
-    """A key whose value isn't the same on all sides; ``groups`` by value, the one of the fewest nodes first."""
+    """The values of a key on a set of nodes, the smallest group first."""
 
     data_source: str
     path: KeyPath
     groups: tuple[ValueGroup, ...]
 
 
-def group_by_value(values: Mapping[str, Json]) -> tuple[ValueGroup, ...]:
-    """Return nodes grouped by their value, the smallest group first: the odd one out."""
-    found: dict[str, tuple[Json, list[str]]] = {}
-    for node, value in values.items():
-        key = "" if value is ABSENT else dumps_canonical(value)
-        found.setdefault(key, (value, []))[1].append(node)
-    return tuple(
-        ValueGroup(value, tuple(nodes)) for value, nodes in sorted(found.values(), key=lambda one: len(one[1]))
-    )
+def group_by_value(node_values: Iterable[tuple[str, JsonOrAbsent]]) -> tuple[ValueGroup, ...]:
+    """Group (node ID, value) pairs by value. The smallest group comes first, because it is the likeliest mistake."""
+    groups: dict[str, tuple[JsonOrAbsent, list[str]]] = {}
+    for node_id, value in node_values:
+        groups.setdefault("" if value is ABSENT else dumps_canonical(value), (value, []))[1].append(node_id)
+    value_groups = (ValueGroup(value, tuple(node_ids)) for value, node_ids in groups.values())
+    return tuple(sorted(value_groups, key=lambda group: len(group.nodes)))
 
 
 def compare_key(nodes: Mapping[str, NodeDocuments], path: KeyPath) -> list[Difference]:
-    """Return how a key stands on all nodes, for each data source in which at least one node has it, also where all are
-    the same."""
-    sources = dict.fromkeys(name for settings in nodes.values() for name in settings)
-    found = []
-    for source in sources:
-        values = {node: _get_value(settings.get(source), path) for node, settings in nodes.items()}
+    """Return a key's values in each data source that has it on any node, even if all values are equal."""
+    differences = []
+    for source in _list_data_sources(nodes):
+        values = {node_id: _get_value(documents.get(source), path) for node_id, documents in nodes.items()}
         if any(value is not ABSENT for value in values.values()):
-            found.append(Difference(source, path, group_by_value(values)))
-    return found
+            differences.append(Difference(source, path, group_by_value(values.items())))
+    return differences
 
 
 def compare_nodes(nodes: Mapping[str, NodeDocuments]) -> list[Difference]:
-    """Return all keys of which these nodes have different values, as deep as all of them hold mappings there."""
-    sources = dict.fromkeys(name for settings in nodes.values() for name in settings)
-    found: list[Difference] = []
-    for source in sources:
-        sides = {node: settings.get(source, ABSENT) for node, settings in nodes.items()}
-        found += _find_differences(source, (), sides)
-    return found
-
-
-def _find_differences(source: str, path: KeyPath, sides: Mapping[str, Json]) -> list[Difference]:
-    values = list(sides.values())
-    if all(_is_equal(values[0], value) for value in values[1:]):
-        return []
-    if all(isinstance(value, Mapping) for value in values):
-        keys: dict[str, None] = {}
-        for value in values:
-            keys.update(dict.fromkeys(value))
-        return [
-            one
-            for key in keys
-            for one in _find_differences(
-                source, (*path, key), {node: side.get(key, ABSENT) for node, side in sides.items()}
-            )
-        ]
-    return [Difference(source, path, group_by_value(sides))]
+    """Return the keys whose values differ between nodes. A key that is a mapping on all nodes is compared by subkey."""
+    differences: list[Difference] = []
+    for source in _list_data_sources(nodes):
+        values = {node_id: documents.get(source, ABSENT) for node_id, documents in nodes.items()}
+        differences += _find_differences(source, (), values)
+    return differences
 
 
 def compare_environments(
-    one: Mapping[str, NodeDocuments], other: Mapping[str, NodeDocuments]
+    first_nodes: Mapping[str, NodeDocuments], second_nodes: Mapping[str, NodeDocuments]
 ) -> list[tuple[Difference, Difference]]:
-    """Return the keys whose values, over all nodes of two environments, are not the same set; each as it stands in the
-    one and in the other. Nodes are not paired: how many have a value doesn't count, that one has it does."""
-    found = []
-    leaves = [_collect_leaves(nodes) for nodes in (one, other)]
-    for source, path in dict.fromkeys([*leaves[0], *leaves[1]]):
-        sides = [side.get((source, path), {}) for side in leaves]
-        if {dumps_canonical(value) for value in sides[0].values()} != {
-            dumps_canonical(value) for value in sides[1].values()
-        }:
-            found.append(tuple(Difference(source, path, group_by_value(side)) for side in sides))
-    return found  # type: ignore[return-value]
+    """Return the keys whose sets of values differ between two environments, with their values in each.
+
+    Nodes are not paired, and the number of nodes that have a value is ignored.
+    """
+    differences = []
+    first_leaves, second_leaves = _collect_leaves(first_nodes), _collect_leaves(second_nodes)
+    for source, path in {**first_leaves, **second_leaves}:
+        first_values, second_values = first_leaves.get((source, path), {}), second_leaves.get((source, path), {})
+        if set(map(dumps_canonical, first_values.values())) != set(map(dumps_canonical, second_values.values())):
+            differences.append(
+                (
+                    Difference(source, path, group_by_value(first_values.items())),
+                    Difference(source, path, group_by_value(second_values.items())),
+                )
+            )
+    return differences
+
+
+def _list_data_sources(nodes: Mapping[str, NodeDocuments]) -> list[str]:
+    return list(dict.fromkeys(source for documents in nodes.values() for source in documents))
+
+
+def _find_differences(source: str, path: KeyPath, values: Mapping[str, JsonOrAbsent]) -> Iterator[Difference]:
+    first_value, *other_values = values.values()
+    if all(is_json_equal(first_value, value) for value in other_values):
+        return
+    if not all(isinstance(value, Mapping) for value in values.values()):
+        yield Difference(source, path, group_by_value(values.items()))
+        return
+    for key in dict.fromkeys(key for value in values.values() for key in value):
+        children = {node_id: value.get(key, ABSENT) for node_id, value in values.items()}
+        yield from _find_differences(source, (*path, key), children)
 
 
 def _collect_leaves(nodes: Mapping[str, NodeDocuments]) -> dict[tuple[str, KeyPath], dict[str, Json]]:
-    found: dict[tuple[str, KeyPath], dict[str, Json]] = {}
-    for node, settings in nodes.items():
-        for source, document in settings.items():
-            for path, value in _walk((), document):
-                found.setdefault((source, path), {})[node] = value
-    return found
+    """Return the value on each node, by data source and key."""
+    leaves: dict[tuple[str, KeyPath], dict[str, Json]] = defaultdict(dict)
+    for node_id, documents in nodes.items():
+        for source, document in documents.items():
+            for path, value in _iter_leaves((), document):
+                leaves[source, path][node_id] = value
+    return leaves
 
 
-def _walk(path: KeyPath, value: Json) -> Sequence[tuple[KeyPath, Json]]:
+def _iter_leaves(path: KeyPath, value: Json) -> Iterator[tuple[KeyPath, Json]]:
     if isinstance(value, Mapping) and value:
-        return [leaf for key, child in value.items() for leaf in _walk((*path, key), child)]
-    return [(path, value)] if path else []
+        for key, child in value.items():
+            yield from _iter_leaves((*path, key), child)
+    elif path:
+        yield path, value
 
 
-def _get_value(document: Document | None, path: KeyPath) -> Json:
+def _get_value(document: Document | None, path: KeyPath) -> JsonOrAbsent:
     return edits.get(document, path) if document is not None and edits.has_key(document, path) else ABSENT
-
-
-def _is_equal(one: Json, other: Json) -> bool:
-    return one is other if one is ABSENT or other is ABSENT else is_json_equal(one, other)

@@ -1,11 +1,15 @@
-"""Why a lookup gives what it gives: every document that has the key, in order, and what became of each (U24)."""
+"""Explain a lookup: list every document that has the key, in Hiera's order, with its effect on the result (U24)."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
-from dataclasses import dataclass, field, replace
+from dataclasses import replace
+from enum import StrEnum
 
-from configdb_sync.common.jsonvalues import ABSENT, OUTPUT_VERSION, Document, Json, JsonOrAbsent
+import msgspec
+from msgspec import UNSET
+
+from configdb_sync.common.jsonvalues import Document, Json
 from configdb_sync.common.masking import Masker
 from configdb_sync.common.names import LevelPath, format_level_path
 from configdb_sync.configdb import edits
@@ -13,36 +17,44 @@ from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.model import OVERRIDES, VALUES, StoredEnvironment
 from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.hiera.layers import NodeSettings
-from configdb_sync.hiera.lookup import HieraResult, LookupKey, MergeStrategy, lookup
-
-WINS, MERGED, COVERED, HIDDEN = "wins", "merged", "covered", "hidden"
-"""What becomes of a document's value: it is the answer; it is part of it; a nearer document of the same data source
-covers it; a data source that Hiera asks earlier hides it."""
+from configdb_sync.hiera.lookup import HieraResult, MergeStrategy, lookup
 
 
-@dataclass(frozen=True)
-class Contribution:
-    """One document that has the key's first part. ``value``: what it has for the key, ``ABSENT`` if its block lacks it.
+class LayerOutcome(StrEnum):
+    """The effect of a document on a lookup.
 
-    ``place``: ``/`` or ``/nodes/46/``. ``kind``: ``values`` or ``overrides``. ``outcome``: see ``WINS``.
+    A document is covered by a more specific one of the same data source, and hidden by an earlier data source.
     """
+
+    WINS = "wins"
+    MERGED = "merged"
+    COVERED = "covered"
+    HIDDEN = "hidden"
+
+
+class ExplainedLayer(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """A document that has the top-level key. The value is omitted if that block lacks the rest of the key."""
 
     data_source: str
     level: str
     kind: str
-    value: JsonOrAbsent = field(repr=False)
-    outcome: str
+    outcome: LayerOutcome
+    value: Json = UNSET
 
 
-@dataclass(frozen=True)
-class Explanation:
-    """A lookup's answer on one node, and the documents that have the key, in Hiera's order."""
+class Explanation(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """The result of a lookup on one node, and the documents that have the key. Secrets are masked.
+
+    The data source is null unless the value comes from exactly one.
+    """
 
     node: str
-    result: HieraResult
-    contributions: tuple[Contribution, ...]
+    key: KeyPath
+    exists: bool
     data_source: str | None
-    """The data source that gave the answer, None if none or several did."""
+    layers: tuple[ExplainedLayer, ...]
+    unknown_variables: tuple[str, ...]
+    value: Json = UNSET
 
 
 def look_up(settings: NodeSettings, path: KeyPath, merge: MergeStrategy) -> HieraResult:
@@ -50,79 +62,62 @@ def look_up(settings: NodeSettings, path: KeyPath, merge: MergeStrategy) -> Hier
 
     A number is an index in a list and a key in a mapping, so that every key that ``find`` prints can be looked up.
     """
-    answer = lookup(path[:1], settings.layers, merge, settings.variables)
-    block = {path[0]: answer.value}
-    if answer.exists and edits.has_key(block, path):
-        return replace(answer, value=edits.get(block, path))
-    return replace(answer, exists=False, value=None)
+    hiera_result = lookup(path[:1], settings.layers, merge, settings.variables)
+    block = {path[0]: hiera_result.value}
+    if hiera_result.exists and edits.has_key(block, path):
+        return replace(hiera_result, value=edits.get(block, path))
+    return replace(hiera_result, exists=False, value=None)
 
 
 def explain(
     client: ConfigDBClient | None,
     environment: StoredEnvironment | None,
     settings: NodeSettings,
-    key: LookupKey,
+    path: KeyPath,
     merge: MergeStrategy,
+    *,
+    masker: Masker,
 ) -> Explanation:
-    """Look a key up on a node and say why. Without a client the layers are a node's files, each one document.
+    """Look a key up on a node and explain the result. Without a client, each layer is one of the node's files.
 
-    Raises ``HieraLookupError``, ``ConfigDBError``.
+    Raises ``HieraLookupError`` and ``ConfigDBError``.
     """
-    path = tuple(map(str, key))
-    answer = look_up(settings, path, merge)
+    hiera_result = look_up(settings, path, merge)
     definitions = {} if client is None or environment is None else client.get_definitions(environment)
-    found: list[Contribution] = []
-    for order, place in enumerate(answer.layers):
-        layer = settings.layers[place]
-        read = merge is not MergeStrategy.FIRST or order == 0
+    is_merged = merge is not MergeStrategy.FIRST
+    layers: list[ExplainedLayer] = []
+    for rank, layer_index in enumerate(hiera_result.layers):
+        layer = settings.layers[layer_index]
         if client is None or environment is None:
             documents: Iterator[tuple[str, str, Document]] = iter([("/", "file", layer.document)])
         else:
             documents = _read_documents(client, environment.id, settings.levels, definitions[layer.name].id)
-        nearest = True
-        for where, kind, document in documents:
+        outcome = LayerOutcome.MERGED if is_merged else LayerOutcome.HIDDEN if rank else LayerOutcome.WINS
+        for level, kind, document in documents:
             if path[0] not in document:
                 continue
-            value = edits.get(document, path) if edits.has_key(document, path) else ABSENT
-            outcome = (
-                (WINS if merge is MergeStrategy.FIRST else MERGED) if read and nearest else COVERED if read else HIDDEN
-            )
-            found.append(Contribution(layer.name, where, kind, value, outcome))
-            nearest = False
-    names = {one.data_source for one in found if one.outcome in {WINS, MERGED} and one.value is not ABSENT}
-    return Explanation(settings.node, answer, tuple(found), next(iter(names)) if len(names) == 1 else None)
+            value = masker.mask(path, edits.get(document, path)) if edits.has_key(document, path) else UNSET
+            layers.append(ExplainedLayer(layer.name, level, kind, outcome, value))
+            if outcome is not LayerOutcome.HIDDEN:
+                outcome = LayerOutcome.COVERED
+    used_layers = (layer for layer in layers if layer.outcome in {LayerOutcome.WINS, LayerOutcome.MERGED})
+    sources = {layer.data_source for layer in used_layers if layer.value is not UNSET}
+    return Explanation(
+        node=settings.node,
+        key=path,
+        exists=hiera_result.exists,
+        data_source=sources.pop() if len(sources) == 1 else None,
+        layers=tuple(layers),
+        unknown_variables=tuple(sorted(hiera_result.unknown_variables)),
+        value=masker.mask(path, hiera_result.value) if hiera_result.exists else UNSET,
+    )
 
 
 def _read_documents(
-    client: ConfigDBClient, environment: int, levels: LevelPath, definition: int
+    client: ConfigDBClient, environment_id: int, node_levels: LevelPath, definition_id: int
 ) -> Iterator[tuple[str, str, Document]]:
-    """Yield the documents of a data source from the node's own to the root's; overrides cover values of their level."""
-    for depth in range(len(levels), -1, -1):
-        here = levels[:depth]
-        yield format_level_path(here), OVERRIDES, client.get_overrides(environment, here, definition)
-        yield format_level_path(here), VALUES, client.get_values(environment, here, definition)
-
-
-def to_json(explanation: Explanation, key: LookupKey, masker: Masker) -> dict[str, Json]:
-    """Return an explanation as JSON values, secrets masked."""
-    path = tuple(map(str, key))
-    answer = explanation.result
-    return {
-        "version": OUTPUT_VERSION,
-        "node": explanation.node,
-        "key": list(path),
-        "found": answer.exists,
-        **({"value": masker.mask(path, answer.value)} if answer.exists else {}),
-        "data_source": explanation.data_source,
-        "layers": [
-            {
-                "data_source": one.data_source,
-                "level": one.level,
-                "kind": one.kind,
-                "outcome": one.outcome,
-                **({} if one.value is ABSENT else {"value": masker.mask(path, one.value)}),
-            }
-            for one in explanation.contributions
-        ],
-        "unknown_variables": sorted(answer.unknown_variables),
-    }
+    """Yield the level, kind and content of a data source's documents, the highest priority first."""
+    for depth in range(len(node_levels), -1, -1):
+        levels = node_levels[:depth]
+        yield format_level_path(levels), OVERRIDES, client.get_overrides(environment_id, levels, definition_id)
+        yield format_level_path(levels), VALUES, client.get_values(environment_id, levels, definition_id)

@@ -1,4 +1,4 @@
-"""What a node's Puppet reads: the effective data of its data sources, in the order of its hierarchy (U24)."""
+"""Read the effective data of nodes from ConfigDB, in the order of their Hiera hierarchies (U24)."""
 
 from __future__ import annotations
 
@@ -18,33 +18,36 @@ from configdb_sync.hiera.layers import LayerBuilder, NodeSettings
 def read_node_settings(
     client: ConfigDBClient,
     environment: StoredEnvironment,
-    nodes: Mapping[str, LevelPath],
-    arrangement: LayerBuilder,
+    node_levels: Mapping[str, LevelPath],
+    layer_builder: LayerBuilder,
     *,
     parallel: int = 4,
 ) -> Iterator[tuple[str, NodeSettings | NodeError]]:
-    """Yield the settings of nodes (level value to place) as ConfigDB has them, or why a node has none.
+    """Yield each node's ID with its settings, or with the error that prevents reading them.
 
-    No more than a few nodes are held at a time. Raises ``ConfigDBError``.
+    ``node_levels`` has the level path by node ID. Only a few nodes are in memory at a time. Raises ``ConfigDBError``.
     """
     definitions = client.get_definitions(environment)
-    records = definitions.get(RECORDS_DATA_SOURCE) if arrangement.hierarchy is None else None
-    definitions = {name: one for name, one in definitions.items() if name != RECORDS_DATA_SOURCE}
+    records = definitions.get(RECORDS_DATA_SOURCE) if layer_builder.hierarchy is None else None
+    definitions = {name: definition for name, definition in definitions.items() if name != RECORDS_DATA_SOURCE}
 
     cache = DocumentCache(client, environment.id)
 
-    def read(node: str) -> NodeSettings | NodeError:
-        etags = client.get_etags(environment.id, nodes[node])
+    def read(node_id: str) -> NodeSettings | NodeError:
+        etags = client.get_etags(environment.id, node_levels[node_id])
         documents = {
-            name: cache.read(nodes[node], source.id, "effective", etags) for name, source in definitions.items()
+            name: cache.read(node_levels[node_id], source.id, "effective", etags)
+            for name, source in definitions.items()
         }
-        kept = {} if records is None else cache.read(nodes[node], records.id, "values", etags)
+        node_records = {} if records is None else cache.read(node_levels[node_id], records.id, "values", etags)
         try:
-            return arrangement.build(node, nodes[node], documents, from_json(kept.get(HIERARCHY_KEY)))
+            return layer_builder.build(
+                node_id, node_levels[node_id], documents, from_json(node_records.get(HIERARCHY_KEY))
+            )
         except NodeError as error:
             return error
 
     with ThreadPoolExecutor(max_workers=max(1, parallel)) as pool:
-        left = iter(nodes)
-        while some := list(islice(left, max(1, parallel))):
-            yield from zip(some, pool.map(read, some), strict=True)
+        remaining_ids = iter(node_levels)
+        while batch := list(islice(remaining_ids, max(1, parallel))):
+            yield from zip(batch, pool.map(read, batch), strict=True)

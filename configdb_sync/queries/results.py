@@ -2,12 +2,20 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
+from collections.abc import Sequence
 from dataclasses import dataclass, field
+from typing import Generic, NamedTuple, TypeVar
 
-from configdb_sync.common.jsonvalues import Document, Json
+from configdb_sync.common.jsonvalues import Json
 from configdb_sync.errors import SettingsError
+from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.queries.comparison import Difference
+from configdb_sync.queries.explanation import Explanation
 from configdb_sync.queries.search import KeyMatch
+from configdb_sync.queries.stored_keys import StoredKey
+
+MatchT = TypeVar("MatchT", KeyMatch, StoredKey)
 
 
 class MissingKeyError(SettingsError):
@@ -20,15 +28,14 @@ class LookupResult:
 
     Attributes:
         node_ids: The selected nodes, which all read the same.
-        explanation: If requested, the documents of the first node that have the key, in the format of
-            ``lookup --explain --format json``. Secrets are masked.
+        explanation: If requested, the documents of the first node that have the key.
         notes: Why Hiera on the node might give another result.
         error: Set if the key does not exist.
     """
 
     _value: Json = field(repr=False)
     node_ids: tuple[str, ...]
-    explanation: Document | None = None
+    explanation: Explanation | None = None
     notes: tuple[str, ...] = ()
     error: MissingKeyError | None = None
 
@@ -46,11 +53,26 @@ class LookupResult:
 
 
 @dataclass(frozen=True)
-class SearchResult:
+class SearchResult(Generic[MatchT]):
     """The matching keys, with secrets masked. ``notes`` name the nodes that had to be skipped."""
 
-    matches: tuple[KeyMatch, ...]
+    matches: tuple[MatchT, ...]
     notes: tuple[str, ...] = ()
+
+
+class KeyCounts(NamedTuple):
+    """How many keys have different values, and how many exist in only one of two environments."""
+
+    different: int
+    only_in_first: int
+    only_in_second: int
+
+    @classmethod
+    def from_keys(cls, keys: Sequence[tuple[Difference, ...]]) -> KeyCounts:
+        """Count entries of ``Comparison.keys``."""
+        only_in_first = sum(not sides[-1].groups for sides in keys)
+        only_in_second = sum(not sides[0].groups for sides in keys)
+        return cls(len(keys) - only_in_first - only_in_second, only_in_first, only_in_second)
 
 
 @dataclass(frozen=True)
@@ -61,14 +83,25 @@ class Comparison:
         keys: For each reported key, its values in each of ``environment_ids``.
         node_count: The number of nodes that were compared.
         notes: The nodes that had to be skipped.
+        key: The key that the comparison was restricted to, if any.
     """
 
     environment_ids: tuple[int, ...]
     keys: tuple[tuple[Difference, ...], ...]
     node_count: int
     notes: tuple[str, ...] = ()
+    key: KeyPath | None = None
 
     @property
     def has_differences(self) -> bool:
         """Whether any key differs. A key that was asked for by name is reported even if it does not."""
         return any(len(sides) > 1 or len(sides[0].groups) > 1 for sides in self.keys)
+
+    def count_by_block(self) -> dict[tuple[str, KeyPath], KeyCounts]:
+        """Count the differences by data source and top-level key, or direct subkey of ``key``, the most first."""
+        depth = len(self.key or ()) + 1
+        blocks = defaultdict(list)
+        for sides in self.keys:
+            blocks[sides[0].data_source, sides[0].path[:depth]].append(sides)
+        counts = {block: KeyCounts.from_keys(keys) for block, keys in blocks.items()}
+        return dict(sorted(counts.items(), key=lambda entry: sum(entry[1]), reverse=True))

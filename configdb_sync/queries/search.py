@@ -1,9 +1,10 @@
-"""Finding keys and values in the settings of an environment's nodes (U26). Pure."""
+"""Find keys and values in the settings of nodes (U26). No I/O."""
 
 from __future__ import annotations
 
 import fnmatch
 import re
+from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import lru_cache
@@ -12,15 +13,17 @@ from configdb_sync.common.jsonvalues import ABSENT, Json, JsonOrAbsent, dumps_ca
 from configdb_sync.common.masking import Masker
 from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.inventory.keys import parse_key
+from configdb_sync.queries.comparison import group_by_value
 
 
 @dataclass(frozen=True)
 class Pattern:
-    """What ``find`` looks for: keys whose last parts match, each by a glob; and values, by a glob or equality.
+    """A search for keys and, optionally, values.
 
-    ``parts``: globs for the end of a key's path: ``user`` finds ``rabbit.user`` too, ``nova.*`` all that is right below
-    a ``nova``. ``value``: the text of a value, or a glob of one unless ``exact``; ``typed``: the same text as JSON,
-    where it is JSON.
+    Attributes:
+        parts: Globs for the last segments of a key. ``user`` also finds ``rabbit.user``.
+        value: A glob for the text of a value or, with ``exact``, the text itself.
+        json_value: ``value`` parsed as JSON, or ``ABSENT`` if it is not JSON.
     """
 
     parts: tuple[str, ...]
@@ -29,15 +32,14 @@ class Pattern:
     exact: bool = False
 
     def matches_key(self, path: KeyPath) -> bool:
-        """Return whether the path ends as the pattern says."""
+        """Return whether the last segments of a path match."""
         if len(path) < len(self.parts):
             return False
-        ends = path[len(path) - len(self.parts) :]
-        return all(_compile_glob(part).fullmatch(name) for part, name in zip(self.parts, ends, strict=True))
+        suffix = path[len(path) - len(self.parts) :]
+        return all(_compile_glob(part).fullmatch(name) for part, name in zip(self.parts, suffix, strict=True))
 
     def matches_value(self, path: KeyPath, value: Json, masker: Masker) -> bool:
-        """Return whether the value is the one looked for. A secret is compared as a whole, never by a glob: that would
-        tell it letter by letter."""
+        """Return whether a value matches. Globs never match a secret, which they could reveal letter by letter."""
         if self.value is None:
             return True
         if self.json_value is not ABSENT and is_json_equal(self.json_value, value):
@@ -69,7 +71,7 @@ def parse_pattern(key: str | Sequence[str], value: str | None = None, *, exact: 
 
 
 class Search:
-    """Looks for a pattern in many documents. What is below the same object as in a document before is known."""
+    """Searches many documents for a pattern. Blocks that are shared with the previous document are searched once."""
 
     def __init__(self, pattern: Pattern, masker: Masker) -> None:
         self._pattern = pattern
@@ -77,42 +79,41 @@ class Search:
         self._name_matches: dict[str, bool] = {}
         self._block_matches: dict[tuple[str, str], tuple[Json, list[tuple[KeyPath, Json]]]] = {}
 
-    def find_matches(self, name: str, document: Mapping[str, Json]) -> Iterator[tuple[KeyPath, Json]]:
-        """Yield the keys of a data source's document that match, with their values; of a mapping that matches not what
-        is below it too, unless that matches by itself."""
-        for key, value in document.items():
-            known = self._block_matches.get((name, key))
-            if known is None or known[0] is not value:
-                known = self._block_matches[name, key] = value, list(self._walk((), [(key, value)]))
-            yield from known[1]
+    def find_matches(self, data_source: str, document: Mapping[str, Json]) -> Iterator[tuple[KeyPath, Json]]:
+        """Yield the matching keys of a document with their values. Subkeys of a match must match on their own."""
+        for key, block in document.items():
+            cached_block, matches = self._block_matches.get((data_source, key), (ABSENT, []))
+            if cached_block is not block:
+                matches = list(self._walk((), [(key, block)]))
+                self._block_matches[data_source, key] = block, matches
+            yield from matches
 
-    def _walk(self, above: KeyPath, items: Iterable[tuple[str, Json]]) -> Iterator[tuple[KeyPath, Json]]:
-        # Most keys do not match: whether one does is remembered, and its path is made only then.
-        for key, value in items:
-            ends = self._name_matches.get(key)
-            if ends is None:
-                ends = self._name_matches[key] = _compile_glob(self._pattern.parts[-1]).fullmatch(key) is not None
-            if ends:
-                path = (*above, key)
+    def _walk(self, parent: KeyPath, members: Iterable[tuple[str, Json]]) -> Iterator[tuple[KeyPath, Json]]:
+        # Most keys do not match, so the last segment is checked first, and that check is cached.
+        for key, value in members:
+            is_candidate = self._name_matches.get(key)
+            if is_candidate is None:
+                is_candidate = _compile_glob(self._pattern.parts[-1]).fullmatch(key) is not None
+                self._name_matches[key] = is_candidate
+            if is_candidate:
+                path = (*parent, key)
                 if self._pattern.matches_key(path) and self._pattern.matches_value(path, value, self._masker):
                     yield path, value
             if type(value) is dict:
-                yield from self._walk((*above, key), value.items())
+                yield from self._walk((*parent, key), value.items())
             elif type(value) is list:
-                children = ((str(place), child) for place, child in enumerate(value))
-                yield from self._walk((*above, key), children)
+                yield from self._walk((*parent, key), ((str(index), child) for index, child in enumerate(value)))
 
 
-def group_matches(found: Iterable[tuple[str, str, KeyPath, Json]]) -> list[KeyMatch]:
-    """Return hits from (node, data source, key, value): one for each value of a key, the rarest value first."""
-    groups: dict[tuple[str, KeyPath], dict[str, tuple[Json, list[str]]]] = {}
-    for node, data_source, path, value in found:
-        by_value = groups.setdefault((data_source, path), {})
-        by_value.setdefault(dumps_canonical(value), (value, []))[1].append(node)
+def group_matches(matches: Iterable[tuple[str, str, KeyPath, Json]]) -> list[KeyMatch]:
+    """Group (node ID, data source, key, value) tuples by key and value. A key's rarest value comes first."""
+    node_values = defaultdict(list)
+    for node_id, data_source, path, value in matches:
+        node_values[data_source, path].append((node_id, value))
     return [
-        KeyMatch(data_source, path, value, tuple(nodes))
-        for (data_source, path), by_value in groups.items()
-        for value, nodes in sorted(by_value.values(), key=lambda one: len(one[1]))
+        KeyMatch(data_source, path, group.value, group.nodes)
+        for (data_source, path), pairs in node_values.items()
+        for group in group_by_value(pairs)
     ]
 
 

@@ -309,7 +309,7 @@ SCHEMAS: dict[str, Schema] = {
             "node": _TEXT,
             "key": _list(_TEXT),
             "merge": {"enum": ["first", "unique", "hash", "deep"]},
-            "found": _FLAG,
+            "exists": _FLAG,
             "data_source": _MAYBE_TEXT,
             "layers": _list(
                 _object(

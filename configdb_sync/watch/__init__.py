@@ -1,1 +1,1 @@
-"""The watch: what is the matter with environments between runs, found without changing anything (U29)."""
+"""Detect drift and other problems between runs, without changing anything (U29)."""

@@ -1,4 +1,4 @@
-"""What is the matter with an environment, from its plan, its runs and the errors of its peers (U29). Pure."""
+"""Derive findings from an environment's plan, its past runs, and errors (U29). No I/O."""
 
 from __future__ import annotations
 
@@ -19,9 +19,9 @@ from configdb_sync.sync.render.wording import format_leaf_change
 PLAN_FAILURE_KINDS = frozenset(
     {FindingKind.CONFIGDB_UNAVAILABLE, FindingKind.NODES_UNAVAILABLE, FindingKind.NOT_WATCHED}
 )
-"""Why there was no plan."""
+"""The findings that explain why no plan could be computed."""
 FIXED_BY_SYNC_KINDS = frozenset({FindingKind.DRIFT, FindingKind.OVERRIDE_EXPIRED})
-"""What a run settles that is carried out then (``--apply``)."""
+"""The findings that a sync resolves."""
 _RUN_KINDS = frozenset({FindingKind.RUN_FAILED, FindingKind.RUN_MISSING})
 _MAX_LISTED_NAMES = 5
 _MAX_CHANGE_LINES = 20
@@ -35,34 +35,35 @@ def collect_plan_findings(plan: Plan) -> list[Finding]:
 
 
 def collect_run_findings(
-    environment: int,
-    newest: StoredRun | None,
-    last_done: Mapping[str, datetime | None],
+    environment_id: int,
+    last_run: StoredRun | None,
+    last_sync_times: Mapping[str, datetime | None],
     now: datetime,
     max_run_age: timedelta,
 ) -> list[Finding]:
-    """Return what the runs say: the newest one, and when each node that there is was last done (``last_done``).
+    """Return findings for a failed last run, and for an environment or node not synced within ``max_run_age``.
 
-    ``longest``: the time without a run after which that is a finding.
+    ``last_sync_times`` has an entry for every current node.
     """
-    if newest is None:
-        return [Finding(environment, FindingKind.RUN_MISSING, "no run was made yet")]
-    found = []
-    if newest.outcome not in {ExitCode.OK.name, RUNNING}:
-        text = f"the last run {newest.id} of {_format_time(newest.started)} ended with {newest.outcome}"
-        found.append(Finding(environment, FindingKind.RUN_FAILED, text))
-    if newest.started < now - max_run_age:
-        text = f"the last run was on {_format_time(newest.started)}"
-        return [*found, Finding(environment, FindingKind.RUN_MISSING, text)]
-    for node, done in sorted(last_done.items(), key=lambda item: natural_sort_key(item[0])):
-        if done is None or done < now - max_run_age:
-            text = "no run has done it yet" if done is None else f"the last run that did it was on {_format_time(done)}"
-            found.append(Finding(environment, FindingKind.NODE_WITHOUT_RUN, text, node=node))
-    return found
+    if last_run is None:
+        return [Finding(environment_id, FindingKind.RUN_MISSING, "there has been no run yet")]
+    findings = []
+    started_at = _format_time(last_run.started)
+    if last_run.outcome not in {ExitCode.OK.name, RUNNING}:
+        text = f"the last run {last_run.id} of {started_at} ended with {last_run.outcome}"
+        findings.append(Finding(environment_id, FindingKind.RUN_FAILED, text))
+    if last_run.started < now - max_run_age:
+        return [*findings, Finding(environment_id, FindingKind.RUN_MISSING, f"the last run was on {started_at}")]
+    for node_id in sorted(last_sync_times, key=natural_sort_key):
+        synced_at = last_sync_times[node_id]
+        if synced_at is None or synced_at < now - max_run_age:
+            text = "never synced" if synced_at is None else f"last synced on {_format_time(synced_at)}"
+            findings.append(Finding(environment_id, FindingKind.NODE_WITHOUT_RUN, text, node=node_id))
+    return findings
 
 
 def build_error_finding(environment: int, error: ConfigDBSyncError) -> Finding:
-    """Return the finding that there could be no plan."""
+    """Return the finding for an error that prevented planning."""
     kind = FindingKind.NOT_WATCHED
     if isinstance(error, ConfigDBError) and not isinstance(error, DamagedRulesError):
         kind = FindingKind.CONFIGDB_UNAVAILABLE
@@ -72,30 +73,29 @@ def build_error_finding(environment: int, error: ConfigDBSyncError) -> Finding:
 
 
 def build_recheck_filter(plan: Plan | None) -> Callable[[Finding], bool]:
-    """Return what tells whether a finding that a round no longer found is settled: not if it couldn't look.
+    """Return a predicate for the findings that a round has checked again. Only these may be resolved.
 
-    ``plan``: None if there could be none.
+    ``plan`` is None if planning failed.
     """
-    blind = set() if plan is None else {node.node for node in plan.nodes if is_unreadable(node)}
-    skipped = set() if plan is None else {node.node for node in plan.nodes if node.is_skipped}
-    partly = set() if plan is None else {(node.node, one.data_source) for node in plan.nodes for one in node.problems}
+    nodes = () if plan is None else plan.nodes
+    unread_node_ids = {node.node for node in nodes if node.is_skipped or is_unreadable(node)}
+    failed_documents = {(node.node, error.data_source) for node in nodes for error in node.problems}
 
-    def settled(finding: Finding) -> bool:
+    def was_rechecked(finding: Finding) -> bool:
         if finding.kind in PLAN_FAILURE_KINDS or finding.kind in _RUN_KINDS:
             return True
         if plan is None:
             return False
         if finding.kind in {FindingKind.DRIFT, FindingKind.WITHHELD}:
-            was_read = finding.node not in blind and finding.node not in skipped
-            return was_read and (finding.node, finding.data_source) not in partly
+            return finding.node not in unread_node_ids and (finding.node, finding.data_source) not in failed_documents
         return True
 
-    return settled
+    return was_rechecked
 
 
-def get_findings_exit_code(found: Iterable[Finding], failure: ConfigDBSyncError | None = None) -> ExitCode:
-    """Return the exit code: why there is no plan, else as ``plan --exit-code`` has it."""
-    kinds = {one.kind for one in found}
+def get_findings_exit_code(findings: Iterable[Finding], failure: ConfigDBSyncError | None = None) -> ExitCode:
+    """Return the exit code of the planning ``failure`` if there is one, else that of the most serious finding."""
+    kinds = {finding.kind for finding in findings}
     if failure is not None:
         return get_exit_code(failure)
     if FindingKind.NODE_FAILED in kinds:
@@ -108,39 +108,45 @@ def get_findings_exit_code(found: Iterable[Finding], failure: ConfigDBSyncError 
 def _find_drift(plan: Plan) -> Iterator[Finding]:
     environment = plan.environment
     if plan.environment_change:
-        lacks = plan.environment_change.data_sources
-        text = f"ConfigDB lacks {abbreviate_names(lacks)}" if lacks else "ConfigDB does not have the environment"
-        yield Finding(environment, FindingKind.DRIFT, text, count=max(1, len(lacks)))
+        missing_sources = plan.environment_change.data_sources
+        text = (
+            f"ConfigDB lacks {abbreviate_names(missing_sources)}"
+            if missing_sources
+            else "ConfigDB does not have the environment"
+        )
+        yield Finding(environment, FindingKind.DRIFT, text, count=max(1, len(missing_sources)))
     for node in plan.nodes:
         moves: dict[str, list[str]] = defaultdict(list)
         for move in node.moves:
             moves[move.data_source].append(move.source_path)
         for change in node.changes:
             text, count = _describe_change(change)
-            moved = moves.pop(change.data_source, None)
-            text += f"; overrides are to be moved to it from {change.data_source}" if moved else ""
+            has_moves = bool(moves.pop(change.data_source, None))
+            text += "; overrides need to be moved here" if has_moves else ""
             lines = tuple(_format_change_lines(change))
             yield Finding(
                 environment, FindingKind.DRIFT, text, node.node, change.data_source, count=count, changes=lines
             )
-        for name, places in moves.items():
-            text = "overrides are to be moved to it"
-            yield Finding(environment, FindingKind.DRIFT, text, node.node, name, count=len(places))
+        for source, level_paths in moves.items():
+            text = "overrides need to be moved here"
+            yield Finding(environment, FindingKind.DRIFT, text, node.node, source, count=len(level_paths))
 
 
 def _describe_change(change: DocumentChange) -> tuple[str, int]:
     """Return how a document differs, and in how many keys."""
-    on_node = {leaf.path for leaf in change.value_changes}
-    written = {leaf.path for leaf in change.file_changes}
-    count = max(1, len(on_node | written))
+    changed_paths = {leaf.path for leaf in change.value_changes}
+    written_paths = {leaf.path for leaf in change.file_changes}
+    count = max(1, len(changed_paths | written_paths))
     if change.is_first_upload:
-        return "ConfigDB holds nothing of it yet", count
+        return "not uploaded to ConfigDB yet", count
     texts = []
-    if on_node:
-        texts.append(f"changed on the node: {abbreviate_names(map(format_key, sorted(on_node)))}")
-    if written - on_node:
-        texts.append(f"to be written to the node: {abbreviate_names(map(format_key, sorted(written - on_node)))}")
-    return "; ".join(texts) or "the file is to be written again", count
+    if changed_paths:
+        texts.append(f"changed on the node: {abbreviate_names(map(format_key, sorted(changed_paths)))}")
+    if written_paths - changed_paths:
+        texts.append(
+            f"to be written to the node: {abbreviate_names(map(format_key, sorted(written_paths - changed_paths)))}"
+        )
+    return "; ".join(texts) or "the file needs to be rewritten", count
 
 
 def _format_change_lines(change: DocumentChange) -> Iterator[str]:
@@ -149,35 +155,35 @@ def _format_change_lines(change: DocumentChange) -> Iterator[str]:
     leaves = [("on the node", leaf) for leaf in change.value_changes] + [
         ("to be written", leaf) for leaf in change.file_changes
     ]
-    for where, leaf in leaves[:_MAX_CHANGE_LINES]:
-        yield f"{where}: {sanitize_line(format_leaf_change(leaf), _MAX_LINE_LENGTH)}"
+    for label, leaf in leaves[:_MAX_CHANGE_LINES]:
+        yield f"{label}: {sanitize_line(format_leaf_change(leaf), _MAX_LINE_LENGTH)}"
     if len(leaves) > _MAX_CHANGE_LINES:
         yield f"and {len(leaves) - _MAX_CHANGE_LINES} more"
 
 
 def _find_problems(plan: Plan) -> Iterator[Finding]:
     for node in plan.nodes:
-        for one in node.unsafe_changes:
-            text = f"{one.reason}: withheld until someone approves it"
-            lost = max(1, len(one.removed_keys))
-            yield Finding(plan.environment, FindingKind.WITHHELD, text, node.node, one.data_source, count=lost)
-        problems = [one for one in node.problems if not isinstance(one, UnsafeError)]
+        for change in node.unsafe_changes:
+            text = f"{change.reason}: waiting for approval"
+            key_count = max(1, len(change.removed_keys))
+            yield Finding(plan.environment, FindingKind.WITHHELD, text, node.node, change.data_source, count=key_count)
+        problems = [error for error in node.problems if not isinstance(error, UnsafeError)]
         if problems:
-            more = f" (and {len(problems) - 1} more)" if len(problems) > 1 else ""
-            text = sanitize_line(str(problems[0]), _MAX_TEXT_LENGTH) + more
+            suffix = f" (and {len(problems) - 1} more)" if len(problems) > 1 else ""
+            text = sanitize_line(str(problems[0]), _MAX_TEXT_LENGTH) + suffix
             yield Finding(plan.environment, FindingKind.NODE_FAILED, text, node.node, count=len(problems))
 
 
 def is_unreadable(node: NodePlan) -> bool:
-    """Return whether a node as a whole couldn't be looked at."""
-    return any(one.data_source is None for one in node.problems)
+    """Return whether a node failed as a whole, rather than in single data sources."""
+    return any(error.data_source is None for error in node.problems)
 
 
 def abbreviate_names(names: Iterable[str]) -> str:
-    """Return the first few names, and how many more there are."""
-    listed = [sanitize_line(name, 60) for name in names]
-    more = f" and {len(listed) - _MAX_LISTED_NAMES} more" if len(listed) > _MAX_LISTED_NAMES else ""
-    return f"{', '.join(listed[:_MAX_LISTED_NAMES])}{more}"
+    """Return the first few names, followed by the number of omitted ones."""
+    short_names = [sanitize_line(name, 60) for name in names]
+    suffix = f" and {len(short_names) - _MAX_LISTED_NAMES} more" if len(short_names) > _MAX_LISTED_NAMES else ""
+    return f"{', '.join(short_names[:_MAX_LISTED_NAMES])}{suffix}"
 
 
 def _format_time(moment: datetime) -> str:

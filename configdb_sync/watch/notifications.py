@@ -1,6 +1,6 @@
-"""Tells the Fuel UI of findings, once each, and marks that as read when they are settled (U29).
+"""Post new findings to the Fuel UI, and mark the notifications as read once the findings are resolved (U29).
 
-One notification is about all new findings of one kind in an environment: a change on a thousand nodes is one.
+One notification covers all new findings of one kind in an environment, however many nodes are affected.
 """
 
 from __future__ import annotations
@@ -16,53 +16,47 @@ from configdb_sync.watch.findings import abbreviate_names
 _MAX_TEXT_LENGTH = 160
 _HEADLINES = {
     FindingKind.DRIFT: "settings differ from ConfigDB",
-    FindingKind.WITHHELD: "changes are withheld until someone approves them",
-    FindingKind.NODE_FAILED: "nodes cannot be worked on",
-    FindingKind.NODE_WITHOUT_RUN: "nodes had no run for a long time",
+    FindingKind.WITHHELD: "changes are waiting for approval",
+    FindingKind.NODE_FAILED: "nodes cannot be synced",
+    FindingKind.NODE_WITHOUT_RUN: "nodes have not been synced recently",
     FindingKind.OVERRIDE_EXPIRED: "expired overrides are still on nodes",
     FindingKind.OVERRIDE_WITHOUT_EFFECT: "overrides have no effect",
     FindingKind.VALUE_HELD_BACK: "raw overrides hold back values that Fuel has changed",
     FindingKind.GLOBALS_STALE: "Fuel's globals task must run",
     FindingKind.RUN_FAILED: "the last run failed",
-    FindingKind.RUN_MISSING: "there was no run for a long time",
-    FindingKind.CONFIGDB_UNAVAILABLE: "ConfigDB does not answer",
-    FindingKind.NODES_UNAVAILABLE: "the nodes cannot be asked",
-    FindingKind.NOT_WATCHED: "the environment cannot be looked at",
+    FindingKind.RUN_MISSING: "there has been no recent run",
+    FindingKind.CONFIGDB_UNAVAILABLE: "ConfigDB is unavailable",
+    FindingKind.NODES_UNAVAILABLE: "the nodes are unreachable",
+    FindingKind.NOT_WATCHED: "the environment cannot be checked",
 }
 
 
-def notify(findings: FindingStore, client: NailgunClient, environment: int) -> None:
-    """Tell of what is new, and mark as read what is settled. Raises as the client does, and ``StateError``."""
-    new = sorted(
-        (one.finding for one in findings.list_open(environment) if one.notification is None),
+def notify(store: FindingStore, client: NailgunClient, environment_id: int) -> None:
+    """Post new findings, and mark resolved ones as read. Raises ``NailgunError`` and ``StateError``."""
+    new_findings = sorted(
+        (record.finding for record in store.list_open(environment_id) if record.notification is None),
         key=lambda finding: finding.kind.value,
     )
-    for kind, group in groupby(new, key=lambda finding: finding.kind):
-        found = list(group)
-        findings.set_notification(found, client.notify(environment, format_notification(kind, found)))
-    for number in findings.list_resolved_notifications(environment):
-        client.mark_as_read(number)
-        findings.clear_notification(number)
+    for kind, group in groupby(new_findings, key=lambda finding: finding.kind):
+        findings = list(group)
+        store.set_notification(findings, client.notify(environment_id, format_notification(kind, findings)))
+    for notification_id in store.list_resolved_notifications(environment_id):
+        client.mark_as_read(notification_id)
+        store.clear_notification(notification_id)
 
 
-def format_notification(kind: FindingKind, found: Sequence[Finding]) -> str:
-    """Return a notification's text: how many, on which nodes or where, without values."""
-    return f"ConfigDB: {_HEADLINES[kind]}: {_format_subjects(found)}. `configdb-sync watch --last` shows all."
+def format_notification(kind: FindingKind, findings: Sequence[Finding]) -> str:
+    """Return the text of a notification. It names the affected nodes or keys, but no values."""
+    return f"ConfigDB: {_HEADLINES[kind]}: {_format_subjects(findings)}. Run `configdb-sync watch --last` for details."
 
 
-def _format_subjects(found: Sequence[Finding]) -> str:
-    nodes = dict.fromkeys(finding.node for finding in found if finding.node)
-    if nodes and len(nodes) > 1:
-        return abbreviate_names([f"node {node}" for node in nodes])
-    if nodes:
-        node = next(iter(nodes))
-        sources = [finding.data_source for finding in found if finding.data_source]
-        return f"node {sanitize_line(node)}" + (
-            f" ({abbreviate_names(sources)})" if sources else f" ({_shorten_text(found[0])})"
-        )
-    keys = [f"{finding.data_source} {finding.key}".strip() for finding in found if finding.key]
-    return abbreviate_names(keys) if keys else _shorten_text(found[0])
-
-
-def _shorten_text(finding: Finding) -> str:
-    return sanitize_line(finding.text, _MAX_TEXT_LENGTH)
+def _format_subjects(findings: Sequence[Finding]) -> str:
+    node_ids = list(dict.fromkeys(finding.node for finding in findings if finding.node))
+    description = sanitize_line(findings[0].text, _MAX_TEXT_LENGTH)
+    if len(node_ids) > 1:
+        return abbreviate_names(f"node {node_id}" for node_id in node_ids)
+    if node_ids:
+        sources = [finding.data_source for finding in findings if finding.data_source]
+        return f"node {sanitize_line(node_ids[0])} ({abbreviate_names(sources) or description})"
+    keys = [f"{finding.data_source} {finding.key}".strip() for finding in findings if finding.key]
+    return abbreviate_names(keys) or description

@@ -17,12 +17,12 @@ from configdb_sync.overrides.warnings import WarningKind
 from configdb_sync.store.findings import Finding, FindingKind
 from configdb_sync.sync.plan import NodePlan, Plan
 
-_PER_OVERRIDE = {
+_PER_OVERRIDE_KINDS = {
     WarningKind.BLOCKED: FindingKind.OVERRIDE_WITHOUT_EFFECT,
     WarningKind.SHADOWED: FindingKind.OVERRIDE_WITHOUT_EFFECT,
     WarningKind.EXPIRED: FindingKind.OVERRIDE_EXPIRED,
 }
-_PER_NODE = {
+_PER_NODE_KINDS = {
     WarningKind.HELD_BACK: FindingKind.VALUE_HELD_BACK,
     WarningKind.GLOBALS_STALE: FindingKind.GLOBALS_STALE,
 }
@@ -50,7 +50,7 @@ class _Subject(NamedTuple):
 
 @dataclass(frozen=True)
 class OverrideFindings:
-    """What a plan says about the stored ``rules`` and ``raw`` overrides. ``nodes`` are those of the inventory."""
+    """The findings about stored ``rules`` and ``raw`` overrides in a plan. ``nodes`` are those of the inventory."""
 
     plan: Plan
     rules: Sequence[Rule] = ()
@@ -63,15 +63,15 @@ class OverrideFindings:
 
     def may_still_hold(self, finding: Finding) -> bool:
         """Return whether a finding concerns overrides on a node that the plan could not examine."""
-        if finding.kind in _PER_NODE.values():
+        if finding.kind in _PER_NODE_KINDS.values():
             return finding.node in self._unexamined_nodes
         labels = (finding.data_source, finding.level, finding.key)
-        return finding.kind in _PER_OVERRIDE.values() and labels in self._unverified_overrides
+        return finding.kind in _PER_OVERRIDE_KINDS.values() and labels in self._unverified_overrides
 
     @cached_property
     def _unexamined_nodes(self) -> dict[str, Node | None]:
-        known = {node.id: node for node in self.nodes}
-        return {node.node: known.get(node.node) for node in self.plan.nodes if node.is_skipped or node.problems}
+        nodes_by_id = {node.id: node for node in self.nodes}
+        return {node.node: nodes_by_id.get(node.node) for node in self.plan.nodes if node.is_skipped or node.problems}
 
     @cached_property
     def _unverified_overrides(self) -> set[tuple[str, str, str]]:
@@ -83,13 +83,13 @@ class OverrideFindings:
         groups: dict[tuple[FindingKind, _Subject], dict[str, str]] = defaultdict(dict)
         for node in self.plan.nodes:
             for warning in node.warnings:
-                if warning.kind in _PER_OVERRIDE:
+                if warning.kind in _PER_OVERRIDE_KINDS:
                     subject = _Subject(warning.data_source, warning.scope, warning.key)
-                    groups[_PER_OVERRIDE[warning.kind], subject][node.node] = warning.message
+                    groups[_PER_OVERRIDE_KINDS[warning.kind], subject][node.node] = warning.message
         for (kind, subject), messages in groups.items():
             # A rule promises its value to every node in its scope. A raw override above the nodes is only a default.
-            others = (node for node in self.plan.nodes if node.node not in messages)
-            if isinstance(subject.scope, Scope) or not any(_is_reader(node, subject) for node in others):
+            other_nodes = (node for node in self.plan.nodes if node.node not in messages)
+            if isinstance(subject.scope, Scope) or not any(_is_reader(node, subject) for node in other_nodes):
                 text = f"node{'s' * (len(messages) > 1)} {format_names(messages)}: {next(iter(messages.values()))}"
                 yield Finding(self.plan.environment, kind, text, "", *subject.labels, count=len(messages))
 
@@ -112,7 +112,7 @@ class OverrideFindings:
     def _find_per_node(self) -> Iterator[Finding]:
         for node in self.plan.nodes:
             for warning in node.warnings:
-                if kind := _PER_NODE.get(warning.kind):
+                if kind := _PER_NODE_KINDS.get(warning.kind):
                     source, key = warning.data_source or "", format_key(warning.key)
                     yield Finding(self.plan.environment, kind, warning.message, node.node, source, key=key)
 

@@ -1,7 +1,7 @@
-"""One round of the watch: plans environments without changing anything, and keeps what it finds (U29).
+"""One round of the watch: plan an environment without changing it, and store the findings (U29).
 
-A round takes no lock of an environment, so no run waits for it. While a run is at work, a plan would take half of its
-work for drift: then the environment is left alone, and so is one where a run began in the meantime.
+A round does not lock the environment, so it never delays a sync. A plan would mistake a half-finished sync for drift,
+so the environment is skipped if a sync is running or starts during the round.
 """
 
 from __future__ import annotations
@@ -26,6 +26,7 @@ from configdb_sync.store.runs import RUNNING, RunStore, StoredRun
 from configdb_sync.sync.plan import Plan
 from configdb_sync.sync.run import Run
 from configdb_sync.watch.findings import (
+    FIXED_BY_SYNC_KINDS,
     build_error_finding,
     build_recheck_filter,
     collect_plan_findings,
@@ -41,8 +42,7 @@ _LOG = logging.getLogger(__name__)
 
 @dataclass(frozen=True)
 class WatchLimits:
-    """What counts as a finding: ``longest`` is the time without a run, ``soon`` the time in which an override ends that
-    is counted as one that ends soon."""
+    """The time without a run that counts as a finding, and how soon an override must expire to count as expiring."""
 
     max_run_age: timedelta = timedelta(days=30)
     expiry_window: timedelta = timedelta(days=7)
@@ -50,18 +50,22 @@ class WatchLimits:
 
 @dataclass(frozen=True)
 class WatchResult:
-    """What came of an environment's round: the round as it is kept, what is open now, and its exit code. ``planned``:
-    there was a plan."""
+    """The stored round of an environment, its open findings, and the exit code for them."""
 
     round: WatchRound
     findings: tuple[StoredFinding, ...]
-    exit: ExitCode
+    exit_code: ExitCode
     has_plan: bool = False
+
+    @property
+    def needs_sync(self) -> bool:
+        """Whether a sync would resolve any of the findings."""
+        return self.has_plan and any(record.finding.kind in FIXED_BY_SYNC_KINDS for record in self.findings)
 
 
 @dataclass(frozen=True)
 class _Inspection:
-    """What a plan says, with the counts of ``WatchRound``; without a plan the reason."""
+    """The findings of a plan with the counts for ``WatchRound``, or the error that prevented planning."""
 
     findings: list[Finding]
     plan: Plan | None = None
@@ -72,7 +76,7 @@ class _Inspection:
 
 @dataclass(frozen=True)
 class Watch:
-    """Looks at environments. ``opened`` gives a context with the run that would be made there, by its environment."""
+    """Checks environments. ``open_run`` opens a run, which is only used for planning, by environment ID."""
 
     database: Database
     open_run: Callable[[int], AbstractContextManager[Run]]
@@ -81,72 +85,88 @@ class Watch:
 
     @contextmanager
     def lock(self, holder: str, host: str) -> Iterator[None]:
-        """Be the only watch of this database, and so of this machine. Raises ``BusyError`` if another is at work."""
+        """Hold the lease that allows one watch per database. Raises ``BusyError`` if another watch has it."""
         lease = Lease(self.database, LEASE_NAME, holder, host, self.clock, trust_expiry=True)
         lease.acquire(0.0)
         with lease.keep_alive():
             yield
 
     def check(self, environment: int) -> WatchResult:
-        """Look at an environment and keep what is found. Whatever its peers do is a finding, or leaves it for later.
+        """Check an environment and store its findings. Failures of ConfigDB, Nailgun or nodes are findings too.
 
-        Raises ``StateError`` if the product's own database can't be used.
+        Raises ``StateError`` if the database is unavailable.
         """
-        started = self.clock.now()
-        findings, runs = FindingStore(self.database, self.clock), RunStore(self.database, self.clock)
-        before = _get_latest_run(runs, environment)
-        if before is not None and before.outcome == RUNNING:
-            return self._skip(findings, environment, started, before)
-        seen = self._inspect(environment)
-        newest = _get_latest_run(runs, environment)
-        if newest is not None and (newest.outcome == RUNNING or before is None or newest.number != before.number):
-            return self._skip(findings, environment, started, newest)
+        started_at = self.clock.now()
+        run_store = RunStore(self.database, self.clock)
+        run_before = _get_latest_run(run_store, environment)
+        if run_before is not None and run_before.outcome == RUNNING:
+            return self._skip(environment, started_at, run_before)
+        inspection = self._inspect(environment)
+        last_run = _get_latest_run(run_store, environment)
+        if last_run and (last_run.outcome == RUNNING or run_before is None or last_run.number != run_before.number):
+            return self._skip(environment, started_at, last_run)
+
         now = self.clock.now()
-        last, nodes = runs.get_last_sync_times(environment), () if seen.plan is None else seen.plan.nodes
-        done_at = {node.node: last.get(node.node) for node in nodes if not node.is_skipped and not is_unreadable(node)}
-        found = [*seen.findings, *collect_run_findings(environment, newest, done_at, now, self.limits.max_run_age)]
-        was_checked = build_recheck_filter(seen.plan)
-        findings.save(environment, found, lambda finding: was_checked(finding) and not seen.may_still_hold(finding))
-        code = get_findings_exit_code(found, seen.failure)
-        done = WatchRound(environment, started, now, code.name, "" if seen.failure is None else found[0].text)
-        if seen.plan is not None:
-            done = replace(done, last_completed=now, **seen.counts)
-        return self._save_round(findings, done, code)
+        sync_times = run_store.get_last_sync_times(environment)
+        nodes = () if inspection.plan is None else inspection.plan.nodes
+        node_sync_times = {
+            node.node: sync_times.get(node.node) for node in nodes if not node.is_skipped and not is_unreadable(node)
+        }
+        run_findings = collect_run_findings(environment, last_run, node_sync_times, now, self.limits.max_run_age)
+        findings = [*inspection.findings, *run_findings]
+        was_rechecked = build_recheck_filter(inspection.plan)
+        self._store.save(
+            environment, findings, lambda finding: was_rechecked(finding) and not inspection.may_still_hold(finding)
+        )
+
+        exit_code = get_findings_exit_code(findings, inspection.failure)
+        failure_text = "" if inspection.failure is None else findings[0].text
+        watch_round = WatchRound(environment, started_at, now, exit_code.name, failure_text)
+        if inspection.plan is not None:
+            watch_round = replace(watch_round, last_completed=now, **inspection.counts)
+        return self._save_round(watch_round, exit_code)
+
+    @property
+    def _store(self) -> FindingStore:
+        return FindingStore(self.database, self.clock)
 
     def _inspect(self, environment: int) -> _Inspection:
-        """Return what the plan says, or why there is none."""
+        """Plan an environment. A failure to do so becomes a finding."""
         try:
             with self.open_run(environment) as run:
                 plan = run.plan()
                 overrides = _read_overrides(run, plan)
                 findings = [*collect_plan_findings(plan), *overrides.collect()]
-                return _Inspection(findings, plan, self._count(overrides), may_still_hold=overrides.may_still_hold)
+                return _Inspection(
+                    findings, plan, self._count_overrides(overrides), may_still_hold=overrides.may_still_hold
+                )
         except ConfigDBSyncError as error:
             failure = error
         except Exception as error:
-            # The others are looked at all the same. The error's own text may hold a secret.
+            # Continue with the other environments. The error's message is left out because it may contain a secret.
             _LOG.debug("environment %s", environment, exc_info=True)
-            hint = f"`configdb-sync plan --env {environment}` shows where"
+            hint = f"run `configdb-sync plan --env {environment}` for details"
             failure = ConfigDBSyncError(f"internal error: {type(error).__name__}", hint=hint)
         return _Inspection([build_error_finding(environment, failure)], failure=failure)
 
-    def _skip(self, findings: FindingStore, environment: int, started: datetime, run: StoredRun) -> WatchResult:
-        text = f"run {run.id} is at work" if run.outcome == RUNNING else f"run {run.id} came in between"
-        done = WatchRound(environment, started, self.clock.now(), SKIPPED, text)
-        return self._save_round(findings, done, ExitCode.OK)
+    def _skip(self, environment: int, started_at: datetime, run: StoredRun) -> WatchResult:
+        text = f"run {run.id} is in progress" if run.outcome == RUNNING else f"run {run.id} started during the check"
+        return self._save_round(WatchRound(environment, started_at, self.clock.now(), SKIPPED, text), ExitCode.OK)
 
-    def _save_round(self, findings: FindingStore, done: WatchRound, code: ExitCode) -> WatchResult:
-        findings.save_round(done)
-        kept = findings.read_rounds()[done.environment]
-        return WatchResult(kept, tuple(findings.list_open(done.environment)), code, done.last_completed is not None)
+    def _save_round(self, watch_round: WatchRound, exit_code: ExitCode) -> WatchResult:
+        self._store.save_round(watch_round)
+        # The stored round keeps the counts of the last one that had a plan.
+        stored_round = self._store.read_rounds()[watch_round.environment]
+        open_findings = tuple(self._store.list_open(watch_round.environment))
+        return WatchResult(stored_round, open_findings, exit_code, has_plan=watch_round.last_completed is not None)
 
-    def _count(self, overrides: OverrideFindings) -> dict[str, int]:
+    def _count_overrides(self, overrides: OverrideFindings) -> dict[str, int]:
         now = self.clock.now()
-        in_force = [rule for rule in overrides.rules if not rule.is_expired(now)]
+        active_rules = [rule for rule in overrides.rules if not rule.is_expired(now)]
         return {
             "nodes": len(overrides.plan.nodes),
-            "overrides": len(in_force) + len(overrides.raw),
-            "expiring": sum(rule.is_expired(now + self.limits.expiry_window) for rule in in_force),
+            "overrides": len(active_rules) + len(overrides.raw),
+            "expiring": sum(rule.is_expired(now + self.limits.expiry_window) for rule in active_rules),
         }
 
 

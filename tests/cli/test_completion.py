@@ -52,7 +52,7 @@ def completed(product: Product, *words: str) -> list[str]:
     ("words", "expected"),
     [
         (("plan", "--env", ""), ["5"]),
-        (("compare", "--env", ""), ["5"]),
+        (("diff", "--env", ""), ["5"]),
         (("plan", "--env", "5", "--node", "1"), ["10"]),
         (
             ("plan", "--env", "5", "--node", "10,"),

@@ -148,7 +148,7 @@ def test_sensitive_values_are_masked(cloud: Cloud) -> None:
         "config get -r records",
         "config get -r records --show-lookup",
         "config get -r records --level nodes=2",
-        "config get -k nova",
+        "find nova --stored -c value",
         "diff -r astute --level nodes=2",
         "history show 1",
         "history show 1 -f json",
@@ -166,7 +166,7 @@ def test_find_shows_no_sensitive_value_after_the_rules_are_lost(cloud: Cloud) ->
     cloud.env.overrides.set("motd", Secret("CANARY"), node=1, new_key=True)
     cloud.put_overrides(None, "records", {})
     with pytest.raises(DamagedRulesError):
-        cloud.env.config.find("motd")
+        cloud.env.find_stored("motd")
 
 
 @sqlite_only
@@ -174,5 +174,5 @@ def test_find_masks_a_copy_of_an_item_of_a_sensitive_list(cloud: Cloud) -> None:
     cloud.env.overrides.set("users", Secret([{"pin": "CANARY"}]), node=1, new_key=True)
     cloud.rewrite(1, first_pin="CANARY")
     cloud.sync()
-    (match,) = cloud.env.config.find("first_pin")
+    (match,) = cloud.env.find_stored("first_pin").matches
     assert "CANARY" not in match.value

@@ -124,7 +124,7 @@ def test_all_commands_work_with_a_role_level(empty_cloud: Cloud) -> None:
     assert run(cloud, "lookup", "workers", "--node", "node-2") == "4\n"
     assert "/role/compute/nodes/2/" in run(cloud, "lookup", "workers", "--node", 2, "--explain")
     assert "4  (1 node: 2)" in run(cloud, "find", "workers")
-    assert "4  (1 node: 2)" in run(cloud, "compare", "--key", "workers")
+    assert "4  (1 node: 2)" in run(cloud, "diff", "--key", "workers")
     assert run(cloud, "config", "get", "-r", "astute", "-k", "workers", "--level", "nodes=node-2") == "4\n"
     assert "synced" in run(cloud, "override", "list", "--node", 2)
     assert "/role/compute/nodes/2/" in run(cloud, "node", "list")
@@ -288,7 +288,7 @@ def test_queries_share_one_key_syntax(cloud: Cloud) -> None:
     key = 'ports."eth0.5".100.0'
     assert f"{key} = up" in run(cloud, "find", '"eth0.*".100.0')
     assert run(cloud, "lookup", key, "--node", 2) == "up\n"
-    assert "up  (1 node: 2)" in run(cloud, "compare", "--key", key)
+    assert '"up"  (1 node: 2)' in run(cloud, "diff", "--key", key)
 
 
 @sqlite_only
@@ -296,7 +296,7 @@ def test_queries_mask_sensitive_rules(cloud: Cloud) -> None:
     cloud.env.overrides.set("nova.motd", Secret("CANARY"), node=2, new_key=True)
     cloud.sync()
     explain = ("lookup", "nova", "--node", 2, "--explain")
-    for command in (explain, (*explain, "--from", cloud.root), ("find", "*"), ("compare",)):
+    for command in (explain, (*explain, "--from", cloud.root), ("find", "*"), ("diff", "--details")):
         output = run(cloud, *command, "-f", "json")
         assert "motd" in output
         assert "CANARY" not in output

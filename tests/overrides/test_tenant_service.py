@@ -31,7 +31,7 @@ def api(cloud: Cloud, server_settings: dict[str, str]) -> Iterator[Api]:
 
 
 def list_overrides(cloud: Cloud) -> list[tuple[str, str]]:
-    return sorted((status.to_json()["kind"], ".".join(status.key)) for status in cloud.env.overrides.list())
+    return sorted((status.to_record().kind, ".".join(status.key)) for status in cloud.env.overrides.list())
 
 
 def share_environment(cloud: Cloud) -> None:

@@ -122,7 +122,7 @@ def test_interrupted_adoption_can_be_repeated(old: Cloud, step: str) -> None:
 def test_note_does_not_apply_to_a_value_that_was_changed_since(old: Cloud) -> None:
     old.put_overrides(2, "astute", {"verbose": "very"})
     (status,) = old.env.overrides.adopt("verbose").rules.statuses
-    assert (status.value, status.to_json()["expires_at"]) == ("very", None)
+    assert (status.value, status.to_record().expires_at) == ("very", None)
 
 
 def test_undone_adoption_can_be_repeated_without_the_notes(old: Cloud) -> None:
@@ -147,5 +147,9 @@ def test_note_in_our_database_on_a_list_item(cloud: Cloud) -> None:
         database.write(lambda connection: connection.execute(OVERRIDE_NOTES.insert(), row))
     assert [warning.kind for warning in cloud.sync().warnings] == ["legacy"]
     (status,) = cloud.env.overrides.adopt().rules.statuses
-    assert (status.key, status.value, status.to_json()["expires_at"]) == (("nova", "hosts"), ["a", "b"], note["until"])
+    assert (status.key, status.value, status.to_record().expires_at) == (
+        ("nova", "hosts"),
+        ["a", "b"],
+        datetime.fromisoformat(note["until"]),
+    )
     assert not cloud.sync().warnings

@@ -118,7 +118,7 @@ def test_a_lookup_says_which_document_wins(shown: StatusSite) -> None:
         ("globals", "/nodes/2/", "values", "covered", False),
         ("astute", "/nodes/2/", "values", "hidden", False),
     ]
-    assert shown.admin.get(f"{LOOKUP}?node=2&key=never").json["found"] is False
+    assert shown.admin.get(f"{LOOKUP}?node=2&key=never").json["exists"] is False
     assert "CANARY" not in json.dumps(shown.admin.get(f"{LOOKUP}?node=2&key=hostile&merge=deep").json)
     user = of_tenant(shown, TENANT)
     assert user.get(f"{LOOKUP}?node=1&key=debug").status == 401

@@ -21,7 +21,9 @@ MAX_CHECKED_LENGTH = 500_000
 
 @functools.cache
 def get_schema() -> dict[str, Any]:
-    schema = json.loads(resources.files("configdb_sync.cli").joinpath("outputs.schema.json").read_text("utf-8"))
+    schema: dict[str, Any] = json.loads(
+        resources.files("configdb_sync.cli").joinpath("outputs.schema.json").read_text("utf-8")
+    )
     return schema | {"$defs": schema["$defs"] | build_schema()["$defs"]}
 
 
@@ -34,7 +36,7 @@ def get_command_name(arguments: Sequence[str]) -> str:
         if command is None:
             break
         words.append(word)
-    return " ".join(words) + (" --explain" if "--explain" in arguments else "")
+    return " ".join(words)
 
 
 @functools.cache

@@ -13,6 +13,8 @@ from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
 from typing import Any
 
+import msgspec
+
 from configdb_sync.api.service import ServiceApi
 from configdb_sync.common.clock import Clock, SystemClock
 from configdb_sync.configdb.addresses import Addresses
@@ -261,7 +263,7 @@ class StatusApi:
         with translate_errors():
             result = self.service.environment(environment).lookup(text, node=node, merge=merge, explain=True)
         assert result.explanation is not None
-        view = {name: value for name, value in result.explanation.items() if name != "version"}
+        view = msgspec.to_builtins(result.explanation)
         return StatusView({"environment": environment, "merge": merge, **view})
 
     @property

@@ -11,6 +11,8 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
+import msgspec
+
 from configdb_sync.common.names import format_level_path, parse_level_path
 from configdb_sync.configdb.addresses import Addresses
 from configdb_sync.configdb.model import OverrideSummary
@@ -38,7 +40,10 @@ def build_override_item(status: OverrideStatus, owners: Mapping[str, SourceOwner
             for node_id, state in status.nodes.items()
         }
         status = replace(status, nodes=states)
-    item, override = status.to_json() | {"ineffective": is_ineffective}, status.override
+    item, override = (
+        msgspec.json.decode(msgspec.json.encode(status.to_record())) | {"ineffective": is_ineffective},
+        status.override,
+    )
     if isinstance(override, Rule):
         item |= {"created_at": moment_text(override.created_at), "expires_at": moment_text(override.expires_at)}
     owner = owners.get(item["data_source"])

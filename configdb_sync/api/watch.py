@@ -1,0 +1,219 @@
+"""Check environments for drift and other problems, once or at an interval (U29)."""
+
+from __future__ import annotations
+
+import logging
+import socket
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import AbstractContextManager, closing, contextmanager, nullcontext
+from dataclasses import dataclass, field, replace
+from datetime import timedelta
+from pathlib import Path
+
+from configdb_sync.api.environment import Environment
+from configdb_sync.api.runs import build_options, open_run
+from configdb_sync.api.session import Session
+from configdb_sync.api.sources import MCOLLECTIVE, find_last_source
+from configdb_sync.common.clock import generate_run_id
+from configdb_sync.common.exit_codes import ExitCode, get_exit_code
+from configdb_sync.errors import ConfigDBSyncError, EnvironmentMismatchError, SettingsError
+from configdb_sync.plugin.dashboard_link import update_link
+from configdb_sync.store.database import Database
+from configdb_sync.store.findings import FindingStore
+from configdb_sync.store.gauges import render_gauges
+from configdb_sync.store.runs import RunStore
+from configdb_sync.sync.report import ProgressListener, Report
+from configdb_sync.sync.run import Run
+from configdb_sync.watch.findings import get_findings_exit_code
+from configdb_sync.watch.notifications import notify
+from configdb_sync.watch.round import Watch, WatchLimits, WatchResult
+
+_LOG = logging.getLogger(__name__)
+_DEFAULT_PARALLEL = 2
+"""Lower than for a sync, because the watch runs in the background and each node takes memory."""
+
+
+@dataclass(frozen=True)
+class EnvironmentCheck:
+    """The result of checking an environment. If it was synced, ``result`` is that of a second check afterwards."""
+
+    result: WatchResult
+    sync_report: Report | None = None
+    sync_error: ConfigDBSyncError | None = None
+
+    @property
+    def exit_code(self) -> ExitCode:
+        """The exit code of a failed sync, else that of the findings."""
+        if self.sync_error is not None:
+            return get_exit_code(self.sync_error)
+        return (self.sync_report and self.sync_report.exit_code) or self.result.exit_code
+
+
+@dataclass(frozen=True)
+class WatchReport:
+    """The results of one round. ``error`` is set if a round of ``Watcher.repeat`` failed as a whole."""
+
+    checks: Sequence[EnvironmentCheck]
+    error: ConfigDBSyncError | None = None
+
+    @property
+    def exit_code(self) -> ExitCode:
+        """The code of the first failure, else ``DRIFT`` if there are findings, else ``OK``."""
+        if self.error is not None:
+            return get_exit_code(self.error)
+        exit_codes = [check.exit_code for check in self.checks if check.exit_code is not ExitCode.OK]
+        failure_codes = [exit_code for exit_code in exit_codes if exit_code is not ExitCode.DRIFT]
+        return next(iter(failure_codes or exit_codes), ExitCode.OK)
+
+
+@dataclass(frozen=True, kw_only=True)
+class Watcher:
+    """Plans environments and stores the findings.
+
+    Attributes:
+        environment_ids: The environments to check. By default, all that are in ConfigDB or had a run.
+        source: As for ``Workspace.environment``. An environment that was never synced is read over MCollective.
+        apply: Sync each environment whose findings a sync would resolve.
+        notify: Post new findings to the Fuel UI, if Nailgun is configured.
+        create_listener: Returns the progress listener for one plan or sync.
+        on_run_id: Called with the ID of each sync before it starts, and with the session's ID after it.
+    """
+
+    session: Session = field(repr=False)
+    environment_ids: Sequence[int] = ()
+    source: str | Path | None = None
+    limits: WatchLimits = field(default_factory=WatchLimits)
+    apply: bool = False
+    notify: bool = True
+    create_listener: Callable[[], AbstractContextManager[ProgressListener | None]] = nullcontext
+    on_run_id: Callable[[str], None] = lambda _: None
+
+    def check(self) -> WatchReport:
+        """Check each environment once. Raises ``BusyError`` if another watch is running, and ``StateError``."""
+        checks = []
+        with closing(self.session.open_database()) as database:
+            watch = Watch(database, self._open_run, self.session.clock, self.limits)
+            with watch.lock(self.session.run_id, socket.gethostname()):
+                for environment_id in self.environment_ids or self._list_environment_ids(database):
+                    checks.append(self._check_environment(watch, environment_id))
+                    if self.notify:
+                        self._notify_fuel(database, environment_id, len(checks[-1].result.findings))
+        return WatchReport(checks)
+
+    def repeat(self, interval: timedelta | None, get_delay: Callable[[], float] | None = None) -> Iterator[WatchReport]:
+        """Yield a report after each ``interval``, forever, with any error in the report.
+
+        Without an interval, yield one report and raise errors.
+        ``get_delay`` returns the seconds to wait before a round.
+        """
+        clock = self.session.clock
+        while True:
+            if get_delay is not None:
+                clock.sleep(get_delay())
+            if interval is None:
+                yield self.check()
+                return
+            try:
+                report = self.check()
+            except ConfigDBSyncError as error:
+                report = WatchReport((), error)
+            yield report
+            clock.sleep(interval.total_seconds())
+
+    def read_last(self) -> WatchReport:
+        """Return the stored findings without checking anything."""
+        checks = []
+        with closing(self.session.open_database()) as database:
+            store = FindingStore(database, self.session.clock)
+            for environment_id, watch_round in store.read_rounds().items():
+                if not self.environment_ids or environment_id in self.environment_ids:
+                    records = tuple(store.list_open(environment_id))
+                    exit_code = get_findings_exit_code(record.finding for record in records)
+                    checks.append(EnvironmentCheck(WatchResult(watch_round, records, exit_code)))
+        return WatchReport(checks)
+
+    def render_metrics(self) -> str:
+        """Return the gauges of all environments in Prometheus' text format."""
+        with closing(self.session.open_database()) as database:
+            return render_gauges(database, self.session.clock).decode()
+
+    def _check_environment(self, watch: Watch, environment_id: int) -> EnvironmentCheck:
+        watch_result = watch.check(environment_id)
+        if not (self.apply and watch_result.needs_sync):
+            return EnvironmentCheck(watch_result)
+        try:
+            report = self._sync(environment_id)
+        except ConfigDBSyncError as error:
+            return EnvironmentCheck(watch.check(environment_id), sync_error=error)
+        return EnvironmentCheck(watch.check(environment_id), sync_report=report)
+
+    def _sync(self, environment_id: int) -> Report:
+        env = Environment(
+            environment_id, self.session.for_environment(environment_id), self._get_source(environment_id)
+        )
+        run_id = generate_run_id()
+        self.on_run_id(run_id)
+        try:
+            with self.create_listener() as listener:
+                return env.sync(run_id=run_id, listener=listener)
+        finally:
+            self.on_run_id(self.session.run_id)
+
+    def _get_source(self, environment_id: int) -> str | Path:
+        if self.source is not None:
+            return self.source
+        try:
+            return find_last_source(self.session, environment_id)
+        except SettingsError:
+            return MCOLLECTIVE
+
+    @contextmanager
+    def _open_run(self, environment_id: int) -> Iterator[Run]:
+        session = self.session.for_environment(environment_id)
+        if session.settings.origins["parallel"] == "default":
+            session = replace(session, settings=replace(session.settings, parallel=_DEFAULT_PARALLEL))
+        options, source = build_options(session.settings, environment_id), self._get_source(environment_id)
+        with self.create_listener() as listener, open_run(session, source, options, listener) as run:
+            yield run
+
+    def _notify_fuel(self, database: Database, environment_id: int, finding_count: int) -> None:
+        """Update the notifications and the dashboard link. A failure is only logged, because the next round retries."""
+        try:
+            session = self.session.for_environment(environment_id)
+            nailgun = session.connect_nailgun(fail_fast=True)
+            if nailgun is None:
+                return
+            with nailgun:
+                notify(FindingStore(database, session.clock), nailgun, environment_id)
+                if session.settings.page_url is not None:
+                    update_link(nailgun, environment_id, session.settings.page_url, finding_count)
+        except ConfigDBSyncError as error:
+            _LOG.warning("environment %s: cannot notify the Fuel UI: %s", environment_id, error)
+
+    def _list_environment_ids(self, database: Database) -> list[int]:
+        """Return the environments to check, and delete the findings of those that were removed from Fuel.
+
+        Raises ``ConfigDBError`` only if no run is recorded, so that an outage of ConfigDB becomes a finding.
+        """
+        environment_ids = set(RunStore(database, self.session.clock).list_environments())
+        try:
+            with self.session.open_client() as client:
+                environment_ids |= {environment.id for environment in client.list_environments() if environment.id > 0}
+        except ConfigDBSyncError:
+            if not environment_ids:
+                raise
+        removed_ids = set(filter(self._is_removed_from_fuel, environment_ids))
+        for environment_id in removed_ids:
+            FindingStore(database, self.session.clock).forget_environment(environment_id)
+        return sorted(environment_ids - removed_ids)
+
+    def _is_removed_from_fuel(self, environment_id: int) -> bool:
+        try:
+            nailgun = self.session.for_environment(environment_id).connect_nailgun(fail_fast=True)
+            if nailgun is not None:
+                with nailgun:
+                    nailgun.get_cluster(environment_id)
+        except ConfigDBSyncError as error:
+            # Any other error recurs during the check, where it becomes a finding.
+            return isinstance(error, EnvironmentMismatchError)
+        return False

@@ -1,0 +1,255 @@
+"""``configdb-sync diff``: compare nodes, environments, or the versions of a document (U17, U26)."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+
+import click
+import msgspec
+
+from configdb_sync.api import Workspace
+from configdb_sync.api.session import Session
+from configdb_sync.cli import completion
+from configdb_sync.cli.help import command
+from configdb_sync.cli.history_output import VERSION_DIFF_TABLE, VersionDiffOutput, show_version_diff
+from configdb_sync.cli.options import data_source_option, level_option, selection_options, target_option, with_session
+from configdb_sync.cli.output import show_lines, show_notes
+from configdb_sync.cli.queries import QUERY_SETTINGS
+from configdb_sync.cli.tables import Table, TableOutput, format_table, table_options
+from configdb_sync.common.exit_codes import ExitCode
+from configdb_sync.common.jsonvalues import ABSENT, Json
+from configdb_sync.common.names import sanitize_line
+from configdb_sync.common.value_format import format_distinct_values, format_value
+from configdb_sync.errors import SettingsError
+from configdb_sync.hiera.keys import KeyPath, format_key
+from configdb_sync.queries.comparison import Difference
+from configdb_sync.queries.results import Comparison, KeyCounts
+from configdb_sync.sync.render.wording import format_count
+
+_MAX_LINES_WITHOUT_SUMMARY = 40
+_MAX_SUMMARY_ROWS = 15
+_MAX_LISTED_NODES = 8
+_MAX_VALUE_LENGTH = 60
+
+
+class ValueOnNodes(msgspec.Struct):
+    """A masked value and the nodes that have it. The value is omitted for nodes that lack the key."""
+
+    environment: int
+    nodes: tuple[str, ...]
+    value: Json = msgspec.UNSET
+
+
+class KeyDifference(msgspec.Struct):
+    """The values of one key."""
+
+    data_source: str
+    key: KeyPath
+    groups: list[ValueOnNodes]
+
+
+class ComparisonOutput(msgspec.Struct):
+    """The keys that differ between nodes or between two environments."""
+
+    environments: tuple[int, ...]
+    differences: list[KeyDifference]
+
+
+class _DifferenceRow(msgspec.Struct):
+    data_source: str
+    key: KeyPath
+    environment: int
+    nodes: tuple[str, ...]
+    value: Json
+
+
+_DIFFERENCES = Table(
+    "differences",
+    _DifferenceRow,
+    ("data_source", "key", "environment", "nodes", "value"),
+    truncate=("nodes", "value"),
+    formatters={"value": lambda row: format_value(ABSENT if row.value is msgspec.UNSET else row.value)},
+    headings={"data_source": "source", "environment": "env"},
+)
+
+
+def _parse_environment_ids(_context: click.Context, _option: click.Parameter, lists: Sequence[str]) -> list[int]:
+    numbers = [number.strip() for text in lists for number in text.split(",")]
+    if len(numbers) > 2 or not all(number.isascii() and number.isdigit() for number in numbers):
+        raise SettingsError(
+            f"--env {','.join(lists)!r} is not one or two environment IDs", hint="for example: --env 1 or --env 1,2"
+        )
+    return [int(number) for number in numbers]
+
+
+@command("diff", example="configdb-sync diff --node 1,2")
+@with_session(*QUERY_SETTINGS)
+@target_option(
+    "--env",
+    "environment_ids",
+    multiple=True,
+    callback=_parse_environment_ids,
+    metavar="N[,M]",
+    help="The environment, or two to compare.  [default: the setting env, else the only environment]",
+)
+@selection_options
+@click.option("--key", "-k", metavar="KEY", shell_complete=completion.complete_keys, help="Compare only this key.")
+@click.option("--details", is_flag=True, help="Show every difference, even if there are many.")
+@data_source_option("Compare two versions of this data source.")
+@level_option
+@click.option("--values", is_flag=True, help="With --data-source: compare its values instead of its overrides.")
+@click.option("--old", type=int, metavar="VERSION", help="The older version.  [default: the one before --new]")
+@click.option("--new", metavar="VERSION", help="The newer version.  [default: the newest]")
+@click.option("--exit-code", is_flag=True, help="Exit with 10 if there is a difference.")
+@table_options(ComparisonOutput | VersionDiffOutput, _DIFFERENCES, VERSION_DIFF_TABLE)
+def diff(
+    session: Session,
+    *,
+    environment_ids: list[int],
+    node: tuple[str, ...] | None,
+    role: tuple[str, ...] | None,
+    key: str | None,
+    details: bool,
+    data_source: str | None,
+    level: str | None,
+    values: bool,
+    old: int | None,
+    new: str | None,
+    exit_code: bool,
+    output: TableOutput,
+) -> ExitCode:
+    """Compare nodes, environments or versions.
+
+    \b
+    diff                          all nodes of an environment
+    diff --node 1,2               some nodes
+    diff --key debug              one key on all nodes
+    diff --env 1,2                the values that occur in two environments
+    diff -r NAME --level nodes=2  two versions of a document
+
+    Nodes are grouped by value, the smallest group first. If many keys differ, only a summary is printed; use --key or
+    --details to see their values. Secrets are masked.
+    """
+    if data_source is None:
+        _reject_options(
+            {"--level": level, "--values": values, "--old": old, "--new": new},
+            "applies only to the versions of a document",
+            hint="name the document with --data-source",
+        )
+    else:
+        _reject_options(
+            {"--node": node, "--role": role, "--key": key, "a second environment": len(environment_ids) > 1},
+            "cannot be combined with --data-source, which compares the versions of one document",
+            hint="select a node's document with --level nodes=NAME, or omit --data-source to compare nodes",
+        )
+    with Workspace.from_session(session) as workspace:
+        env, *other_envs = [*map(workspace.environment, environment_ids)] or [workspace.environment()]
+        if data_source is None:
+            comparison = env.compare(*other_envs, key=key, node=node, role=role)
+            _show_comparison(comparison, output, details=details)
+            has_differences = comparison.has_differences
+        else:
+            version_diff = env.history.document(data_source, level=level, values=values).diff(old, new or "last")
+            show_version_diff(version_diff, output)
+            has_differences = bool(version_diff.changes)
+    return ExitCode.DRIFT if exit_code and has_differences else ExitCode.OK
+
+
+def _reject_options(options: Mapping[str, object], problem: str, *, hint: str) -> None:
+    for flag, value in options.items():
+        if value is not None and value is not False:
+            raise SettingsError(f"{flag} {problem}", hint=hint)
+
+
+def _show_comparison(comparison: Comparison, output: TableOutput, *, details: bool) -> None:
+    show_notes(comparison.notes)
+    differences = [_build_key_difference(sides, comparison.environment_ids) for sides in comparison.keys]
+    if output.is_text:
+        show_lines(map(sanitize_line, _format_comparison(comparison, differences, details=details)), color=False)
+        return
+    rows = (
+        _DifferenceRow(difference.data_source, difference.key, group.environment, group.nodes, group.value)
+        for difference in differences
+        for group in difference.groups
+    )
+    output.show(ComparisonOutput(comparison.environment_ids, differences), rows=rows)
+
+
+def _build_key_difference(sides: Sequence[Difference], environment_ids: Sequence[int]) -> KeyDifference:
+    groups = [
+        ValueOnNodes(environment_id, group.nodes, msgspec.UNSET if group.value is ABSENT else group.value)
+        for environment_id, side in zip(environment_ids, sides, strict=True)
+        for group in side.groups
+    ]
+    return KeyDifference(sides[0].data_source, sides[0].path, groups)
+
+
+def _format_comparison(comparison: Comparison, differences: Sequence[KeyDifference], *, details: bool) -> Iterator[str]:
+    # One key of one environment cannot be narrowed down any further, so it is never summarized.
+    is_single_key = comparison.key is not None and len(comparison.environment_ids) == 1
+    if not is_single_key:
+        yield from _format_totals(comparison)
+        if not differences:
+            return
+        yield ""
+    line_count = sum(1 + len(difference.groups) for difference in differences)
+    if details or is_single_key or line_count <= _MAX_LINES_WITHOUT_SUMMARY:
+        for difference in differences:
+            yield from _format_difference(difference, comparison.environment_ids)
+    else:
+        yield from _format_summary_table(comparison)
+
+
+def _format_totals(comparison: Comparison) -> Iterator[str]:
+    outcome = f"differ in {format_count(len(comparison.keys), 'key')}" if comparison.keys else "have the same values"
+    if len(comparison.environment_ids) == 1:
+        is_alone = comparison.node_count == 1
+        yield "There is only one node." if is_alone else f"The {comparison.node_count} nodes {outcome}."
+        return
+    first_id, second_id = comparison.environment_ids
+    yield f"Environments {first_id} and {second_id} {outcome}."
+    if comparison.keys:
+        totals = KeyCounts.from_keys(comparison.keys)
+        yield (
+            f"Different values: {totals.different}. "
+            f"Only in {first_id}: {totals.only_in_first}. Only in {second_id}: {totals.only_in_second}."
+        )
+
+
+def _format_summary_table(comparison: Comparison) -> Iterator[str]:
+    blocks = comparison.count_by_block()
+    headings = ["source", "key", "different"]
+    if len(comparison.environment_ids) > 1:
+        headings += [f"only in {environment_id}" for environment_id in comparison.environment_ids]
+    rows = [
+        [source, _format_path(path), *counts][: len(headings)]
+        for (source, path), counts in list(blocks.items())[:_MAX_SUMMARY_ROWS]
+    ]
+    yield from format_table(headings, rows)
+    if len(blocks) > len(rows):
+        yield f"... and {len(blocks) - len(rows)} more"
+    yield ""
+    yield "Add --key KEY to compare one key, or --details to see all differences."
+
+
+def _format_difference(difference: KeyDifference, environment_ids: Sequence[int]) -> Iterator[str]:
+    yield f"{difference.data_source}  {_format_path(difference.key)}"
+    values = [ABSENT if group.value is msgspec.UNSET else group.value for group in difference.groups]
+    texts = format_distinct_values(values, _MAX_VALUE_LENGTH)
+    for environment_id in dict.fromkeys(environment_ids):
+        label = f"environment {environment_id}: " if len(environment_ids) > 1 else ""
+        lines = [
+            f"  {label}{text}  ({_format_nodes(group.nodes)})"
+            for group, text in zip(difference.groups, texts, strict=True)
+            if group.environment == environment_id
+        ]
+        yield from lines or [f"  {label}{format_value(ABSENT)}"]
+
+
+def _format_path(path: KeyPath) -> str:
+    return format_key(path) or "(whole data source)"
+
+
+def _format_nodes(node_ids: Sequence[str]) -> str:
+    suffix = ", ..." if len(node_ids) > _MAX_LISTED_NODES else ""
+    return f"{format_count(len(node_ids), 'node')}: {', '.join(node_ids[:_MAX_LISTED_NODES])}{suffix}"
