@@ -61,9 +61,9 @@ def unwrap_strings(value: RubyValue) -> RpcValue:
     if isinstance(value, String):
         return value.content
     if isinstance(value, list):
-        return [unwrap_strings(item) for item in value]
+        return [unwrap_strings(element) for element in value]
     if isinstance(value, dict):
-        return {unwrap_strings(key): unwrap_strings(item) for key, item in value.items()}
+        return {unwrap_strings(key): unwrap_strings(element) for key, element in value.items()}
     return value
 
 
@@ -302,10 +302,10 @@ class _MarshalReader:
         sign = chr(self._read_byte())
         if sign not in "+-":
             raise MarshalError("an Integer has no sign")
-        words = self._read_long()
-        if not 0 <= words * 2 <= _MAX_INTEGER_BYTES:
-            raise MarshalError(f"an Integer of {words * 2} bytes exceeds the limit of {_MAX_INTEGER_BYTES}")
-        value = int.from_bytes(self._read_exactly(words * 2), "little")
+        word_count = self._read_long()
+        if not 0 <= word_count * 2 <= _MAX_INTEGER_BYTES:
+            raise MarshalError(f"an Integer of {word_count * 2} bytes exceeds the limit of {_MAX_INTEGER_BYTES}")
+        value = int.from_bytes(self._read_exactly(word_count * 2), "little")
         return -value if sign == "-" else value
 
 
@@ -348,8 +348,8 @@ class _MarshalWriter:
                 self._write_symbol(value)
             case list() | tuple():
                 self._write(b"[" + _encode_long(len(value)))
-                for item in value:
-                    self.write_value(item, depth + 1)
+                for element in value:
+                    self.write_value(element, depth + 1)
             case Mapping():
                 self._write_hash(value, depth)
             case _:
@@ -360,18 +360,20 @@ class _MarshalWriter:
 
     def _write_hash(self, value: Mapping[RubyValue, RubyValue], depth: int) -> None:
         self._write(b"{" + _encode_long(len(value)))
-        for key, item in value.items():
+        for key, element in value.items():
             if isinstance(key, bool) or not isinstance(key, (str, bytes, String, Symbol, int)):
                 raise MarshalError(f"cannot serialize a Hash key of type {type(key).__name__}")
             self.write_value(key, depth + 1)
-            self.write_value(item, depth + 1)
+            self.write_value(element, depth + 1)
 
     def _write_integer(self, value: int) -> None:
         if -_FIXNUM_LIMIT <= value < _FIXNUM_LIMIT:
             self._write(b"i" + _encode_long(value))
             return
-        words = (abs(value).bit_length() + 15) // 16
-        self._write((b"l-" if value < 0 else b"l+") + _encode_long(words) + abs(value).to_bytes(words * 2, "little"))
+        word_count = (abs(value).bit_length() + 15) // 16
+        self._write(
+            (b"l-" if value < 0 else b"l+") + _encode_long(word_count) + abs(value).to_bytes(word_count * 2, "little")
+        )
 
     def _write_string(self, value: String) -> None:
         if value.encoding is not None:

@@ -94,7 +94,7 @@ class DirectoryNodes:
         with self._open_tree(node_id) as tree, annotate_file_errors(node_id, path, "written"):
             node_files.check_path(path)
             if len(content) > self._limits.file_bytes:
-                raise NodeFileError(f"would be larger than {self._limits.file_bytes} bytes")
+                raise NodeFileError(f"the file would be larger than {self._limits.file_bytes} bytes")
             if expected is None:
                 return self._create(tree, path, content)
             with self._open_unchanged_file(tree, path, expected) as (resolved, open_file):

@@ -150,7 +150,7 @@ class MCollectiveNodes:
         with annotate_file_errors(node_id, path, "written"), _translate_bus_errors("written"):
             check_path(path)
             if len(content) > self._limits.file_bytes:
-                raise NodeFileError(f"would be larger than {self._limits.file_bytes} bytes")
+                raise NodeFileError(f"the file would be larger than {self._limits.file_bytes} bytes")
             writer = self._create_writer(node_id)
             if expected is None:
                 return writer.create(path, content, self._writable)
@@ -216,7 +216,7 @@ def check_over_bus(rpc: Rpc, node_ids: Sequence[str], *, timeout: float, now: Ca
     for outcome in Agents(rpc, timeout).upload(_PROBE_PATH, b"never written", reachable_ids, overwrite=False):
         if not isinstance(outcome, ErrorReply) or outcome.code != _ABORTED_STATUS:
             error = get_agent_error(outcome) or NodeError(
-                "it accepted an upload that it should have rejected", node=outcome.identity
+                "the agent accepted an upload that it should have rejected", node=outcome.identity
             )
             error.message = f"the {UPLOAD_AGENT} agent is not working: {error.message}"
             checks[outcome.identity] = NodeCheck(outcome.identity, error=error)

@@ -179,7 +179,7 @@ def check_path(path: str) -> None:
 def check_removable(file: NodeFile) -> None:
     """Raise ``NodeFileError`` if ``file`` is reached through a symlink."""
     if file.target != f"{HIERA_DIR}/{file.path}":
-        raise NodeFileError(f"resolves to {file.target}; only files that configdb-sync created can be removed")
+        raise NodeFileError(f"the path resolves to {file.target}; only files that configdb-sync created can be removed")
 
 
 def find_duplicate_paths(files: Mapping[str, NodeFile]) -> dict[str, NodeFileError]:
@@ -192,7 +192,7 @@ def find_duplicate_paths(files: Mapping[str, NodeFile]) -> dict[str, NodeFileErr
         if file.target == f"{HIERA_DIR}/{path}" or file.target not in owners:
             owners[file.target] = path
     return {
-        path: NodeFileError(f"resolves to the same file as {owners[file.target]}, {file.target}")
+        path: NodeFileError(f"the path resolves to the same file as {owners[file.target]}, {file.target}")
         for path, file in files.items()
         if owners[file.target] != path
     }
@@ -243,25 +243,25 @@ def annotate_file_errors(node_id: str, path: str, action: str) -> Iterator[None]
 
 def build_changed_error() -> FileChangedError:
     """Return the error for a file that someone else changed, moved or removed since it was read."""
-    return FileChangedError("was changed after it was read, so it was not overwritten", hint="run again")
+    return FileChangedError("the file was changed after it was read, so it was left untouched", hint="run again")
 
 
 def build_already_exists_error() -> FileChangedError:
     """Return the error for a file that appeared just before we tried to create it."""
-    return FileChangedError("was created by someone else after the node was read", hint="run again")
+    return FileChangedError("the file was created by someone else after the node was read", hint="run again")
 
 
 def build_hard_link_error(link_count: int) -> NodeFileError:
     """Return the error for a file with several hard links."""
     return NodeFileError(
-        f"has {link_count} hard links, which replacing the file would break",
+        f"the file has {link_count} hard links, which replacing the file would break",
         hint="break the link yourself: copy the file, then move the copy over it",
     )
 
 
 def build_dangling_link_error(target: str) -> NodeFileError:
     """Return the error for a symlink whose target does not exist."""
-    return NodeFileError(f"is a symlink to {target}, which does not exist")
+    return NodeFileError(f"the path is a symlink to {target}, which does not exist")
 
 
 def build_missing_hiera_error(node_id: str, hiera_yaml: bytes | None) -> NodeError:
@@ -277,14 +277,14 @@ def build_missing_hiera_error(node_id: str, hiera_yaml: bytes | None) -> NodeErr
 
 def build_file_too_large_error(limit: int) -> NodeFileError:
     """Return the error for a file that exceeds the size limit."""
-    return NodeFileError(f"is larger than {limit} bytes", hint="check whether it is really a settings file")
+    return NodeFileError(f"the file is larger than {limit} bytes", hint="check whether it is really a settings file")
 
 
 def build_node_too_large_error(limit: int) -> NodeFileError:
     """Return the error for a file that takes a node's files over their total size limit."""
-    return NodeFileError(f"was not read, because the node's files exceed {limit} bytes in total")
+    return NodeFileError(f"the file was not read, because the node's files exceed {limit} bytes in total")
 
 
 def build_concurrent_write_error() -> NodeFileError:
     """Return the error for a file that changes each time it is read."""
-    return NodeFileError("kept changing while it was being read", hint="run again")
+    return NodeFileError("the file kept changing while it was being read", hint="run again")

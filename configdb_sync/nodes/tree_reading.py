@@ -41,14 +41,14 @@ def open_regular_file(resolved: ResolvedPath) -> Iterator[int]:
         raise (
             node_files.build_dangling_link_error(resolved.target)
             if resolved.is_symlink
-            else NodeFileError("does not exist")
+            else NodeFileError("the path does not exist")
         )
     if not resolved.is_file:
-        raise NodeFileError("is not a regular file")
+        raise NodeFileError("the path is not a regular file")
     descriptor = os.open(resolved.name, FILE_OPEN_FLAGS, dir_fd=resolved.dir_fd)
     try:
         if not stat.S_ISREG(os.fstat(descriptor).st_mode):
-            raise NodeFileError("is not a regular file")
+            raise NodeFileError("the path is not a regular file")
         yield descriptor
     finally:
         os.close(descriptor)
@@ -165,9 +165,9 @@ class _TreeReader:
         file_stat = os.fstat(dir_fd)
         inode = (file_stat.st_dev, file_stat.st_ino)
         if inode in ancestors:
-            raise NodeFileError("is a symlink to one of its parent directories")
+            raise NodeFileError("the symlink points to one of its parent directories")
         if len(ancestors) > self._limits.depth:
-            raise NodeFileError(f"is nested more than {self._limits.depth} directories deep")
+            raise NodeFileError(f"the directory is nested more than {self._limits.depth} directories deep")
         return [(name, _get_mode(dir_fd, name)) for name in names], inode
 
     def _is_directory_link(self, path: str) -> bool:

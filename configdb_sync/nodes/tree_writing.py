@@ -241,7 +241,7 @@ def _set_owner(descriptor: int, owner: int, group: int) -> None:
         _chown(descriptor, owner, group)
     except PermissionError as error:
         raise NodeFileError(
-            f"is owned by {owner}:{group}, and only root can preserve that",
+            f"the file is owned by {owner}:{group}, and only root can preserve that",
             hint="run as root or as its owner",
         ) from error
 

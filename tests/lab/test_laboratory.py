@@ -232,15 +232,15 @@ def test_tls_with_the_wrong_ca_fails_before_the_login(laboratory: Laboratory, tm
 
 
 def test_tls_mismatch_with_the_port_fails_the_handshake(laboratory: Laboratory) -> None:
-    plain, secure = laboratory.build_settings(), laboratory.build_settings(tls=True)
+    plain_settings, tls_settings = laboratory.build_settings(), laboratory.build_settings(tls=True)
     mismatched_hosts = (
-        replace(plain.hosts[0], port=secure.hosts[0].port),
-        replace(secure.hosts[0], port=plain.hosts[0].port),
+        replace(plain_settings.hosts[0], port=tls_settings.hosts[0].port),
+        replace(tls_settings.hosts[0], port=plain_settings.hosts[0].port),
     )
     for host in mismatched_hosts:
-        limits = replace(plain.limits, connect_timeout=2, attempts=1)
+        limits = replace(plain_settings.limits, connect_timeout=2, attempts=1)
         with (
-            BusRpc(replace(plain, hosts=(host,), limits=limits)) as rpc,
+            BusRpc(replace(plain_settings, hosts=(host,), limits=limits)) as rpc,
             pytest.raises(BrokerUnreachableError) as error,
         ):
             rpc.discover(timeout=1)

@@ -36,17 +36,17 @@ frame_parts = st.builds(
 )
 @settings(max_examples=200, deadline=None)
 def test_frames_are_reassembled_from_any_chunking(
-    sent: list[tuple[bytes, bytes, bytes]], sizes: list[int], with_length: bool
+    parts: list[tuple[bytes, bytes, bytes]], sizes: list[int], with_length: bool
 ) -> None:
     content = b"\n"
-    for head, body, end in sent:
+    for head, body, end in parts:
         if with_length or b"\0" in body:
             content += head + b"\ncontent-length:%d\n\n" % len(body) + body + b"\0" + end
         else:
             content += head + b"\n\n" + body + b"\0" + end
     frames = split(content, sizes)
     assert [(frame.head.split(b"\ncontent-length")[0], frame.body) for frame in frames] == [
-        (head, body) for head, body, _ in sent
+        (head, body) for head, body, _ in parts
     ]
     assert all(frame.body is not None and frame.size == len(frame.body) for frame in frames)
 

@@ -34,16 +34,16 @@ fragments = st.one_of(
 )
 
 
-@given(sent=st.lists(fragments, max_size=8))
+@given(chunks=st.lists(fragments, max_size=8))
 @settings(max_examples=200, deadline=None)
-def test_arbitrary_bytes_raise_only_broker_lost_error(sent: list[bytes]) -> None:
+def test_arbitrary_bytes_raise_only_broker_lost_error(chunks: list[bytes]) -> None:
     client_socket, broker_socket = socket.socketpair()
     with broker_socket:
         client_socket.setblocking(False)
         inbox = Inbox()
         transport = PollingTransport(client_socket, "/", inbox, BusLimits(), time.monotonic)
         StompConnection(transport)
-        broker_socket.sendall(b"".join(sent))
+        broker_socket.sendall(b"".join(chunks))
         broker_socket.close()
         thread_count = threading.active_count()
         try:

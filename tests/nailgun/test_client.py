@@ -56,21 +56,23 @@ def test_deployment_data_defaults_to_the_computed_values(nailgun: Nailgun, creat
 
 def test_custom_deployment_data_overrides_the_defaults(nailgun: Nailgun, create_client: ClientFactory) -> None:
     """U21: a node's values are replaced, and common values are merged."""
-    first, second = (str(node["id"]) for node in nailgun.nodes[:2])
+    custom_id, default_id = (str(node["id"]) for node in nailgun.nodes[:2])
     nailgun.cluster["is_customized"] = True
-    nailgun.custom_data.append({"uid": first, "fqdn": "changed.example.com", "only": {"a": 1}})
+    nailgun.custom_data.append({"uid": custom_id, "fqdn": "changed.example.com", "only": {"a": 1}})
     supports_split = nailgun.version["release"] != "9.0"
     if supports_split:
         nailgun.custom_data.append({"uid": "common", "openstack_version": "changed"})
     client = create_client(nailgun.url)
-    data = client.get_deployment_data(nailgun.env, [first, second]) | client.get_deployment_data(nailgun.env, [second])
-    assert (data[first]["fqdn"], data[first]["only"]) == ("changed.example.com", {"a": 1})
-    assert data[second]["fqdn"] == nailgun.get_deployment_data(second)["fqdn"]
+    data = client.get_deployment_data(nailgun.env, [custom_id, default_id]) | client.get_deployment_data(
+        nailgun.env, [default_id]
+    )
+    assert (data[custom_id]["fqdn"], data[custom_id]["only"]) == ("changed.example.com", {"a": 1})
+    assert data[default_id]["fqdn"] == nailgun.get_deployment_data(default_id)["fqdn"]
     if supports_split:
         assert [values["openstack_version"] for values in data.values()] == ["changed", "changed"]
-        assert data[first]["network_metadata"] == nailgun.get_deployment_data(first)["network_metadata"]
+        assert data[custom_id]["network_metadata"] == nailgun.get_deployment_data(custom_id)["network_metadata"]
     else:
-        assert data[first] == nailgun.custom_data[0]
+        assert data[custom_id] == nailgun.custom_data[0]
     assert len([path for path, _ in nailgun.requests if path.endswith("/deployment?split=1")]) == 1
 
 

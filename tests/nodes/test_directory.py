@@ -107,7 +107,7 @@ def test_file_changed_or_deleted_after_reading_is_not_overwritten(tmp_path: Path
     file = read_node_file(nodes, "astute.yaml")
     target = node / "etc/fuel/cluster/16/astute.yaml"
     target.write_bytes(b"theirs: 1\n")
-    with pytest.raises(FileChangedError, match=r"node 46, file astute\.yaml: was changed after it was read"):
+    with pytest.raises(FileChangedError, match=r"node 46, file astute\.yaml: the file was changed after it was read"):
         nodes.write("46", "astute.yaml", NEW_CONTENT, file)
     assert target.read_bytes() == b"theirs: 1\n"
     target.unlink()
@@ -147,7 +147,7 @@ def test_only_writable_paths_are_written(tmp_path: Path) -> None:
     before = snapshot(tmp_path)
     for path in ("shadow.yaml", "beside.yaml"):
         with pytest.raises(
-            NodeFileError, match=rf"node 46, file {path}: resolves to /etc/.*, which may not be written"
+            NodeFileError, match=rf"node 46, file {path}: .*resolves to /etc/.*, which may not be written"
         ):
             nodes.write("46", path, NEW_CONTENT, files[path])
     for path in ("directory/new.yaml", "directory/deep/new.yaml"):
@@ -416,7 +416,7 @@ def test_permission_errors_for_an_unprivileged_user(public_directory: Path) -> N
     for line, path in zip(lines[:4], denied_paths, strict=True):
         assert line.startswith(f"node 46, file {path}: ")
         assert "Permission denied (run as root" in line
-    assert lines[4].startswith("node 46, file override/roots.yaml: is owned by 0:0")
+    assert lines[4].startswith("node 46, file override/roots.yaml: the file is owned by 0:0")
     assert lines[5] == "65534"
     assert (shared_dir / "roots.yaml").read_bytes() == b"x: 1\n"
     assert sorted(entry.name for entry in shared_dir.iterdir()) == ["mine.yaml", "roots.yaml"]

@@ -97,15 +97,15 @@ def test_unreadable_files_are_reported_and_the_others_are_read(tmp_path: Path) -
     snapshot = read(node, ReadLimits(file_bytes=100))
     assert sorted(snapshot.files) == ["astute.yaml", "full.yaml"]
     assert get_error_messages(snapshot) == {
-        "dangling.yaml": "is a symlink to /etc/hiera/nothing.yaml, which does not exist",
-        "deeper.yaml": "is a broken symlink",
-        "fifo.yaml": "is not a regular file",
-        "directory.yaml": "is not a regular file",
-        "large.yaml": "is larger than 100 bytes",
-        "loop.yaml": "is a broken symlink",
-        "socket.yaml": "is not a regular file",
-        "to-fifo.yaml": "is not a regular file",
-        "to-large.yaml": "is larger than 100 bytes",
+        "dangling.yaml": "the path is a symlink to /etc/hiera/nothing.yaml, which does not exist",
+        "deeper.yaml": "the path is a broken symlink",
+        "fifo.yaml": "the path is not a regular file",
+        "directory.yaml": "the path is not a regular file",
+        "large.yaml": "the file is larger than 100 bytes",
+        "loop.yaml": "the path is a broken symlink",
+        "socket.yaml": "the path is not a regular file",
+        "to-fifo.yaml": "the path is not a regular file",
+        "to-large.yaml": "the file is larger than 100 bytes",
     }
 
 
@@ -192,9 +192,9 @@ def test_directory_symlinks_are_followed_by_another_command(tmp_path: Path) -> N
     }
     assert get_error_messages(snapshot) == {
         "nowhere/": "can't be read: No such file or directory",
-        "plugins/deep/b.yaml": "resolves to the same file as plugins/a.yaml, /etc/elsewhere/a.yaml",
-        "plugins/deep/back/": "is a symlink to one of its parent directories",
-        "round/": "is a symlink to one of its parent directories",
+        "plugins/deep/b.yaml": "the path resolves to the same file as plugins/a.yaml, /etc/elsewhere/a.yaml",
+        "plugins/deep/back/": "the symlink points to one of its parent directories",
+        "round/": "the symlink points to one of its parent directories",
     }
 
 
@@ -215,7 +215,7 @@ def test_too_deep_directory_is_reported(tmp_path: Path) -> None:
     snapshot = read(node)
     assert "a/b/c/d/e/f/g/h/i/j/k/l/m/n/o/p/x.yaml" in snapshot.files
     assert get_error_messages(snapshot) == {
-        "a/b/c/d/e/f/g/h/i/j/k/l/m/n/o/p/q/": "is nested more than 16 directories deep"
+        "a/b/c/d/e/f/g/h/i/j/k/l/m/n/o/p/q/": "the directory is nested more than 16 directories deep"
     }
 
 
@@ -301,7 +301,7 @@ def test_file_that_keeps_changing_is_reported(tmp_path: Path) -> None:
     assert isinstance(snapshot, NodeSnapshot)
     assert (list(snapshot.files), get_error_messages(snapshot)) == (
         ["astute.yaml"],
-        {"a.yaml": "kept changing while it was being read"},
+        {"a.yaml": "the file kept changing while it was being read"},
     )
 
 
@@ -323,9 +323,9 @@ def test_file_removed_or_replaced_between_chunks_is_reported(tmp_path: Path) -> 
     assert isinstance(snapshot, NodeSnapshot)
     assert sorted(snapshot.files) == ["a.yaml", "astute.yaml"]
     assert get_error_messages(snapshot) == {
-        "b.yaml": "no longer exists",
-        "c.yaml": "is not a regular file",
-        "d.yaml": "is larger than 33554432 bytes",
+        "b.yaml": "the file no longer exists",
+        "c.yaml": "the path is not a regular file",
+        "d.yaml": "the file is larger than 33554432 bytes",
     }
 
 

@@ -151,12 +151,12 @@ def test_file_changed_or_deleted_after_reading_is_not_overwritten(node: Path) ->
     target = node / TARGET
     target.write_bytes(b"theirs: 1\n")
     before = snapshot(node)
-    with pytest.raises(FileChangedError, match=r"node 46, file astute\.yaml: was changed after it was read"):
+    with pytest.raises(FileChangedError, match=r"node 46, file astute\.yaml: the file was changed after it was read"):
         nodes.write("46", "astute.yaml", NEW_CONTENT, file)
     assert snapshot(node) == before
     created_file = nodes.write("46", "new.yaml", NEW_CONTENT, None)
     (node / "etc/hiera/new.yaml").write_bytes(b"theirs: 1\n")
-    with pytest.raises(FileChangedError, match=r"node 46, file new\.yaml: was changed after it was read"):
+    with pytest.raises(FileChangedError, match=r"node 46, file new\.yaml: the file was changed after it was read"):
         nodes.remove("46", created_file)
     assert (node / "etc/hiera/new.yaml").read_bytes() == b"theirs: 1\n"
     target.unlink()
@@ -210,7 +210,7 @@ def test_only_writable_paths_are_written(node: Path) -> None:
     before = snapshot(node)
     rpc.requests.clear()
     for path in ("shadow.yaml", "beside.yaml"):
-        with pytest.raises(NodeFileError, match=rf"node 46, file {path}: resolves to /etc/.*, which may not be"):
+        with pytest.raises(NodeFileError, match=rf"node 46, file {path}: .*resolves to /etc/.*, which may not be"):
             nodes.write("46", path, NEW_CONTENT, node_snapshot.files[path])
         with pytest.raises(NodeFileError, match="which may not be written"):
             nodes.remove("46", node_snapshot.files[path])

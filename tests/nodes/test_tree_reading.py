@@ -57,15 +57,15 @@ def test_unreadable_files_are_reported_and_the_others_are_read(tmp_path: Path) -
     assert sorted(snapshot.files) == ["astute.yaml", "full.yaml"]
     assert {path: error.message for path, error in snapshot.errors.items()} == {
         "bad\\xff.yaml": "the name is not printable UTF-8",
-        "dangling.yaml": "is a symlink to /etc/hiera/nothing.yaml, which does not exist",
+        "dangling.yaml": "the path is a symlink to /etc/hiera/nothing.yaml, which does not exist",
         "deeper.yaml": "can't be read: No such file or directory",
-        "fifo.yaml": "is not a regular file",
-        "directory.yaml": "is not a regular file",
-        "large.yaml": "is larger than 100 bytes",
+        "fifo.yaml": "the path is not a regular file",
+        "directory.yaml": "the path is not a regular file",
+        "large.yaml": "the file is larger than 100 bytes",
         "line\\x0abreak.yaml": "the name is not printable UTF-8",
         "loop.yaml": "can't be read: Too many levels of symbolic links",
-        "socket.yaml": "is not a regular file",
-        "to-fifo.yaml": "is not a regular file",
+        "socket.yaml": "the path is not a regular file",
+        "to-fifo.yaml": "the path is not a regular file",
     }
     for path, error in snapshot.errors.items():
         assert (error.node, error.file) == ("46", path)
@@ -83,7 +83,7 @@ def test_directory_error_applies_to_all_files_below_it(tmp_path: Path) -> None:
     assert snapshot.find_error("plugins/ldap.yaml") is snapshot.errors["plugins/"]
     assert snapshot.find_error("plugins/deep/ldap.yaml") is snapshot.errors["plugins/"]
     assert snapshot.find_error("override/plugins.yaml") is None
-    assert snapshot.errors["override/again/"].message == "is a symlink to one of its parent directories"
+    assert snapshot.errors["override/again/"].message == "the symlink points to one of its parent directories"
 
 
 def test_directory_symlink_is_followed(tmp_path: Path) -> None:
@@ -109,7 +109,10 @@ def test_file_with_two_paths_is_read_once(tmp_path: Path) -> None:
     (hiera / "zz.yaml").symlink_to("../astute.yaml")
     snapshot = read_node(open_nodes(tmp_path))
     assert sorted(snapshot.files) == ["astute.yaml", "globals.yaml"]
-    assert snapshot.errors["alias.yaml"].message == "resolves to the same file as globals.yaml, /etc/hiera/globals.yaml"
+    assert (
+        snapshot.errors["alias.yaml"].message
+        == "the path resolves to the same file as globals.yaml, /etc/hiera/globals.yaml"
+    )
     assert "same file as astute.yaml" in snapshot.errors["zz.yaml"].message
 
 
@@ -122,7 +125,9 @@ def test_depth_entry_and_size_limits_are_enforced(tmp_path: Path) -> None:
         (directory / "x.yaml").write_bytes(b"a: 1\n")
     snapshot = read_node(open_nodes(tmp_path))
     assert len(snapshot.files) == 17
-    assert [error.message for error in snapshot.errors.values()] == ["is nested more than 16 directories deep"]
+    assert [error.message for error in snapshot.errors.values()] == [
+        "the directory is nested more than 16 directories deep"
+    ]
     snapshot = read_node(DirectoryNodes(tmp_path, env=16, limits=ReadLimits(entries=5)))
     assert [error.message for error in snapshot.errors.values()] == ["the Hiera directory has more than 5 entries"]
     limited_nodes = DirectoryNodes(tmp_path, env=16, limits=ReadLimits(node_bytes=len(ASTUTE) + 5))

@@ -286,11 +286,11 @@ class ChunkedDownload:
         """Process the output lines for one chunk. Raises ``OutputError``."""
         state_before, digest, encoded_content, state_after, encoded_error = lines
         if not state_before:
-            self._fail(NodeFileError("no longer exists"))
+            self._fail(NodeFileError("the file no longer exists"))
             return
         state = _parse_file_state(state_before)
         if state.kind != "f":
-            self._fail(NodeFileError("is not a regular file"))
+            self._fail(NodeFileError("the path is not a regular file"))
         elif state.size > self.max_bytes:
             self._fail(node_files.build_file_too_large_error(self.max_bytes))
         elif encoded_error:

@@ -163,14 +163,14 @@ class RemoteNodeReader:
         if state is None or state.kind == "l" or path in listing.unlistable:
             return "can't be listed" if state and state.kind == "d" else "can't be read: No such file or directory"
         if relative_path.count("/") >= self.limits.depth:
-            return f"is nested more than {self.limits.depth} directories deep"
+            return f"the directory is nested more than {self.limits.depth} directories deep"
         ancestors = [
             self._directories[directory] for directory in _iter_parents(path) if directory in self._directories
         ]
         if is_new_link and state.inode in {directory.inode for directory in ancestors}:
-            return "is a symlink to one of its parent directories"
+            return "the symlink points to one of its parent directories"
         if is_new_link and (self._entry_count > self.limits.entries or self._request_count >= self.limits.requests):
-            return "was not listed, because the node has too many files or directories"
+            return "the directory was not listed, because the node has too many files or directories"
         return None
 
     def _process_file(self, relative_path: str, path: bytes, listing: FileListing) -> None:
@@ -186,12 +186,12 @@ class RemoteNodeReader:
             raise (
                 node_files.build_dangling_link_error(escape_name(target))
                 if target
-                else NodeFileError("is a broken symlink")
+                else NodeFileError("the path is a broken symlink")
             )
         if state.kind != "f":
-            raise NodeFileError("is not a regular file")
+            raise NodeFileError("the path is not a regular file")
         if not target or not is_printable_name(target):
-            raise NodeFileError("resolves to a file whose name is not printable UTF-8")
+            raise NodeFileError("the path resolves to a file whose name is not printable UTF-8")
         if state.size > self._remaining_bytes:
             raise node_files.build_node_too_large_error(self.limits.node_bytes)
         self._remaining_bytes -= state.size
@@ -236,14 +236,15 @@ class RemoteNodeReader:
             if download.content is not None and download.state is not None:
                 self._add_file(relative_path, download.state, download.content, download.digest)
             else:
-                self._record_error(relative_path, download.error or NodeFileError("no longer exists"))
+                self._record_error(relative_path, download.error or NodeFileError("the file no longer exists"))
         return self._continue_or_finish()
 
     def _continue_or_finish(self) -> NextStep:
         if self._request_count >= self.limits.requests:
             for relative_path in [*self._downloads]:
                 self._record_error(
-                    relative_path, NodeFileError("was not read, because the request limit for this node was reached")
+                    relative_path,
+                    NodeFileError("the file was not read, because the request limit for this node was reached"),
                 )
             self._downloads.clear()
         if self._downloads:

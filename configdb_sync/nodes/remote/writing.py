@@ -42,13 +42,13 @@ _RETRY_HINT = "run again"
 _ERRORS_BY_STATUS = {
     "damaged": ("the upload was corrupted in transit", _RETRY_HINT),
     "lost": ("the temporary file disappeared, probably because another run wrote the same file", _RETRY_HINT),
-    "unsettled": ("was changed, but flushing it to the node's disk failed", "check the disk, then run again"),
+    "unsettled": ("the file was changed, but flushing it to the node's disk failed", "check the disk, then run again"),
     "undressed": (
         "cannot preserve the file's owner, group, mode or SELinux label",
         "check the file's attributes on the node",
     ),
     "blocked": ("can't be created: a component of the path is not a directory", None),
-    "dangling": ("is a symlink to a file that does not exist", None),
+    "dangling": ("the path is a symlink to a file that does not exist", None),
 }
 
 
