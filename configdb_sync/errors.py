@@ -1,7 +1,7 @@
-"""The one tree of errors. Each class stands for one meaning; its text is made from its fields.
+"""The exception hierarchy.
 
-A class says what kind of fault it is; ``exits`` maps the kinds to exit codes. A package that needs a finer
-meaning derives its own class from one of these, beside its code.
+``common.exit_codes`` maps these classes to exit codes. A package that needs a more specific error subclasses one of
+them.
 """
 
 from __future__ import annotations
@@ -12,11 +12,11 @@ from dataclasses import dataclass, field
 
 @dataclass(eq=False)
 class ConfigDBSyncError(Exception):
-    """Any error that the product itself finds.
+    """Base class of all errors that configdb-sync raises.
 
-    ``what`` names the thing and its value and never holds a secret; ``hint`` tells the user what to do.
-    The other fields say where it happened: the node's identity, the file below ``/etc/hiera`` (or a path), the
-    data source, the phase of a run and the request id of the peer that answered.
+    ``message`` describes the problem and never contains a secret. ``hint`` suggests a fix. The other fields give the
+    context: the node's ID, the file (below ``/etc/hiera``, or a full path), the data source, the phase of the run and
+    the server's request ID.
     """
 
     message: str
@@ -28,7 +28,7 @@ class ConfigDBSyncError(Exception):
     request_id: str | None = None
 
     def __str__(self) -> str:
-        place = ", ".join(
+        context = ", ".join(
             f"{name} {value}"
             for name, value in (
                 ("node", self.node),
@@ -39,7 +39,7 @@ class ConfigDBSyncError(Exception):
             )
             if value is not None
         )
-        text = f"{place}: {self.message}" if place else self.message
+        text = f"{context}: {self.message}" if context else self.message
         return f"{text} ({self.hint})" if self.hint else text
 
     def with_context(
@@ -50,38 +50,38 @@ class ConfigDBSyncError(Exception):
         data_source: str | None = None,
         phase: str | None = None,
     ) -> ConfigDBSyncError:
-        """Return the same error with those of the given places that it doesn't have itself."""
-        found = dataclasses.replace(
+        """Return a copy of the error with the given context. Fields that are already set are not replaced."""
+        error = dataclasses.replace(
             self,
             node=self.node or node,
             file=self.file or file,
             data_source=self.data_source or data_source,
             phase=self.phase or phase,
         )
-        found.__cause__ = self.__cause__
-        return found
+        error.__cause__ = self.__cause__
+        return error
 
 
 @dataclass(eq=False)
 class SettingsError(ConfigDBSyncError):
-    """A flag, a variable or a setting is missing, malformed or contradicts another (U3). It always has a way out."""
+    """A flag, environment variable or setting is missing, invalid or conflicts with another (U3). Requires a hint."""
 
     hint: str = field()
 
 
 @dataclass(eq=False)
 class StateError(ConfigDBSyncError):
-    """The state directory or the product's own database can't be used. It always has a way out."""
+    """The state directory or the state database cannot be used. Requires a hint."""
 
     hint: str = field()
 
 
 class EnvironmentMismatchError(ConfigDBSyncError):
-    """The requested environment is not the one that the facts name (U4), or it has unknown levels (U6)."""
+    """The requested environment does not match the nodes' facts (U4), or has unexpected levels (U6)."""
 
 
 class NodeError(ConfigDBSyncError):
-    """One node as a whole can't be worked on: unreachable, contradicting facts, no base file (U4, U7)."""
+    """A node cannot be processed: it is unreachable, its facts conflict, or it has no base file (U4, U7)."""
 
 
 class NotDeployedError(NodeError):
@@ -89,23 +89,23 @@ class NotDeployedError(NodeError):
 
 
 class DocumentError(ConfigDBSyncError):
-    """A document can't be read, isn't a mapping or can't be carried without loss (U11, U19)."""
+    """A document is unreadable, is not a mapping, or cannot be converted without loss (U11, U19)."""
 
 
 class AmbiguousError(ConfigDBSyncError):
-    """A leaf differs from all known values; it is neither uploaded nor written until the user decides (U18)."""
+    """A key matches none of its known values, so it is neither uploaded nor written until the user decides (U18)."""
 
 
 class NodeFileError(ConfigDBSyncError):
-    """A node's file can't be read or written."""
+    """A file on a node cannot be read or written."""
 
 
 class FileChangedError(NodeFileError):
-    """A node's file is no longer what was read in this run; it was left alone."""
+    """A file on a node changed after this run read it, so it was not written."""
 
 
 class UnsafeError(ConfigDBSyncError):
-    """The safety gate withheld a change (F5, S01)."""
+    """The safety check withheld a change (F5, S01)."""
 
 
 class BusyError(ConfigDBSyncError):
@@ -113,76 +113,76 @@ class BusyError(ConfigDBSyncError):
 
 
 class OutOfTimeError(ConfigDBSyncError):
-    """The run's time limit leaves no time for more; the next run does the rest."""
+    """The run reached its time limit. The next run does the remaining work."""
 
 
 class PlanChangedError(ConfigDBSyncError):
-    """The plan of now differs from the one that ``--digest`` names; nothing was changed."""
+    """The current plan does not have the expected digest. Nothing was changed."""
 
 
 class BusError(ConfigDBSyncError):
-    """The message bus that leads to the nodes can't be used: not reached, login refused, lost, or misused (U8)."""
+    """The message bus is unreachable, rejected the login or a request, or dropped the connection (U8)."""
 
 
 class NailgunError(ConfigDBSyncError):
-    """Nailgun can't be reached, or its answer makes the request fail (U4, U21)."""
+    """A request to Nailgun failed (U4, U21)."""
 
 
 class ConfigDBError(ConfigDBSyncError):
-    """ConfigDB's answer makes the request fail."""
+    """A request to ConfigDB failed."""
 
 
 class AccessError(ConfigDBError):
-    """Credentials were refused or are missing (401, 403); Keystone's and Nailgun's refusals count too."""
+    """ConfigDB, Keystone or Nailgun rejected the credentials, or none were given (401, 403)."""
 
 
 class UnavailableError(ConfigDBError):
-    """ConfigDB can't be reached or keeps failing."""
+    """ConfigDB is unreachable or keeps failing."""
 
 
 class UnexpectedResponseError(ConfigDBError):
-    """An answer that doesn't fit the request: wrong type, cut, contradicting."""
+    """A response has the wrong type, is truncated, or contradicts the request."""
 
 
 class NotFoundError(ConfigDBError):
-    """ConfigDB says 404: the environment, level or data source isn't there."""
+    """The environment, level or data source does not exist in ConfigDB (404)."""
 
 
 class UnknownNameError(NotFoundError):
-    """ConfigDB doesn't have the environment, data source or version that the user named."""
+    """ConfigDB does not have the environment, data source or version that the user asked for."""
 
 
 class RequestRejectedError(ConfigDBError):
-    """The server refused the request itself (400, 405, 413, 415, 422 and other 4xx without a class of their own)."""
+    """The server rejected the request with a 4xx status that has no class of its own, such as 400 or 422."""
 
 
 class ConflictError(ConfigDBError):
-    """The server says 409: it exists already, another writer was there, or it isn't valid; only a GET can tell."""
+    """The object already exists, was changed concurrently, or is invalid (409). Only a GET can show which."""
 
 
 class PreconditionError(ConfigDBError):
-    """The document is no longer the one whose ETag was sent (412)."""
+    """The document no longer has the ETag that was sent (412)."""
 
 
 class UnsupportedError(ConfigDBError):
-    """This kind of server can't do what was asked (PyPI's 0.1.0)."""
+    """The server lacks a capability that the operation needs."""
 
 
 class ConnectionLostError(UnavailableError):
-    """The connection broke or timed out; whether the request was carried out isn't known."""
+    """The connection broke or timed out. The server may or may not have processed the request."""
 
 
 class ThrottledError(UnavailableError):
-    """The server keeps asking to come back later (429, or 503 with a wait beyond what is waited for)."""
+    """The server keeps returning 429, or returned 503 with a ``Retry-After`` that is too long."""
 
 
 class TLSError(UnavailableError):
-    """The peer's certificate can't be verified; nothing was sent."""
+    """The server's certificate cannot be verified. Nothing was sent."""
 
 
 class NailgunUnavailableError(NailgunError):
-    """Nailgun can't be reached, its certificate can't be verified, or it keeps failing."""
+    """Nailgun is unreachable, has an unverifiable certificate, or keeps failing."""
 
 
 class NailgunResponseError(NailgunError):
-    """An answer that isn't Nailgun's: another type, cut, too large, or one that leads elsewhere."""
+    """A response from Nailgun has the wrong type, is truncated or too large, or redirects to another server."""

@@ -43,5 +43,5 @@ _EXIT_CODES: tuple[tuple[type[errors.ConfigDBSyncError], ExitCode], ...] = (
 
 
 def get_exit_code(error: errors.ConfigDBSyncError) -> ExitCode:
-    """Return the exit code of one error that ended a command."""
-    return next(code for kind, code in _EXIT_CODES if isinstance(error, kind))
+    """Return the exit code for an error that ended a command."""
+    return next(code for error_class, code in _EXIT_CODES if isinstance(error, error_class))

@@ -1,7 +1,7 @@
-"""Named steps at which a test may end this process as a power cut would, or freeze it (U18).
+"""Named steps at which a test can kill or suspend this process, to simulate a power failure (U18).
 
-``CONFIGDB_SYNC_FAILPOINT=NAME[:COUNT[:SIGNAL]]``: the COUNT-th time (default 1) that any thread passes the step NAME,
-the process sends itself SIGNAL (``KILL``, the default, or ``STOP``). Without the variable a step costs nothing.
+With ``CONFIGDB_SYNC_FAILPOINT=NAME[:COUNT[:SIGNAL]]``, the process sends itself SIGNAL (``KILL`` by default, or
+``STOP``) when it reaches the step NAME for the COUNT-th time (default 1). Without the variable, failpoints do nothing.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ RUN_NAMES = frozenset(
         "run-done",
     }
 )
-"""The steps of a run in their order; those from ``before-upload`` on are passed once for each document or node."""
+"""The steps of a run, in order. From ``before-upload`` on, they are reached once per document or node."""
 
 TENANT_NAMES = frozenset(
     {
@@ -41,16 +41,16 @@ TENANT_NAMES = frozenset(
         "outbox-done",
     }
 )
-"""Steps of the tenants' transitions: the registry's transaction, then what follows in ConfigDB."""
+"""The steps of a tenant change: the registry transaction, then the follow-up work in ConfigDB."""
 
 TAKEOVER_NAMES = frozenset({"override-copied", "override-confirmed", "override-moved", "override-replaced"})
-"""Steps of moving an override out of a directory's document; the last one where it stays in the same document."""
+"""The steps of moving an override out of a directory's document. ``override-replaced`` is for one that stays in it."""
 
 RULES_NAMES = frozenset({"rules-written", "render-announced", "render-written"})
-"""Steps of changing rules and of rendering them. The last two are passed for each node and document."""
+"""The steps of changing and rendering rules. The last two are reached once per node and document."""
 
 ENCRYPTION_NAMES = frozenset({"database-marked", "rows-converted", "database-converted"})
-"""Steps of encrypting a database; the middle one after each batch of rows."""
+"""The steps of encrypting a database. ``rows-converted`` is reached after each batch of rows."""
 
 _ALL_NAMES = RUN_NAMES | TENANT_NAMES | TAKEOVER_NAMES | RULES_NAMES | ENCRYPTION_NAMES
 
@@ -58,22 +58,23 @@ _SIGNALS = {"KILL": signal.SIGKILL, "STOP": signal.SIGSTOP}
 
 
 class Failpoint:
-    """The step at which to send a signal, and how often it must still be passed before that."""
+    """Sends a signal when a step is reached for the configured time."""
 
-    def __init__(self, text: str) -> None:
-        name, _, rest = text.partition(":")
-        count, _, kind = rest.partition(":")
-        if name not in _ALL_NAMES or not (count or "1").isdigit() or (kind or "KILL") not in _SIGNALS:
+    def __init__(self, spec: str) -> None:
+        name, _, options = spec.partition(":")
+        count, _, signal_name = options.partition(":")
+        count, signal_name = count or "1", signal_name or "KILL"
+        if name not in _ALL_NAMES or not count.isdigit() or signal_name not in _SIGNALS:
             raise ValueError(
-                f"{VARIABLE} is {text!r}; write NAME[:COUNT[:KILL|STOP]], NAME one of {sorted(_ALL_NAMES)}"
+                f"{VARIABLE} is {spec!r}; use NAME[:COUNT[:KILL|STOP]], where NAME is one of {sorted(_ALL_NAMES)}"
             )
         self._name = name
-        self._remaining_hits = int(count or "1")
-        self._signal = _SIGNALS[kind or "KILL"]
+        self._remaining_hits = int(count)
+        self._signal = _SIGNALS[signal_name]
         self._lock = threading.Lock()
 
     def hit(self, name: str) -> None:
-        """Send the signal if this is the step and the time."""
+        """Count a visit to the step ``name``, and send the signal if it is due."""
         if name != self._name:
             return
         with self._lock:
@@ -87,6 +88,6 @@ _failpoint = Failpoint(_spec) if _spec else None
 
 
 def hit(name: str) -> None:
-    """Mark that the process passes the step ``name`` (one of those above)."""
+    """Report that the process has reached the step ``name``."""
     if _failpoint is not None:
         _failpoint.hit(name)

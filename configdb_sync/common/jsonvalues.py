@@ -1,8 +1,8 @@
-"""Values as ConfigDB holds them: JSON, read strictly and compared type for type.
+"""Strict parsing, comparison and hashing of JSON values.
 
-A *document* is a JSON object, the content of one data source at one level. Its digest is made from the digests of its
-top-level keys: a reader that keeps those, because it parses each block once, gets the document's with one sha256.
-The order of keys doesn't count; ``1``, ``1.0``, ``true`` and ``"1"`` all differ.
+A *document* is a JSON object: the content of one data source at one level. Its digest is computed from the digests of
+its top-level keys, so a reader that caches those needs only one more SHA-256 per document. Key order is ignored, but
+types are not: ``1``, ``1.0``, ``true`` and ``"1"`` all differ.
 """
 
 from __future__ import annotations
@@ -22,16 +22,16 @@ from typing import Any, Final, TypeAlias
 import msgspec
 
 Json: TypeAlias = Any
-"""None, bool, int, float, str, list of Json or dict of str to Json. (A recursive alias costs a cast at every step.)"""
+"""None, bool, int, float, str, or a list or dict of these. A recursive alias would need a cast at every use."""
 
 Document: TypeAlias = Mapping[str, Json]
 
 Loads: TypeAlias = Callable[["str | bytes"], Json]
-"""Reads a JSON text: ``loads`` or an ``ObjectReader``'s."""
+"""A JSON parser: ``loads`` or ``ObjectReader.loads``."""
 
 
 class Absent(Enum):
-    """The type of ``ABSENT``: there is no value, which is not null."""
+    """The type of ``ABSENT``, which marks a missing value as distinct from null."""
 
     ABSENT = "absent"
 
@@ -41,13 +41,13 @@ JsonOrAbsent: TypeAlias = Json
 """A value or ``ABSENT``."""
 
 OUTPUT_VERSION = 1
-"""Version of the form in which commands print JSON and YAML (``cli/outputs.schema.json``)."""
+"""The version of the JSON and YAML output of commands (``cli/outputs.schema.json``)."""
 
 MAX_DEPTH = 200
-"""Deepest nesting that is read from a peer or a file; Fuel's settings are below 20."""
+"""The deepest nesting that is accepted from a server or file. Fuel's settings have fewer than 20 levels."""
 
 
-# Made once: json.dumps makes an encoder for each value.
+# json.dumps with options would create a new encoder for every call.
 _CANONICAL_ENCODER = json.JSONEncoder(separators=(",", ":"), allow_nan=False, sort_keys=True)
 _COMPACT_ENCODER = json.JSONEncoder(separators=(",", ":"), allow_nan=False)
 
@@ -64,10 +64,10 @@ def _parse_finite_float(text: str) -> float:
 
 
 def _reject_duplicate_keys(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
-    found = dict(pairs)
-    if len(found) < len(pairs):
-        raise ValueError("an object has a key twice")
-    return found
+    members = dict(pairs)
+    if len(members) < len(pairs):
+        raise ValueError("an object has a duplicate key")
+    return members
 
 
 _STRICT_DECODER = json.JSONDecoder(parse_constant=_reject_constant, parse_float=_parse_finite_float)
@@ -79,11 +79,10 @@ _match_whitespace = re.compile(r"[ \t\n\r]*").match
 
 
 def loads(text: str | bytes, *, unique_keys: bool = False) -> Json:
-    """Return the value of a JSON text (UTF-8, with or without a BOM).
+    """Parse JSON text. Bytes are decoded as UTF-8, with an optional BOM.
 
-    ``once``: refuse an object with a key twice, of which the last would count; for texts that people write. Raises
-    ValueError for that, for texts that are not JSON, for NaN and infinities, for numbers that no double holds, and for
-    nesting beyond ``MAX_DEPTH``.
+    Raises ``ValueError`` for invalid JSON, NaN, infinity, numbers that overflow a double, and nesting beyond
+    ``MAX_DEPTH``. With ``unique_keys``, which is meant for hand-written input, duplicate keys are also an error.
     """
     if isinstance(text, bytes):
         text = text.decode("utf-8-sig")
@@ -96,88 +95,88 @@ def loads(text: str | bytes, *, unique_keys: bool = False) -> Json:
 
 
 def iter_members(text: str, cache: Mapping[str, tuple[Json, str]] | None = None) -> Iterator[tuple[str, Json, str]]:
-    """Yield each top-level key of an object's JSON text, its value, and the text of the value alone.
+    """Yield ``(key, value, source text of the value)`` for each top-level member of a JSON object.
 
-    ``known`` are values with their texts from before: where a key's text is the same, so is the object. A key that
-    occurs twice comes twice. Raises ValueError as ``loads`` does, but doesn't check the depth: a caller that
-    knows a value's text already needs no check. The caller checks that the text begins with ``{``.
+    ``cache`` maps keys to earlier ``(value, source text)`` pairs. If a member's text is unchanged, the cached value is
+    reused. A duplicate key is yielded each time. Raises ``ValueError`` like ``loads``, but the caller must check the
+    depth of new values, and that the text starts with ``{``.
     """
-    place = _skip_whitespace(text, _skip_whitespace(text, 0) + 1)
-    more = text[place : place + 1] != "}"
-    while more:
-        if text[place : place + 1] != '"':
-            raise json.JSONDecodeError("Expecting property name enclosed in double quotes", text, place)
-        key, place = scanstring(text, place + 1, True)
-        place = _skip_whitespace(text, place)
-        if text[place : place + 1] != ":":
-            raise json.JSONDecodeError("Expecting ':' delimiter", text, place)
-        start = _skip_whitespace(text, place + 1)
-        value, own = cache.get(key, _NOT_CACHED) if cache else _NOT_CACHED
-        if own and text.startswith(own, start) and _is_member_end(text, start + len(own)):
-            place = start + len(own)
+    position = _skip_whitespace(text, _skip_whitespace(text, 0) + 1)
+    has_more = text[position : position + 1] != "}"
+    while has_more:
+        if text[position : position + 1] != '"':
+            raise json.JSONDecodeError("Expecting property name enclosed in double quotes", text, position)
+        key, position = scanstring(text, position + 1, True)
+        position = _skip_whitespace(text, position)
+        if text[position : position + 1] != ":":
+            raise json.JSONDecodeError("Expecting ':' delimiter", text, position)
+        start = _skip_whitespace(text, position + 1)
+        value, value_text = cache.get(key, _NOT_CACHED) if cache else _NOT_CACHED
+        if value_text and text.startswith(value_text, start) and _is_member_end(text, start + len(value_text)):
+            position = start + len(value_text)
         else:
             try:
-                value, place = _STRICT_DECODER.raw_decode(text, start)
+                value, position = _STRICT_DECODER.raw_decode(text, start)
             except RecursionError as error:
                 raise ValueError("nested too deeply") from error
-            own = text[start:place]
-        yield key, value, own
-        place = _skip_whitespace(text, place)
-        more = text[place : place + 1] == ","
-        if more:
-            place = _skip_whitespace(text, place + 1)
-    if text[place : place + 1] != "}":
-        raise json.JSONDecodeError("Expecting ',' delimiter", text, place)
-    if _skip_whitespace(text, place + 1) != len(text):
-        raise json.JSONDecodeError("Extra data", text, place + 1)
+            value_text = text[start:position]
+        yield key, value, value_text
+        position = _skip_whitespace(text, position)
+        has_more = text[position : position + 1] == ","
+        if has_more:
+            position = _skip_whitespace(text, position + 1)
+    if text[position : position + 1] != "}":
+        raise json.JSONDecodeError("Expecting ',' delimiter", text, position)
+    if _skip_whitespace(text, position + 1) != len(text):
+        raise json.JSONDecodeError("Extra data", text, position + 1)
 
 
 class ObjectReader:
-    """Reads JSON objects of which each has most members in common with the one before: these are the same values.
+    """Parses a series of similar JSON objects, reusing the members that each has in common with the previous one.
 
-    Values are shared between objects, so don't change them. Safe for several threads.
+    The results share values, so callers must not modify them. Thread-safe.
     """
 
     def __init__(self) -> None:
         self._previous_members: Mapping[str, tuple[Json, str]] = {}
 
     def loads(self, text: str | bytes) -> Json:
-        """Return what ``loads`` returns for the same text, and raise what it raises."""
+        """Behave like the module's ``loads``."""
         if isinstance(text, bytes):
             text = text.decode("utf-8-sig")
         if text[_skip_whitespace(text, 0) : _skip_whitespace(text, 0) + 1] != "{":
             return loads(text)
-        known, found = self._previous_members, {}
-        for key, value, own in iter_members(text, known):
-            if key not in known or value is not known[key][0]:
+        previous_members, members = self._previous_members, {}
+        for key, value, value_text in iter_members(text, previous_members):
+            if key not in previous_members or value is not previous_members[key][0]:
                 check_depth([value])
-            found[key] = value, own
-        self._previous_members = found
-        return {key: value for key, (value, _) in found.items()}
+            members[key] = value, value_text
+        self._previous_members = members
+        return {key: value for key, (value, _) in members.items()}
 
 
-def _is_member_end(text: str, place: int) -> bool:
-    """Return whether a member of an object may end here: a text that begins like another number isn't that number."""
-    place = _skip_whitespace(text, place)
-    return text[place : place + 1] in {",", "}"}
+def _is_member_end(text: str, position: int) -> bool:
+    """Return whether a member can end at ``position``. This keeps a cached ``1`` from matching the start of ``12``."""
+    position = _skip_whitespace(text, position)
+    return text[position : position + 1] in {",", "}"}
 
 
-def _skip_whitespace(text: str, place: int) -> int:
-    if text[place : place + 1] > " ":  # compact texts have no white space, and the pattern is slow to say so
-        return place
-    found = _match_whitespace(text, place)
-    return found.end() if found else place
+def _skip_whitespace(text: str, position: int) -> int:
+    if text[position : position + 1] > " ":  # fast path: compact JSON has no whitespace, and the regex is slow
+        return position
+    match = _match_whitespace(text, position)
+    return match.end() if match else position
 
 
 def check_depth(value: Json) -> None:
     """Raise ValueError if ``value`` is nested more than ``MAX_DEPTH`` levels deep."""
-    # Only containers are followed: documents are mostly leaves.
+    # Visit only containers, because most values in a document are scalars.
     level = [value] if isinstance(value, (dict, list)) else []
     for _ in range(MAX_DEPTH):
         level = [
             child
-            for item in level
-            for child in (item.values() if isinstance(item, dict) else item)
+            for container in level
+            for child in (container.values() if isinstance(container, dict) else container)
             if isinstance(child, (dict, list))
         ]
         if not level:
@@ -186,19 +185,19 @@ def check_depth(value: Json) -> None:
 
 
 def dumps(value: Json) -> str:
-    """Return compact ASCII JSON in the value's own key order; ValueError for NaN and infinities."""
+    """Return compact ASCII JSON, keeping the key order. Raises ``ValueError`` for NaN and infinity."""
     return _COMPACT_ENCODER.encode(value)
 
 
 def join_members(texts: Iterable[str]) -> str:
-    """Return an object's compact JSON from the ``"key":value`` of its members; they are copied once."""
+    """Join ``"key":value`` strings into a compact JSON object, copying each only once."""
     parts = [part for text in texts for part in (",", text)]
     return "".join(["{", *parts[1:], "}"])
 
 
 def compress_json(value: Document) -> bytes:
-    """Return an object's JSON text, compressed: how the product's own records are stored."""
-    # In chunks, because the text of a report on a thousand nodes takes far more memory than its shared objects.
+    """Return an object as zlib-compressed JSON, the format in which the state database stores it."""
+    # Compress in chunks: the full text of a report on a thousand nodes takes far more memory than its shared objects.
     compressor = zlib.compressobj()
     compressed = [compressor.compress(chunk.encode("ascii")) for chunk in _iter_chunks(value, depth=3)]
     return b"".join([*compressed, compressor.flush()])
@@ -222,18 +221,18 @@ def _iter_chunks(value: Json, depth: int) -> Iterator[str]:
 
 
 def decompress_json(body: bytes) -> dict[str, Json]:
-    """Return what ``packed`` made the bytes of, its order of keys included."""
-    found: dict[str, Json] = json.loads(zlib.decompress(body))
-    return found
+    """Reverse ``compress_json``, keeping the key order."""
+    document: dict[str, Json] = json.loads(zlib.decompress(body))
+    return document
 
 
 def dumps_canonical(value: Json) -> str:
-    """Return the same text for all equal values: compact ASCII JSON, keys sorted by code point."""
+    """Return compact ASCII JSON with keys sorted by code point, so that equal values give equal text."""
     return _CANONICAL_ENCODER.encode(value)
 
 
 def is_json_equal(first: Json, second: Json) -> bool:
-    """Return whether two values are equal type for type (``1`` is not ``1.0`` or ``true``), key order aside."""
+    """Return whether two values are equal in value and type (``1`` is not ``1.0`` or ``true``), ignoring key order."""
     if first is second:
         return True
     if type(first) is not type(second):
@@ -247,7 +246,7 @@ def is_json_equal(first: Json, second: Json) -> bool:
 
 def _has_same_types(first: Json, second: Json) -> bool:
     """Compare two containers that ``==`` considers equal."""
-    # Comparing serialisations is ten times faster than a walk in Python. Version 2 ignores object identity.
+    # Comparing serializations is ten times faster than a walk in Python. Version 2 ignores object identity.
     with suppress(ValueError):
         if marshal.dumps(first, 2) == marshal.dumps(second, 2):
             return True
@@ -257,9 +256,9 @@ def _has_same_types(first: Json, second: Json) -> bool:
 
 
 def is_valid_unicode(text: str) -> bool:
-    """Return whether a text can be written in UTF-8: it holds no half of a surrogate pair.
+    """Return whether a string can be encoded as UTF-8, that is, contains no lone surrogates.
 
-    Such halves come from JSON's ``\\ud800``, and from arguments and names of files that are no UTF-8.
+    Lone surrogates come from JSON escapes such as ``\\ud800``, and from arguments and file names that are not UTF-8.
     """
     try:
         text.encode()
@@ -269,18 +268,18 @@ def is_valid_unicode(text: str) -> bool:
 
 
 def hash_value(value: Json) -> str:
-    """Return the sha256 (hex) of the canonical text of ``value``."""
+    """Return the hexadecimal SHA-256 of a value's canonical JSON."""
     return hashlib.sha256(dumps_canonical(value).encode("ascii")).hexdigest()
 
 
 def combine_digests(digests: Iterable[tuple[str, str]]) -> str:
-    """Return a document's digest (hex) from its (key, value digest) pairs in any order."""
+    """Return a document's hexadecimal digest from its ``(key, value digest)`` pairs, in any order."""
     lines = [f"{encode_basestring_ascii(key)}:{digest}\n" for key, digest in sorted(digests)]
     return hashlib.sha256("".join(lines).encode("ascii")).hexdigest()
 
 
 def hash_document(document: Document) -> str:
-    """Return the digest (hex) of a whole document; equal for documents that are ``same``."""
+    """Return a document's hexadecimal digest. Documents have the same digest if ``is_json_equal`` is true for them."""
     return combine_digests((key, hash_value(value)) for key, value in document.items())
 
 
@@ -290,7 +289,7 @@ EMPTY_DIGEST = hash_document({})
 def find_changed_paths(
     before: JsonOrAbsent, after: JsonOrAbsent, path: tuple[str, ...] = ()
 ) -> Iterator[tuple[str, ...]]:
-    """Yield the deepest paths at which two values differ. Lists are compared whole."""
+    """Yield the deepest paths at which two values differ. Lists are compared as single values."""
     if is_json_equal(before, after):
         return
     if isinstance(before, dict) and isinstance(after, dict):

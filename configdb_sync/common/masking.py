@@ -1,7 +1,7 @@
-"""What is secret in a cloud's settings, and how it is shown instead (U3, U20, Y20).
+"""Detection and masking of secrets in a cloud's settings (U3, U20, Y20).
 
-A leaf is secret if a key on its way down is named like a secret, or if its text looks like one. It shows as a
-short HMAC under a key of the state directory: equal secrets look equal, and nobody without the key can try passwords.
+A leaf is secret if any key on its path has a secret-like name, or if its text looks like a secret. It is displayed as a
+short HMAC under a key from the state directory. Equal secrets look equal, but cannot be guessed without that key.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from dataclasses import dataclass, field
 from configdb_sync.common.jsonvalues import ABSENT, Json, dumps_canonical
 
 _SECRET_NAME = re.compile(
-    # What precedes `key` makes it a secret: `api_key`, `fernet_keys`; a bare `key` is any key of a mapping.
+    # `key` is secret only with a prefix, as in `api_key` or `fernet_keys`. On its own it is too common.
     r"(?<!public)(?<!primary)(?<!foreign)(?<!routing)(?<!sort)(?<!partition)(?<=[^\W_])[_\W]+keys?(?:$|[\W\d]|_\d)"
     r"|(?:auth|ssh|api|access|encryption|signing|master|shared|account|license)keys?(?:$|[\W\d]|_\d)"
     r"|private[_\W]?key|(?:rsa|ssh|ssl|tls|key|cert)[_\W]?private"
@@ -28,44 +28,44 @@ _SECRET_NAME = re.compile(
 _METADATA_SUFFIX = re.compile(
     r"[_\W](?:provider|source|driver|backend|algorithm|format|expiration|expiry|lifetime|ttl|length)$", re.IGNORECASE
 )
-"""The end of a name that describes a secret and holds none: `token_provider`, `cert_source`."""
+"""Matches names that describe a secret but do not contain one, such as `token_provider` and `cert_source`."""
 _CAMEL_CASE_BOUNDARY = re.compile(r"(?<=[a-z0-9])(?=[A-Z])")
 _SECRET_TEXT = re.compile(
     r"-----BEGIN|://[^/\s:@]*:[^/\s@]+@|(?:password|passwd|secret|token|api_?key)\s*[=:]\s*\S"
-    # A key of Ceph's, under whatever name.
+    # A Ceph key.
     r"|\bAQ[A-Za-z0-9+/]{36}==",
     re.IGNORECASE,
 )
 
 _MIN_EMBEDDED_LENGTH = 6
-"""A shorter secret occurs inside other strings by chance."""
+"""Shorter secrets would match inside unrelated strings by chance."""
 
 Path = tuple[str, ...]
-"""Keys (and list indexes as text) from a document's top level down."""
+"""The keys, and list indexes as strings, that lead from the top of a document to a value."""
 
 
 @functools.lru_cache(maxsize=4096)  # the patterns are slow, and all nodes have the same few hundred names
 def is_secret_name(name: str) -> bool:
     """Return whether everything below a key of this name is secret."""
-    plain = _CAMEL_CASE_BOUNDARY.sub("_", name)  # apiKey is api_key
-    return _SECRET_NAME.search(plain) is not None and _METADATA_SUFFIX.search(plain) is None
+    snake_case_name = _CAMEL_CASE_BOUNDARY.sub("_", name)  # apiKey is api_key
+    return _SECRET_NAME.search(snake_case_name) is not None and _METADATA_SUFFIX.search(snake_case_name) is None
 
 
 def is_secret_path(path: Sequence[str]) -> bool:
-    """Return whether any key on the way is named like a secret."""
+    """Return whether any key on the path has a secret-like name."""
     return any(map(is_secret_name, path))
 
 
 def contains_mask(text: str) -> bool:
-    """Return whether a text contains a placeholder that ``Masker`` shows instead of a secret."""
+    """Return whether a string contains a placeholder produced by ``Masker``."""
     return re.search(r"<masked [0-9a-f]+>", text) is not None
 
 
 @dataclass(frozen=True)
 class Masker:
-    """Shows values without their secrets.
+    """Replaces secrets with placeholders.
 
-    ``secret_keys`` and ``secret_values`` are secret whatever their names: those of sensitive override rules.
+    ``secret_keys`` and ``secret_values`` come from sensitive override rules, and are masked regardless of their names.
     """
 
     key: bytes = field(repr=False)
@@ -77,19 +77,19 @@ class Masker:
         return is_secret_path(path) or any(tuple(path[: len(key)]) == key for key in self.secret_keys)
 
     def format_placeholder(self, value: Json) -> str:
-        """Return the text that stands for one secret value, the same for equal values."""
+        """Return the placeholder for a secret value. Equal values have equal placeholders."""
         digest = hmac.new(self.key, dumps_canonical(value).encode("ascii"), hashlib.sha256).hexdigest()
         return f"<masked {digest[:8]}>"
 
     def mask(self, path: Sequence[str], value: Json) -> Json:
-        """Return ``value`` (found at ``path``) with each secret leaf replaced by its token.
+        """Return the ``value`` at ``path`` with each secret leaf replaced by a placeholder.
 
-        Null, booleans and ``ABSENT`` are shown as they are: they reveal nothing.
+        Null, booleans and ``ABSENT`` reveal nothing, so they are not masked.
         """
         return self._mask(tuple(path), value, secret=self.is_secret(path))
 
     def mask_sensitive(self, path: Path, value: Json) -> Json:
-        """Like ``shown``, but mask only ``secret_keys`` and ``secret_values``, not what merely looks secret."""
+        """Like ``mask``, but mask only ``secret_keys`` and ``secret_values``, not values that merely look secret."""
         if path in self.secret_keys or (isinstance(value, str) and self._contains_secret_value(value)):
             return self._mask(path, value, secret=True)
         if isinstance(value, dict):

@@ -1,4 +1,4 @@
-"""Checks of the file system: files with secrets are closed to other users, and no other user controls a path."""
+"""Reading and creating private files, and checking that no other user controls a path."""
 
 from __future__ import annotations
 
@@ -13,6 +13,7 @@ from configdb_sync.errors import SettingsError
 
 _MAX_SYMLINKS = 40
 _MAX_TEXT_BYTES = 64 << 20  # The largest request body that the embedded server accepts.
+_OWNER_HINT = "use chown to give it to this user or to root"
 
 
 def has_trusted_owner(file_stat: os.stat_result) -> bool:
@@ -22,33 +23,33 @@ def has_trusted_owner(file_stat: os.stat_result) -> bool:
 
 @contextlib.contextmanager
 def open_private_file(path: Path, description: str, *, hint: str) -> Iterator[IO[bytes]]:
-    """Yield a file of mode 0600 of this user or root, opened for reading. ``what`` names it in errors.
+    """Open a private file of this user or root for reading. ``description`` names the file in errors.
 
-    Raises ``SettingsError`` if others may read or write it, if it or the link to it is another user's, or if it can't
-    be read (then ``hint`` is said).
+    Raises ``SettingsError`` if other users can access the file, or if it or the link to it belongs to another user.
+    ``hint`` is used if the file cannot be read.
     """
     with contextlib.ExitStack() as stack:
         try:
             if not has_trusted_owner(path.lstat()):
-                raise SettingsError(f"{description} {path} belongs to another user", hint=f"chown it: {path}")
+                raise SettingsError(f"{description} {path} belongs to another user", hint=_OWNER_HINT)
             file = stack.enter_context(path.open("rb"))
-            # What is read is what is looked at, whatever takes the name meanwhile.
-            found = os.fstat(file.fileno())
-            mode = stat.S_IMODE(found.st_mode)
-            if not has_trusted_owner(found):
-                raise SettingsError(f"{description} {path} belongs to user {found.st_uid}", hint=f"chown it: {path}")
+            # Check the open file, because the path may have been replaced in the meantime.
+            file_stat = os.fstat(file.fileno())
+            mode = stat.S_IMODE(file_stat.st_mode)
+            if not has_trusted_owner(file_stat):
+                raise SettingsError(f"{description} {path} belongs to user {file_stat.st_uid}", hint=_OWNER_HINT)
             if mode & 0o077:
                 raise SettingsError(
-                    f"{description} {path} is open to others (mode {mode:04o})", hint=f"chmod 0600 {path}"
+                    f"{description} {path} is accessible to other users (mode {mode:04o})", hint=f"chmod 0600 {path}"
                 )
         except OSError as error:
             raise _build_read_error(path, description, error, hint) from error
-        # What its user meets with is theirs to tell: a broken archive is an OSError, too.
+        # Yield outside the try block: the caller's own OSErrors, such as a corrupt archive, are not read errors.
         yield file
 
 
 def read_private_file(path: Path, description: str, *, limit: int = -1, hint: str) -> bytes:
-    """Return the content of a file as ``open_closed`` opens it, ``limit`` bytes at most. Raises ``SettingsError``."""
+    """Read at most ``limit`` bytes of a private file. Raises ``SettingsError`` like ``open_private_file``."""
     with open_private_file(path, description, hint=hint) as file:
         try:
             return file.read(limit)
@@ -59,10 +60,11 @@ def read_private_file(path: Path, description: str, *, limit: int = -1, hint: st
 def read_text_file(
     path: Path, description: str, hint: str, *, private: bool = False, stream: IO[bytes] | None = None
 ) -> str:
-    """Return the text of a UTF-8 file that a user named. Raises ``SettingsError``, which calls the file ``what``.
+    """Read a UTF-8 file that the user specified. Raises ``SettingsError``.
 
     Args:
-        closed: Require a file that ``open_closed`` accepts.
+        description: Names the file in errors.
+        private: Apply the checks of ``open_private_file``.
         stream: Read this instead of opening ``path``.
     """
     try:
@@ -75,7 +77,8 @@ def read_text_file(
         raise _build_read_error(path, description, error, hint) from error
     if len(content) > _MAX_TEXT_BYTES:
         raise SettingsError(
-            f"{description} {path} is larger than {_MAX_TEXT_BYTES >> 20} MiB", hint="ConfigDB takes no more"
+            f"{description} {path} is larger than {_MAX_TEXT_BYTES >> 20} MiB",
+            hint="ConfigDB does not accept larger documents",
         )
     try:
         return content.decode("utf-8-sig")
@@ -85,7 +88,10 @@ def read_text_file(
 
 @contextlib.contextmanager
 def create_private_file(path: Path) -> Iterator[IO[bytes]]:
-    """Yield a new file of mode 0600; the disk has it when the block ends. Raises ``OSError``, also if it is there."""
+    """Create a file with mode 0600, and sync it to disk at the end of the block.
+
+    Raises ``OSError``, which is a ``FileExistsError`` if the file already exists.
+    """
     flags = os.O_CREAT | os.O_EXCL | os.O_WRONLY | os.O_NOFOLLOW
     with os.fdopen(os.open(path, flags, 0o600), "wb") as file:
         yield file
@@ -94,45 +100,49 @@ def create_private_file(path: Path) -> Iterator[IO[bytes]]:
 
 
 def _build_read_error(path: Path, description: str, error: OSError, hint: str) -> SettingsError:
-    return SettingsError(f"{description} {path} can't be read: {error.strerror}", hint=hint)
+    return SettingsError(f"cannot read {description} {path}: {error.strerror}", hint=hint)
 
 
 def find_path_risk(path: Path) -> str | None:
-    """Return how another user can say where an absolute path leads, as far as it exists; None if nobody can.
+    """Return a description of how another user could redirect an absolute path, or None if nobody could.
 
-    A link of another user leads to it, or a directory on the way is one in which others may rename what is in it.
+    The risks are a symlink that belongs to another user, and a parent directory in which others can rename entries.
+    Only the part of the path that exists is checked.
     """
-    here, left, links = Path("/"), [*path.parts[1:]], 0
-    while left:
-        name = left.pop(0)
+    directory, remaining_parts, link_count = Path("/"), [*path.parts[1:]], 0
+    while remaining_parts:
+        name = remaining_parts.pop(0)
         if name == "..":
-            here = here.parent
+            directory = directory.parent
             continue
-        if here != Path("/") and _is_writable_by_others(found := here.stat()):
-            mode = stat.S_IMODE(found.st_mode)
-            return f"others can replace what is in {here} (of user {found.st_uid}, mode {mode:04o})"
+        if directory != Path("/") and _is_writable_by_others(directory_stat := directory.stat()):
+            mode = stat.S_IMODE(directory_stat.st_mode)
+            return f"other users can replace files in {directory} (owner {directory_stat.st_uid}, mode {mode:04o})"
+        entry = directory / name
         try:
-            found = (here / name).lstat()
+            entry_stat = entry.lstat()
         except FileNotFoundError:
             return None
-        if not stat.S_ISLNK(found.st_mode):
-            here = here / name
+        if not stat.S_ISLNK(entry_stat.st_mode):
+            directory = entry
             continue
-        links += 1
-        if not has_trusted_owner(found):
-            return f"{here / name} is a link of user {found.st_uid}"
-        if links > _MAX_SYMLINKS:
-            return f"{here / name} is one link too many"
-        target = (here / name).readlink()
-        here = Path("/") if target.is_absolute() else here
-        left = [*target.parts[target.is_absolute() :], *left]
+        link_count += 1
+        if not has_trusted_owner(entry_stat):
+            return f"{entry} is a symlink owned by user {entry_stat.st_uid}"
+        if link_count > _MAX_SYMLINKS:
+            return f"too many levels of symlinks at {entry}"
+        target = entry.readlink()
+        directory = Path("/") if target.is_absolute() else directory
+        remaining_parts = [*target.parts[target.is_absolute() :], *remaining_parts]
     return None
 
 
 def _is_writable_by_others(directory_stat: os.stat_result) -> bool:
-    """Return whether another user may rename what is in a directory. In a sticky one only an entry's owner may."""
+    """Return whether another user can rename entries in a directory. The sticky bit prevents this."""
     if not has_trusted_owner(directory_stat):
-        # The directory's own owner may, which a user must live with, and root need not.
+        # The owner always can. An ordinary user has to accept that, but root does not.
         return os.geteuid() == 0
-    by_group = directory_stat.st_mode & stat.S_IWGRP and directory_stat.st_gid not in {0, os.getegid()}
-    return bool((by_group or directory_stat.st_mode & stat.S_IWOTH) and not directory_stat.st_mode & stat.S_ISVTX)
+    is_group_writable = directory_stat.st_mode & stat.S_IWGRP and directory_stat.st_gid not in {0, os.getegid()}
+    return bool(
+        (is_group_writable or directory_stat.st_mode & stat.S_IWOTH) and not directory_stat.st_mode & stat.S_ISVTX
+    )

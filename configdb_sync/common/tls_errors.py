@@ -1,17 +1,17 @@
-"""Why a connection failed, in words that hold neither headers nor bodies, and what to do about its TLS (U12)."""
+"""Messages and hints for failed connections and TLS handshakes (U12). They never include headers or bodies."""
 
 from __future__ import annotations
 
 import ssl
 from collections.abc import Iterator
 
-# X509_V_ERR_* of OpenSSL; the ssl module names none of them.
+# OpenSSL's X509_V_ERR_* codes, for which the ssl module has no constants.
 _NOT_YET_VALID, _EXPIRED = 9, 10
 _NAME_MISMATCH_CODES = frozenset({62, 64})
 # Violations of RFC 5280, such as a CA without keyUsage. Python checks them from 3.13 on.
 _MALFORMED_CODES = range(78, 95)
 
-# What OpenSSL calls the failures of a handshake, by what the user can do about them.
+# OpenSSL's reasons for a failed handshake, grouped by their fix.
 _OLD_PROTOCOL_REASONS = frozenset(
     {"UNSUPPORTED_PROTOCOL", "TLSV1_ALERT_PROTOCOL_VERSION", "NO_PROTOCOLS_AVAILABLE", "VERSION_TOO_LOW"}
 )
@@ -32,66 +32,62 @@ _CIPHER_REASONS = frozenset({"NO_SHARED_CIPHER", "SSLV3_ALERT_HANDSHAKE_FAILURE"
 
 
 def describe_cause(error: BaseException) -> str:
-    """Return a short text of what went wrong, from the innermost cause."""
+    """Return a short description of an error's innermost cause."""
     *_, innermost = _iter_causes(error)
     if isinstance(innermost, TimeoutError):
-        return "no answer in time"
+        return "timed out"
     text = getattr(innermost, "strerror", None) or str(innermost) or type(innermost).__name__
     return " ".join(str(text).split())[:160]
 
 
 def is_permanent(error: BaseException) -> bool:
-    """Return whether a failure of TLS would come again: what is wrong are certificates or settings, not the line."""
-    found = _find_ssl_error(error)
-    known = _OLD_PROTOCOL_REASONS | _PLAINTEXT_REASONS | _CLIENT_CERTIFICATE_REASONS | _CIPHER_REASONS
-    return isinstance(found, ssl.SSLCertVerificationError) or (found is not None and found.reason in known)
-
-
-def explain(error: BaseException, ca_setting: str) -> tuple[str, str]:
-    """Return what is wrong with a peer's TLS and the way out. ``trust``: how an authority is named."""
-    found = _find_ssl_error(error)
-    if not isinstance(found, ssl.SSLCertVerificationError):
-        return _explain_handshake_failure(error, "" if found is None else found.reason or "")
-    what = f"the certificate can't be verified ({found.verify_message or describe_cause(error)})"
-    if found.verify_code in {_NOT_YET_VALID, _EXPIRED}:
-        return what, "see the clock of this machine; else the server needs a new certificate"
-    if found.verify_code in _NAME_MISMATCH_CODES:
-        return what, "reach it by a name that its certificate has"
-    if found.verify_code in _MALFORMED_CODES:
-        return what, "issue the certificate or its CA again, with the extensions that RFC 5280 requires"
-    return what, f"name the authority that signed it with {ca_setting}"
-
-
-def _explain_handshake_failure(error: BaseException, why: str) -> tuple[str, str]:
-    if why in _OLD_PROTOCOL_REASONS:
-        return f"it offers no TLS 1.2 or later ({describe_cause(error)})", "switch TLS 1.2 on at the server"
-    if why in _CLIENT_CERTIFICATE_REASONS:
-        return (
-            f"it refuses our certificate ({describe_cause(error)})",
-            "give a certificate and key that the server trusts",
-        )
-    if why in _CIPHER_REASONS:
-        hint = "see the ciphers set on both sides, and whether the server wants a certificate of its clients"
-        return f"both sides have no cipher in common ({describe_cause(error)})", hint
-    return (
-        f"there is no TLS with it ({describe_cause(error)})",
-        "is the address right: with TLS or without, and the port?",
+    """Return whether a TLS failure is caused by certificates or settings, so that a retry would not help."""
+    ssl_error = _find_ssl_error(error)
+    permanent_reasons = _OLD_PROTOCOL_REASONS | _PLAINTEXT_REASONS | _CLIENT_CERTIFICATE_REASONS | _CIPHER_REASONS
+    return isinstance(ssl_error, ssl.SSLCertVerificationError) or (
+        ssl_error is not None and ssl_error.reason in permanent_reasons
     )
 
 
+def explain(error: BaseException, ca_setting: str) -> tuple[str, str]:
+    """Return a message and a hint for a TLS failure. ``ca_setting`` is the option that sets the CA file."""
+    ssl_error = _find_ssl_error(error)
+    if not isinstance(ssl_error, ssl.SSLCertVerificationError):
+        return _explain_handshake_failure(describe_cause(error), None if ssl_error is None else ssl_error.reason)
+    message = f"the certificate cannot be verified ({ssl_error.verify_message or describe_cause(error)})"
+    if ssl_error.verify_code in {_NOT_YET_VALID, _EXPIRED}:
+        return message, "check this machine's clock; if it is correct, the server needs a new certificate"
+    if ssl_error.verify_code in _NAME_MISMATCH_CODES:
+        return message, "connect with a host name that the certificate lists"
+    if ssl_error.verify_code in _MALFORMED_CODES:
+        return message, "reissue the certificate or its CA with the extensions that RFC 5280 requires"
+    return message, f"specify the CA that signed it with {ca_setting}"
+
+
+def _explain_handshake_failure(cause: str, reason: str | None) -> tuple[str, str]:
+    if reason in _OLD_PROTOCOL_REASONS:
+        return f"the server does not support TLS 1.2 or later ({cause})", "enable TLS 1.2 on the server"
+    if reason in _CLIENT_CERTIFICATE_REASONS:
+        return f"the server rejected our certificate ({cause})", "use a certificate and key that the server trusts"
+    if reason in _CIPHER_REASONS:
+        hint = "check the ciphers on both sides, and whether the server requires a client certificate"
+        return f"the client and the server have no cipher in common ({cause})", hint
+    return f"the TLS handshake failed ({cause})", "check the port, and whether the server uses TLS"
+
+
 def _find_ssl_error(error: BaseException) -> ssl.SSLError | None:
-    return next((one for one in _iter_causes(error) if isinstance(one, ssl.SSLError)), None)
+    return next((cause for cause in _iter_causes(error) if isinstance(cause, ssl.SSLError)), None)
 
 
 def _iter_causes(error: BaseException) -> Iterator[BaseException]:
-    """Yield the error and its causes, as far as requests and urllib3 wrap them."""
-    seen = error
-    yield seen
+    """Yield an error and its causes, including those that requests and urllib3 wrap."""
+    current = error
+    yield current
     for _ in range(8):
-        inner = getattr(seen, "reason", None) or (seen.args[0] if seen.args else None)
-        if not isinstance(inner, BaseException):
-            inner = seen.__cause__ or seen.__context__
-        if inner is None:
+        cause = getattr(current, "reason", None) or (current.args[0] if current.args else None)
+        if not isinstance(cause, BaseException):
+            cause = current.__cause__ or current.__context__
+        if cause is None:
             return
-        seen = inner
-        yield seen
+        current = cause
+        yield current

@@ -1,1 +1,1 @@
-"""ConfigDB: the client, and the embedded server with the same API. Knows nothing of nodes and files."""
+"""The ConfigDB client, and operations on ConfigDB's documents. This package knows nothing about nodes or files."""

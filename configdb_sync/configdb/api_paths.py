@@ -1,4 +1,4 @@
-"""Paths and headers of the ConfigDB API, made and checked without I/O (``docs/configdb-api.md``, Documents' URLs)."""
+"""Builds and validates the paths and headers of the ConfigDB API (``docs/configdb-api.md``, Documents' URLs)."""
 
 from __future__ import annotations
 
@@ -10,32 +10,31 @@ from configdb_sync.common.names import MAX_NAME_LENGTH, LevelPath
 from configdb_sync.configdb.model import ChangeAuthor
 from configdb_sync.errors import SettingsError
 
-_NAME_HINT = f"give 1 to {MAX_NAME_LENGTH} characters without / and NUL"
+_NAME_HINT = f"use 1 to {MAX_NAME_LENGTH} characters, excluding / and NUL"
 
 _DOCUMENT_BY_ID = re.compile(r"(?P<head>/environments/\d+/(?:.+/)?resources/)\d+(?P<kind>/values|/overrides)")
 
 
 def quote_segment(text: str, label: str) -> str:
-    """Return ``text`` as one segment of a path, percent-encoded.
+    """Percent-encode one path segment. ``label`` names it in errors.
 
-    Raises ``SettingsError`` for what no server routes as one segment: empty, ``.``, ``..``, a ``/``, NUL, more than
-    ``NAME_LIMIT`` characters, or text that isn't Unicode. ``what`` names it in the error.
+    Raises ``SettingsError`` if the segment is empty, ``.`` or ``..``, is longer than ``MAX_NAME_LENGTH``, or contains
+    ``/``, NUL or invalid Unicode. No server can route those.
     """
     if not text or text in {".", ".."}:
-        raise SettingsError(f"{label} {text!r} can't stand in an address", hint=_NAME_HINT)
+        raise SettingsError(f"{label} {text!r} cannot be used in a URL", hint=_NAME_HINT)
     if len(text) > MAX_NAME_LENGTH:
         raise SettingsError(f"{label} {text[:40]!r}... has {len(text)} characters", hint=_NAME_HINT)
     if "/" in text or "\0" in text:
-        raise SettingsError(f"{label} {text!r} holds a character that no server takes there", hint=_NAME_HINT)
+        raise SettingsError(f"{label} {text!r} contains a character that is not allowed", hint=_NAME_HINT)
     try:
         return quote(text, safe="")
     except UnicodeEncodeError as error:
-        raise SettingsError(f"{label} {text!r} isn't Unicode text", hint=_NAME_HINT) from error
+        raise SettingsError(f"{label} {text!r} is not valid Unicode", hint=_NAME_HINT) from error
 
 
 def build_level_path(levels: LevelPath) -> str:
-    """Return ``nodes/46/`` for ``(("nodes", "46"),)`` and an empty text for the root; ``SettingsError`` as
-    ``segment``."""
+    """Return ``nodes/46/`` for ``(("nodes", "46"),)``, or an empty string for the root. See ``quote_segment``."""
     return "".join(
         f"{quote_segment(name, 'the level')}/{quote_segment(value, f'the value of level {name}:')}/"
         for name, value in levels
@@ -43,9 +42,9 @@ def build_level_path(levels: LevelPath) -> str:
 
 
 def build_environment_path(env: int) -> str:
-    """Return the path of an environment; ``SettingsError`` for an id that no server routes."""
+    """Return the path of an environment. Raises ``SettingsError`` for a negative ID."""
     if env < 0:
-        raise SettingsError(f"environment {env} is no environment's number", hint="a number is not negative")
+        raise SettingsError(f"{env} is not a valid environment ID", hint="use a non-negative integer")
     return f"/environments/{env}"
 
 
@@ -55,34 +54,34 @@ def build_document_path(env: int, levels: LevelPath, definition: int, kind: str)
 
 
 def resolve_redirect(path: str, location: str) -> str | None:
-    """Return the path that a 308 of 0.1.0 leads to from ``path`` (both below the base, query kept), or None.
+    """Return the path to follow for a 308 from tuning-box 0.1.0, or None if the redirect is not the expected one.
 
-    Only the by-name form is known: the same environment, levels and kind, with the definition's id for its name.
-    Scheme, host and mount prefix of ``location`` are the server's guess and don't count.
+    That server redirects from a definition's name to its ID, keeping the environment, levels and kind. Both paths are
+    relative to the base URL, and the query is preserved. The scheme, host and prefix of ``location`` are only the
+    server's guess, so they are ignored.
     """
-    here = urlsplit(path)
+    source = urlsplit(path)
     try:
-        there = urlsplit(location).path
+        target_path = urlsplit(location).path
     except ValueError:
         return None
-    start = there.find("/environments/")
-    found = _DOCUMENT_BY_ID.fullmatch(there[start:]) if start >= 0 else None
-    if found is None:
+    start = target_path.find("/environments/")
+    match = _DOCUMENT_BY_ID.fullmatch(target_path[start:]) if start >= 0 else None
+    if match is None:
         return None
-    if not unquote(here.path).startswith(unquote(found["head"])) or not here.path.endswith(found["kind"]):
+    if not unquote(source.path).startswith(unquote(match["head"])) or not source.path.endswith(match["kind"]):
         return None
-    return urlunsplit(("", "", there[start:], here.query, ""))
+    return urlunsplit(("", "", target_path[start:], source.query, ""))
 
 
 def build_author_headers(author: ChangeAuthor) -> Mapping[str, str]:
-    """Return the headers that name the author of a change. Author and comment are percent-encoded UTF-8, which any
-    header carries."""
-    named = {
+    """Return the headers that identify the author of a change. The author and comment are percent-encoded UTF-8."""
+    headers = {
         "X-Configdb-Run": author.run,
         "X-Configdb-Author": author.author and _quote_header(author.author),
         "X-Configdb-Comment": author.comment and _quote_header(author.comment),
     }
-    return {name: value for name, value in named.items() if value}
+    return {name: value for name, value in headers.items() if value}
 
 
 def _quote_header(text: str) -> str:

@@ -1,4 +1,4 @@
-"""What a user's command does to one document: find it, change it, write it against its ETag (U16)."""
+"""Read-modify-write operations on one document, protected by its ETag (U16)."""
 
 from __future__ import annotations
 
@@ -20,27 +20,26 @@ from configdb_sync.errors import ConfigDBSyncError, ConflictError, PreconditionE
 _MAX_WRITE_ATTEMPTS = 60
 
 Transform: TypeAlias = Callable[[dict[str, Json]], dict[str, Json]]
-"""Makes another document of the one that is there. It may be called several times."""
+"""Returns a modified copy of a document. It may be called more than once."""
 
 
 def require_environment(client: ConfigDBClient, env: int) -> StoredEnvironment:
-    """Return an environment. Raises ``UnknownNameError`` if ConfigDB doesn't have it."""
+    """Return an environment. Raises ``UnknownNameError`` if it does not exist."""
     environment = client.get_environment(env)
     if environment is None:
-        where = client.base_url.removesuffix(":")
-        ids = ", ".join(str(other) for other in sorted(one.id for one in client.list_environments())) or "none"
+        environment_ids = sorted(other.id for other in client.list_environments())
         raise UnknownNameError(
-            f"environment {env} isn't in ConfigDB {where}",
-            hint=f"see --env and --configdb; it has environments: {ids}",
+            f"environment {env} does not exist in ConfigDB {client.base_url.removesuffix(':')}",
+            hint=f"check --env and --configdb; existing environments: {', '.join(map(str, environment_ids)) or 'none'}",
         )
     return environment
 
 
 def resolve_address(client: ConfigDBClient, env: int, levels: LevelPath, data_source: str) -> DocumentAddress:
-    """Return the place that a command names.
+    """Return the address of a data source at a level.
 
-    Raises ``UnknownNameError`` if environment or data source isn't there, ``SettingsError`` if ``levels`` isn't a
-    beginning of the environment's hierarchy; both list what exists.
+    Raises ``UnknownNameError`` if the environment or data source does not exist, and ``SettingsError`` if ``levels`` is
+    not a prefix of the environment's hierarchy. Both errors list the valid choices.
     """
     environment = require_environment(client, env)
     return resolve_address_in(client, environment, client.get_definitions(environment), levels, data_source)
@@ -53,16 +52,16 @@ def resolve_address_in(
     levels: LevelPath,
     data_source: str,
 ) -> DocumentAddress:
-    """Return the same of an environment that was read, with its definitions; raises the same."""
+    """Like ``resolve_address``, for an environment and definitions that have already been read."""
     env = environment.id
-    inner = order_levels(client, environment, levels)
+    ordered_levels = order_levels(client, environment, levels)
     if data_source not in definitions:
         raise UnknownNameError(
             f"environment {env} has no data source {data_source}",
             hint=f"{suggest_names(data_source, definitions)}it has {', '.join(sorted(definitions)) or 'none'}",
         )
-    last = len(inner) == len(environment.levels) > 0
-    return DocumentAddress(env, inner, data_source, definitions[data_source].id, innermost=last)
+    is_innermost = len(ordered_levels) == len(environment.levels) > 0
+    return DocumentAddress(env, ordered_levels, data_source, definitions[data_source].id, innermost=is_innermost)
 
 
 def order_levels(client: ConfigDBClient, environment: StoredEnvironment, levels: LevelPath) -> LevelPath:
@@ -81,17 +80,17 @@ def order_levels(client: ConfigDBClient, environment: StoredEnvironment, levels:
 
 
 def read(client: ConfigDBClient, address: DocumentAddress, kind: str) -> dict[str, Json]:
-    """Return the raw document of a place; ``kind`` is ``VALUES`` or ``OVERRIDES``."""
+    """Return the stored document at an address. ``kind`` is ``VALUES`` or ``OVERRIDES``."""
     return client.get_with_etag(address.env, address.levels, address.definition, kind)[0]
 
 
 def read_inherited(client: ConfigDBClient, address: DocumentAddress) -> dict[str, Json]:
-    """Return what a place inherits: the effective data of the level over it, ``{}`` over the root."""
+    """Return the effective data of the parent level, or ``{}`` for the root."""
     return client.get_effective(address.env, address.levels[:-1], address.definition) if address.levels else {}
 
 
 def read_without_overrides(client: ConfigDBClient, address: DocumentAddress) -> dict[str, Json]:
-    """Return what is seen at a place without its own overrides."""
+    """Return the effective data at an address, ignoring the overrides at that level."""
     return {**read_inherited(client, address), **read(client, address, VALUES)}
 
 
@@ -104,48 +103,52 @@ def rewrite(
     reason: str | None = None,
     parse: Loads = loads,
 ) -> DocumentEdit:
-    """Read a document, change it by ``make`` and write it; from the start again while others write in between, where
-    the server can tell (ETag). ``reason`` is for the history, where the user gave no comment."""
+    """Read a document, apply ``transform`` and write the result.
+
+    If the server supports ETags and another client writes in between, start again. The history shows ``reason`` if the
+    user gave none.
+    """
     put = client.put_values if kind == VALUES else client.put_overrides
-    sent: DocumentEdit | None = None
+    rejected_change: DocumentEdit | None = None
     for _ in range(_MAX_WRITE_ATTEMPTS):
         before, etag = client.get_with_etag(address.env, address.levels, address.definition, kind, parse)
-        if sent is not None and is_json_equal(before, sent.after):
-            return sent  # the first attempt was carried out, its answer was lost, and the second was refused
+        if rejected_change is not None and is_json_equal(before, rejected_change.after):
+            return rejected_change  # the write succeeded but its response was lost, so the retry was rejected
         change = DocumentEdit(address, kind, before, transform(before), reason)
         if is_json_equal(change.before, change.after):
             return change
         try:
             put(address.env, address.levels, address.definition, change.after, if_match=etag, comment=reason)
         except PreconditionError:
-            sent = change
+            rejected_change = change
             continue
         client.notify_observer(change)
         return change
     raise ConflictError(
-        f"others change the {kind} of {address.data_source} at {address.level_text} all the time; nothing was written",
+        f"other clients keep changing the {kind} of {address.data_source} at {address.level_text}; nothing was written",
         hint="run the command again",
     )
 
 
 def add_location(error: SettingsError, address: DocumentAddress) -> ConfigDBSyncError:
-    """Return the error of a wrong key with the place where it was looked for."""
+    """Add the data source and level to an error about a key."""
     return error.with_context(data_source=f"{address.data_source} at {address.level_text}")
 
 
 def parse_levels(texts: Sequence[str]) -> LevelPath:
-    """Return the level path of ``nodes=46`` texts, each of which may list several, separated by commas.
+    """Parse strings like ``nodes=46`` into a level path. Each string may contain several comma-separated levels.
 
-    Raises ``SettingsError`` for a text without ``=``, and for a level named twice; ``UnicodeEncodeError`` for what is
-    no text, as any call to a server would.
+    Raises ``SettingsError`` for a malformed or duplicate level, and ``UnicodeEncodeError`` for invalid Unicode.
     """
-    found: dict[str, str] = {}
+    levels: dict[str, str] = {}
     "".join(texts).encode()
-    for item in (item.strip() for text in texts for item in text.split(",")):
-        name, equals, value = item.partition("=")
+    for assignment in (assignment.strip() for text in texts for assignment in text.split(",")):
+        name, equals, value = assignment.partition("=")
         if not equals or not name or not value:
-            raise SettingsError(f"level {item!r} isn't of the form NAME=VALUE", hint="like --level nodes=46")
-        if name in found:
-            raise SettingsError(f"level {name} is given twice", hint="one command works at one place")
-        found[name] = value
-    return tuple(found.items())
+            raise SettingsError(
+                f"level {assignment!r} does not have the form NAME=VALUE", hint="for example, --level nodes=46"
+            )
+        if name in levels:
+            raise SettingsError(f"level {name} is given twice", hint="give each level only once")
+        levels[name] = value
+    return tuple(levels.items())

@@ -1,4 +1,4 @@
-"""Makes a client from plain settings: where ConfigDB is, how to log in, who writes (U5)."""
+"""Creates a ConfigDB client from an endpoint, credentials and TLS options (U5)."""
 
 from __future__ import annotations
 
@@ -25,8 +25,8 @@ CATALOG = "catalog"
 
 CONFIGDB = urls.Peer(
     "ConfigDB",
-    example_url="https://host:port/path, without ? and #",
-    login_hint="give a token: --configdb-token-file FILE; or a Keystone login, if the server uses Keystone",
+    example_url="https://host:port/path, without a query or fragment",
+    login_hint="pass a token with --configdb-token-file FILE, or set a Keystone login if the server uses Keystone",
     ca_option="--configdb-ca FILE",
 )
 
@@ -50,24 +50,26 @@ def connect(
     policy: RetryPolicy | None = None,
     timing: Timing | None = None,
 ) -> ConfigDBClient:
-    """Return a client of the ConfigDB at ``where``: ``catalog`` or an address.
+    """Return a client for the ConfigDB at ``endpoint``, which is a URL or ``catalog``.
 
-    An address takes the token of ``token_file`` (or ``token``), if any.
-    ``catalog`` logs in to Keystone by ``OS_*`` or ``clouds.yaml`` of ``environ`` and takes the endpoint of type
-    ``config``; without one, the address that ``fallback`` gives, if a ConfigDB answers there. Nothing is sent before
-    the first call, but ``catalog`` logs in. Raises ``SettingsError``; ``AccessError``, ``UnavailableError``,
-    ``UnexpectedAnswerError`` and ``MissingError`` of Keystone and of what the fallback names, ``ConfigDBError`` if the
-    catalog has several endpoints.
+    With a URL, the client uses ``token`` or ``token_file``. Without either, it logs in with ``environ`` if the server
+    asks for a Keystone token. Nothing is sent before the first call.
 
-    An address without a token uses the login in ``environ`` if the server asks for a Keystone token.
-    ``get_default_trust`` returns what verifies a URL for which no CA file is set.
+    With ``catalog``, this logs in to Keystone with the ``OS_*`` variables or ``clouds.yaml`` of ``environ``, and uses
+    the endpoint of type ``config``. If there is none, it tries the URL that ``fallback`` returns.
+
+    ``get_default_trust`` returns the certificates that verify a URL when no CA file is set.
+
+    Raises:
+        SettingsError: The endpoint, token or CA file is invalid.
+        ConfigDBError: The login failed, or the catalog has no ConfigDB endpoint or several.
     """
-    source: tokens.TokenSource | None = None
-    missing: NotFoundError | None = None
+    token_source: tokens.TokenSource | None = None
+    catalog_error: NotFoundError | None = None
 
     @functools.cache
     def load_login() -> Login:
-        # Late: keystoneauth takes longer to load than all the rest.
+        # Imported here because keystoneauth takes longer to load than everything else together.
         from configdb_sync.keystone.login import read_login
 
         variables = os.environ if environ is None else environ
@@ -83,23 +85,23 @@ def connect(
 
     if endpoint == CATALOG:
         login = load_login()
-        endpoint, missing = _discover_endpoint(login, region, interface, fallback)
-        source, ca_file, insecure = login, ca_file or login.cloud.ca_file, login.insecure
+        endpoint, catalog_error = _discover_endpoint(login, region, interface, fallback)
+        token_source, ca_file, insecure = login, ca_file or login.cloud.ca_file, login.insecure
     elif token is not None:
-        source = tokens.FixedToken(token)
+        token_source = tokens.FixedToken(token)
     elif token_file is not None:
-        source = tokens.from_file(token_file)
-    base = CONFIGDB.parse_base_url(endpoint)
-    if require_tls and not base.startswith("https:") and not urls.is_loopback(base):
-        raise SettingsError(f"{base} is not https, and TLS is required", hint="give an https address")
+        token_source = tokens.from_file(token_file)
+    base_url = CONFIGDB.parse_base_url(endpoint)
+    if require_tls and not base_url.startswith("https:") and not urls.is_loopback(base_url):
+        raise SettingsError(f"{base_url} is not https, and TLS is required", hint="use an https URL")
     if ca_file is not None and not ca_file.is_file():
-        raise SettingsError(f"the authority file {ca_file} isn't there", hint="see --configdb-ca")
-    # Late: a server in this process needs none of it.
+        raise SettingsError(f"the CA file {ca_file} does not exist", hint="check --configdb-ca")
+    # Imported here because requests is slow to load, and the embedded server does not need it.
     from configdb_sync.http.connections import HttpTransport
 
-    trust = Trust(ca_file) if ca_file is not None or insecure else get_default_trust(base)
+    trust = Trust(ca_file) if ca_file is not None or insecure else get_default_trust(base_url)
     transport = HttpTransport(
-        base,
+        base_url,
         limits=limits,
         workers=workers,
         ca_file=trust.file,
@@ -108,9 +110,9 @@ def connect(
         ca_option=CONFIGDB.ca_option,
         upgrade_to_tls=True,
     )
-    client = open_client(transport, source, author, policy, timing, load_login=load_login if environ else None)
-    if missing is not None:
-        _verify_fallback(client, missing)
+    client = open_client(transport, token_source, author, policy, timing, load_login=load_login if environ else None)
+    if catalog_error is not None:
+        _verify_fallback(client, catalog_error)
     return client
 
 
@@ -124,14 +126,14 @@ def open_client(
     load_login: Callable[[], tokens.TokenSource] | None = None,
 ) -> ConfigDBClient:
     """Return a client over a transport. See ``ApiSession`` for ``load_login``."""
-    changing = api_paths.build_author_headers(author or ChangeAuthor())
+    author_headers = api_paths.build_author_headers(author or ChangeAuthor())
     return ConfigDBClient(
         ApiSession(
             transport,
             CONFIGDB,
             token,
             load_login=load_login,
-            write_headers=changing,
+            write_headers=author_headers,
             resolve_redirect=api_paths.resolve_redirect,
             policy=policy,
             timing=timing,
@@ -142,32 +144,32 @@ def open_client(
 def _discover_endpoint(
     login: Login, region: str | None, interface: str | None, fallback: Callable[[], str | None] | None
 ) -> tuple[str, NotFoundError | None]:
-    """Return the catalog's address of ConfigDB; else the fallback's, and the error if no ConfigDB is there."""
+    """Return the catalog's ConfigDB URL, or else the fallback URL with the error to raise if that is no ConfigDB."""
     login.get_token()
     region = region or login.cloud.region
     interface = interface or login.cloud.interface
     endpoint = login.find_endpoint(SERVICE_TYPE, interface, region)
     if endpoint is not None:
         return endpoint, None
-    missing = NotFoundError(
+    catalog_error = NotFoundError(
         f"the catalog of Keystone {login.display_url} has no {interface} endpoint of type {SERVICE_TYPE}"
         f"{f' in region {region}' if region else ''}",
-        hint="`configdb-sync admin keystone register` adds it; or give ConfigDB's address with --configdb URL",
+        hint="run `configdb-sync admin keystone register` to add it, or pass --configdb URL",
     )
     endpoint = None if fallback is None else fallback()
     if endpoint is None:
-        raise missing
-    missing.message += f", and {urls.redact_url(endpoint)} is no ConfigDB"
-    return endpoint, missing
+        raise catalog_error
+    catalog_error.message += f", and {urls.redact_url(endpoint)} is not a ConfigDB"
+    return endpoint, catalog_error
 
 
-def _verify_fallback(client: ConfigDBClient, missing: NotFoundError) -> None:
-    """Raise ``missing`` if no ConfigDB is where it is only supposed to be."""
+def _verify_fallback(client: ConfigDBClient, catalog_error: NotFoundError) -> None:
+    """Raise ``catalog_error`` unless the fallback URL really serves a ConfigDB."""
     try:
         client.get_capabilities()
     except (NotFoundError, UnexpectedResponseError):
         client.close()
-        raise missing from None
+        raise catalog_error from None
     except BaseException:
         client.close()
         raise

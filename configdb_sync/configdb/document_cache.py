@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+import threading
 from collections.abc import Mapping
 from typing import Literal
+
+from cachetools import LRUCache
 
 from configdb_sync.common.jsonvalues import EMPTY_DIGEST, Document, ObjectReader
 from configdb_sync.common.names import LevelPath
@@ -21,7 +24,8 @@ class DocumentCache:
         self._client = client
         self._environment_id = environment_id
         self._readers: dict[tuple[int, str], ObjectReader] = {}
-        self._documents: dict[tuple[int, str], dict[str, Document]] = {}
+        self._documents: dict[tuple[int, str], LRUCache[str, Document]] = {}
+        self._lock = threading.Lock()
 
     def read(
         self,
@@ -37,14 +41,17 @@ class DocumentCache:
         digest = getattr(etags[definition], kind) if etags and definition in etags else None
         if digest == EMPTY_DIGEST:
             return {}
-        variants = self._documents.get((definition, kind), {})
-        if digest in variants:
-            return variants[digest]
-        reader = self._readers.setdefault((definition, kind), ObjectReader())
+        with self._lock:
+            if (definition, kind) not in self._documents:
+                self._documents[definition, kind] = LRUCache(_MAX_VARIANTS)
+                self._readers[definition, kind] = ObjectReader()
+            variants, reader = self._documents[definition, kind], self._readers[definition, kind]
+            if digest is not None and digest in variants:
+                return variants[digest]
         resource = "values?effective" if kind == "effective" else kind
         document, etag = self._client.get_with_etag(self._environment_id, levels, definition, resource, reader.loads)
         # A document that changed after its digest was listed must not be served for other nodes.
         if digest is not None and etag is not None and digest in etag:
-            # Replace the dict, because other threads may be reading it.
-            self._documents[definition, kind] = dict([*variants.items()][1 - _MAX_VARIANTS :]) | {digest: document}
+            with self._lock:
+                variants[digest] = document
         return document

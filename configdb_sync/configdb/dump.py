@@ -1,6 +1,6 @@
-"""A whole environment: read from a server, written into another, and kept in files for their owner alone.
+"""Export and import of a whole environment, and the private files in which a dump is stored.
 
-A dump is a directory of ``environment.json`` and one file for each data source at each place.
+A dump is a directory with a manifest, ``environment.json``, and one file for each data source at each level.
 """
 
 from __future__ import annotations
@@ -10,103 +10,111 @@ import json
 import os
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from pathlib import Path
-from typing import TypeGuard
+from typing import TypeVar
+
+import msgspec
 
 from configdb_sync.common import jsonvalues
-from configdb_sync.common.jsonvalues import EMPTY_DIGEST, Document, Json, is_json_equal
+from configdb_sync.common.jsonvalues import EMPTY_DIGEST, Json, is_json_equal
 from configdb_sync.common.names import LevelPath, format_level_path
 from configdb_sync.configdb.changes import require_environment
 from configdb_sync.configdb.client import ConfigDBClient
-from configdb_sync.configdb.model import (
-    OVERRIDES,
-    VALUES,
-    Component,
-    DocumentAddress,
-    DocumentEdit,
-    StoredEnvironment,
-)
+from configdb_sync.configdb.model import OVERRIDES, VALUES, Component, DocumentAddress, DocumentEdit, StoredEnvironment
 from configdb_sync.errors import ConfigDBError, ConflictError, DocumentError, EnvironmentMismatchError, SettingsError
 from configdb_sync.store.encryption import ColumnCipher
 from configdb_sync.store.keyring import Keyring
 
+T = TypeVar("T")
+
 FORMAT_VERSION = 1
-_DUMP_HINT = "name a directory that `configdb-sync admin dump` wrote"
 MANIFEST_FILE = "environment.json"
+_DUMP_HINT = "use a directory written by `configdb-sync admin dump`"
 
 
-@dataclass(frozen=True)
-class Manifest:
-    """What an environment is made of: number, levels, and each component's data sources by the component's name."""
+class DumpComponent(msgspec.Struct, frozen=True):
+    """A component and the names of its data sources."""
 
-    env: int
+    name: str
+    data_sources: tuple[str, ...]
+
+
+class Manifest(msgspec.Struct, frozen=True):
+    """The structure of a dumped environment."""
+
+    format_version: int = msgspec.field(name="format")
+    env: int = msgspec.field(name="environment")
     levels: tuple[str, ...]
-    components: Mapping[str, tuple[str, ...]]
+    components: tuple[DumpComponent, ...]
 
 
-@dataclass(frozen=True)
-class DumpEntry:
-    """Both documents of one data source at one place."""
+class DumpEntry(msgspec.Struct, frozen=True):
+    """The values and overrides of one data source at one level."""
 
     levels: LevelPath
     data_source: str
-    values: Document = field(repr=False)
-    overrides: Document = field(repr=False)
+    values: dict[str, Json]
+    overrides: dict[str, Json]
+
+    def __repr__(self) -> str:
+        # The documents contain secrets.
+        return f"DumpEntry(levels={self.levels!r}, data_source={self.data_source!r})"
 
 
 @dataclass(frozen=True)
 class LoadResult:
-    """What a load did: how many documents were written, and how many were so already."""
+    """The number of documents that a load wrote, and of those that were already up to date."""
 
     written: int
     unchanged: int
 
 
 class EnvironmentExport:
-    """One environment of one server, to be read."""
+    """Reads a whole environment from a server."""
 
     def __init__(self, client: ConfigDBClient, env: int, level_paths: Sequence[LevelPath]) -> None:
-        """Look at the environment.
+        """Look up the environment. Raises ``UnknownNameError`` if it does not exist.
 
-        ``places`` are the level paths to read beside the root, for servers that don't list them (0.1.0); elsewhere they
-        must be empty. Raises ``MissingError`` if the environment isn't there, ``SettingsError`` for places too few or
-        too many.
+        ``level_paths`` are the levels to read in addition to the root. They are required if the server cannot list
+        its levels, and not allowed otherwise. Either mistake raises ``SettingsError``.
         """
         self._client = client
         self._environment = require_environment(client, env)
         self._definitions = client.get_definitions(self._environment)
-        listed = _list_level_values(client, self._environment)
-        if listed is None and not level_paths:
+        capabilities = client.get_capabilities()
+        if capabilities.supports_level_listing:
+            if level_paths:
+                raise SettingsError(
+                    f"--level is only needed for tuning-box 0.1.0; {client.base_url} lists its nodes itself",
+                    hint="omit --level",
+                )
+            level_paths = list(_iter_level_paths(client, self._environment))
+        elif not level_paths:
             raise SettingsError(
-                f"{client.base_url} is tuning-box 0.1.0, which doesn't tell which nodes it has data of",
-                hint="name them: --level nodes=1 --level nodes=2 ...",
+                f"{client.base_url} is {capabilities.server_name}, which cannot list its nodes",
+                hint="list them with --level nodes=1 --level nodes=2 ...",
             )
-        if listed is not None and level_paths:
-            raise SettingsError(
-                f"--level is for tuning-box 0.1.0 alone: {client.base_url} tells what it has", hint="leave --level out"
-            )
-        self._level_paths = [(), *(level_paths if listed is None else _iter_level_paths(self._environment, listed))]
+        self._level_paths = [(), *level_paths]
 
     @property
     def manifest(self) -> Manifest:
-        """What the environment is made of."""
-        own = set(self._environment.components)
-        components = {
-            component.name: tuple(definition.name for definition in component.definitions)
+        """The environment's ID, levels and components."""
+        components = tuple(
+            DumpComponent(component.name, tuple(definition.name for definition in component.definitions))
             for component in self._client.list_components()
-            if component.id in own
-        }
-        return Manifest(self._environment.id, self._environment.levels, components)
+            if component.id in self._environment.components
+        )
+        return Manifest(FORMAT_VERSION, self._environment.id, self._environment.levels, components)
 
     def iter_documents(self) -> Iterator[DumpEntry]:
-        """Yield the documents that aren't empty, place by place."""
+        """Yield the non-empty documents, level by level."""
         env = self._environment.id
         for levels in self._level_paths:
-            etags = self._client.get_etags(env, levels)
+            etags_by_definition = self._client.get_etags(env, levels) or {}
             for name, definition in sorted(self._definitions.items()):
-                known = None if etags is None else etags.get(definition.id)
-                if known is not None and known.values == known.overrides == EMPTY_DIGEST:
+                etags = etags_by_definition.get(definition.id)
+                if etags is not None and etags.values == etags.overrides == EMPTY_DIGEST:
                     continue
                 values = self._client.get_values(env, levels, definition.id)
                 overrides = self._client.get_overrides(env, levels, definition.id)
@@ -115,258 +123,205 @@ class EnvironmentExport:
 
 
 class EnvironmentImport:
-    """One environment of one server, to be written."""
+    """Writes a dumped environment to a server."""
 
     def __init__(self, client: ConfigDBClient, manifest: Manifest) -> None:
         self._client = client
         self._manifest = manifest
 
     def load(self, documents: Iterable[DumpEntry], *, replace: bool) -> LoadResult:
-        """Make the environment what the manifest says and write the documents; what it has beside them stays.
+        """Create whatever the environment lacks, and write the documents. Other documents are left alone.
 
-        Without ``replace`` nothing is written if a document is there already that isn't empty and differs.
-        That check iterates ``documents`` a second time and raises ``ConflictError``. Raises
-        ``EnvironmentMismatchError`` if the environment has other levels.
+        Without ``replace``, a stored document with different content raises ``ConflictError`` before anything is
+        written. That check iterates ``documents`` a second time. Raises ``EnvironmentMismatchError`` if the
+        environment has different levels.
         """
         environment = self._client.get_environment(self._manifest.env)
         if environment is not None:
             self._check_levels(environment)
             if not replace:
                 self._check_no_conflicts(environment, documents)
-        made = self._ensure_environment(environment)
-        ids = {name: definition.id for name, definition in self._client.get_definitions(made).items()}
-        written = equal = 0
-        for stored in documents:
-            for changed in self._write(stored, ids[stored.data_source]):
-                written, equal = written + changed, equal + (not changed)
-        return LoadResult(written, equal)
+        definitions = self._client.get_definitions(self._ensure_environment(environment))
+        written = unchanged = 0
+        for entry in documents:
+            definition_id = definitions[entry.data_source].id
+            address = DocumentAddress(
+                self._manifest.env, entry.levels, entry.data_source, definition_id, innermost=bool(entry.levels)
+            )
+            for kind, document in ((VALUES, entry.values), (OVERRIDES, entry.overrides)):
+                if self._write_if_different(address, kind, document):
+                    written += 1
+                elif document:
+                    unchanged += 1
+        return LoadResult(written, unchanged)
 
-    def _write(self, stored: DumpEntry, definition: int) -> Iterator[bool]:
-        env, client = self._manifest.env, self._client
-        place = DocumentAddress(env, stored.levels, stored.data_source, definition, innermost=bool(stored.levels))
-        for kind, wanted, there, put in (
-            (VALUES, stored.values, client.get_values, client.put_values),
-            (OVERRIDES, stored.overrides, client.get_overrides, client.put_overrides),
-        ):
-            before = there(env, stored.levels, definition)
-            changed = not is_json_equal(before, dict(wanted))
-            if changed:
-                put(env, stored.levels, definition, dict(wanted))
-                client.notify_observer(DocumentEdit(place, kind, before, dict(wanted)))
-            if changed or wanted:
-                yield changed
+    def _write_if_different(self, address: DocumentAddress, kind: str, document: dict[str, Json]) -> bool:
+        current, _ = self._client.get_with_etag(address.env, address.levels, address.definition, kind)
+        if is_json_equal(current, document):
+            return False
+        put = self._client.put_values if kind == VALUES else self._client.put_overrides
+        put(address.env, address.levels, address.definition, document)
+        self._client.notify_observer(DocumentEdit(address, kind, current, document))
+        return True
 
     def _check_levels(self, environment: StoredEnvironment) -> None:
         if not self._client.has_levels(environment, self._manifest.levels):
             raise EnvironmentMismatchError(
                 f"environment {environment.id} at {self._client.base_url} has the levels {list(environment.levels)},"
-                f" the dump {list(self._manifest.levels)}",
-                hint="load it under another number with --env",
+                f" but the dump has {list(self._manifest.levels)}",
+                hint="load it into another environment with --env",
             )
 
     def _check_no_conflicts(self, environment: StoredEnvironment, documents: Iterable[DumpEntry]) -> None:
-        ids = {name: definition.id for name, definition in self._client.get_definitions(environment).items()}
-        for stored in documents:
-            definition = ids.get(stored.data_source)
+        definitions = self._client.get_definitions(environment)
+        for entry in documents:
+            definition = definitions.get(entry.data_source)
             if definition is None:
                 continue
-            for kind, wanted in ((VALUES, stored.values), (OVERRIDES, stored.overrides)):
-                found = self._client.get_with_etag(environment.id, stored.levels, definition, kind)[0]
-                if found and not is_json_equal(found, dict(wanted)):
+            for kind, document in ((VALUES, entry.values), (OVERRIDES, entry.overrides)):
+                current, _ = self._client.get_with_etag(environment.id, entry.levels, definition.id, kind)
+                if current and not is_json_equal(current, document):
                     raise ConflictError(
-                        f"{stored.data_source} at {format_level_path(stored.levels)} of environment {environment.id} has other"
-                        f" {kind} already; nothing was written",
-                        hint="--replace overwrites what differs",
+                        f"{entry.data_source} at {format_level_path(entry.levels)} in environment {environment.id}"
+                        f" already has different {kind}; nothing was written",
+                        hint="pass `replace=True` to overwrite them",
                     )
 
     def _ensure_environment(self, environment: StoredEnvironment | None) -> StoredEnvironment:
-        existing = {component.name: component for component in self._client.list_components()}
-        components = [
-            self._ensure_component(name, names, existing) for name, names in self._manifest.components.items()
+        components_by_name = {component.name: component for component in self._client.list_components()}
+        component_ids = [
+            self._ensure_component(component, components_by_name) for component in self._manifest.components
         ]
         if environment is None:
-            return self._client.create_environment(
-                self._manifest.env, [component.id for component in components], self._manifest.levels
-            )
-        for component in components:
-            if component.id not in environment.components:
-                environment = self._client.attach_component(environment, component.id)
+            return self._client.create_environment(self._manifest.env, component_ids, self._manifest.levels)
+        for component_id in component_ids:
+            if component_id not in environment.components:
+                environment = self._client.attach_component(environment, component_id)
         return environment
 
-    def _ensure_component(self, name: str, data_sources: Sequence[str], existing: Mapping[str, Component]) -> Component:
-        component = existing.get(name) or self._client.create_component(name, data_sources)
-        there = {definition.name for definition in component.definitions}
+    def _ensure_component(self, dump_component: DumpComponent, components_by_name: Mapping[str, Component]) -> int:
+        """Create a component or its missing definitions, and return its ID."""
+        name, data_sources = dump_component.name, dump_component.data_sources
+        component = components_by_name.get(name) or self._client.create_component(name, data_sources)
+        existing_names = {definition.name for definition in component.definitions}
         for data_source in data_sources:
-            if data_source not in there:
+            if data_source not in existing_names:
                 self._client.add_definition(component.id, data_source)
-        return component
+        return component.id
 
 
 def renumber(manifest: Manifest, env: int) -> Manifest:
-    """Return the manifest for another number; components named after the environment are named after the new one."""
-    end = f"/{manifest.env}"
-    components = {
-        f"{name.removesuffix(end)}/{env}" if name.endswith(end) else name: data_sources
-        for name, data_sources in manifest.components.items()
-    }
-    return Manifest(env, manifest.levels, components)
+    """Return the manifest for another environment ID, renaming the components whose names end with the old ID."""
+    components = tuple(
+        DumpComponent(re.sub(rf"/{manifest.env}\Z", f"/{env}", component.name), component.data_sources)
+        for component in manifest.components
+    )
+    return msgspec.structs.replace(manifest, env=env, components=components)
 
 
-def _list_level_values(client: ConfigDBClient, environment: StoredEnvironment) -> dict[str, tuple[str, ...]] | None:
-    """Return the values of each level, None where the server doesn't tell."""
-    if not client.get_capabilities().supports_level_listing:
-        return None
-    return {level: client.list_level_values(environment.id, level) for level in environment.levels}
-
-
-def _iter_level_paths(environment: StoredEnvironment, listed: Mapping[str, Sequence[str]]) -> Iterator[LevelPath]:
-    """Yield a path to each value of each level; a document belongs to its own level, so any path to it will do."""
-    above: LevelPath = ()
-    for name in environment.levels:
-        values = listed.get(name, ())
+def _iter_level_paths(client: ConfigDBClient, environment: StoredEnvironment) -> Iterator[LevelPath]:
+    """Yield one path to each value of each level. A document belongs to its innermost level, so any path will do."""
+    values_by_level = {level: client.list_level_values(environment.id, level) for level in environment.levels}
+    parent_path: LevelPath = ()
+    for level, values in values_by_level.items():
         for value in values:
-            yield (*above, (name, value))
-        deeper = environment.levels[-1] != name and any(listed.get(other) for other in environment.levels)
-        if not values and deeper:
+            yield (*parent_path, (level, value))
+        if values:
+            parent_path = (*parent_path, (level, values[0]))
+        elif level != environment.levels[-1] and any(values_by_level.values()):
             raise ConfigDBError(
-                f"environment {environment.id} has nothing at the level {name}: what is below it can't be reached"
+                f"environment {environment.id} has no value for level {level}, so the levels below it cannot be read"
             )
-        above = (*above, (name, values[0])) if values else above
 
 
 class DumpWriter:
-    """Writes a dump into a directory that isn't there yet or is empty; with ``keyring`` encrypted (U30)."""
+    """Writes a dump to a new or empty directory. With a ``keyring``, the files are encrypted (U30)."""
 
     def __init__(self, directory: Path, keyring: Keyring | None = None) -> None:
-        """Make the directory. Raises ``SettingsError`` if it can't be made or holds something."""
+        """Create the directory. Raises ``SettingsError`` if that fails or it is not empty."""
         try:
             directory.mkdir(mode=0o700, parents=True, exist_ok=True)
             if any(directory.iterdir()):
-                raise SettingsError(f"{directory} isn't empty", hint="name a new directory")
+                raise SettingsError(f"{directory} is not empty", hint="choose a new directory")
             directory.chmod(0o700)
         except OSError as error:
             raise SettingsError(
-                f"the directory {directory} can't be used: {error.strerror}", hint="name another directory"
+                f"cannot use the directory {directory}: {error.strerror}", hint="choose another directory"
             ) from error
         self._directory = directory
         self._keyring = keyring
 
-    def write_entry(self, stored: DumpEntry) -> None:
-        """Write one data source at one place."""
-        content = {
-            "levels": [list(pair) for pair in stored.levels],
-            "data_source": stored.data_source,
-            "values": stored.values,
-            "overrides": stored.overrides,
-        }
-        self._write(_build_file_name(stored.levels, stored.data_source), content)
+    def write_entry(self, entry: DumpEntry) -> None:
+        """Write the documents of one data source at one level."""
+        self._write_file(_build_file_name(entry.levels, entry.data_source), entry)
 
     def write_manifest(self, manifest: Manifest) -> None:
-        """Write what the environment consists of. This comes last, so an interrupted dump is not taken for one."""
-        components = [{"name": name, "data_sources": list(names)} for name, names in manifest.components.items()]
-        content = {
-            "format": FORMAT_VERSION,
-            "environment": manifest.env,
-            "levels": list(manifest.levels),
-            "components": components,
-        }
-        self._write(MANIFEST_FILE, content)
+        """Write the manifest. Do this last, so that an interrupted dump cannot be mistaken for a complete one."""
+        self._write_file(MANIFEST_FILE, manifest)
 
-    def _write(self, name: str, content: Json) -> None:
+    def _write_file(self, name: str, content: msgspec.Struct) -> None:
         path = self._directory / name
+        text = f"{json.dumps(msgspec.to_builtins(content), indent=1, allow_nan=False)}\n".encode("ascii")
         try:
-            text = f"{json.dumps(content, indent=1, allow_nan=False)}\n".encode("ascii")
-            handle = os.open(path, os.O_CREAT | os.O_EXCL | os.O_WRONLY, 0o600)
-            with os.fdopen(handle, "wb") as file:
+            with os.fdopen(os.open(path, os.O_CREAT | os.O_EXCL | os.O_WRONLY, 0o600), "wb") as file:
                 file.write(text if self._keyring is None else self._keyring.encrypt(text))
         except OSError as error:
-            raise SettingsError(f"{path} can't be written: {error.strerror}", hint="name a new directory") from error
+            raise SettingsError(f"cannot write {path}: {error.strerror}", hint="choose a new directory") from error
 
 
 class DumpFiles:
-    """The documents of a dump; each iteration reads the files again, one at a time.
+    """The entries of a dump. Each iteration reads the files again, one at a time, and may raise ``DocumentError``."""
 
-    Raises ``DocumentError`` for a file that isn't of a dump.
-    """
-
-    def __init__(self, paths: Sequence[Path], sealing: ColumnCipher) -> None:
+    def __init__(self, paths: Sequence[Path], cipher: ColumnCipher) -> None:
         self._paths = paths
-        self._sealing = sealing
+        self._cipher = cipher
 
     def __iter__(self) -> Iterator[DumpEntry]:
-        return (_stored(path, self._sealing) for path in self._paths)
+        return (_read_file(path, self._cipher, DumpEntry) for path in self._paths)
 
 
 def read(directory: Path, keyring: Keyring | None = None) -> tuple[Manifest, DumpFiles]:
-    """Return a dump of a directory; all its files are read once, so that a broken one is found before anything is sent.
+    """Open a dump and validate all its files, so that a broken one is detected before anything is loaded.
 
-    Raises ``SettingsError`` if there is no dump, ``DocumentError`` for a file that isn't of one, ``StateError`` for one
-    that is encrypted with a key that isn't in ``keyring``.
+    Raises ``SettingsError`` if the directory has no dump, ``DocumentError`` for an invalid file, and ``StateError``
+    for a file that is encrypted with a key that is not in ``keyring``.
     """
-    sealing = ColumnCipher(f"the dump {directory}", keyring)
-    if not (directory / MANIFEST_FILE).is_file():
-        raise SettingsError(f"{directory} holds no dump: there is no {MANIFEST_FILE}", hint=_DUMP_HINT)
-    manifest = _manifest(directory / MANIFEST_FILE, sealing)
-    documents = DumpFiles(sorted(path for path in directory.glob("*.json") if path.name != MANIFEST_FILE), sealing)
-    known = {name for names in manifest.components.values() for name in names}
-    for stored in documents:
-        if stored.data_source not in known:
+    cipher = ColumnCipher(f"the dump {directory}", keyring)
+    manifest_path = directory / MANIFEST_FILE
+    if not manifest_path.is_file():
+        raise SettingsError(f"{directory} is not a dump: it has no {MANIFEST_FILE}", hint=_DUMP_HINT)
+    manifest = _read_file(manifest_path, cipher, Manifest)
+    if manifest.format_version != FORMAT_VERSION:
+        raise DocumentError(
+            f"{manifest_path} has format {manifest.format_version}, but only format {FORMAT_VERSION} is supported",
+            hint="load it with the version of configdb-sync that wrote it",
+        )
+    entries = DumpFiles(sorted(path for path in directory.glob("*.json") if path != manifest_path), cipher)
+    data_sources = {name for component in manifest.components for name in component.data_sources}
+    for entry in entries:
+        if entry.data_source not in data_sources:
             raise DocumentError(
-                f"{directory} has a document of {stored.data_source!r}, which {MANIFEST_FILE} doesn't name",
+                f"{directory} has a document for {entry.data_source!r}, which {MANIFEST_FILE} does not list",
                 hint=_DUMP_HINT,
             )
-    return manifest, documents
+    return manifest, entries
 
 
 def _build_file_name(levels: LevelPath, data_source: str) -> str:
-    """Return a file's name: for people what it begins with, for the rest a digest of place and data source."""
-    place = [value for pair in levels for value in pair] or ["root"]
-    digest = hashlib.sha256(jsonvalues.dumps([list(map(list, levels)), data_source]).encode("ascii")).hexdigest()
-    return f"{re.sub(r'[^A-Za-z0-9_-]+', '_', '-'.join([*place, data_source]))[:80]}.{digest[:12]}.json"
+    """Return a readable prefix, followed by a digest that makes the name unique."""
+    level_words = [word for level in levels for word in level] or ["root"]
+    prefix = re.sub(r"[^A-Za-z0-9_-]+", "_", "-".join([*level_words, data_source]))[:80]
+    digest = hashlib.sha256(jsonvalues.dumps([levels, data_source]).encode("ascii")).hexdigest()
+    return f"{prefix}.{digest[:12]}.json"
 
 
-def _content(path: Path, sealing: ColumnCipher) -> dict[str, Json]:
+def _read_file(path: Path, cipher: ColumnCipher, content_type: type[T]) -> T:
     try:
-        content = jsonvalues.loads(sealing.decrypt(path.read_bytes()))
+        return msgspec.convert(jsonvalues.loads(cipher.decrypt(path.read_bytes())), content_type)
     except OSError as error:
-        raise SettingsError(f"{path} can't be read: {error.strerror}", hint=_DUMP_HINT) from error
-    except ValueError as error:
-        raise DocumentError(f"{path} isn't JSON of a dump: {type(error).__name__}", hint=_DUMP_HINT) from None
-    if not isinstance(content, dict):
-        raise DocumentError(f"{path} isn't of a dump: it holds no object", hint=_DUMP_HINT)
-    return content
-
-
-def _manifest(path: Path, sealing: ColumnCipher) -> Manifest:
-    content = _content(path, sealing)
-    env, levels, components = (content.get(name) for name in ("environment", "levels", "components"))
-    if content.get("format") != FORMAT_VERSION:
-        raise DocumentError(f"{path} isn't of format {FORMAT_VERSION}", hint=_DUMP_HINT)
-    if not isinstance(env, int) or isinstance(env, bool) or not _texts(levels) or not isinstance(components, list):
-        raise DocumentError(
-            f"{path} isn't of a dump: environment, levels or components are missing or wrong", hint=_DUMP_HINT
-        )
-    named = {}
-    for component in components:
-        if not isinstance(component, dict) or not isinstance(component.get("name"), str):
-            raise DocumentError(f"{path} has a component without a name", hint=_DUMP_HINT)
-        if not _texts(component.get("data_sources")):
-            raise DocumentError(f"{path} has a component without data sources: {component['name']!r}", hint=_DUMP_HINT)
-        named[component["name"]] = tuple(component["data_sources"])
-    return Manifest(env, tuple(levels), named)
-
-
-def _stored(path: Path, sealing: ColumnCipher) -> DumpEntry:
-    content = _content(path, sealing)
-    levels, name, values, overrides = (content.get(key) for key in ("levels", "data_source", "values", "overrides"))
-    if not isinstance(levels, list) or not all(_texts(pair) and len(pair) == 2 for pair in levels):
-        raise DocumentError(f"{path} isn't of a dump: its levels are wrong", hint=_DUMP_HINT)
-    if not isinstance(name, str) or not isinstance(values, dict) or not isinstance(overrides, dict):
-        raise DocumentError(
-            f"{path} isn't of a dump: data source, values or overrides are missing or wrong", hint=_DUMP_HINT
-        )
-    return DumpEntry(tuple((pair[0], pair[1]) for pair in levels), name, values, overrides)
-
-
-def _texts(value: Json) -> TypeGuard[list[str]]:
-    return isinstance(value, list) and all(isinstance(item, str) for item in value)
+        raise SettingsError(f"cannot read {path}: {error.strerror}", hint=_DUMP_HINT) from error
+    except msgspec.ValidationError as error:
+        raise DocumentError(f"{path} is not a valid dump file: {error}", hint=_DUMP_HINT) from None
+    except ValueError:
+        # The parser's message could quote a secret.
+        raise DocumentError(f"{path} is not valid JSON", hint=_DUMP_HINT) from None

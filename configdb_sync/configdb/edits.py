@@ -1,7 +1,7 @@
-"""Changes of one key of a document (U16). Pure: they return a new document and change nothing in place.
+"""Functions that change one key of a document, returning a new document (U16).
 
-ConfigDB merges whole top-level keys. A change below one therefore writes the whole *block*, the value of that
-top-level key, as it stands where the change is made, with the one leaf set.
+ConfigDB merges only top-level keys. Changing a nested key therefore writes the whole *block*, which is the value of its
+top-level key.
 """
 
 from __future__ import annotations
@@ -11,29 +11,29 @@ from configdb_sync.common.names import suggest_names
 from configdb_sync.errors import SettingsError
 from configdb_sync.hiera.keys import KeyPath, format_key
 
-LIST_OVERRIDES_HINT = "`configdb-sync override list` lists the overrides of an environment"
-"""The way out for whoever looks for an override in the wrong place."""
+LIST_OVERRIDES_HINT = "run `configdb-sync override list` to see all overrides"
+"""The hint for a user who looks for an override at the wrong level."""
 
 
 class NoSuchKeyError(SettingsError):
-    """The key that was named isn't there, or what is on its way can't hold it."""
+    """The key does not exist, or one of its parents is not a container."""
 
 
 class NotOverriddenError(SettingsError):
-    """The key whose override was to be removed has none."""
+    """The key has no override to remove."""
 
 
 def get(document: Document, path: KeyPath) -> Json:
-    """Return the value at ``path``; ``NoSuchKeyError`` if there is none."""
-    here: Json = document
+    """Return the value at ``path``. Raises ``NoSuchKeyError`` if there is none."""
+    current: Json = document
     for depth, part in enumerate(path):
-        if isinstance(here, dict) and part in here:
-            here = here[part]
-        elif isinstance(here, list) and (index := _parse_index(here, part)) is not None:
-            here = here[index]
+        if isinstance(current, dict) and part in current:
+            current = current[part]
+        elif isinstance(current, list) and (index := _parse_index(current, part)) is not None:
+            current = current[index]
         else:
-            raise NoSuchKeyError(f"there is no key {format_key(path[: depth + 1])}", hint=_suggest_keys(here, part))
-    return here
+            raise NoSuchKeyError(f"there is no key {format_key(path[: depth + 1])}", hint=_suggest_keys(current, part))
+    return current
 
 
 def has_key(document: Document, path: KeyPath) -> bool:
@@ -46,93 +46,96 @@ def has_key(document: Document, path: KeyPath) -> bool:
 
 
 def put(document: Document, base: Document, path: KeyPath, value: Json) -> dict[str, Json]:
-    """Return ``document`` with ``value`` at ``path``.
+    """Return a copy of ``document`` with ``value`` at ``path``.
 
-    A change below a top-level key that ``document`` doesn't hold begins with the block that ``beneath`` has there: what
-    is seen now at that place (the effective data), so that its other leaves stay. Mappings on the way are made where
-    they are missing; an index must be there. Raises ``NoSuchKeyError`` where a text, a number or null is in the way.
+    If ``document`` lacks the top-level key, the block is copied from ``base``, the effective data, so that its other
+    leaves are preserved. Missing mappings are created, but list indexes must exist. Raises ``NoSuchKeyError`` if a
+    parent is a scalar.
     """
-    top, rest = path[0], path[1:]
-    if not rest:
-        return {**document, top: value}
-    block = document[top] if top in document else base.get(top, {})
-    return {**document, top: _set(block, rest, value, path)}
+    top_key, subpath = path[0], path[1:]
+    if not subpath:
+        return {**document, top_key: value}
+    block = document[top_key] if top_key in document else base.get(top_key, {})
+    return {**document, top_key: _set(block, subpath, value, path)}
 
 
 def drop(document: Document, path: KeyPath) -> dict[str, Json]:
-    """Return ``document`` without the key at ``path``; ``NoSuchKeyError`` if it isn't there."""
+    """Return a copy of ``document`` without the key at ``path``. Raises ``NoSuchKeyError`` if it does not exist."""
     get(document, path)
     return dict(_remove(document, path))
 
 
 def remove_override(overrides: Document, base: Document, path: KeyPath) -> dict[str, Json]:
-    """Return ``overrides`` without the override at ``path``.
+    """Return a copy of ``overrides`` without the override at ``path``. Raises ``NotOverriddenError``.
 
-    ``beneath`` is what is seen there without these overrides. Below a top-level key the leaf gets the value of
-    ``beneath`` again, or goes if that has none; a block that then is as beneath goes whole. Raises
-    ``NotOverriddenError``.
+    ``base`` is the effective data without these overrides. A nested key is reset to its value in ``base``, or removed
+    if it has none. If the block then equals the one in ``base``, the whole block is removed.
     """
-    top, rest = path[0], path[1:]
-    if top not in overrides:
-        raise NotOverriddenError(f"{format_key(path)} isn't overridden", hint=_describe_overridden_keys(overrides))
-    if not rest:
+    top_key, subpath = path[0], path[1:]
+    if top_key not in overrides:
+        raise NotOverriddenError(f"{format_key(path)} is not overridden", hint=_describe_overridden_keys(overrides))
+    if not subpath:
         return dict(_remove(overrides, path))
     if not has_key(overrides, path):
         if not has_key(base, path):
             raise NotOverriddenError(
-                f"{format_key(path)} isn't overridden, there is no such key", hint=_describe_overridden_keys(overrides)
+                f"{format_key(path)} is not overridden, and does not exist", hint=_describe_overridden_keys(overrides)
             )
         try:
-            freed: Json = _set(overrides[top], rest, get(base, path), path)
+            new_block: Json = _set(overrides[top_key], subpath, get(base, path), path)
         except NoSuchKeyError:
             raise NotOverriddenError(
-                f"{top} is overridden as a whole, by something that holds no {format_key(path)}",
-                hint=f"config rm-override --key {format_key((top,))} takes that override",
+                f"{top_key} is overridden as a whole, with a value that cannot contain {format_key(path)}",
+                hint=f"remove the override of the key {format_key((top_key,))} instead",
             ) from None
     elif has_key(base, path):
         # A block that changes nothing can be removed by any of its keys, such as the one it was set with.
-        if is_json_equal(get(overrides, path), get(base, path)) and not is_json_equal(overrides[top], base[top]):
+        if is_json_equal(get(overrides, path), get(base, path)) and not is_json_equal(
+            overrides[top_key], base[top_key]
+        ):
             raise NotOverriddenError(
-                f"the override of {top} leaves {format_key(path)} as it is",
-                hint=_describe_overridden_leaves(overrides[top], base.get(top), top),
+                f"the override of {top_key} does not change {format_key(path)}",
+                hint=_describe_overridden_leaves(overrides[top_key], base.get(top_key), top_key),
             )
-        freed = _set(overrides[top], rest, get(base, path), path)
+        new_block = _set(overrides[top_key], subpath, get(base, path), path)
     else:
-        freed = _remove_and_prune(overrides, base, path)
-    if (top in base and is_json_equal(freed, base[top])) or (top not in base and freed in ({}, [])):
-        return dict(_remove(overrides, (top,)))
-    return {**overrides, top: freed}
+        new_block = _remove_and_prune(overrides, base, path)
+    if (top_key in base and is_json_equal(new_block, base[top_key])) or (top_key not in base and new_block in ({}, [])):
+        return dict(_remove(overrides, (top_key,)))
+    return {**overrides, top_key: new_block}
 
 
-def _set(block: Json, rest: KeyPath, value: Json, path: KeyPath) -> Json:
-    if not rest:
+def _set(block: Json, subpath: KeyPath, value: Json, path: KeyPath) -> Json:
+    if not subpath:
         return value
-    part, deeper = rest[0], rest[1:]
+    part, child_path = subpath[0], subpath[1:]
     if isinstance(block, dict):
-        return {**block, part: _set(block.get(part, {}), deeper, value, path)}
+        return {**block, part: _set(block.get(part, {}), child_path, value, path)}
     if isinstance(block, list) and (index := _parse_index(block, part)) is not None:
-        return [*block[:index], _set(block[index], deeper, value, path), *block[index + 1 :]]
-    place = path[: len(path) - len(rest)]
-    kind = "a list without that index" if isinstance(block, list) else "no mapping"
-    raise NoSuchKeyError(f"{format_key(path)} can't be set: {format_key(place)} is {kind}", hint=_suggest_keys(block))
+        return [*block[:index], _set(block[index], child_path, value, path), *block[index + 1 :]]
+    parent_path = path[: len(path) - len(subpath)]
+    description = "a list without that index" if isinstance(block, list) else "not a mapping"
+    raise NoSuchKeyError(
+        f"cannot set {format_key(path)}: {format_key(parent_path)} is {description}", hint=_suggest_keys(block)
+    )
 
 
-def _remove(here: Json, path: KeyPath) -> Json:
-    part, rest = path[0], path[1:]
-    if isinstance(here, dict):
-        if rest:
-            return {**here, part: _remove(here[part], rest)}
-        return {key: value for key, value in here.items() if key != part}
+def _remove(container: Json, path: KeyPath) -> Json:
+    part, subpath = path[0], path[1:]
+    if isinstance(container, dict):
+        if subpath:
+            return {**container, part: _remove(container[part], subpath)}
+        return {key: value for key, value in container.items() if key != part}
     index = int(part)
-    return [*here[:index], *([_remove(here[index], rest)] if rest else []), *here[index + 1 :]]
+    return [*container[:index], *([_remove(container[index], subpath)] if subpath else []), *container[index + 1 :]]
 
 
-def _remove_and_prune(overrides: Document, beneath: Document, path: KeyPath) -> Json:
-    """Return the block without the leaf, and without the mappings that only that leaf had made necessary."""
+def _remove_and_prune(overrides: Document, base: Document, path: KeyPath) -> Json:
+    """Return the block without the leaf, and without any empty mappings that existed only to hold it."""
     document: Json = _remove(overrides, path)
     for end in range(len(path) - 1, 1, -1):
         parent = path[:end]
-        if has_key(beneath, parent) or get(document, parent) != {}:
+        if has_key(base, parent) or get(document, parent) != {}:
             break
         document = _remove(document, parent)
     return document[path[0]]
@@ -144,24 +147,22 @@ def _parse_index(items: list[Json], part: str) -> int | None:
     return None
 
 
-def _suggest_keys(here: Json, wanted: str = "") -> str:
-    if isinstance(here, dict):
-        keys = sorted(here)
-        listed = ", ".join(keys[:12]) + (", ..." if len(keys) > 12 else "")
-        return f"{suggest_names(wanted, keys)}the keys there: {listed}" if keys else "there are no keys"
-    if isinstance(here, list):
-        return f"a list of {len(here)}: an index counts from 0" if here else "the list there is empty"
-    return "what is there holds no keys"
+def _suggest_keys(container: Json, missing_key: str = "") -> str:
+    if isinstance(container, dict):
+        keys = sorted(container)
+        key_list = ", ".join(keys[:12]) + (", ..." if len(keys) > 12 else "")
+        return f"{suggest_names(missing_key, keys)}available keys: {key_list}" if keys else "the mapping is empty"
+    if isinstance(container, list):
+        return f"use a list index from 0 to {len(container) - 1}" if container else "the list is empty"
+    return "the parent is not a mapping or a list"
 
 
 def _describe_overridden_keys(overrides: Document) -> str:
-    return (
-        f"overridden there: {', '.join(sorted(overrides))}"
-        if overrides
-        else f"nothing is overridden there; {LIST_OVERRIDES_HINT}"
-    )
+    if not overrides:
+        return f"nothing is overridden at this level; {LIST_OVERRIDES_HINT}"
+    return f"overridden keys: {', '.join(sorted(overrides))}"
 
 
-def _describe_overridden_leaves(block: Json, beneath: Json, top: str) -> str:
-    leaves = [format_key((top, *leaf)) for leaf in find_changed_paths(beneath, block)]
-    return f"overridden there: {', '.join(leaves[:12])}"
+def _describe_overridden_leaves(block: Json, base_block: Json, top_key: str) -> str:
+    leaves = [format_key((top_key, *leaf)) for leaf in find_changed_paths(base_block, block)]
+    return f"overridden keys: {', '.join(leaves[:12])}"

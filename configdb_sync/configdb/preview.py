@@ -1,4 +1,4 @@
-"""A ConfigDB as it would be with other documents: for plans, which change nothing (U20)."""
+"""A read-only view of ConfigDB in which some documents are replaced, for previewing a change (U20)."""
 
 from __future__ import annotations
 
@@ -8,14 +8,14 @@ from configdb_sync.common import jsonvalues
 from configdb_sync.common.jsonvalues import Json, Loads
 from configdb_sync.common.names import LevelPath
 from configdb_sync.configdb.client import ConfigDBClient
-from configdb_sync.configdb.level_merge import merge_levels
+from configdb_sync.configdb.level_merge import list_merged_levels, merge_levels
 from configdb_sync.configdb.model import OVERRIDES, VALUES, DocumentAddress, Etags
 
 
 class PreviewClient(ConfigDBClient):
-    """Reads as ``client`` does, on the same connections, but finds these documents at some places. It is not to write.
+    """Reads through ``client``'s connections, but returns the given documents at their addresses. Do not write to it.
 
-    The documents that are others than the server's have no digests.
+    Replaced documents, and effective data that depends on them, have no digests.
     """
 
     def __init__(
@@ -26,30 +26,39 @@ class PreviewClient(ConfigDBClient):
     ) -> None:
         vars(self).update(vars(client))
         self._replacements = {
-            (kind, one.env, one.levels, one.definition): document
+            (kind, address.env, address.levels, address.definition): document
             for kind, documents in ((OVERRIDES, overrides), (VALUES, values or {}))
-            for one, document in documents.items()
+            for address, document in documents.items()
         }
 
     def get_with_etag(
         self, env: int, levels: LevelPath, definition: int, kind: str, loads: Loads = jsonvalues.loads
     ) -> tuple[dict[str, Json], str | None]:
-        """As ``ConfigDBClient``; what is computed here has no ETag."""
+        """Return the replacement or the recomputed effective data, without an ETag, or else the stored document."""
         if (kind, env, levels, definition) in self._replacements:
             return dict(self._replacements[kind, env, levels, definition]), None
         if kind == "values?effective" and self._is_affected(env, levels, definition):
-            chain = [levels[:depth] for depth in range(len(levels) + 1)]
-            found = ((self.get_values(env, one, definition), self.get_overrides(env, one, definition)) for one in chain)
-            return merge_levels(found), None
+            documents = (
+                (self.get_values(env, level_path, definition), self.get_overrides(env, level_path, definition))
+                for level_path in list_merged_levels(levels)
+            )
+            return merge_levels(documents), None
         return super().get_with_etag(env, levels, definition, kind, loads)
 
     def get_etags(self, env: int, levels: LevelPath) -> dict[int, Etags] | None:
-        """As ``ConfigDBClient``, without the documents that are others than the server's."""
-        found = super().get_etags(env, levels)
-        if found is None:
+        """Return the server's digests, except those that a replacement invalidates."""
+        server_etags = super().get_etags(env, levels)
+        if server_etags is None:
             return None
-        return {number: etags for number, etags in found.items() if not self._is_affected(env, levels, number)}
+        return {
+            definition: etags
+            for definition, etags in server_etags.items()
+            if not self._is_affected(env, levels, definition)
+        }
 
     def _is_affected(self, env: int, levels: LevelPath, definition: int) -> bool:
-        chain = [levels[:depth] for depth in range(len(levels) + 1)]
-        return any((kind, env, one, definition) in self._replacements for kind in (OVERRIDES, VALUES) for one in chain)
+        return any(
+            (kind, env, level_path, definition) in self._replacements
+            for kind in (OVERRIDES, VALUES)
+            for level_path in list_merged_levels(levels)
+        )

@@ -1,4 +1,4 @@
-"""Values as a user types and reads them: text with a named type in, text in a named format out (U16). Pure."""
+"""Parses user input as a named type, and renders values in a named format (U16)."""
 
 from __future__ import annotations
 
@@ -19,13 +19,13 @@ FORMATS = ("plain", "json", "yaml")
 
 def _parse_int(text: str) -> int:
     if not re.fullmatch(r"[+-]?\d{1,4000}", text.strip(), re.ASCII):
-        raise ValueError("not a whole number of at most 4000 digits")
+        raise ValueError("expected an integer with at most 4000 digits")
     return int(text)
 
 
 def _parse_float(text: str) -> float:
     if not re.fullmatch(r"[+-]?(\d+\.?\d*|\.\d+)([eE][+-]?\d+)?", text.strip(), re.ASCII):
-        raise ValueError("not a decimal number")
+        raise ValueError("expected a decimal number")
     number = float(text)
     if not math.isfinite(number):
         raise ValueError("out of range")
@@ -36,11 +36,7 @@ def _parse_bool(text: str) -> bool:
     try:
         return {"true": True, "1": True, "false": False, "0": False}[text.strip().lower()]
     except KeyError:
-        raise ValueError("neither true, false, 1 nor 0") from None
-
-
-def _str(text: str) -> str:
-    return text
+        raise ValueError("expected true, false, 1 or 0") from None
 
 
 def _parse_null(text: str) -> None:
@@ -49,7 +45,7 @@ def _parse_null(text: str) -> None:
 
 
 class _UniqueKeyLoader(yaml.CSafeLoader):
-    """Refuses a key that a mapping has twice: of what a person wrote, one of both would be lost."""
+    """Rejects duplicate keys, because one of the two values would be silently lost."""
 
     def construct_object(self, node: yaml.Node, deep: bool = False) -> Any:
         try:
@@ -59,13 +55,13 @@ class _UniqueKeyLoader(yaml.CSafeLoader):
             raise ValueError(f"an invalid value, line {node.start_mark.line + 1}") from None
 
     def construct_mapping(self, node: yaml.MappingNode, deep: bool = False) -> dict[Hashable, Any]:
-        seen = set()
+        seen_keys = set()
         for key, _ in node.value:
             if isinstance(key, yaml.ScalarNode):
-                if (key.tag, key.value) in seen:
-                    # The key is not shown: what is read may be a secret.
-                    raise ValueError(f"a mapping has a key twice, line {key.start_mark.line + 1}")
-                seen.add((key.tag, key.value))
+                if (key.tag, key.value) in seen_keys:
+                    # Do not show the key, because the input may be a secret.
+                    raise ValueError(f"a mapping has a duplicate key, line {key.start_mark.line + 1}")
+                seen_keys.add((key.tag, key.value))
         return super().construct_mapping(node, deep=deep)
 
 
@@ -74,12 +70,12 @@ def _parse_json(text: str) -> Json:
 
 
 def load_yaml(text: str) -> Any:
-    """Return what a YAML text holds, dates and keys of any type included.
+    """Parse YAML, allowing dates and keys of any type.
 
-    Raises ``ValueError`` for what is no YAML, for a mapping that has a key twice, and for too deep nesting.
+    Raises ``ValueError`` for invalid YAML, duplicate keys and excessive nesting.
     """
     try:
-        return yaml.load(text, Loader=_UniqueKeyLoader)  # noqa: S506 - a safe one
+        return yaml.load(text, Loader=_UniqueKeyLoader)  # noqa: S506  # derived from the safe loader
     except yaml.YAMLError as error:
         mark = getattr(error, "problem_mark", None)
         raise ValueError(f"not YAML{f', line {mark.line + 1}' if mark else ''}") from None
@@ -87,23 +83,21 @@ def load_yaml(text: str) -> Any:
         raise ValueError("nested too deeply") from None
 
 
-class _SpellingLoader(yaml.CSafeLoader):
+class _StringScalarLoader(yaml.CSafeLoader):
     def construct_object(self, node: yaml.Node, deep: bool = False) -> Any:
         return node.value if isinstance(node, yaml.ScalarNode) else super().construct_object(node, deep=deep)
 
 
 def load_yaml_as_strings(text: str) -> Json:
     """Parse a text that ``load_yaml`` accepts, but keep each scalar as written: ``1.10`` and ``no`` stay strings."""
-    return yaml.load(text, Loader=_SpellingLoader)  # noqa: S506 - a safe one
+    return yaml.load(text, Loader=_StringScalarLoader)  # noqa: S506  # derived from the safe loader
 
 
 def check_json(value: Any) -> None:
-    """Raise ``ValueError`` if a value holds what JSON doesn't, or is nested too deeply."""
+    """Raise ``ValueError`` if a value cannot be represented in JSON or is nested too deeply."""
     jsonvalues.check_depth(value)
     if not all(map(_is_json, _walk(value))):
-        raise ValueError(
-            "it holds what JSON doesn't: dates, binary data, keys that aren't text, or numbers that are none"
-        )
+        raise ValueError("JSON does not support dates, binary data, non-string keys, NaN or infinity")
 
 
 def _parse_yaml(text: str) -> Json:
@@ -116,7 +110,7 @@ _PARSERS: Mapping[str, Callable[[str], Json]] = {
     "null": _parse_null,
     "int": _parse_int,
     "float": _parse_float,
-    "str": _str,
+    "str": str,
     "bool": _parse_bool,
     "json": _parse_json,
     "yaml": _parse_yaml,
@@ -129,15 +123,15 @@ _TYPE_HINTS = {
     "int": "int takes digits, such as 5",
     "float": "float takes digits, such as 0.5",
     "bool": "bool takes true or false",
-    "json": 'json takes texts in quotes: "x"',
-    "yaml": 'yaml takes what a file may hold: [1, "x"]',
+    "json": 'json needs quotes around strings: "x"',
+    "yaml": 'yaml takes any value of a Hiera file, such as [1, "x"]',
 }
 
 
 def parse(text: str, type_name: str, label: str = "the value") -> Json:
-    """Return the value of ``text`` read as ``kind`` (one of ``TYPES``).
+    """Parse ``text`` as ``type_name``, which is one of ``TYPES``.
 
-    Raises ``SettingsError`` that calls the value ``what`` and doesn't show it.
+    Raises a ``SettingsError`` that refers to the input by ``label`` and does not show it.
     """
     try:
         return _PARSERS[type_name](text)
@@ -145,22 +139,22 @@ def parse(text: str, type_name: str, label: str = "the value") -> Json:
         reason = f"not JSON, line {error.lineno}, column {error.colno}"
     except ValueError as error:
         reason = str(error)
-    raise SettingsError(f"{label} can't be read as {type_name}: {reason}", hint=f"{_TYPE_HINTS[type_name]}; see --type")
+    raise SettingsError(f"cannot parse {label} as {type_name}: {reason}", hint=f"{_TYPE_HINTS[type_name]}; see --type")
 
 
 def check_strings(value: Json) -> None:
-    """Raise ``SettingsError`` if a text or a key holds what no file and no database can hold; it doesn't show it."""
+    """Raise ``SettingsError`` if a string or key contains characters that files and databases cannot store."""
     for node in _walk(value):
-        for found in (*node, node) if isinstance(node, dict) else (node,):
-            if isinstance(found, str) and ("\0" in found or not is_valid_unicode(found)):
+        for element in (*node, node) if isinstance(node, dict) else (node,):
+            if isinstance(element, str) and ("\0" in element or not is_valid_unicode(element)):
                 raise SettingsError(
-                    "the value or key holds the character NUL or half of a surrogate pair",
-                    hint="no file can hold it",
+                    "the value or key contains NUL or a lone surrogate",
+                    hint="remove the character; it cannot be stored",
                 )
 
 
 def render(value: Json, output_format: str) -> str:
-    """Return the text of ``value`` in a format of ``FORMATS``; plain is a text as it is, and JSON of all else."""
+    """Render a value in one of ``FORMATS``. ``plain`` prints strings unquoted, and everything else as JSON."""
     if output_format == "yaml":
         return (
             yaml.dump(value, Dumper=_Dumper, sort_keys=False, allow_unicode=True, default_flow_style=False)
@@ -169,12 +163,11 @@ def render(value: Json, output_format: str) -> str:
         )
     if output_format == "plain" and isinstance(value, str) and is_valid_unicode(value):
         return value
-    found = json.dumps(value, indent=2, ensure_ascii=False)
-    return found if is_valid_unicode(found) else json.dumps(value, indent=2)
+    return _dump_json(value, indent=2)
 
 
 def render_lookup(entries: Mapping[str, tuple[Json, str]], output_format: str) -> str:
-    """Return the text of keys, their values and the levels that gave them; plain is one line a key."""
+    """Render keys with their values and the levels that supply them. ``plain`` prints one line per key."""
     if output_format != "plain":
         return render({key: list(pair) for key, pair in entries.items()}, output_format)
     return "\n".join(f"{level}\t{key}\t{_dump_json(value)}" for key, (value, level) in entries.items())
@@ -200,14 +193,15 @@ class _Dumper(yaml.SafeDumper):
         return super().represent_scalar(tag, value, '"' if "\x85" in value else style)
 
     def ignore_aliases(self, data: object) -> bool:
-        """Return True."""
+        """Never emit an alias."""
         del data
         return True
 
 
-def _dump_json(value: Json) -> str:
-    found = json.dumps(value, ensure_ascii=False)
-    return found if is_valid_unicode(found) else json.dumps(value)
+def _dump_json(value: Json, indent: int | None = None) -> str:
+    """Return JSON with readable non-ASCII characters, unless it contains lone surrogates that must be escaped."""
+    text = json.dumps(value, indent=indent, ensure_ascii=False)
+    return text if is_valid_unicode(text) else json.dumps(value, indent=indent)
 
 
 def _walk(value: Json) -> Iterator[Json]:
@@ -215,7 +209,7 @@ def _walk(value: Json) -> Iterator[Json]:
     if isinstance(value, dict):
         for key, child in value.items():
             if not isinstance(key, str):
-                yield {key}  # a set is no JSON
+                yield {key}  # a set, so that check_json rejects the non-string key
             yield from _walk(child)
     elif isinstance(value, list):
         for child in value:

@@ -1,1 +1,1 @@
-"""One client for the JSON APIs of all peers: transports, sessions with retries, tokens, and what answers hold."""
+"""A shared HTTP client for JSON APIs: transports, sessions with retries, tokens and response bodies."""

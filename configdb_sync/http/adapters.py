@@ -1,7 +1,7 @@
-"""Adapters for requests: calls that end in time, and no secret in clear to a peer that offers TLS (S05, U12).
+"""Adapters for requests that enforce a total deadline, and that upgrade to TLS before sending secrets (S05, U12).
 
-A socket's time limit starts again with each byte received, so a peer that sends a byte now and then could delay a call
-for ever. Here every read of an answer, headers included, gets at most the rest of the call's total time.
+A socket timeout restarts with every byte received, so a server that sends bytes slowly could delay a call forever.
+These adapters limit each read, including the headers, to the time that remains for the whole call.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
 
 class _DeadlineReader(io.RawIOBase):
-    """Reads a socket; each read waits at most until the deadline."""
+    """Reads from a socket, but never waits beyond a deadline."""
 
     def __init__(self, sock: socket.socket, raw: Any, deadline: float, clock: Callable[[], float]) -> None:
         self._sock = sock
@@ -37,12 +37,12 @@ class _DeadlineReader(io.RawIOBase):
         return True
 
     def readinto(self, buffer: Any) -> int | None:
-        left = self._deadline - self._clock()
-        if left <= 0:
-            raise TimeoutError("timed out: the answer took too long in all")
-        limit = self._sock.gettimeout()
-        if limit is None or limit > left:
-            self._sock.settimeout(left)
+        remaining = self._deadline - self._clock()
+        if remaining <= 0:
+            raise TimeoutError("the response did not arrive before the deadline")
+        timeout = self._sock.gettimeout()
+        if timeout is None or timeout > remaining:
+            self._sock.settimeout(remaining)
         count: int | None = self._raw.readinto(buffer)
         return count
 
@@ -53,7 +53,7 @@ class _DeadlineReader(io.RawIOBase):
 
 
 class _DeadlineConnection:
-    """What both connection classes add: the total starts when a request is sent."""
+    """A mixin for urllib3's connection classes that starts the deadline when a request is sent."""
 
     total: float
     clock: Callable[[], float]
@@ -66,7 +66,7 @@ class _DeadlineConnection:
         super().putrequest(*args, **options)  # type: ignore[misc]
 
     def send(self, data: Any) -> None:
-        # The socket has the limit for connecting, or what was left of an earlier answer: a large body may take longer.
+        # The socket still has the connect timeout, or the remainder from the last response. A large body needs longer.
         if self.sock is None:
             self.connect()
         if self.sock is not None:
@@ -81,9 +81,9 @@ class _DeadlineConnection:
 
 
 class DeadlineAdapter(HTTPAdapter):
-    """A requests adapter whose calls end ``total`` seconds after they were sent, whatever the peer does.
+    """A requests adapter that fails a call ``total`` seconds after it was sent, whatever the server does.
 
-    ``ignore_hostname``: a certificate that is trusted may name another host.
+    With ``ignore_hostname``, a trusted certificate is accepted even if it was issued for another host.
     """
 
     def __init__(
@@ -96,28 +96,28 @@ class DeadlineAdapter(HTTPAdapter):
     ) -> None:
         self._total = total
         self._clock = clock
-        self._tls: dict[str, Any] = {"assert_hostname": False} if ignore_hostname else {}
+        self._tls_options: dict[str, Any] = {"assert_hostname": False} if ignore_hostname else {}
         super().__init__(pool_connections=1, pool_maxsize=connections, pool_block=False, max_retries=0)
 
     def init_poolmanager(self, *args: Any, **options: Any) -> None:
-        """Make the pools of ending connections."""
-        options |= self._tls
+        """Create connection pools that enforce the deadline."""
+        options |= self._tls_options
         super().init_poolmanager(*args, **options)
         self.poolmanager.pool_classes_by_scheme = self._build_pool_classes()
 
     def proxy_manager_for(self, *args: Any, **options: Any) -> Any:
-        """Return a proxy's pools, of ending connections too."""
+        """Return a proxy manager whose connections enforce the deadline."""
         manager = super().proxy_manager_for(*args, **options)
         manager.pool_classes_by_scheme = self._build_pool_classes()
         return manager
 
     def _build_pool_classes(self) -> dict[str, type[HTTPConnectionPool]]:
-        settings = {"total": self._total, "clock": staticmethod(self._clock)}
-        plain = type("EndingHTTPConnection", (_DeadlineConnection, HTTPConnection), settings)
-        secure = type("EndingHTTPSConnection", (_DeadlineConnection, HTTPSConnection), settings)
+        attributes = {"total": self._total, "clock": staticmethod(self._clock)}
+        http_connection = type("DeadlineHTTPConnection", (_DeadlineConnection, HTTPConnection), attributes)
+        https_connection = type("DeadlineHTTPSConnection", (_DeadlineConnection, HTTPSConnection), attributes)
         return {
-            "http": type("EndingHTTPPool", (HTTPConnectionPool,), {"ConnectionCls": plain}),
-            "https": type("EndingHTTPSPool", (HTTPSConnectionPool,), {"ConnectionCls": secure}),
+            "http": type("DeadlineHTTPPool", (HTTPConnectionPool,), {"ConnectionCls": http_connection}),
+            "https": type("DeadlineHTTPSPool", (HTTPSConnectionPool,), {"ConnectionCls": https_connection}),
         }
 
 
@@ -125,14 +125,14 @@ _HARMLESS_HEADERS = frozenset({"accept", "accept-encoding", "connection", "user-
 
 
 class UnsafeRedirectError(requests.exceptions.RequestException):
-    """A plain http address leads to https elsewhere. Its text is fit to be shown; nothing secret was sent."""
+    """An HTTP URL redirects to a different HTTPS URL. No secret was sent, and the message is safe to display."""
 
 
 class TlsRedirectAdapter(DeadlineAdapter):
-    """An adapter that carries out requests for a plain http address over https, if that is where the address leads.
+    """An adapter that switches to HTTPS if a plain HTTP URL redirects there.
 
-    The first request to a server is sent without body and secrets. If the answer leads to https on the same host, this
-    request and all later ones go there; if it leads to https elsewhere, ``LedAwayError`` is raised.
+    It first probes each server without a body or secrets. If the response redirects to HTTPS on the same host, all
+    requests go there. If it redirects to another HTTPS URL, ``UnsafeRedirectError`` is raised.
     """
 
     def __init__(self, *args: Any, **options: Any) -> None:
@@ -140,31 +140,31 @@ class TlsRedirectAdapter(DeadlineAdapter):
         self._target_origins: dict[str, str] = {}
 
     def send(self, request: requests.PreparedRequest, *args: Any, **options: Any) -> requests.Response:
-        """Send a request where it belongs."""
-        server, path = _split_origin(request.url or "")
-        if not server.startswith("http://"):
+        """Send a request, over HTTPS if the server redirects there."""
+        origin, path = _split_origin(request.url or "")
+        if not origin.startswith("http://"):
             return super().send(request, *args, **options)
-        if server not in self._target_origins:
-            bare = _build_probe(request)
-            answer = super().send(bare, *args, **options)
-            self._target_origins[server] = _find_https_origin(bare.url or "", answer) or server
-            if self._target_origins[server] == server and not _differs_from_probe(request):
-                return answer
-            answer.close()
-        if self._target_origins[server] != server:
+        if origin not in self._target_origins:
+            probe = _build_probe(request)
+            response = super().send(probe, *args, **options)
+            self._target_origins[origin] = _find_https_origin(probe.url or "", response) or origin
+            if self._target_origins[origin] == origin and not _differs_from_probe(request):
+                return response
+            response.close()
+        if self._target_origins[origin] != origin:
             request = request.copy()
-            request.url = self._target_origins[server] + path
+            request.url = self._target_origins[origin] + path
         return super().send(request, *args, **options)
 
 
 def _split_origin(url: str) -> tuple[str, str]:
     parts = urlsplit(url)
-    server = f"{parts.scheme}://{parts.netloc}"
-    return server, url[len(server) :]
+    origin = f"{parts.scheme}://{parts.netloc}"
+    return origin, url[len(origin) :]
 
 
 def _differs_from_probe(request: requests.PreparedRequest) -> bool:
-    """Whether a request carries something that another one for its address wouldn't."""
+    """Return whether a request has a method, body or headers that its probe lacks."""
     return (
         request.method != "GET"
         or bool(request.body)
@@ -177,14 +177,14 @@ def _build_probe(request: requests.PreparedRequest) -> requests.PreparedRequest:
     return requests.Request("GET", request.url, headers=headers).prepare()
 
 
-def _find_https_origin(url: str, answer: requests.Response) -> str | None:
-    location = answer.headers.get("Location", "")
-    if answer.status_code not in REDIRECT_STATUSES or not location:
+def _find_https_origin(url: str, response: requests.Response) -> str | None:
+    location = response.headers.get("Location", "")
+    if response.status_code not in REDIRECT_STATUSES or not location:
         return None
-    found = get_https_origin(url, location)
-    if found is None and answer.status_code != 308 and location.lower().startswith("https:"):
-        answer.close()
+    origin = get_https_origin(url, location)
+    if origin is None and response.status_code != 308 and location.lower().startswith("https:"):
+        response.close()
         raise UnsafeRedirectError(
-            f"it leads to {redact_url(location)[:120]}, which isn't followed: nothing secret was sent"
+            f"the redirect to {redact_url(location)[:120]} was not followed, and no secret was sent"
         )
-    return found
+    return origin

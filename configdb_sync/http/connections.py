@@ -1,5 +1,7 @@
-"""Requests over HTTP, each of which ends in time (S05). Apart from ``transport``: not every command needs it, and its
-libraries take long to load."""
+"""The transport over HTTP, with a deadline for each request (S05).
+
+This is separate from ``transport`` because requests is slow to import, and not every command needs it.
+"""
 
 from __future__ import annotations
 
@@ -19,13 +21,17 @@ _CHUNK_BYTES = 256 * 1024
 
 
 class HttpTransport:
-    """One server at ``base``; each of at most ``workers`` threads keeps a connection to it.
+    """Sends requests to one server over a pool of connections.
 
-    ``ca_file`` replaces the system's authorities; ``insecure`` turns verification off (U12: only by an explicit
-    setting). ``ignore_hostname``: the certificate that ``ca_file`` verifies may have any name, since that file is the peer's
-    own certificate. ``authority``: the option that names an authority, for errors. ``to_tls``: if an http address off
-    loopback leads to https, requests go over https, and no token goes in clear (U12). Proxies are those of the
-    environment (``https_proxy``, ``no_proxy``), never for loopback.
+    Proxies come from ``https_proxy`` and ``no_proxy``, and are never used for loopback addresses.
+
+    Args:
+        workers: The number of connections to keep open.
+        ca_file: Replaces the system's CA certificates.
+        insecure: Disables certificate verification. Only an explicit setting may do this (U12).
+        ignore_hostname: Skips the host name check, because ``ca_file`` is the server's own certificate.
+        ca_option: The option that sets the CA file, for use in hints.
+        upgrade_to_tls: Switches to HTTPS before sending a token if a non-loopback HTTP URL redirects there (U12).
     """
 
     def __init__(
@@ -45,8 +51,10 @@ class HttpTransport:
         self._limits = limits or TransferLimits()
         self._session = requests.Session()
         self._session.cookies.set_policy(http.cookiejar.DefaultCookiePolicy(allowed_domains=[]))
-        kind = TlsRedirectAdapter if upgrade_to_tls and not urls.is_loopback(self._base_url) else DeadlineAdapter
-        adapter = kind(self._limits.total, workers, ignore_hostname=ignore_hostname and ca_file is not None)
+        adapter_class = (
+            TlsRedirectAdapter if upgrade_to_tls and not urls.is_loopback(self._base_url) else DeadlineAdapter
+        )
+        adapter = adapter_class(self._limits.total, workers, ignore_hostname=ignore_hostname and ca_file is not None)
         self._session.mount("http://", adapter)
         self._session.mount("https://", adapter)
         verify: bool | str = str(ca_file) if ca_file is not None else not insecure
@@ -59,12 +67,12 @@ class HttpTransport:
 
     @property
     def base_url(self) -> str:
-        """The server's address without credentials."""
+        """The server's URL, without credentials."""
         return self._base_url
 
     def send(self, request: HttpRequest) -> HttpResponse:
         """See ``Transport.send``."""
-        made = requests.Request(
+        outgoing_request = requests.Request(
             request.method,
             self._base_url + request.path,
             headers={"Accept-Encoding": "identity", "User-Agent": "configdb-sync", **request.headers},
@@ -72,38 +80,40 @@ class HttpTransport:
         )
         timeout = (self._limits.connect, self._limits.read)
         try:
-            prepared = made.prepare()
-            with self._session.send(prepared, timeout=timeout, allow_redirects=False, **self._options) as response:
+            prepared_request = outgoing_request.prepare()
+            with self._session.send(
+                prepared_request, timeout=timeout, allow_redirects=False, **self._options
+            ) as response:
                 headers = {name.lower(): value for name, value in response.headers.items()}
                 return HttpResponse(response.status_code, headers, self._read_body(response))
         except requests.exceptions.SSLError as error:
-            what, hint = tls_errors.explain(error, self._ca_option)
-            raise TLSError(f"{self._base_url}: {what}; nothing was sent", hint=hint) from None
+            message, hint = tls_errors.explain(error, self._ca_option)
+            raise TLSError(f"{self._base_url}: {message}; nothing was sent", hint=hint) from None
         except UnsafeRedirectError as error:
             raise UnexpectedResponseError(
-                f"{self._base_url}: {error}", hint="give the address that it leads to"
+                f"{self._base_url}: {error}", hint="use the URL that it redirects to"
             ) from None
         except (requests.exceptions.InvalidURL, UnicodeError, requests.exceptions.InvalidHeader) as error:
             raise UnexpectedResponseError(
-                f"{self._base_url}: the request can't be made ({tls_errors.describe_cause(error)})"
+                f"{self._base_url}: cannot send the request ({tls_errors.describe_cause(error)})"
             ) from None
         except (requests.exceptions.RequestException, urllib3.exceptions.HTTPError, OSError) as error:
             raise ConnectionLostError(f"{self._base_url}: {tls_errors.describe_cause(error)}") from None
 
     def _read_body(self, response: requests.Response) -> bytes:
         if response.headers.get("Content-Encoding", "identity").lower() != "identity":
-            raise UnexpectedResponseError(f"{self._base_url} answered in an encoding that wasn't asked for")
+            raise UnexpectedResponseError(f"{self._base_url} sent a response with an unrequested content encoding")
         chunks: list[bytes] = []
         size = 0
         for chunk in response.iter_content(_CHUNK_BYTES):
             size += len(chunk)
             if size > self._limits.max_response_bytes:
                 raise UnexpectedResponseError(
-                    f"{self._base_url} answered more than the {self._limits.max_response_bytes} bytes that are read of it"
+                    f"{self._base_url} sent a response larger than {self._limits.max_response_bytes} bytes"
                 )
             chunks.append(chunk)
         return b"".join(chunks)
 
     def close(self) -> None:
-        """Close the kept connections."""
+        """Close the pooled connections."""
         self._session.close()

@@ -1,4 +1,4 @@
-"""Calls to a JSON API: token, attempts, redirects, and the error that a failed call becomes (U13, S05-S07)."""
+"""Calls to a JSON API, with authentication, retries, redirects and error mapping (U13, S05-S07)."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ _REQUEST_ID_HEADERS = ("x-openstack-request-id", "x-request-id")
 
 @dataclass(frozen=True)
 class Timing:
-    """Clocks, sleep and random numbers of a session; a test gives its own."""
+    """The time and randomness functions that a session uses. Tests replace them."""
 
     sleep: Callable[[float], object] = time.sleep
     jitter: Callable[[], float] = random.random
@@ -37,14 +37,17 @@ class Timing:
 
 @dataclass(frozen=True)
 class ApiCall:
-    """One request of an API.
+    """One API request, and the rules for retrying it.
 
-    ``repeatable``: the request may be carried out twice. ``creates``: it makes something, and is sent again only where
-    the server answered that it failed, and ``settled`` says that the thing isn't there. ``conflict``: a 409 says that
-    another writer was there at the same time (documents), not that the thing exists. ``accept``: statuses beside 2xx
-    that the caller handles. ``settled``: called after an attempt with an unknown outcome, tells whether the change is
-    there; if it raises ``ConfigDBError``, the attempt's error stands. ``confidential``: no error may show leaves of the
-    body, even if the server repeats them.
+    Attributes:
+        idempotent: The request can safely be sent twice.
+        creates: The request creates an object. It is retried only if the server reported a failure and ``is_applied``
+            confirms that the object does not exist.
+        retry_on_conflict: A 409 indicates a concurrent writer, not an existing object.
+        accept: Statuses other than 2xx that the caller handles.
+        is_applied: Checks whether the change took effect after an attempt with an unknown outcome. If it raises
+            ``ConfigDBError``, the attempt's error is raised instead.
+        confidential: Errors must not show values from the body, even if the server echoes them.
     """
 
     method: str
@@ -61,10 +64,11 @@ class ApiCall:
 
 @dataclass(frozen=True)
 class RetryPolicy:
-    """``attempts`` counts the first one. The wait doubles from ``base`` to ``cap`` seconds, half of it left to chance.
+    """Exponential backoff with jitter. All times are in seconds.
 
-    A server that asks for more than ``patience`` seconds isn't waited for, and no attempt begins later than ``whole``
-    seconds after the first.
+    ``attempts`` includes the first one. The delay doubles from ``initial_delay`` to ``max_delay``, and half of it is
+    random. A ``Retry-After`` above ``max_retry_after`` ends the retries, and no attempt starts later than
+    ``max_elapsed`` after the first.
     """
 
     attempts: int = 6
@@ -83,18 +87,22 @@ class RetryPolicy:
         jitter: float,
         retry_on_conflict: bool = False,
     ) -> float | None:
-        """Return the seconds to wait before a repeatable call is sent again, None if it isn't.
+        """Return the seconds to wait before the next attempt, or None to give up.
 
-        ``status``: how the last attempt ended (None: the connection was lost); ``asked``: the seconds that the server
-        asked for. ``tried`` counts attempts made, from 1; ``elapsed`` are the seconds since the first began. ``draw``
-        is a random number of [0, 1). ``conflict``: see ``ApiCall``.
+        Args:
+            status: The status of the last attempt, or None if the connection was lost.
+            retry_after: The delay that the server requested.
+            attempt: The number of attempts so far.
+            elapsed: The seconds since the first attempt started.
+            jitter: A random number in [0, 1).
+            retry_on_conflict: See ``ApiCall``.
         """
         if attempt >= self.attempts or not _is_transient(status, retry_on_conflict=retry_on_conflict):
             return None
         retry_after = retry_after or 0.0
-        grown = min(self.max_delay, self.initial_delay * 2.0 ** (attempt - 1))
-        wait = max(grown * (0.5 + jitter / 2), retry_after)
-        return wait if retry_after <= self.max_retry_after and elapsed + wait <= self.max_elapsed else None
+        backoff = min(self.max_delay, self.initial_delay * 2.0 ** (attempt - 1))
+        delay = max(backoff * (0.5 + jitter / 2), retry_after)
+        return delay if retry_after <= self.max_retry_after and elapsed + delay <= self.max_elapsed else None
 
 
 def _is_transient(status: int | None, *, retry_on_conflict: bool) -> bool:
@@ -104,23 +112,22 @@ def _is_transient(status: int | None, *, retry_on_conflict: bool) -> bool:
 
 
 def is_ambiguous(status: int | None) -> bool:
-    """Return whether a change may have been made although the attempt failed (S07): the connection was lost, or a gateway
-    answered."""
+    """Return whether a failed request may have taken effect: a lost connection or a gateway error (S07)."""
     return status in {None, 502, 504}
 
 
 def parse_retry_after(header: str | None, now: datetime) -> float | None:
-    """Return the seconds that a ``Retry-After`` header asks for, from a number or an HTTP date; None without one."""
+    """Parse a ``Retry-After`` header, a number or an HTTP date, into seconds. Return None if it is invalid."""
     text = (header or "").strip()
     if text.isascii() and text.isdigit():
         return float(text[:9])
     try:
-        moment = parsedate_to_datetime(text)
+        retry_time = parsedate_to_datetime(text)
     except (ValueError, TypeError, IndexError):
         return None
-    if moment.tzinfo is None:
-        moment = moment.replace(tzinfo=UTC)
-    return max(0.0, (moment - now).total_seconds())
+    if retry_time.tzinfo is None:
+        retry_time = retry_time.replace(tzinfo=UTC)
+    return max(0.0, (retry_time - now).total_seconds())
 
 
 def get_auth_scheme(response: HttpResponse) -> str | None:
@@ -130,11 +137,13 @@ def get_auth_scheme(response: HttpResponse) -> str | None:
 
 
 class ApiSession:
-    """Makes calls over one transport. Safe for several threads.
+    """Sends API calls over one transport. Thread-safe.
 
-    ``changing``: headers of all calls that aren't GET. ``redirected`` returns the path that a 308's ``Location`` leads
-    to from a path, None if it isn't followed. ``load_login`` supplies the tokens if ``token`` is None and the server
-    asks for a Keystone token; no other server gets one.
+    Args:
+        load_login: Supplies tokens if ``token`` is None and the server asks for a Keystone token. Other servers never
+            receive one.
+        write_headers: Added to all requests except GET and HEAD.
+        resolve_redirect: Takes the request path and the ``Location`` of a 308. Returns the path to follow, or None.
     """
 
     def __init__(
@@ -160,77 +169,83 @@ class ApiSession:
 
     @property
     def base_url(self) -> str:
-        """The server's address, fit to be shown."""
+        """The server's URL, without credentials."""
         return self._transport.base_url
 
     def close(self) -> None:
-        """Close the kept connections."""
+        """Close the pooled connections."""
         self._transport.close()
 
     def call(self, call: ApiCall) -> HttpResponse:
-        """Carry out a call and return its answer: 2xx or a status of ``call.accept``.
+        """Send a call, retrying as it permits, and return a response with a 2xx or accepted status.
 
-        A change that ``settled`` found to be there after all answers 204. Raises ``AccessError``, ``MissingError``,
-        ``ConflictError``, ``PreconditionError``, ``RefusedError``, ``ThrottledError``, ``UnavailableError`` or its
-        ``ConnectionLostError``, ``UnexpectedAnswerError``.
+        If an attempt fails but ``call.is_applied`` returns true, the result is an empty 204. Raises ``AccessError``,
+        ``NotFoundError``, ``ConflictError``, ``PreconditionError``, ``RequestRejectedError``,
+        ``UnexpectedResponseError``, or ``UnavailableError`` and its subclasses.
         """
-        tried, began = 0, self._timing.monotonic()
+        attempt, started_at = 0, self._timing.monotonic()
         while True:
-            tried += 1
-            status = asked = None
+            attempt += 1
+            status = retry_after = None
             try:
-                answer, token = self._send_authenticated(call)
-                status = answer.status
+                response, token = self._send_authenticated(call)
+                status = response.status
                 if 200 <= status < 300 or status in call.accept:
-                    return answer
-                asked = parse_retry_after(answer.headers.get("retry-after"), self._timing.now())
-                error = self._build_error(call, answer, asked, token)
-            except errors.ConnectionLostError as lost:
-                lost.message = f"{self.describe_call(call)}: {lost.message.removeprefix(self.base_url).lstrip(': ')}"
-                lost.hint = "is it running, and the address right?"
-                error = lost
-            unknown = is_ambiguous(status)
-            if (unknown or (call.creates and isinstance(error, _POSSIBLY_CREATED_ERRORS))) and _is_applied(call, error):
+                    return response
+                retry_after = parse_retry_after(response.headers.get("retry-after"), self._timing.now())
+                error: errors.ConfigDBError = self._build_error(call, response, retry_after, token)
+            except errors.ConnectionLostError as connection_error:
+                error = connection_error
+                error.message = f"{self.describe_call(call)}: {error.message.removeprefix(self.base_url).lstrip(': ')}"
+                error.hint = "check that the server is running and that the URL is correct"
+            is_outcome_unknown = is_ambiguous(status)
+            may_exist = call.creates and isinstance(error, _POSSIBLY_CREATED_ERRORS)
+            if (is_outcome_unknown or may_exist) and _is_applied(call, error):
                 return HttpResponse(204)
-            elapsed, draw = self._timing.monotonic() - began, self._timing.jitter()
-            wait = self._policy.compute_delay(
-                status, asked, attempt=tried, elapsed=elapsed, jitter=draw, retry_on_conflict=call.retry_on_conflict
+            elapsed, jitter = self._timing.monotonic() - started_at, self._timing.jitter()
+            delay = self._policy.compute_delay(
+                status,
+                retry_after,
+                attempt=attempt,
+                elapsed=elapsed,
+                jitter=jitter,
+                retry_on_conflict=call.retry_on_conflict,
             )
-            if wait is None or not (call.idempotent or (call.creates and not unknown)):
+            if delay is None or not (call.idempotent or (call.creates and not is_outcome_unknown)):
                 raise error
-            _LOG.info("%s; attempt %d follows in %.1f s", error, tried + 1, wait)
-            self._timing.sleep(wait)
+            _LOG.info("%s; starting attempt %d in %.1f s", error, attempt + 1, delay)
+            self._timing.sleep(delay)
 
     def parse_response(
         self,
         call: ApiCall,
-        answer: HttpResponse,
+        response: HttpResponse,
         parse: Callable[[Json], T],
         loads: Loads = jsonvalues.loads,
     ) -> T:
-        """Return what ``parse`` makes of an answer's JSON; its ``ValueError`` becomes ``UnexpectedAnswerError``."""
+        """Decode a response and apply ``parse``. A ``ValueError`` from either becomes ``UnexpectedResponseError``."""
         try:
-            return parse(json_bodies.decode(answer, loads))
+            return parse(json_bodies.decode(response, loads))
         except ValueError as error:
-            raise self._build_unexpected_error(call, answer, error) from None
+            raise self._build_unexpected_error(call, response, error) from None
 
     def describe_call(self, call: ApiCall) -> str:
-        """Return the method and the address of a call, fit to be shown."""
+        """Return a call's method and URL for use in messages, without secrets."""
         return f"{call.method} {self.base_url}{urls.redact_url(call.path)}"
 
     def _send_authenticated(self, call: ApiCall) -> tuple[HttpResponse, str | None]:
-        """Return the answer and the token it was given for; a refused token is renewed once (S06)."""
+        """Return the response and the token that was used. A rejected token is renewed once (S06)."""
         if self._token is None:
-            answer = self._send_following_redirects(call, None)
-            if self._load_login is None or answer.status != 401 or get_auth_scheme(answer) != "keystone":
-                return answer, None
+            response = self._send_following_redirects(call, None)
+            if self._load_login is None or response.status != 401 or get_auth_scheme(response) != "keystone":
+                return response, None
             self._token = self._load_login()
         token = self._token.get_token()
-        answer = self._send_following_redirects(call, token)
-        if answer.status != 401:
-            return answer, token
-        other = self._token.renew(token)
-        return (answer, token) if other is None else (self._send_following_redirects(call, other), other)
+        response = self._send_following_redirects(call, token)
+        if response.status != 401:
+            return response, token
+        new_token = self._token.renew(token)
+        return (response, token) if new_token is None else (self._send_following_redirects(call, new_token), new_token)
 
     def _send_following_redirects(self, call: ApiCall, token: str | None) -> HttpResponse:
         headers = {"Accept": "application/json", **call.headers}
@@ -240,70 +255,71 @@ class ApiSession:
             headers |= self._write_headers
         path = call.path
         for _ in range(_MAX_REDIRECTS + 1):
-            answer = self._send(HttpRequest(call.method, path, headers, call.body))
-            if answer.status != 308:
-                return answer
-            target = self._resolve_redirect(path, answer.headers.get("location", ""))
+            response = self._send(HttpRequest(call.method, path, headers, call.body))
+            if response.status != 308:
+                return response
+            target = self._resolve_redirect(path, response.headers.get("location", ""))
             if target is None:
-                return answer
+                return response
             path = target
-        raise self._build_unexpected_error(call, answer, f"led on more than {_MAX_REDIRECTS} times")
+        raise self._build_unexpected_error(call, response, f"redirected more than {_MAX_REDIRECTS} times")
 
     def _send(self, request: HttpRequest) -> HttpResponse:
-        """Carry out one request; with ``--debug`` log it: never its headers or its body, which hold secrets."""
+        """Send one request and log it at debug level. Headers and bodies contain secrets, so they are never logged."""
         if not _LOG.isEnabledFor(logging.DEBUG):
             return self._transport.send(request)
-        began, ended = self._timing.monotonic(), "no answer"
+        started_at, outcome = self._timing.monotonic(), "no response"
         try:
-            answer = self._transport.send(request)
-            ended = f"{answer.status}, {len(answer.body)} bytes"
-            return answer
+            response = self._transport.send(request)
+            outcome = f"{response.status}, {len(response.body)} bytes"
+            return response
         finally:
-            took = self._timing.monotonic() - began
-            _LOG.debug("%s %s%s: %s, %.3f s", request.method, self.base_url, urls.redact_url(request.path), ended, took)
+            duration = self._timing.monotonic() - started_at
+            url = self.base_url + urls.redact_url(request.path)
+            _LOG.debug("%s %s: %s, %.3f s", request.method, url, outcome, duration)
 
     def _build_unexpected_error(
-        self, call: ApiCall, answer: HttpResponse, reason: object
+        self, call: ApiCall, response: HttpResponse, reason: object
     ) -> errors.UnexpectedResponseError:
         return errors.UnexpectedResponseError(
-            f"{self.describe_call(call)} returned {answer.status}, but {reason}",
-            hint=f"is {self.base_url} a {self._peer.name}?",
-            request_id=_get_request_id(answer),
+            f"{self.describe_call(call)} returned {response.status}, but {reason}",
+            hint=f"check that {self.base_url} is a {self._peer.name} server",
+            request_id=_get_request_id(response),
         )
 
     def _build_error(
-        self, call: ApiCall, answer: HttpResponse, asked: float | None, token: str | None
+        self, call: ApiCall, response: HttpResponse, retry_after: float | None, token: str | None
     ) -> errors.ConfigDBError:
-        status = answer.status
-        if status == 404 and not json_bodies.is_json(answer):
-            return self._build_unexpected_error(
-                call, answer, f"not as {self._peer.name} says that something is missing"
-            )
-        said = json_bodies.extract_error_message(answer, secrets=call.body if call.confidential else None, token=token)
-        what = f"{self.describe_call(call)} returned {status}{f': {said}' if said else ''}"
-        kind: type[errors.ConfigDBError] = errors.UnexpectedResponseError
-        hint: str | None = "redirects aren't followed: is the address right?"
+        status = response.status
+        if status == 404 and not json_bodies.is_json(response):
+            return self._build_unexpected_error(call, response, f"not in the JSON format that {self._peer.name} uses")
+        server_message = json_bodies.extract_error_message(
+            response, secrets=call.body if call.confidential else None, token=token
+        )
+        message = f"{self.describe_call(call)} returned {status}" + (f": {server_message}" if server_message else "")
+        error_class: type[errors.ConfigDBError] = errors.UnexpectedResponseError
+        hint: str | None = "redirects are not followed; check the URL"
         if status == 401:
-            kind, hint = errors.AccessError, self._peer.login_hint
+            error_class, hint = errors.AccessError, self._peer.login_hint
             if token is not None:
-                hint = "the token was refused, and there is no other"
+                hint = "the token was rejected and could not be renewed"
         elif status in _ERRORS_BY_STATUS:
-            kind, hint = _ERRORS_BY_STATUS[status]
+            error_class, hint = _ERRORS_BY_STATUS[status]
         elif status >= 500:
-            patient = asked is None or asked <= self._policy.max_retry_after
-            kind = errors.UnavailableError if patient else errors.ThrottledError
-            hint = "see the server's log; run again"
+            can_wait = retry_after is None or retry_after <= self._policy.max_retry_after
+            error_class = errors.UnavailableError if can_wait else errors.ThrottledError
+            hint = "check the server's log and try again"
         elif status >= 400:
-            kind, hint = errors.RequestRejectedError, None
-        return kind(what, hint=hint, request_id=_get_request_id(answer))
+            error_class, hint = errors.RequestRejectedError, None
+        return error_class(message, hint=hint, request_id=_get_request_id(response))
 
 
 _ERRORS_BY_STATUS: dict[int, tuple[type[errors.ConfigDBError], str | None]] = {
-    403: (errors.AccessError, "the user may not do this there: name a user or token that may"),
+    403: (errors.AccessError, "use a user or token that has permission for this request"),
     404: (errors.NotFoundError, None),
     409: (errors.ConflictError, None),
     412: (errors.PreconditionError, None),
-    429: (errors.ThrottledError, "run again later"),
+    429: (errors.ThrottledError, "try again later"),
 }
 
 
@@ -319,9 +335,9 @@ def _is_applied(call: ApiCall, error: errors.ConfigDBError) -> bool:
         raise error from None
 
 
-def _get_request_id(answer: HttpResponse) -> str | None:
+def _get_request_id(response: HttpResponse) -> str | None:
     for name in _REQUEST_ID_HEADERS:
-        found = "".join(character for character in answer.headers.get(name, "") if character.isprintable())
-        if found:
-            return found[:80]
+        request_id = "".join(character for character in response.headers.get(name, "") if character.isprintable())
+        if request_id:
+            return request_id[:80]
     return None

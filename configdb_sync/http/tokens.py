@@ -1,4 +1,4 @@
-"""Where a call's token comes from, and how a refused one is renewed (S06). No token is ever shown."""
+"""Sources of authentication tokens, which renew a token after it is rejected (S06). Errors never show a token."""
 
 from __future__ import annotations
 
@@ -14,32 +14,32 @@ _MAX_TOKEN_LENGTH = 16 * 1024
 
 
 class TokenSource(Protocol):
-    """Gives tokens to several threads."""
+    """Provides tokens. Implementations are thread-safe."""
 
     def get_token(self) -> str:
-        """Return the token to send; raises ``AccessError`` or ``UnavailableError`` if there is none."""
+        """Return the current token. Raises ``AccessError`` or ``UnavailableError`` if none can be obtained."""
 
-    def renew(self, refused: str) -> str | None:
-        """Return another token than the one that was refused, or None if there is no other."""
+    def renew(self, rejected_token: str) -> str | None:
+        """Return a token other than ``rejected_token``, or None if there is none."""
 
 
 class FixedToken:
-    """One token, given."""
+    """A token that cannot be renewed."""
 
     def __init__(self, token: str) -> None:
         self._token = validate_token(token, "the token")
 
     def get_token(self) -> str:
-        """Return it."""
+        """Return the token."""
         return self._token
 
-    def renew(self, refused: str) -> str | None:
-        """Return it if another one was refused, else None."""
-        return self._token if refused != self._token else None
+    def renew(self, rejected_token: str) -> str | None:
+        """Return the token unless it is the one that was rejected."""
+        return self._token if rejected_token != self._token else None
 
 
 class RenewableToken:
-    """A token that ``fetch`` gets; asked again only when the one in hand was refused, by one thread for all."""
+    """Fetches a token on first use, and again only after it is rejected. One thread fetches for all."""
 
     def __init__(self, fetch: Callable[[], str], renew: Callable[[], str] | None = None) -> None:
         self._fetch = fetch
@@ -48,33 +48,35 @@ class RenewableToken:
         self._token: str | None = None
 
     def get_token(self) -> str:
-        """Return the token in hand, or fetch the first."""
+        """Return the current token, fetching it if necessary."""
         with self._lock:
             if self._token is None:
                 self._token = self._fetch()
             return self._token
 
-    def renew(self, refused: str) -> str | None:
-        """Return the token that another thread got meanwhile, or get a new one; None if it is the same again."""
+    def renew(self, rejected_token: str) -> str | None:
+        """Fetch a new token, unless another thread already has. Return None if the token is unchanged."""
         with self._lock:
-            if self._token is None or self._token == refused:
+            if self._token is None or self._token == rejected_token:
                 self._token = self._renew()
-            return self._token if self._token != refused else None
+            return self._token if self._token != rejected_token else None
 
 
 def from_file(path: Path) -> RenewableToken:
-    """Return the token of a file, read again when it was refused (the file may have been changed meanwhile)."""
+    """Return a source that reads the token from a file, and reads it again after a rejection."""
     return RenewableToken(lambda: _read_token_file(path))
 
 
 def validate_token(token: str, label: str) -> str:
-    """Return a token that can stand in a header; ``SettingsError`` names ``what`` and never shows it."""
-    found = token.strip()
-    if not found or len(found) > _MAX_TOKEN_LENGTH or not found.isascii() or not found.isprintable() or " " in found:
-        raise SettingsError(f"{label} is no token", hint="give one line of printable ASCII characters without spaces")
-    return found
+    """Strip a token and check that it is a valid header value. ``label`` names it in the ``SettingsError``."""
+    token = token.strip()
+    if not token or len(token) > _MAX_TOKEN_LENGTH or not token.isascii() or not token.isprintable() or " " in token:
+        raise SettingsError(
+            f"{label} is not a valid token", hint="use a single line of printable ASCII characters without spaces"
+        )
+    return token
 
 
 def _read_token_file(path: Path) -> str:
-    content = read_private_file(path, "the token file", limit=_MAX_TOKEN_LENGTH + 1, hint="see --configdb-token-file")
+    content = read_private_file(path, "the token file", limit=_MAX_TOKEN_LENGTH + 1, hint="check --configdb-token-file")
     return validate_token(content.decode("latin-1"), f"the content of {path}")

@@ -1,4 +1,4 @@
-"""What carries one request to a peer and brings its answer, and how that is done within this process (S15)."""
+"""The transport interface, and a transport that calls a WSGI application in this process (S15)."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from urllib.parse import unquote_to_bytes
 
 @dataclass(frozen=True)
 class HttpRequest:
-    """``path`` is below the server's base, percent-encoded, with its query. Headers may hold a token: never shown."""
+    """A request. ``path`` is relative to the base URL, is percent-encoded and includes the query."""
 
     method: str
     path: str
@@ -22,7 +22,7 @@ class HttpRequest:
 
 @dataclass(frozen=True)
 class HttpResponse:
-    """Status, headers (names in lower case) and the whole body."""
+    """A complete response. Header names are in lower case."""
 
     status: int
     headers: Mapping[str, str] = field(default_factory=dict, repr=False)
@@ -31,7 +31,7 @@ class HttpResponse:
 
 @dataclass(frozen=True)
 class TransferLimits:
-    """Bounds of one request: seconds to connect, seconds without a byte, seconds in all, bytes of the answer."""
+    """The limits of one request: the connect, read and total timeouts in seconds, and the response size."""
 
     connect: float = 5.0
     read: float = 60.0
@@ -40,28 +40,28 @@ class TransferLimits:
 
 
 class Transport(Protocol):
-    """Carries requests to one server. Safe for several threads."""
+    """Sends requests to one server. Implementations are thread-safe."""
 
     @property
     def base_url(self) -> str:
-        """The server's address, fit to be shown."""
+        """The server's URL, without credentials."""
 
     def send(self, request: HttpRequest) -> HttpResponse:
-        """Carry out one request, once, without following redirects.
+        """Send a request once, without following redirects.
 
-        Raises ``ConnectionLostError`` if no whole answer came in time, ``TLSError`` if the peer couldn't be verified,
-        ``UnexpectedAnswerError`` if the answer is larger than the limit or isn't HTTP.
+        Raises ``ConnectionLostError`` if no complete response arrives in time, ``TLSError`` if the server cannot be
+        verified, and ``UnexpectedResponseError`` if the response is too large or is not HTTP.
         """
 
     def close(self) -> None:
-        """Close the kept connections."""
+        """Close the pooled connections."""
 
 
 WSGIApplication = Callable[[dict[str, Any], Callable[..., Any]], Iterable[bytes]]
 
 
 class InProcessTransport:
-    """Calls ``application`` in the caller's thread; ``shutdown`` is called at ``close``."""
+    """Calls a WSGI application in the caller's thread. ``close`` calls ``shutdown``."""
 
     def __init__(self, application: WSGIApplication, shutdown: Callable[[], None] | None = None) -> None:
         self._application = application
@@ -69,32 +69,32 @@ class InProcessTransport:
 
     @property
     def base_url(self) -> str:
-        """The text that stands for this server; it has no address."""
+        """A placeholder, because this server has no URL."""
         return "embedded:"
 
     def send(self, request: HttpRequest) -> HttpResponse:
-        """See ``Transport.send``; what the application raises comes through."""
-        started: list[tuple[str, list[tuple[str, str]]]] = []
-        written: list[bytes] = []
+        """See ``Transport.send``. Exceptions from the application propagate."""
+        response_heads: list[tuple[str, list[tuple[str, str]]]] = []
+        body_parts: list[bytes] = []
 
         def start_response(status: str, headers: list[tuple[str, str]], exc_info: Any = None) -> Callable[[bytes], Any]:
-            if exc_info is not None and started:
-                started.clear()
-            started.append((status, headers))
-            return written.append
+            if exc_info is not None and response_heads:
+                response_heads.clear()
+            response_heads.append((status, headers))
+            return body_parts.append
 
         chunks = self._application(_build_environ(request), start_response)
         try:
-            written.extend(chunks)
+            body_parts.extend(chunks)
         finally:
             close = getattr(chunks, "close", None)
             if close is not None:
                 close()
-        status, headers = started[-1]
-        return HttpResponse(int(status[:3]), {name.lower(): value for name, value in headers}, b"".join(written))
+        status, headers = response_heads[-1]
+        return HttpResponse(int(status[:3]), {name.lower(): value for name, value in headers}, b"".join(body_parts))
 
     def close(self) -> None:
-        """Close the application, with its database connections."""
+        """Shut down the application and its database connections."""
         if self._shutdown is not None:
             self._shutdown()
 

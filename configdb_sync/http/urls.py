@@ -1,4 +1,4 @@
-"""Addresses of peers: checked, fit to be shown, and whether a redirect of one is followed. Pure."""
+"""Validation and redaction of server URLs, and the rule for following a redirect to HTTPS."""
 
 from __future__ import annotations
 
@@ -18,27 +18,27 @@ class Peer:
 
     name: str
     example_url: str
-    """What its address looks like."""
+    """A sample URL for hints."""
     login_hint: str
-    """How to give credentials."""
+    """A hint that explains how to provide credentials."""
     ca_option: str
-    """The option that names the authority of its certificate."""
+    """The option that sets the CA file."""
 
     def parse_base_url(self, text: str) -> str:
-        """Return the server's address without a trailing slash.
+        """Validate the server's URL and strip trailing slashes.
 
-        Raises ``SettingsError`` unless it is http or https with a host, and without credentials, query or fragment.
+        Raises ``SettingsError`` unless it is HTTP or HTTPS, has a host, and has no credentials, query or fragment.
         """
-        hint = f"it looks like {self.example_url}"
+        hint = f"use a URL like {self.example_url}"
         try:
             parts = urlsplit(text.strip())
             host, _ = parts.hostname, parts.port
         except ValueError:
-            raise SettingsError(f"the {self.name} address can't be read", hint=hint) from None
+            raise SettingsError(f"the {self.name} URL cannot be parsed", hint=hint) from None
         if parts.username is not None or parts.password is not None:
-            raise SettingsError(f"the {self.name} address of {host} holds credentials", hint=self.login_hint)
+            raise SettingsError(f"the {self.name} URL for {host} must not contain credentials", hint=self.login_hint)
         if parts.scheme not in {"http", "https"} or not host or parts.query or parts.fragment:
-            raise SettingsError(f"{redact_url(text)!r} is no {self.name} address", hint=hint)
+            raise SettingsError(f"{redact_url(text)!r} is not a valid {self.name} URL", hint=hint)
         return urlunsplit((parts.scheme, parts.netloc, parts.path.rstrip("/"), "", ""))
 
 
@@ -51,39 +51,38 @@ def get_host(url: str) -> str:
 
 
 def is_loopback(url: str) -> bool:
-    """Return whether the address is on this machine."""
+    """Return whether a URL points to a loopback address."""
     return _LOOPBACK.fullmatch(get_host(url)) is not None
 
 
 def redact_url(url: str) -> str:
-    """Return an address fit to be shown: without credentials, and of the query only the names."""
+    """Return a URL without its credentials and query values, for use in messages."""
     try:
         parts = urlsplit(url)
         host = parts.netloc.rpartition("@")[2]
     except ValueError:
-        return "(an unreadable address)"
+        return "(an invalid URL)"
     if not parts.netloc and "@" in url:
-        return "(an unreadable address)"  # credentials may stand anywhere in it
-    query = "&".join(item.partition("=")[0] for item in parts.query.split("&")) if parts.query else ""
+        return "(an invalid URL)"  # any part of it could be a credential
+    query = "&".join(parameter.partition("=")[0] for parameter in parts.query.split("&")) if parts.query else ""
     return urlunsplit((parts.scheme, host, parts.path, query, ""))
 
 
 def get_https_origin(url: str, location: str) -> str | None:
-    """Return the server (``https://host:port``) that a redirect of a plain http address leads to; None if the redirect
-    isn't followed (U12).
+    """Return the origin (``https://host:port``) of a redirect from HTTP to HTTPS, or None if it is unsafe (U12).
 
-    Only the step to https on the same host with the same path is followed: the next request carries secrets.
+    The next request carries secrets, so the redirect must keep the host, path and query.
     """
-    here = urlsplit(url)
+    source = urlsplit(url)
     try:
-        there = urlsplit(location)
-        _ = there.port
+        target = urlsplit(location)
+        _ = target.port
     except ValueError:
         return None
-    if here.scheme != "http" or there.scheme != "https" or there.hostname != here.hostname:
+    if source.scheme != "http" or target.scheme != "https" or target.hostname != source.hostname:
         return None
-    if there.username is not None or there.password is not None or there.fragment:
+    if target.username is not None or target.password is not None or target.fragment:
         return None
-    if (there.path, there.query) != (here.path, here.query):
+    if (target.path, target.query) != (source.path, source.query):
         return None
-    return urlunsplit(("https", there.netloc, "", "", ""))
+    return urlunsplit(("https", target.netloc, "", "", ""))

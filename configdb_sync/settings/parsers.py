@@ -1,8 +1,8 @@
-"""How one value of a setting is read: the same rule for every field, wherever the value comes from (U3, F3). Pure.
+"""Parsers for setting values. Every source of settings uses the same rules (U3, F3).
 
-A text is stripped of blanks; if it is empty then, it counts as not given. A secret keeps every character, and blanks
-at its ends are refused. Line breaks and other invisible characters are refused, and so is every value of another type:
-nothing is cut, joined or converted to a text. A reader raises ``ValueError`` that says what it takes.
+Surrounding whitespace is stripped, and a value that is then empty counts as unset. Secrets are never altered, so
+surrounding whitespace in them is an error. Line breaks, other unprintable characters and values of the wrong type are
+rejected instead of converted. Each parser raises a ``ValueError`` that describes the values it accepts.
 """
 
 from __future__ import annotations
@@ -21,27 +21,29 @@ from configdb_sync.errors import SettingsError
 
 T = TypeVar("T")
 Levels = tuple[tuple[str, str], ...]
-"""Hierarchy levels from the root's side with the template of each."""
+"""``(level name, template)`` pairs, outermost first."""
 
 DEFAULT_LEVELS: Levels = (("nodes", "%{uid}"),)
 
-_URL_HINT = "give an address like https://10.20.0.2:8083"
-_LIST_HINT = "give a list of names"
+_URL_HINT = "use a URL like https://10.20.0.2:8083"
+_LIST_HINT = "use a list of names"
+_STRING_HINT = "use a string; quote values that look like a number, a date or a boolean"
+_LEVELS_HINT = "list the levels outermost first, like cluster=%{deployment_id},nodes=%{uid}"
 _NUMBER = re.compile(r"[0-9]{1,15}(\.[0-9]{0,15})?|\.[0-9]{1,15}")
 _HOST = re.compile(r"[A-Za-z0-9]([A-Za-z0-9._-]{0,252}[A-Za-z0-9])?")
-# Addresses: these may hold a password, before an @ or behind a ?.
+# A URL may contain a password in its user info or its query.
 _URL_SETTING = re.compile(r"configdb|nailgun|.*_url", re.IGNORECASE)
 
 CLUSTERS_DIRECTORY = "/etc/fuel/cluster"
-"""Where Fuel keeps a directory for each environment, on nodes and on the master."""
+"""Fuel keeps one directory per environment here, on the nodes and on the master."""
 ENV_PLACEHOLDER = "<env>"
-"""In ``writable``: the environment's number."""
+"""Represents the environment's ID in ``writable``."""
 ROLE_PLACEHOLDER = "<role>"
-"""In ``writable``: the name of a file that ``/etc/astute.yaml`` links to."""
+"""Represents, in ``writable``, the name of a file that ``/etc/astute.yaml`` links to."""
 
 
 def parse_setting(origin: str, name: str, value: Any, parser: Callable[[Any], T]) -> T:
-    """Return a value as ``reader`` reads it; ``SettingsError`` names the place, the field and what it takes."""
+    """Parse a value. Raises a ``SettingsError`` that names its origin, the setting and the accepted values."""
     try:
         return parser(value)
     except ValueError as error:
@@ -49,207 +51,208 @@ def parse_setting(origin: str, name: str, value: Any, parser: Callable[[Any], T]
 
 
 def parse_optional_setting(origin: str, values: Mapping[str, Any], name: str, parser: Callable[[Any], T]) -> T | None:
-    """Return a field's value as ``reader`` reads it, None if the field is empty. Raises as ``checked``."""
+    """Like ``parse_setting`` for ``values[name]``, but return None if that is missing or empty."""
     value = values.get(name)
     return None if is_empty(value) else parse_setting(origin, name, value, parser)
 
 
 def is_empty(value: Any) -> bool:
-    """Return whether a value counts as not given."""
+    """Return whether a value counts as unset."""
     return value is None or (isinstance(value, str) and not value.strip())
 
 
 def parse_string(value: Any) -> str:
-    """Return a text without blanks at its ends."""
+    """Parse a non-empty, printable string, and strip surrounding whitespace."""
     if not isinstance(value, str):
-        raise ValueError("give a text; what looks like a number, a date, true or false goes in quotes")
-    found = value.strip()
-    if not found:
-        raise ValueError("give a text that isn't empty")
-    if not found.isprintable():
-        raise ValueError("give one line of visible characters")
-    return found
+        raise ValueError(_STRING_HINT)
+    text = value.strip()
+    if not text:
+        raise ValueError("use a non-empty string")
+    if not text.isprintable():
+        raise ValueError("use a single line of printable characters")
+    return text
 
 
 def parse_secret(value: Any) -> str:
-    """Return a secret as it is."""
+    """Validate a secret and return it unchanged."""
     if not isinstance(value, str) or not value:
-        raise ValueError("give a text; what looks like a number, a date, true or false goes in quotes")
+        raise ValueError(_STRING_HINT)
     if value != value.strip():
-        raise ValueError("take away the blanks and line breaks at its ends")
+        raise ValueError("remove the leading or trailing whitespace")
     if any(unicodedata.category(char) in {"Cc", "Cs", "Zl", "Zp"} for char in value):
-        raise ValueError("give one line without control characters")
+        raise ValueError("use a single line without control characters")
     return value
 
 
 def parse_path(value: Any) -> Path:
-    """Return the path of a file or directory."""
+    """Parse the path of a file or directory."""
     return Path(parse_string(value))
 
 
 def parse_url(value: Any) -> str:
-    """Return an http address without a slash at its end."""
-    found = parse_string(value)
+    """Parse an HTTP or HTTPS URL, and strip trailing slashes."""
+    url = parse_string(value)
     try:
-        parts = urlsplit(found)
+        parts = urlsplit(url)
         host, _ = parts.hostname, parts.port
     except ValueError:
         raise ValueError(_URL_HINT) from None
     if "@" in parts.netloc:
-        raise ValueError(f"{_URL_HINT}, without credentials: they have settings of their own")
-    odd = not found.isascii() or set(found) & set(' "<>\\^`{|}')
-    if odd or parts.scheme not in {"http", "https"} or not host or "?" in found or "#" in found:
-        raise ValueError(f"{_URL_HINT}, without ? and #")
-    return found.rstrip("/")
+        raise ValueError(f"{_URL_HINT}, without credentials, which have separate settings")
+    has_invalid_characters = not url.isascii() or set(url) & set(' "<>\\^`{|}')
+    if has_invalid_characters or parts.scheme not in {"http", "https"} or not host or "?" in url or "#" in url:
+        raise ValueError(f"{_URL_HINT}, without a query or fragment")
+    return url.rstrip("/")
 
 
 def parse_configdb(value: Any) -> str:
-    """Return ``embedded``, ``catalog`` or the address of ConfigDB."""
-    found = parse_string(value)
-    if "://" not in found and found not in {"embedded", "catalog"}:
-        raise ValueError("give embedded, catalog, or an address like https://10.20.0.2:8082")
-    return found if "://" not in found else parse_url(found)
+    """Parse ``embedded``, ``catalog`` or the URL of a ConfigDB."""
+    endpoint = parse_string(value)
+    if "://" not in endpoint and endpoint not in {"embedded", "catalog"}:
+        raise ValueError("use embedded, catalog, or a URL like https://10.20.0.2:8082")
+    return endpoint if "://" not in endpoint else parse_url(endpoint)
 
 
 def parse_host(value: Any) -> str:
-    """Return the name or address of a machine, as it stands in an address."""
-    found = parse_string(value)
-    if ":" in found and "%" not in found:
+    """Parse a host name or IP address for use in a URL. An IPv6 address is returned in brackets."""
+    host = parse_string(value)
+    if ":" in host and "%" not in host:
         with suppress(ValueError):
-            IPv6Address(found)
-            return f"[{found}]"
-    if not _HOST.fullmatch(found):
-        raise ValueError("give the name or the address of a machine")
-    return found
+            IPv6Address(host)
+            return f"[{host}]"
+    if not _HOST.fullmatch(host):
+        raise ValueError("use a host name or an IP address")
+    return host
 
 
 def parse_bool(value: Any) -> bool:
-    """Return true or false."""
+    """Parse a boolean. Strings may be true, false, yes, no, 1 or 0."""
     if isinstance(value, bool):
         return value
     words = {"1": True, "true": True, "yes": True, "0": False, "false": False, "no": False}
     if isinstance(value, str) and value.strip().lower() in words:
         return words[value.strip().lower()]
-    raise ValueError("give true or false")
+    raise ValueError("use true or false")
 
 
 def create_int_parser(low: int, high: int) -> Callable[[Any], int]:
-    """Return the reader of a whole number from ``low`` to ``high``."""
+    """Return a parser for integers from ``low`` to ``high``."""
 
-    def read(value: Any) -> int:
-        found = value.strip() if isinstance(value, str) else value
-        if isinstance(found, str) and found.isascii() and found.isdigit() and len(found) < 19:
-            found = int(found)
-        if type(found) is not int or not low <= found <= high:
-            raise ValueError(f"give a whole number from {low} to {high}")
-        return found
+    def parse(value: Any) -> int:
+        number = value.strip() if isinstance(value, str) else value
+        if isinstance(number, str) and number.isascii() and number.isdigit() and len(number) < 19:
+            number = int(number)
+        if type(number) is not int or not low <= number <= high:
+            raise ValueError(f"use an integer from {low} to {high}")
+        return number
 
-    return read
+    return parse
 
 
 def create_float_parser(low: float, high: float) -> Callable[[Any], float]:
-    """Return the reader of a number from ``low`` to ``high``."""
+    """Return a parser for numbers from ``low`` to ``high``."""
 
-    def read(value: Any) -> float:
-        found: Any = value.strip() if isinstance(value, str) else value
-        if isinstance(found, str) and _NUMBER.fullmatch(found):
-            found = float(found)
-        if type(found) not in {int, float} or not low <= found <= high:
-            raise ValueError(f"give a number from {low:g} to {high:g}")
-        return float(found)
+    def parse(value: Any) -> float:
+        number: Any = value.strip() if isinstance(value, str) else value
+        if isinstance(number, str) and _NUMBER.fullmatch(number):
+            number = float(number)
+        if type(number) not in {int, float} or not low <= number <= high:
+            raise ValueError(f"use a number from {low:g} to {high:g}")
+        return float(number)
 
-    return read
+    return parse
 
 
 def parse_tenant_id(value: Any) -> str:
-    """Return a tenant's ID."""
-    found = parse_string(value)
-    if len(found) > 255 or "/" in found:
-        raise ValueError("give 1 to 255 characters without a slash")
-    return found
+    """Parse a tenant ID."""
+    tenant_id = parse_string(value)
+    if len(tenant_id) > 255 or "/" in tenant_id:
+        raise ValueError("use 1 to 255 characters without a slash")
+    return tenant_id
 
 
 def parse_level_templates(value: Any) -> Levels:
-    """Return hierarchy levels as names and templates, from ``name=template,...`` or a mapping."""
-    wanted = ValueError("give the levels outermost first: cluster=%{deployment_id},nodes=%{uid}")
-    items: list[tuple[Any, Any]] = []
+    """Parse hierarchy levels from ``name=template,...`` or from a mapping of names to templates."""
+    pairs: list[tuple[Any, Any]] = []
     if isinstance(value, str):
         parts = [part.partition("=") for part in value.split(",")]
-        items = [(name, template) for name, _, template in parts]
+        pairs = [(name, template) for name, _, template in parts]
     elif isinstance(value, Mapping):
-        items = list(value.items())
+        pairs = list(value.items())
     try:
-        found = tuple((parse_string(name), parse_string(template)) for name, template in items)
+        levels = tuple((parse_string(name), parse_string(template)) for name, template in pairs)
     except ValueError:
-        raise wanted from None
-    names = [name for name, _ in found]
-    if not found or len(set(names)) < len(names) or any(set(name) & set(",=/") for name in names):
-        raise wanted
-    return found
+        raise ValueError(_LEVELS_HINT) from None
+    names = [name for name, _ in levels]
+    if not levels or len(set(names)) < len(names) or any(set(name) & set(",=/") for name in names):
+        raise ValueError(_LEVELS_HINT)
+    return levels
 
 
 def parse_name_list(value: Any) -> tuple[str, ...]:
-    """Return a list of names, from a list or from ``name,...``."""
-    items = value.split(",") if isinstance(value, str) else value
-    if not isinstance(items, (list, tuple)):
+    """Parse names from a list or a comma-separated string."""
+    names = value.split(",") if isinstance(value, str) else value
+    if not isinstance(names, (list, tuple)):
         raise ValueError(_LIST_HINT)
     try:
-        return tuple(map(parse_string, items))
+        return tuple(map(parse_string, names))
     except ValueError as error:
-        raise ValueError(f"{_LIST_HINT}; of each, {error}") from None
+        raise ValueError(f"{_LIST_HINT}; for each name, {error}") from None
 
 
-def create_choices_parser(allowed: tuple[str, ...]) -> Callable[[Any], tuple[str, ...]]:
-    """Return the reader of a list of known names; ``none`` stands for the empty list."""
+def create_choices_parser(choices: tuple[str, ...]) -> Callable[[Any], tuple[str, ...]]:
+    """Return a parser for lists of ``choices``. ``none`` means the empty list."""
 
-    def read(value: Any) -> tuple[str, ...]:
-        wanted = f"give a list of {', '.join(allowed)}, or none"
+    def parse(value: Any) -> tuple[str, ...]:
+        hint = f"use a list of {', '.join(choices)}, or none"
         try:
-            found = parse_name_list(value)
+            names = parse_name_list(value)
         except ValueError:
-            raise ValueError(wanted) from None
-        if found == ("none",):
+            raise ValueError(hint) from None
+        if names == ("none",):
             return ()
-        if not found or not set(found) <= set(allowed):
-            raise ValueError(wanted)
-        return found
+        if not names or not set(names) <= set(choices):
+            raise ValueError(hint)
+        return names
 
-    return read
+    return parse
 
 
 def parse_writable_paths(value: Any) -> tuple[str, ...]:
-    """Return the places on a node where files may be written, without slashes at their ends.
+    """Parse the paths on a node below which files may be written, and strip trailing slashes.
 
-    A place that holds directories of several environments is refused: below ``/etc/fuel/cluster`` it names ``<env>``.
+    A path must not cover the directories of other environments, so below ``/etc/fuel/cluster`` it must use ``<env>``.
     """
-    found = tuple(place.rstrip("/") for place in parse_name_list(value))
-    for place in found:
-        steps = place.split("/")[1:]
-        plain = place.startswith("/") and not set(steps) & {"", ".", ".."} and steps
-        if not plain or not set(steps[:-1]) <= {
-            ENV_PLACEHOLDER,
-            *(step for step in steps if not set(step) & set("<>")),
-        }:
-            raise ValueError(f"give absolute paths; {place[:60]!r} is none")
-        rest = steps[-1].replace(ROLE_PLACEHOLDER, "", 1) if len(steps) > 1 else steps[-1]
-        if rest != ENV_PLACEHOLDER and set(rest) & set("<>"):
-            raise ValueError(
-                f"only {ENV_PLACEHOLDER}, and {ROLE_PLACEHOLDER} in a file's name, may be in a path: {place[:60]!r}"
-            )
-        inside = f"{place}/".startswith(f"{CLUSTERS_DIRECTORY}/") and not f"{place}/".startswith(
-            f"{CLUSTERS_DIRECTORY}/{ENV_PLACEHOLDER}/"
+    paths = tuple(path.rstrip("/") for path in parse_name_list(value))
+    if not paths:
+        raise ValueError("use at least one absolute path")
+    for path in paths:
+        _check_writable_path(path)
+    return paths
+
+
+def _check_writable_path(path: str) -> None:
+    segments = path.split("/")[1:]
+    if not path.startswith("/") or set(segments) & {"", ".", ".."}:
+        raise ValueError(f"{path[:60]!r} is not a normalized absolute path")
+    *directories, name = segments
+    if directories:
+        name = name.replace(ROLE_PLACEHOLDER, "", 1)
+    if any(segment != ENV_PLACEHOLDER and set(segment) & set("<>") for segment in (*directories, name)):
+        raise ValueError(
+            f"{path[:60]!r} has an invalid placeholder; use {ENV_PLACEHOLDER}, or {ROLE_PLACEHOLDER} in a file name"
         )
-        if inside or f"{CLUSTERS_DIRECTORY}/".startswith(f"{place}/"):
-            raise ValueError(
-                f"{place!r} holds files of other environments: give {CLUSTERS_DIRECTORY}/{ENV_PLACEHOLDER}, and directories beside /etc/fuel"
-            )
-    if not found:
-        raise ValueError("give at least one absolute path")
-    return found
+    environment_directory = f"{CLUSTERS_DIRECTORY}/{ENV_PLACEHOLDER}"
+    is_inside_clusters = f"{path}/".startswith(f"{CLUSTERS_DIRECTORY}/")
+    is_inside_environment = f"{path}/".startswith(f"{environment_directory}/")
+    if (is_inside_clusters and not is_inside_environment) or CLUSTERS_DIRECTORY.startswith(f"{path}/"):
+        raise ValueError(
+            f"{path!r} contains files of other environments; use {environment_directory}, or paths outside /etc/fuel"
+        )
 
 
 def get_login_parser(name: str) -> Callable[[Any], str]:
-    """Return the reader of one of keystoneauth's settings, by its name without ``OS_``, in lower case."""
+    """Return the parser for a keystoneauth option. ``name`` is in lower case, without ``OS_``."""
     if name in {"password", "passcode", "token", "application_credential_secret"}:
         return parse_secret
     if name == "auth_url":
@@ -265,12 +268,12 @@ def _parse_auth_url(value: Any) -> str:
 
 
 def _format_for_error(name: str, value: Any) -> str:
-    """Return a value as an error may show it."""
-    address = _URL_SETTING.fullmatch(name.rpartition(".")[2]) and (
+    """Format a value for an error message, hiding it if it may contain a secret."""
+    may_have_credentials = _URL_SETTING.fullmatch(name.rpartition(".")[2]) and (
         not isinstance(value, str) or set(value) & set("@?#")
     )
-    hidden = is_secret_name(name) or address or name.endswith("database")
-    if hidden or not isinstance(value, (str, int, float)):
+    is_secret = is_secret_name(name) or may_have_credentials or name.endswith("database")
+    if is_secret or not isinstance(value, (str, int, float)):
         return f"not valid ({type(value).__name__}, not shown)"
-    found = repr(value)
-    return found if len(found) <= 60 else f"{found[:57]}..."
+    text = repr(value)
+    return text if len(text) <= 60 else f"{text[:57]}..."

@@ -1,6 +1,6 @@
-"""The state directory: where the product keeps its databases, token, masking key and locks.
+"""The state directory, which contains the databases, tokens, masking key and locks.
 
-Everything in it is for its owner alone. Nothing is created before it is needed.
+Only its owner can access it. Its files are created on first use.
 """
 
 from __future__ import annotations
@@ -17,6 +17,7 @@ from configdb_sync.common.private_files import find_path_risk
 from configdb_sync.errors import StateError
 
 SYSTEM_STATE_PATH = Path("/var/lib/configdb-sync")
+_OTHER_DIRECTORY_HINT = "choose another directory with --state DIR"
 
 
 @dataclass(frozen=True)
@@ -27,106 +28,107 @@ class StateDirectory:
 
     @property
     def database_url(self) -> str:
-        """SQLAlchemy URL of the product's own database, unless ``--database`` says otherwise."""
+        """The SQLAlchemy URL of the state database, unless ``--database`` is set."""
         return f"sqlite:///{self.path / 'configdb-sync.sqlite'}"
 
     @property
     def configdb_database_url(self) -> str:
-        """SQLAlchemy URL of the embedded ConfigDB's database, unless ``--configdb-database`` says otherwise."""
+        """The SQLAlchemy URL of the embedded ConfigDB's database, unless ``--configdb-database`` is set."""
         return f"sqlite:///{self.path / 'configdb.sqlite'}"
 
     @property
     def token_file(self) -> Path:
-        """The file of the embedded ConfigDB's generated token."""
+        """The path of the embedded ConfigDB's token."""
         return self.path / "configdb.token"
 
     def read_token(self) -> str:
-        """Return the generated token; made at the first call, in a file of mode 0600."""
+        """Return the embedded ConfigDB's token, generating it on first use."""
         return _read_or_create_secret(self.token_file).decode("ascii")
 
     @property
     def tenants_token_file(self) -> Path:
-        """The file of the tenant admin API's generated token."""
+        """The path of the tenant admin API's token."""
         return self.path / "tenants.token"
 
     def read_tenants_token(self) -> str:
-        """Return the tenant admin API's token; made at the first call, in a file of mode 0600."""
+        """Return the tenant admin API's token, generating it on first use."""
         return _read_or_create_secret(self.tenants_token_file).decode("ascii")
 
     @property
     def tenants_key_file(self) -> Path:
-        """The file of the key from which the tenants' own tokens are derived."""
+        """The path of the key from which per-tenant tokens are derived."""
         return self.path / "tenants-public.key"
 
     def read_tenants_key(self) -> bytes:
-        """Return the key from which the tenants' own tokens are derived; made at the first call."""
+        """Return the key from which per-tenant tokens are derived, generating it on first use."""
         return _read_or_create_secret(self.tenants_key_file)
 
     @property
     def mask_key_file(self) -> Path:
-        """The file of the key for masking."""
+        """The path of the masking key."""
         return self.path / "mask.key"
 
     def read_mask_key(self) -> bytes:
-        """Return the key under which masked values are shown as a short HMAC; made at the first call."""
+        """Return the HMAC key for masking secrets, generating it on first use."""
         return _read_or_create_secret(self.mask_key_file)
 
     @property
     def services_file(self) -> Path:
-        """The file of the settings with which this machine's services were started."""
+        """The path of the file that records the settings of this machine's services."""
         return self.path / "services.json"
 
 
 def locate_state(configured_path: str | None, environ: Mapping[str, str], *, is_root: bool) -> Path:
-    """Return the path of the state directory by ``--state``, ``CONFIGDB_SYNC_STATE``, or the user's default.
+    """Return the state directory's path from ``--state``, ``CONFIGDB_SYNC_STATE`` or the user's default.
 
-    Raises ``StateError`` if none of them is there: no flag, not root and no HOME.
+    Raises ``StateError`` if there is no default, because the user is not root and HOME is not set.
     """
-    named = configured_path or environ.get("CONFIGDB_SYNC_STATE")
-    if named:
-        return Path(named).absolute()
+    explicit_path = configured_path or environ.get("CONFIGDB_SYNC_STATE")
+    if explicit_path:
+        return Path(explicit_path).absolute()
     if is_root:
         return SYSTEM_STATE_PATH
-    base = environ.get("XDG_STATE_HOME")
-    if base and Path(base).is_absolute():
-        return Path(base) / "configdb-sync"
+    xdg_state_home = environ.get("XDG_STATE_HOME")
+    if xdg_state_home and Path(xdg_state_home).is_absolute():
+        return Path(xdg_state_home) / "configdb-sync"
     home = environ.get("HOME")
     if home:
         return Path(home) / ".local/state/configdb-sync"
-    raise StateError("no state directory: HOME is not set", hint="name one with --state DIR")
+    raise StateError("there is no default state directory, because HOME is not set", hint="choose one with --state DIR")
 
 
 def open_state(path: Path) -> StateDirectory:
-    """Create the directory if it isn't there and return it.
+    """Return the state directory, creating it if necessary.
 
-    Raises ``StateError`` if it can't be made, belongs to another user, is open to others, or another user could
-    replace it: its path leads through their link, or through a directory in which they may rename entries.
+    Raises ``StateError`` if it cannot be created, belongs to another user, is accessible to other users, or could be
+    replaced by them (see ``find_path_risk``).
     """
     try:
         _check_path_safety(path)
         path.mkdir(mode=0o700, parents=True, exist_ok=True)
         _check_path_safety(path)
-        found = path.stat()
+        directory_stat = path.stat()
     except OSError as error:
         raise StateError(
-            f"the state directory {path} can't be used: {error.strerror}", hint="name another with --state DIR"
+            f"cannot use the state directory {path}: {error.strerror}", hint=_OTHER_DIRECTORY_HINT
         ) from error
-    if found.st_uid != os.geteuid():
+    if directory_stat.st_uid != os.geteuid():
         raise StateError(
-            f"the state directory {path} belongs to user {found.st_uid}, not to {os.geteuid()}",
-            hint="run as its owner, or name another with --state DIR",
+            f"the state directory {path} belongs to user {directory_stat.st_uid}, not to {os.geteuid()}",
+            hint="run as its owner, or choose another directory with --state DIR",
         )
-    if stat.S_IMODE(found.st_mode) & 0o077:
+    mode = stat.S_IMODE(directory_stat.st_mode)
+    if mode & 0o077:
         raise StateError(
-            f"the state directory {path} is open to others (mode {stat.S_IMODE(found.st_mode):04o}); it holds passwords",
+            f"the state directory {path} contains passwords, but is accessible to other users (mode {mode:04o})",
             hint=f"chmod 0700 {path}",
         )
     return StateDirectory(path)
 
 
 def _check_path_safety(path: Path) -> None:
-    if why := find_path_risk(path):
-        raise StateError(f"the state directory {path} is unsafe: {why}", hint="name another with --state DIR")
+    if risk := find_path_risk(path):
+        raise StateError(f"the state directory {path} is unsafe: {risk}", hint=_OTHER_DIRECTORY_HINT)
 
 
 def _read_or_create_secret(path: Path) -> bytes:
@@ -134,17 +136,17 @@ def _read_or_create_secret(path: Path) -> bytes:
         if not path.exists():
             _create_atomically(path, secrets.token_urlsafe(32).encode("ascii"))
         if stat.S_IMODE(path.stat().st_mode) & 0o077:
-            raise StateError(f"{path} is open to others", hint=f"chmod 0600 {path}")
+            raise StateError(f"{path} is accessible to other users", hint=f"chmod 0600 {path}")
         content = path.read_bytes().strip()
     except OSError as error:
-        raise StateError(f"{path} can't be used: {error.strerror}", hint="name another with --state DIR") from error
+        raise StateError(f"cannot use {path}: {error.strerror}", hint=_OTHER_DIRECTORY_HINT) from error
     if len(content) < 16:
-        raise StateError(f"{path} holds no secret of at least 16 characters", hint="remove it; a new one is made")
+        raise StateError(f"{path} has fewer than 16 characters", hint="remove it to generate a new secret")
     return content
 
 
 def _create_atomically(path: Path, content: bytes) -> None:
-    # Two processes may make it at once: written whole under another name, then linked; the second link loses.
+    # Write a temporary file and link it into place. If two processes do this at once, the first link wins.
     temporary = path.with_name(f".{path.name}.{os.getpid()}.{secrets.token_hex(4)}")
     try:
         temporary.touch(mode=0o600, exist_ok=False)

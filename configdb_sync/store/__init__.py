@@ -1,1 +1,1 @@
-"""The product's databases: how they are opened, upgraded and encrypted, and what the product keeps in its own."""
+"""Database access, migrations and encryption, and the tables of the state database."""

@@ -1,4 +1,4 @@
-"""Opens a database and creates or upgrades its tables, once, however many processes start."""
+"""Opens a database and creates or upgrades its tables. Safe when several processes start at once."""
 
 from __future__ import annotations
 
@@ -21,14 +21,17 @@ from configdb_sync.store.database import COMMITS, Database, OutcomeUnknownError
 from configdb_sync.store.encryption import EncryptedTable, EncryptionState
 
 _MIGRATIONS = Path(__file__).parent / "migrations"
-_SCHEMA_LOCK_KEY = 0x636F6E66  # any number, the same in all processes
+_SCHEMA_LOCK_KEY = 0x636F6E66  # arbitrary, but the same in all processes
 _LOG = logging.getLogger(__name__)
 
 
 @dataclass(frozen=True)
 class TableSet:
-    """The tables of one database: the directory with the ``versions`` of their migrations, the newest of them, the table
-    that holds the current one's name, and those of the tables whose contents can be encrypted (U30)."""
+    """A group of tables with its own migrations.
+
+    ``head`` is the newest revision, and ``version_table`` stores the current one. ``encrypted_tables`` are the tables
+    with columns that can be encrypted (U30).
+    """
 
     migrations_directory: Path
     head: str
@@ -37,15 +40,15 @@ class TableSet:
 
 
 STORE_TABLES = TableSet(_MIGRATIONS, "v0004", "configdb_sync_schema", schema.ENCRYPTED_TABLES)
-"""The product's own database."""
+"""The tables of the state database."""
 
 
 def open_store(url: str, *, connections: int = 8, error_factory: Callable[[], Exception] | None = None) -> Database:
-    """Return the product's own database, its tables up to date; raises as ``opened``."""
+    """Open and migrate the state database. See ``open_and_migrate``."""
     return open_and_migrate(
         url,
         STORE_TABLES,
-        description="the product's own database",
+        description="the state database",
         connections=connections,
         error_factory=error_factory,
     )
@@ -59,10 +62,10 @@ def open_and_migrate(
     connections: int = 8,
     error_factory: Callable[[], Exception] | None = None,
 ) -> Database:
-    """Return the database at a URL, its tables made or brought up to date.
+    """Open a database, and create or upgrade its tables.
 
-    Raises ``StateError`` if it can't be reached, was made by a newer version, or is encrypted and the key isn't there;
-    ``SettingsError`` for a key file that can't be used.
+    Raises ``StateError`` if it is unreachable, was created by a newer version, or is encrypted with a missing key.
+    Raises ``SettingsError`` if the key file is unusable.
     """
     database = Database(url, description=description, connections=connections)
     try:
@@ -80,15 +83,15 @@ def open_and_migrate(
 
 
 def is_schema_current(url: str, tables: TableSet, *, description: str) -> bool:
-    """Return whether the database at a URL has the newest tables; it stays as it is. Raises ``StateError``."""
+    """Return whether a database is at the newest revision, without changing it. Raises ``StateError``."""
     with contextlib.closing(Database(url, description=description, outage_timeout=0)) as database:
         return _read_schema_version(database, tables) == tables.head
 
 
 def lock_schema(connection: Connection) -> None:
-    """Wait until no other process changes tables; none begins to until the transaction ends."""
+    """Acquire the lock for schema changes until the transaction ends."""
     if connection.dialect.name == "postgresql":
-        connection.execute(sa.text("SET LOCAL lock_timeout = 0"))  # others may have much to bring up to date
+        connection.execute(sa.text("SET LOCAL lock_timeout = 0"))  # another process's migration may take long
         connection.execute(sa.text("SELECT pg_advisory_xact_lock(:key)"), {"key": _SCHEMA_LOCK_KEY})
 
 
@@ -97,22 +100,22 @@ def _read_encryption_state(database: Database, tables: TableSet) -> EncryptionSt
 
 
 def _refresh_encryption(database: Database, tables: TableSet) -> None:
-    """Have a database write as its marker says. Raises ``EncryptionKeyError`` if the key for it isn't there."""
+    """Apply the stored encryption state to the cipher. Raises ``EncryptionKeyError`` if its key is missing."""
     encryption.configure_cipher(database.cipher, _read_encryption_state(database, tables))
 
 
 def _encrypt_if_empty(database: Database, tables: TableSet) -> None:
-    """Have a database that holds nothing yet encrypt its contents, if there are keys."""
+    """Turn encryption on for an empty database if a key file is set. Warn if the database has plaintext data."""
     keyring = database.cipher.keyring
     if keyring is None:
         return
 
-    def work(connection: Connection) -> bool:
+    def try_enable_encryption(connection: Connection) -> bool:
         lock_schema(connection)
         if encryption.read_encryption_state(connection, tables.version_table) is not None:
             return True
-        for one in tables.encrypted_tables:
-            if connection.execute(sa.select(sa.literal(1)).select_from(one.table).limit(1)).first() is not None:
+        for table in tables.encrypted_tables:
+            if connection.execute(sa.select(sa.literal(1)).select_from(table.table).limit(1)).first() is not None:
                 return False
         encryption.write_encryption_state(
             connection,
@@ -122,15 +125,17 @@ def _encrypt_if_empty(database: Database, tables: TableSet) -> None:
         )
         return True
 
-    if _read_encryption_state(database, tables) is None and not database.write(work, retry_on_conflict=True):
+    if _read_encryption_state(database, tables) is None and not database.write(
+        try_enable_encryption, retry_on_conflict=True
+    ):
         _LOG.warning(
-            "%s isn't encrypted, though key_file is set: `configdb-sync admin encryption convert` does it",
+            "key_file is set, but %s is not encrypted; run `configdb-sync admin encryption convert`",
             database.description,
         )
 
 
 def _migrate(database: Database, tables: TableSet) -> None:
-    def once() -> None:
+    def upgrade_if_needed() -> None:
         if _read_schema_version(database, tables) == tables.head:
             return
         with _lock_sqlite_file(database), database.transaction() as connection:
@@ -138,16 +143,16 @@ def _migrate(database: Database, tables: TableSet) -> None:
                 lock_schema(connection)
                 COMMITS.create(connection, checkfirst=True)
             _upgrade(connection, tables, database.description)
-            if (marker := encryption.read_encryption_state(connection, tables.version_table)) is not None:
-                for one in tables.encrypted_tables:
-                    encryption.create_triggers(connection, one, encrypted=marker.encrypted)
+            if (state := encryption.read_encryption_state(connection, tables.version_table)) is not None:
+                for table in tables.encrypted_tables:
+                    encryption.create_triggers(connection, table, encrypted=state.encrypted)
 
     try:
-        database.retry_during_outage(once)
+        database.retry_during_outage(upgrade_if_needed)
     except (DBAPIError, OutcomeUnknownError) as error:
-        where = database.url.render_as_string(hide_password=True)
+        url = database.url.render_as_string(hide_password=True)
         reason = str(getattr(error, "orig", error.__cause__)).strip().partition("\n")[0]
-        raise StateError(f"{database.description} {where} can't be used: {reason}", hint="is its URL right?") from error
+        raise StateError(f"cannot use {database.description} {url}: {reason}", hint="check the database URL") from error
 
 
 def _read_schema_version(database: Database, tables: TableSet) -> str | None:
@@ -157,8 +162,8 @@ def _read_schema_version(database: Database, tables: TableSet) -> str | None:
             return None
         if database.is_postgresql and not inspector.has_table(COMMITS.name):
             return None
-        found: str | None = connection.execute(sa.text(f"SELECT version_num FROM {tables.version_table}")).scalar()  # noqa: S608
-        return found
+        query = sa.select(sa.column("version_num", sa.Text)).select_from(sa.table(tables.version_table))
+        return connection.execute(query).scalar()
 
 
 @contextlib.contextmanager
@@ -166,7 +171,7 @@ def _lock_sqlite_file(database: Database) -> Iterator[None]:
     if database.is_postgresql:
         yield
         return
-    # Switching to WAL needs the file for one process alone: the first ones start one by one. The kernel frees the lock.
+    # Switching to WAL needs exclusive access, so processes take turns. The kernel releases the lock if one dies.
     lock = os.open(f"{database.url.database}.lock", os.O_CREAT | os.O_RDWR, 0o600)
     try:
         fcntl.flock(lock, fcntl.LOCK_EX)
@@ -178,22 +183,21 @@ def _lock_sqlite_file(database: Database) -> Iterator[None]:
 
 
 def _upgrade(connection: Connection, tables: TableSet, description: str) -> None:
-    # Alembic takes long to import, and most starts find the database up to date.
-    from alembic import command
-    from alembic.config import Config
-    from alembic.util import CommandError
+    # Imported here because Alembic is slow to load, and the database is usually up to date.
+    from alembic import command, config, util
 
-    config = Config()
-    config.set_main_option("path_separator", "os")
-    config.set_main_option("script_location", str(_MIGRATIONS).replace("%", "%%"))
-    config.set_main_option("version_locations", str(tables.migrations_directory / "versions").replace("%", "%%"))
-    config.attributes.update(connection=connection, version_table=tables.version_table)
+    alembic_config = config.Config()
+    alembic_config.set_main_option("path_separator", "os")
+    alembic_config.set_main_option("script_location", str(_MIGRATIONS).replace("%", "%%"))
+    alembic_config.set_main_option(
+        "version_locations", str(tables.migrations_directory / "versions").replace("%", "%%")
+    )
+    alembic_config.attributes.update(connection=connection, version_table=tables.version_table)
     try:
-        command.upgrade(config, "head")
-    except CommandError as error:
+        command.upgrade(alembic_config, "head")
+    except util.CommandError as error:
         raise StateError(
-            f"the tables of {description} are of another version: {error}",
-            hint="use the version of configdb-sync that made them, or a newer one; tables from before 0.1.0 can't be"
-            " brought up to date: `configdb-sync admin dump` with the version that made them, and `load` with this one into a"
-            " new database",
+            f"{description} was created by another version of configdb-sync: {error}",
+            hint="use that version or a newer one; a database from before 0.1.0 cannot be upgraded, so dump it with"
+            " the old version and load the dump into a new database",
         ) from error

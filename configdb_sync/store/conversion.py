@@ -1,7 +1,7 @@
-"""Encrypts what a database holds, encrypts it with another key, or decrypts it, while it is in use (U30).
+"""Encrypts, re-encrypts or decrypts a database while it is in use (U30).
 
-First the database's marker says how everything is written from now on; then the rows are converted, batch by batch.
-Each row tells itself how it is stored, so a call that was killed at any point is continued by the next one.
+The encryption state is changed first, so that new writes use the new format. Existing rows are then converted in
+batches. Each stored value identifies its own format, so an interrupted conversion can simply be run again.
 """
 
 from __future__ import annotations
@@ -33,66 +33,66 @@ _BATCH_ROWS = 100
 
 
 def convert(database: Database, tables: TableSet, *, decrypt: bool = False) -> int:
-    """Encrypt everything with the first key, or with ``clear`` decrypt it; return how many rows were changed.
+    """Encrypt all rows with the primary key of the keyring, or decrypt them. Return the number of changed rows.
 
-    Raises ``EncryptionKeyError`` if there are no keys, or not those that a row was encrypted with.
+    Raises ``EncryptionKeyError`` if no key file is set, or a row's key is missing from it.
     """
     keyring = database.cipher.keyring
     if keyring is None:
         raise EncryptionKeyError(
             "no key file is set",
-            hint="name one by the setting key_file; `configdb-sync admin encryption create-key` makes it",
+            hint="set key_file, then run `configdb-sync admin encryption create-key`",
         )
     key = keyring.primary
-    marker = EncryptionState(encrypted=not decrypt, key_id=key.id)
+    state = EncryptionState(encrypted=not decrypt, key_id=key.id)
 
-    def set_marker(connection: Connection) -> None:
+    def save_state(connection: Connection) -> None:
         lock_schema(connection)
-        if encryption.read_encryption_state(connection, tables.version_table) != marker:
-            encryption.write_encryption_state(connection, tables.version_table, marker, tables.encrypted_tables)
+        if encryption.read_encryption_state(connection, tables.version_table) != state:
+            encryption.write_encryption_state(connection, tables.version_table, state, tables.encrypted_tables)
 
-    database.write(set_marker)
+    database.write(save_state)
     assert database.refresh_encryption is not None
     database.refresh_encryption()
     failpoints.hit("database-marked")
-    rows = 0
-    # A transaction that began before may have written the other way after its table was converted.
-    while changed := sum(
-        _convert_table(database, table, None if decrypt else key) for table in tables.encrypted_tables
-    ):
-        rows += changed
+    total = 0
+    # Repeat until nothing changes: a transaction that started earlier may still have written the old format.
+    while count := sum(_convert_table(database, table, None if decrypt else key) for table in tables.encrypted_tables):
+        total += count
     _vacuum(database)
     failpoints.hit("database-converted")
-    return rows
+    return total
 
 
 def count_values_by_key(database: Database, tables: TableSet) -> Mapping[str | None, int]:
-    """Return how many stored values were encrypted with each key, by its id; None stands for plain values."""
+    """Return the number of stored values for each key ID. Plaintext values are counted under None."""
 
     def work(connection: Connection) -> Counter[str | None]:
-        found: Counter[str | None] = Counter()
-        there = set(sa.inspect(connection).get_table_names())
+        counts: Counter[str | None] = Counter()
+        table_names = set(sa.inspect(connection).get_table_names())
         for table in tables.encrypted_tables:
-            for column in table.encrypted_columns if table.name in there else ():
-                start = select_prefix(column)
-                query = sa.select(start.label("start"), sa.func.count()).where(column.is_not(None)).group_by("start")
-                for begin, count in connection.execute(query):
-                    found[parse_key_id(begin)] += count
-        marker = encryption.read_encryption_state(connection, tables.version_table)
-        if marker is not None and marker.encrypted:
-            found[marker.key_id] += 0
-        return found
+            for column in table.encrypted_columns if table.name in table_names else ():
+                expression = select_prefix(column)
+                query = (
+                    sa.select(expression.label("prefix"), sa.func.count()).where(column.is_not(None)).group_by("prefix")
+                )
+                for prefix, count in connection.execute(query):
+                    counts[parse_key_id(prefix)] += count
+        state = encryption.read_encryption_state(connection, tables.version_table)
+        if state is not None and state.encrypted:
+            counts[state.key_id] += 0  # list the active key even if it has encrypted nothing yet
+        return counts
 
     return database.read(work, snapshot=True)
 
 
 def is_key_unused(connection: Connection, tables: TableSet, key: EncryptionKey) -> bool:
-    """Return whether nothing is encrypted with a key; nothing will be until the transaction ends."""
+    """Return whether no value is encrypted with a key. Writers are blocked until the transaction ends."""
     if connection.dialect.name == "postgresql":
         names = ", ".join(table.name for table in tables.encrypted_tables)
         connection.exec_driver_sql(f"LOCK TABLE {names} IN SHARE ROW EXCLUSIVE MODE")
-    marker = encryption.read_encryption_state(connection, tables.version_table)
-    if marker is not None and marker.encrypted and marker.key_id == key.id:
+    state = encryption.read_encryption_state(connection, tables.version_table)
+    if state is not None and state.encrypted and state.key_id == key.id:
         return False
     return not any(
         connection.execute(
@@ -107,78 +107,79 @@ def is_key_unused(connection: Connection, tables: TableSet, key: EncryptionKey) 
 
 
 def _convert_table(database: Database, table: EncryptedTable, key: EncryptionKey | None) -> int:
-    after: tuple[Any, ...] | None = None
-    changed = 0
+    last_row_key: tuple[Any, ...] | None = None
+    count = 0
     while True:
-        found = database.write(lambda connection: _convert_batch(connection, table, key, after))  # noqa: B023  # called at once
-        if not found:
-            return changed
-        changed += len(found)
-        after = found[-1]
+        row_keys = database.write(lambda connection: _convert_batch(connection, table, key, last_row_key))  # noqa: B023  # called immediately
+        if not row_keys:
+            return count
+        count += len(row_keys)
+        last_row_key = row_keys[-1]
         failpoints.hit("rows-converted")
 
 
 def _convert_batch(
-    connection: Connection, table: EncryptedTable, key: EncryptionKey | None, after: tuple[Any, ...] | None
+    connection: Connection, table: EncryptedTable, key: EncryptionKey | None, last_row_key: tuple[Any, ...] | None
 ) -> list[tuple[Any, ...]]:
-    """Convert some rows after a place in the order of the primary key; return their keys."""
+    """Convert the next batch of rows in primary key order, and return their primary keys."""
     if connection.dialect.name == "sqlite":
         connection.exec_driver_sql("PRAGMA secure_delete=ON")
-    keys = [table.table.c[name] for name in table.primary_key]
+    key_columns = [table.table.c[name] for name in table.primary_key]
     query = (
-        sa.select(*keys, *table.encrypted_columns)
+        sa.select(*key_columns, *table.encrypted_columns)
         .where(sa.or_(*_build_pending_filters(table, key)))
-        .order_by(*keys)
+        .order_by(*key_columns)
         .limit(_BATCH_ROWS)
     )
-    if after is not None:
-        query = query.where(sa.tuple_(*keys) > after)
+    if last_row_key is not None:
+        query = query.where(sa.tuple_(*key_columns) > last_row_key)
     rows = connection.execute(query.with_for_update()).all()
     for row in rows:
         values = {column.name: getattr(row, column.name) for column in table.encrypted_columns}
         if table.update_references is not None and is_keyed(row[0]) == (key is None):
             _move_blob(connection, table, row[0], values)
         else:
-            here = (column == value for column, value in zip(keys, row, strict=False))
-            connection.execute(sa.update(table.table).where(*here).values(values))
-    return [tuple(row[: len(keys)]) for row in rows]
+            conditions = (column == value for column, value in zip(key_columns, row, strict=False))
+            connection.execute(sa.update(table.table).where(*conditions).values(values))
+    return [tuple(row[: len(key_columns)]) for row in rows]
 
 
 def _build_pending_filters(table: EncryptedTable, key: EncryptionKey | None) -> list[sa.ColumnElement[bool]]:
-    """Return the conditions for the rows that are still to be converted."""
-    if key is not None:
-        others = [select_prefix(column) != get_ciphertext_prefix(column, key) for column in table.encrypted_columns]
-        return [*others, *table.build_address_filters(keyed=False)]
-    sealed = [
-        sa.func.substr(start, 1, len(mark)) == sa.literal(mark, type_=start.type)
-        for column in table.encrypted_columns
-        for start, mark in [(select_prefix(column), get_ciphertext_prefix(column, None))]
-    ]
-    return [*sealed, *table.build_address_filters(keyed=True)]
+    """Return conditions, any of which selects a row that still has to be converted."""
+    filters = [*table.build_address_filters(keyed=key is None)]
+    for column in table.encrypted_columns:
+        stored_prefix, prefix = select_prefix(column), get_ciphertext_prefix(column, key)
+        if key is None:
+            filters.append(
+                sa.func.substr(stored_prefix, 1, len(prefix)) == sa.literal(prefix, type_=stored_prefix.type)
+            )
+        else:
+            filters.append(stored_prefix != prefix)
+    return filters
 
 
-def _move_blob(connection: Connection, table: EncryptedTable, old: str, values: Mapping[str, Any]) -> None:
-    """Give a content its other address: the plain one is a digest of what it holds."""
-    plain = hashlib.sha256(zlib.decompress(values["body"])).hexdigest()
-    new = encryption.get_cipher(connection.dialect).derive_address(plain)
+def _move_blob(connection: Connection, table: EncryptedTable, old_address: str, values: Mapping[str, Any]) -> None:
+    """Move a blob from its plain address, the digest of its content, to its keyed address, or back."""
+    digest = hashlib.sha256(zlib.decompress(values["body"])).hexdigest()
+    new_address = encryption.get_cipher(connection.dialect).derive_address(digest)
     name = table.primary_key[0]
     column = table.table.c[name]
-    if connection.execute(sa.select(column).where(column == new)).first() is None:
-        connection.execute(sa.insert(table.table).values({name: new, **values}))
+    if connection.execute(sa.select(column).where(column == new_address)).first() is None:
+        connection.execute(sa.insert(table.table).values({name: new_address, **values}))
     assert table.update_references is not None
-    table.update_references(connection, old, new)
-    connection.execute(sa.delete(table.table).where(column == old))
+    table.update_references(connection, old_address, new_address)
+    connection.execute(sa.delete(table.table).where(column == old_address))
 
 
 def _vacuum(database: Database) -> None:
-    """Remove old contents from SQLite's file and its log. PostgreSQL has tools of its own for it."""
+    """Erase old contents from SQLite's file and write-ahead log. PostgreSQL has its own tools for this."""
     if database.is_postgresql:
         return
     with database.connect() as connection:
         connection.exec_driver_sql("VACUUM")
-        busy = connection.exec_driver_sql("PRAGMA wal_checkpoint(TRUNCATE)").one()[0]
-    if busy:
+        is_busy = connection.exec_driver_sql("PRAGMA wal_checkpoint(TRUNCATE)").one()[0]
+    if is_busy:
         raise EncryptionKeyError(
-            f"{database.description} is converted, but its log still holds the old contents: others read it all the time",
+            f"{database.description} was converted, but active readers kept the old contents in its log",
             hint="run `configdb-sync admin encryption convert` again",
         )

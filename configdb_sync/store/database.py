@@ -1,9 +1,8 @@
-"""A database: SQLite or PostgreSQL by URL, the same for its users.
+"""A common interface to SQLite and PostgreSQL databases.
 
-Reads run statement by statement without a transaction. A write runs whole in one transaction (SQLite: BEGIN IMMEDIATE),
-and again from the start if the database says that two writers met. Nothing is cached here. Errors don't show the values
-to be stored: they may be passwords. PostgreSQL may go away and come back, even as another server (R2;
-``docs/decisions/failover.md``).
+Reads run without a transaction. Each write runs in one transaction (BEGIN IMMEDIATE on SQLite), and is retried from the
+start after a conflict with another writer. Errors never show parameter values, which may be passwords. PostgreSQL
+restarts and failovers are tolerated (R2; ``docs/decisions/failover.md``).
 """
 
 from __future__ import annotations
@@ -20,13 +19,14 @@ from typing import Any, Generic, TypeVar
 
 import sqlalchemy as sa
 from sqlalchemy import Connection
+from sqlalchemy.dialects import sqlite
 from sqlalchemy.exc import DBAPIError, IntegrityError
 from sqlalchemy.exc import TimeoutError as PoolTimeoutError
 from sqlalchemy.sql.compiler import SQLCompiler
 
 from configdb_sync.common.clock import Clock, SystemClock, generate_request_id
 from configdb_sync.errors import StateError
-from configdb_sync.store.encryption import TRIGGER_MESSAGE, ColumnCipher, EncryptedBytes, EncryptedText
+from configdb_sync.store.encryption import ColumnCipher, EncryptedBytes, EncryptedText, is_trigger_error
 from configdb_sync.store.engine import (
     OutageTracker,
     create_engine,
@@ -52,43 +52,40 @@ COMMITS = sa.Table(
     sa.Column("attempt", sa.Integer, nullable=False),
     sa.Column("time", sa.DateTime(timezone=True), nullable=False, server_default=sa.func.now(), index=True),
 )
-"""The writes of a day: in every database on PostgreSQL, beside its other tables."""
+"""The tokens of the last day's writes. Every PostgreSQL database has this table."""
 _INSERT_TOKEN = sa.insert(COMMITS).values(token=sa.bindparam("token"), attempt=sa.bindparam("attempt"))
 
 Locks = tuple[sa.Select[Any], Mapping[str, Any]]
-"""A statement, made once, that takes PostgreSQL's advisory locks, and its parameters."""
+"""A reusable statement that takes PostgreSQL advisory locks, and its parameters."""
 
 
 @functools.cache
 def _build_token_statement(locks: sa.Select[Any] | None) -> sa.Executable:
-    """Return the statement that stores a write's token and takes its locks: a round trip is a tenth of a PUT."""
-    return _INSERT_TOKEN if locks is None else locks.add_cte(_INSERT_TOKEN.cte("signed"))
+    """Return one statement that stores a write's token and takes its locks, to save a round trip."""
+    return _INSERT_TOKEN if locks is None else locks.add_cte(_INSERT_TOKEN.cte("commit_token"))
 
 
 def get_dialect_insert(dialect: str) -> Callable[[sa.Table], Any]:
-    """Return a dialect's INSERT, which knows ``on_conflict_do_nothing``."""
-    # Each dialect takes long to load, and a process needs one.
-    if dialect == "postgresql":
-        from sqlalchemy.dialects.postgresql import insert
+    """Return the dialect's ``insert`` function, which supports ``on_conflict_do_nothing``."""
+    if dialect != "postgresql":
+        return sqlite.insert
+    # Imported here because this dialect is slow to load, and most installations use SQLite.
+    from sqlalchemy.dialects import postgresql
 
-        return insert
-    from sqlalchemy.dialects import sqlite
-
-    return sqlite.insert
+    return postgresql.insert
 
 
 class OutcomeUnknownError(Exception):
-    """The connection was lost at COMMIT."""
+    """The connection was lost during COMMIT."""
 
 
 @dataclass
 class _TrackedWrite(Generic[Result]):
-    """A write that stores a token in the same transaction. If its connection is lost at COMMIT, the token shows whether
-    the write was committed (R2).
+    """A write that stores a token in the same transaction, so that a lost COMMIT can be checked afterward (R2).
 
-    Without the token the write could only be reported as failed though it is stored, or be repeated, perhaps over what
-    another has written since. Transaction ids don't help: a promoted standby gives them out again. All attempts have
-    one token: if two overlap (the first one's server may still be at work) the second waits and then fails.
+    Without the token, we could only report a failure for a write that may have succeeded, or repeat it and risk
+    overwriting a newer change. Transaction IDs do not help, because a promoted standby reuses them. All attempts share
+    one token, so if the first is still running on the server, the second waits for it and then fails.
     """
 
     work: Callable[[Connection], Result]
@@ -98,29 +95,29 @@ class _TrackedWrite(Generic[Result]):
     outcome_unknown: bool = False
 
     def attempt(self, connection: Connection) -> None:
-        """Do the work in a transaction that is open."""
+        """Store the token and do the work, inside an open transaction."""
         locks, values = self.locks or (None, {})
         connection.execute(_build_token_statement(locks), {**values, "token": self.token, "attempt": len(self.results)})
         self.results.append(self.work(connection))
 
     def is_committed(self, connection: Connection) -> bool:
-        """Return whether an attempt was committed; its result is then the last one."""
+        """Return whether an attempt was committed. If so, its result becomes the last one in ``results``."""
         query = sa.select(COMMITS.c.attempt).where(COMMITS.c.token == self.token)
-        found = connection.execute(query).scalar()
-        if found is None:
+        committed_attempt = connection.execute(query).scalar()
+        if committed_attempt is None:
             return False
-        del self.results[found + 1 :]
+        del self.results[committed_attempt + 1 :]
         return True
 
 
 class Database:
-    """One engine, safe to use from many threads; ``close`` gives its connections back.
+    """A thread-safe wrapper around one SQLAlchemy engine.
 
-    ``what`` names the database in errors. ``unavailable`` makes the error for a database that can't be asked (any
-    more): ``StateError`` unless its user has a better one. ``patience`` is for how many seconds to wait for a
-    PostgreSQL that went away. With ``signed`` a write whose connection is lost at COMMIT is found again
-    (``COMMITS``, which must be there). The URL may name the keys that contents are encrypted with (``encryption``);
-    ``settle`` asks the database again whether they are.
+    Attributes:
+        description: Names the database in errors.
+        error_factory: Builds the error for an unavailable database. The default builds a ``StateError``.
+        track_commits: Whether a write whose COMMIT was lost is checked in ``COMMITS``, which must exist.
+        refresh_encryption: Reloads the encryption state from the database.
     """
 
     track_commits = False
@@ -135,9 +132,10 @@ class Database:
         outage_timeout: float = _OUTAGE_TIMEOUT_SECONDS,
         clock: Clock | None = None,
     ) -> None:
-        """Raise ``StateError`` for a URL that isn't SQLite's or PostgreSQL's, or an unusable file.
+        """Create the engine. The URL may include a ``key_file`` parameter.
 
-        Raises ``SettingsError`` for a key file that can't be used.
+        ``outage_timeout`` is the number of seconds to wait for an unavailable PostgreSQL server. Raises ``StateError``
+        for an unsupported URL or unusable file, and ``SettingsError`` for an unusable key file.
         """
         self.description = description
         self.url, key_file = split_key_file(parse_database_url(url, description))
@@ -162,68 +160,71 @@ class Database:
         _DATABASES.add(self)
 
     def close(self) -> None:
-        """Close the connections that no one uses."""
+        """Close the idle connections."""
         with contextlib.suppress(IndexError):
             while True:
                 self._cursors.pop().connection.close()
         self._engine.dispose()
 
     def insert(self, table: sa.Table) -> Any:
-        """Return the dialect's INSERT, which knows ``on_conflict_do_nothing``."""
+        """Return a dialect-specific INSERT, which supports ``on_conflict_do_nothing``."""
         return get_dialect_insert(self.dialect)(table)
 
     def read(self, work: Callable[[Connection], Result], *, snapshot: bool = False) -> Result:
-        """Return what ``work`` reads; with ``snapshot`` all its statements see the same state.
+        """Call ``work`` with a connection and return its result. With ``snapshot``, all its queries see the same state.
 
-        Raises what ``unavailable`` gives if the database can't be asked.
+        Raises the error from ``error_factory`` if the database is unavailable.
         """
-        reader = self._snapshot_engine if snapshot else self._read_engine
+        engine = self._snapshot_engine if snapshot else self._read_engine
 
-        def once() -> Result:
-            with reader.connect() as connection:
+        def attempt() -> Result:
+            with engine.connect() as connection:
                 if snapshot and not self.is_postgresql:
                     connection.exec_driver_sql("BEGIN")
                 result = work(connection)
-                # At a ROLLBACK psycopg drops its prepared statements, and PostgreSQL plans each of them again.
+                # On ROLLBACK, psycopg drops its prepared statements, and PostgreSQL has to plan them again.
                 connection.commit()
                 return result
 
-        return self._run_with_retries(once, retry_on_conflict=False)
+        return self._run_with_retries(attempt, retry_on_conflict=False)
 
     def write(
         self, work: Callable[[Connection], Result], *, retry_on_conflict: bool = False, locks: Locks | None = None
     ) -> Result:
-        """Return what ``work`` does in one transaction; it may be run again from the start.
+        """Call ``work`` in a transaction, commit and return its result. ``work`` may be called more than once.
 
-        ``meeting``: a broken constraint means that another writer got in between, so the write is tried again;
-        otherwise the caller gets ``IntegrityError``. A result was stored. If the error of ``unavailable`` is raised,
-        it wasn't, or this can't be known. ``locks`` are taken first; SQLite, with one writer at a time, needs none.
-        ``work`` must not catch a statement's error: PostgreSQL would roll back at COMMIT, and report no error.
+        If the error from ``error_factory`` is raised, the write failed or its outcome is unknown. ``work`` must not
+        catch a statement's error, because PostgreSQL would then roll back silently at COMMIT.
+
+        Args:
+            retry_on_conflict: Treat a constraint violation as a race with another writer and retry, instead of raising
+                ``IntegrityError``.
+            locks: Taken before ``work`` runs. SQLite allows only one writer, so it ignores them.
         """
         if self.track_commits:
             return self._write_tracked(
                 _TrackedWrite(work, generate_request_id(), locks), retry_on_conflict=retry_on_conflict
             )
-        assert locks is None or not self.is_postgresql  # once it is opened, its writes are signed
+        assert locks is None or not self.is_postgresql  # after migration, PostgreSQL writes are always tracked
 
-        def once() -> Result:
+        def attempt() -> Result:
             try:
                 with self.transaction() as connection:
                     return work(connection)
             except OutcomeUnknownError as error:
                 raise self.error_factory() from error.__cause__
 
-        return self._run_with_retries(once, retry_on_conflict=retry_on_conflict)
+        return self._run_with_retries(attempt, retry_on_conflict=retry_on_conflict)
 
     def _write_tracked(self, write: _TrackedWrite[Result], *, retry_on_conflict: bool) -> Result:
-        def stored() -> bool:
+        def was_committed() -> bool:
             if not write.outcome_unknown:
                 return False
             with self.connect() as connection:
                 return write.is_committed(connection)
 
-        def once() -> Result:
-            if not stored():
+        def attempt() -> Result:
+            if not was_committed():
                 try:
                     with self.transaction() as connection:
                         write.attempt(connection)
@@ -231,22 +232,22 @@ class Database:
                     write.outcome_unknown = True
                     raise
                 except IntegrityError:
-                    # The first attempt's server may have been at work until now.
-                    if not stored():
+                    # An earlier attempt may have been running on the server until now.
+                    if not was_committed():
                         raise
             return write.results[-1]
 
-        result = self._run_with_retries(once, retry_on_conflict=retry_on_conflict)
+        result = self._run_with_retries(attempt, retry_on_conflict=retry_on_conflict)
         if not next(self._write_counter) % _PRUNE_INTERVAL_WRITES:
-            # What fails here is done after the next thousand writes.
-            passing = (DBAPIError, OutcomeUnknownError, PoolTimeoutError)
-            with contextlib.suppress(*passing), self.transaction() as connection:
+            # If this fails, the next pruning catches up.
+            transient_errors = (DBAPIError, OutcomeUnknownError, PoolTimeoutError)
+            with contextlib.suppress(*transient_errors), self.transaction() as connection:
                 connection.execute(sa.delete(COMMITS).where(COMMITS.c.time < sa.text("now() - interval '1 day'")))
         return result
 
     @contextlib.contextmanager
     def transaction(self) -> Iterator[Connection]:
-        """A writing transaction as a context, never repeated. Raises ``OutcomeUnknownError`` if its end isn't known."""
+        """Open a write transaction without retries. Raises ``OutcomeUnknownError`` if COMMIT gets no reply."""
         with self._engine.connect() as connection:
             transaction = connection.begin()
             if not self.is_postgresql:
@@ -261,7 +262,7 @@ class Database:
 
     @contextlib.contextmanager
     def connect(self) -> Iterator[Connection]:
-        """A connection to read by, each statement for itself, never repeated."""
+        """Open a connection for reading, without a transaction or retries."""
         with self._read_engine.connect() as connection:
             yield connection
 
@@ -297,43 +298,45 @@ class Database:
         return driver.cursor()
 
     def retry_during_outage(self, operation: Callable[[], Result]) -> Result:
-        """Return what ``once`` returns, tried again while PostgreSQL is away for now. Its errors come through."""
-        for tried in itertools.count():
+        """Call ``operation``, retrying while PostgreSQL is temporarily unavailable. Other errors propagate."""
+        for attempt in itertools.count():
             try:
                 result = operation()
             except OutcomeUnknownError:
-                if not self._outage.wait(tried):
+                if not self._outage.wait(attempt):
                     raise
             except DBAPIError as error:
-                if not (self.is_postgresql and is_connection_error(error) and self._outage.wait(tried)):
+                if not (self.is_postgresql and is_connection_error(error) and self._outage.wait(attempt)):
                     raise
             else:
                 self._outage.reset()
                 return result
-        raise AssertionError  # the loop has no end
+        raise AssertionError  # unreachable
 
     def _run_with_retries(self, operation: Callable[[], Result], *, retry_on_conflict: bool) -> Result:
-        for left in range(_MAX_ATTEMPTS - 1, -1, -1):
+        for retries_left in range(_MAX_ATTEMPTS - 1, -1, -1):
             try:
                 return self.retry_during_outage(operation)
             except IntegrityError as error:
-                if left and self.refresh_encryption is not None and TRIGGER_MESSAGE in str(error.orig):
+                if retries_left and self.refresh_encryption is not None and is_trigger_error(error):
                     self.refresh_encryption()
-                elif not retry_on_conflict or not left:
+                elif not retry_on_conflict or not retries_left:
                     raise
             except OutcomeUnknownError as error:
                 raise self.error_factory() from error.__cause__
             except DBAPIError as error:
-                if getattr(error.orig, "sqlstate", None) not in _CONFLICT_SQLSTATES or not left:
+                if getattr(error.orig, "sqlstate", None) not in _CONFLICT_SQLSTATES or not retries_left:
                     raise self.error_factory() from error
             except PoolTimeoutError as error:
                 raise self.error_factory() from error
-        raise AssertionError  # the last try either returned or raised
+        raise AssertionError  # unreachable: the last attempt returns or raises
 
     def _build_unavailable_error(self) -> StateError:
-        # The driver's own text may hold the database's address and parameters.
-        where = self.url.render_as_string(hide_password=True)
-        return StateError(f"{self.description} {where} can't be used now", hint="is it there, and not full or locked?")
+        # Do not include the driver's message, which may contain connection parameters.
+        url = self.url.render_as_string(hide_password=True)
+        return StateError(
+            f"{self.description} {url} is unavailable", hint="check that it is reachable, and is not full or locked"
+        )
 
 
 _DATABASES: weakref.WeakSet[Database] = weakref.WeakSet()
@@ -341,7 +344,7 @@ _DATABASES: weakref.WeakSet[Database] = weakref.WeakSet()
 
 @atexit.register
 def _close_all() -> None:
-    """Close what a process kept open to its end: only then SQLite moves its last changes into the database's file."""
+    """Close all databases at exit, which makes SQLite move its last changes from the log to the main file."""
     for database in list(_DATABASES):
         database.close()
 

@@ -1,8 +1,8 @@
-"""Columns whose contents can be encrypted (*sealed*), and whether those of a database are (U30).
+"""Column types that can be encrypted, and each database's encryption state (U30).
 
-The database itself says whether new contents are sealed: by a row for each set of tables (``MARKERS``), and by triggers
-that refuse everything else. A process that was started before a change learns of it by the refusal. Each stored value
-tells whether it is sealed and with which key, so both kinds can be read at any time.
+``ENCRYPTION_STATES`` records whether new values must be encrypted, and triggers reject values in the other format. A
+process that started before the state changed finds out when a trigger rejects its write. Each stored value shows
+whether it is encrypted and with which key, so both formats can always be read.
 """
 
 from __future__ import annotations
@@ -27,17 +27,24 @@ from configdb_sync.store.keyring import (
     is_encrypted,
 )
 
-TRIGGER_MESSAGE = "configdb-sync: this database says otherwise of what is encrypted"
-"""The message of the triggers."""
+TRIGGER_MESSAGE = "configdb-sync: the value does not match the encryption state of this database"
 
-_TEXT_PREFIX = "sealed:"
-_CIPHER_ATTRIBUTE = "configdb_sync_sealing"
+# These prefixes are stored in existing databases.
+_TEXT_PREFIX = "sealed:"  # retired-name: ok
+_TRIGGER_NAME_PREFIX = "sealed_"  # retired-name: ok
+_CIPHER_ATTRIBUTE = "configdb_sync_cipher"
+
+
+def is_trigger_error(error: sa.exc.IntegrityError) -> bool:
+    """Return whether an encryption trigger raised an error."""
+    # Triggers created by earlier versions have a different message with the same prefix.
+    return str(error.orig).startswith("configdb-sync: ")
 
 
 class ColumnCipher:
-    """How one database's sealed columns are read and written. ``on``: what is written is sealed.
+    """Encrypts and decrypts the columns of one database. New values are encrypted only while ``enabled`` is true.
 
-    ``what`` names the database in errors.
+    ``description`` names the database in errors.
     """
 
     def __init__(self, description: str, keyring: Keyring | None = None) -> None:
@@ -46,47 +53,49 @@ class ColumnCipher:
         self.enabled = False
 
     def attach(self, dialect: Dialect) -> None:
-        """Belong to an engine, by its dialect."""
+        """Attach this cipher to an engine's dialect, where the column types can find it."""
         vars(dialect)[_CIPHER_ATTRIBUTE] = self
 
     def encrypt(self, content: bytes) -> bytes:
-        """Return a content as it is to be stored."""
+        """Return the bytes to store: encrypted if encryption is enabled, and otherwise unchanged."""
         if not self.enabled:
             return content
         assert self.keyring is not None
         return self.keyring.encrypt(content)
 
-    def decrypt(self, stored: bytes) -> bytes:
-        """Return a content. Raises ``EncryptionKeyError``."""
-        if not is_encrypted(stored):
-            return stored
+    def decrypt(self, stored_value: bytes) -> bytes:
+        """Return the plaintext of a stored value. Raises ``EncryptionKeyError``."""
+        if not is_encrypted(stored_value):
+            return stored_value
         if self.keyring is None:
-            raise build_missing_key_error(self.description, get_key_id(stored), None)
-        return self.keyring.decrypt(stored, self.description)
+            raise build_missing_key_error(self.description, get_key_id(stored_value), None)
+        return self.keyring.decrypt(stored_value, self.description)
 
-    def derive_address(self, plain: str) -> str:
-        """Return the address under which a content is to be stored: where contents are sealed, an HMAC of the sha256
-        of its text. An address that is an HMAC already stays."""
-        if not self.enabled or is_keyed(plain):
-            return plain
+    def derive_address(self, digest: str) -> str:
+        """Return the address for a blob with this SHA-256 digest.
+
+        With encryption enabled, this is an HMAC of the digest. An address that is already keyed is returned unchanged.
+        """
+        if not self.enabled or is_keyed(digest):
+            return digest
         assert self.keyring is not None
-        return self.keyring.derive_address(plain)
+        return self.keyring.derive_address(digest)
 
 
 _NO_ENCRYPTION = ColumnCipher("a database")
 
 
 def get_cipher(dialect: Dialect) -> ColumnCipher:
-    """Return how an engine's sealed columns are read and written."""
-    found: ColumnCipher = vars(dialect).get(_CIPHER_ATTRIBUTE, _NO_ENCRYPTION)
-    return found
+    """Return the cipher that is attached to an engine's dialect."""
+    cipher: ColumnCipher = vars(dialect).get(_CIPHER_ATTRIBUTE, _NO_ENCRYPTION)
+    return cipher
 
 
 _KEYED_PREFIX = "k"
 
 
 def is_keyed(address: str) -> bool:
-    """Return whether an address was made with a key."""
+    """Return whether a blob's address was derived with a key."""
     return address.startswith(_KEYED_PREFIX)
 
 
@@ -94,70 +103,71 @@ _COMPARISON_OPERATORS = {operator.eq, operator.ne, operator.lt, operator.le, ope
 
 
 class _RejectingComparator(TypeDecorator.Comparator[Any]):
-    """The same content is sealed differently each time."""
+    """Rejects SQL comparisons, because equal plaintexts have different ciphertexts."""
 
     def operate(self, op: Any, *other: Any, **kwargs: Any) -> Any:
         if op in _COMPARISON_OPERATORS:
-            raise TypeError("a sealed column can't be compared in SQL")
+            raise TypeError("an encrypted column cannot be compared in SQL")
         return super().operate(op, *other, **kwargs)
 
 
 class EncryptedBytes(TypeDecorator[bytes]):
-    """Bytes that are sealed where the database says so."""
+    """A binary column that is encrypted if the database's encryption state requires it."""
 
     impl = sa.LargeBinary
     cache_ok = True
     comparator_factory = _RejectingComparator
 
     def process_bind_param(self, value: bytes | None, dialect: Dialect) -> bytes | None:
-        """Seal a value."""
+        """Encrypt a value for storage."""
         return None if value is None else get_cipher(dialect).encrypt(value)
 
     def process_result_value(self, value: Any | None, dialect: Dialect) -> bytes | None:
-        """Open a stored value."""
+        """Decrypt a stored value."""
         return None if value is None else get_cipher(dialect).decrypt(value)
 
 
 class EncryptedText(TypeDecorator[str]):
-    """An ASCII text, a digest, that is sealed where the database says so."""
+    """An ASCII column, such as a digest, that is encrypted if the database's encryption state requires it."""
 
     impl = sa.Text
     cache_ok = True
     comparator_factory = _RejectingComparator
 
     def process_bind_param(self, value: str | None, dialect: Dialect) -> str | None:
-        """Seal a text."""
-        sealing = get_cipher(dialect)
-        if value is None or not sealing.enabled:
+        """Encrypt a value for storage."""
+        cipher = get_cipher(dialect)
+        if value is None or not cipher.enabled:
             return value
-        return _TEXT_PREFIX + sealing.encrypt(value.encode("ascii"))[len(MAGIC) :].hex()
+        return _TEXT_PREFIX + cipher.encrypt(value.encode("ascii"))[len(MAGIC) :].hex()
 
     def process_result_value(self, value: Any | None, dialect: Dialect) -> str | None:
-        """Open a stored text."""
+        """Decrypt a stored value."""
         if value is None or not value.startswith(_TEXT_PREFIX):
             return value
         return get_cipher(dialect).decrypt(MAGIC + bytes.fromhex(value[len(_TEXT_PREFIX) :])).decode("ascii")
 
 
 def get_ciphertext_prefix(column: sa.ColumnElement[Any], key: EncryptionKey | None) -> str | bytes:
-    """Return what a column's sealed values begin with: those of a key, or all."""
+    """Return the prefix of a column's values that are encrypted with ``key``, or with any key if it is None."""
     if isinstance(column.type, EncryptedText):
         return _TEXT_PREFIX + (key.id if key else "")
     return key.prefix if key else MAGIC
 
 
-def parse_key_id(start: str | bytes) -> str | None:
-    """Return the id of the key that the beginning of a stored value names, None for a plain one."""
-    if isinstance(start, str):
-        return start[len(_TEXT_PREFIX) :] if start.startswith(_TEXT_PREFIX) else None
-    return bytes(start)[len(MAGIC) :].hex() if is_encrypted(bytes(start)) else None
+def parse_key_id(prefix: str | bytes) -> str | None:
+    """Return the key ID in the prefix of a stored value, or None if the value is plaintext."""
+    if isinstance(prefix, str):
+        return prefix[len(_TEXT_PREFIX) :] if prefix.startswith(_TEXT_PREFIX) else None
+    return bytes(prefix)[len(MAGIC) :].hex() if is_encrypted(bytes(prefix)) else None
 
 
 @dataclass(frozen=True)
 class EncryptedTable:
-    """A table with sealed columns.
+    """A table with encrypted columns.
 
-    ``readdress``: where rows are found by an address (the whole key), it has references follow to a new one.
+    ``update_references`` is set for tables whose primary key is a content address. It changes references from an old
+    address to a new one.
     """
 
     table: sa.Table
@@ -165,78 +175,78 @@ class EncryptedTable:
 
     @property
     def primary_key(self) -> tuple[str, ...]:
-        """The columns of its primary key."""
+        """The names of the primary key's columns."""
         return tuple(column.name for column in self.table.primary_key)
 
     @property
     def name(self) -> str:
-        """Its name in the database."""
+        """The table's name."""
         return self.table.name
 
     @property
     def encrypted_columns(self) -> Sequence[sa.ColumnElement[Any]]:
-        """Its sealed columns."""
+        """The columns that can be encrypted."""
         return [column for column in self.table.c if isinstance(column.type, (EncryptedBytes, EncryptedText))]
 
     def build_address_filters(self, *, keyed: bool) -> Sequence[sa.ColumnElement[bool]]:
-        """Return the condition for rows whose address is (not) made with a key; none for a table without addresses."""
+        """Return the condition that selects keyed or plain addresses. Empty if the table has no addresses."""
         if self.update_references is None:
             return []
-        start = sa.func.substr(self.table.c[self.primary_key[0]], 1, 1)
-        return [start == _KEYED_PREFIX if keyed else start != _KEYED_PREFIX]
+        prefix = sa.func.substr(self.table.c[self.primary_key[0]], 1, 1)
+        return [prefix == _KEYED_PREFIX if keyed else prefix != _KEYED_PREFIX]
 
 
 def select_prefix(column: sa.ColumnElement[Any]) -> sa.ColumnElement[Any]:
-    """Return the expression for the beginning of a stored value, up to the key's id."""
-    plain = sa.Text() if isinstance(column.type, EncryptedText) else sa.LargeBinary()
+    """Return an SQL expression for the prefix of a stored value, up to and including the key ID."""
+    raw_type = sa.Text() if isinstance(column.type, EncryptedText) else sa.LargeBinary()
     length = (
         len(_TEXT_PREFIX) + KEY_ID_DIGITS if isinstance(column.type, EncryptedText) else len(MAGIC) + KEY_ID_DIGITS // 2
     )
-    return sa.type_coerce(sa.func.substr(sa.type_coerce(column, plain), 1, length), plain)
+    return sa.type_coerce(sa.func.substr(sa.type_coerce(column, raw_type), 1, length), raw_type)
 
 
 ENCRYPTION_STATES = sa.Table(
     "configdb_sync_keys",
     sa.MetaData(),
     sa.Column("tables", sa.String(64), primary_key=True),
-    sa.Column("sealed", sa.Boolean, nullable=False),
+    sa.Column("sealed", sa.Boolean, key="encrypted", nullable=False),  # retired-name: ok
     sa.Column("key", sa.String(KEY_ID_DIGITS), nullable=False),
 )
-"""For each set of tables (``TableSet.table``): whether what is written is sealed, and the key."""
+"""The encryption state of each table set, by ``TableSet.version_table``."""
 
 
 @dataclass(frozen=True)
 class EncryptionState:
-    """A row of ``MARKERS``."""
+    """Whether new values are encrypted, and the ID of the key."""
 
     encrypted: bool
     key_id: str
 
 
 def read_encryption_state(connection: Connection, tables: str) -> EncryptionState | None:
-    """Return the marker of a set of tables, None if nothing in them was ever sealed."""
+    """Return the state of a table set, or None if it has never been encrypted."""
     if not sa.inspect(connection).has_table(ENCRYPTION_STATES.name):
         return None
     row = connection.execute(sa.select(ENCRYPTION_STATES).where(ENCRYPTION_STATES.c.tables == tables)).first()
-    return None if row is None else EncryptionState(row.sealed, row.key)
+    return None if row is None else EncryptionState(row.encrypted, row.key)
 
 
 def write_encryption_state(
-    connection: Connection, tables: str, marker: EncryptionState, encrypted_tables: Sequence[EncryptedTable]
+    connection: Connection, tables: str, state: EncryptionState, encrypted_tables: Sequence[EncryptedTable]
 ) -> None:
-    """Set the marker of a set of tables, and make the triggers that have all writers obey it."""
+    """Store the state of a table set, and create the triggers that enforce it."""
     ENCRYPTION_STATES.create(connection, checkfirst=True)
     connection.execute(sa.delete(ENCRYPTION_STATES).where(ENCRYPTION_STATES.c.tables == tables))
-    row = {"tables": tables, "sealed": marker.encrypted, "key": marker.key_id}
+    row = {"tables": tables, "encrypted": state.encrypted, "key": state.key_id}
     connection.execute(sa.insert(ENCRYPTION_STATES), row)
-    for one in encrypted_tables:
-        create_triggers(connection, one, encrypted=marker.encrypted)
+    for table in encrypted_tables:
+        create_triggers(connection, table, encrypted=state.encrypted)
 
 
 def create_triggers(connection: Connection, table: EncryptedTable, *, encrypted: bool) -> None:
-    """Make the triggers that refuse contents that aren't sealed, or are. Updates of other columns pass."""
-    postgresql = connection.dialect.name == "postgresql"
-    if postgresql:
+    """Create the triggers that reject values in the wrong format. Updates of other columns are not affected."""
+    is_postgresql = connection.dialect.name == "postgresql"
+    if is_postgresql:
         connection.exec_driver_sql(
             "CREATE OR REPLACE FUNCTION configdb_sync_refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN"
             f" RAISE EXCEPTION '{TRIGGER_MESSAGE}' USING ERRCODE = 'check_violation'; END $$"
@@ -245,45 +255,45 @@ def create_triggers(connection: Connection, table: EncryptedTable, *, encrypted:
         (column.name, event, f"substr(NEW.{column.name}, 1, {len(prefix)}) {'<>' if encrypted else '='} {literal}")
         for column in table.encrypted_columns
         for prefix in [get_ciphertext_prefix(column, None)]
-        for literal in [_format_sql_literal(prefix, postgresql=postgresql)]
+        for literal in [_format_sql_literal(prefix, is_postgresql=is_postgresql)]
         for event in ("INSERT", f"UPDATE OF {column.name}")
     ]
     if table.update_references is not None and encrypted:
         conditions.append(
             (table.primary_key[0], "INSERT", f"substr(NEW.{table.primary_key[0]}, 1, 1) <> '{_KEYED_PREFIX}'")
         )
-    for column_name, event, when in conditions:
-        name = f"sealed_{table.name}_{column_name}_{event[:6].lower()}"
+    for column_name, event, condition in conditions:
+        name = f"{_TRIGGER_NAME_PREFIX}{table.name}_{column_name}_{event[:6].lower()}"
         action = f"BEGIN SELECT RAISE(ABORT, '{TRIGGER_MESSAGE}'); END"
-        if postgresql:
+        if is_postgresql:
             action = "EXECUTE FUNCTION configdb_sync_refuse()"
         _drop_trigger(connection, table, name)
         connection.exec_driver_sql(
-            f"CREATE TRIGGER {name} BEFORE {event} ON {table.name} FOR EACH ROW WHEN ({when}) {action}"
+            f"CREATE TRIGGER {name} BEFORE {event} ON {table.name} FOR EACH ROW WHEN ({condition}) {action}"
         )
     if table.update_references is not None and not encrypted:
-        # A content that is used again while everything is decrypted still has its keyed address.
-        _drop_trigger(connection, table, f"sealed_{table.name}_{table.primary_key[0]}_insert")
+        # During decryption, a blob that is reused still has its keyed address.
+        _drop_trigger(connection, table, f"{_TRIGGER_NAME_PREFIX}{table.name}_{table.primary_key[0]}_insert")
 
 
 def _drop_trigger(connection: Connection, table: EncryptedTable, trigger: str) -> None:
-    where = f" ON {table.name}" if connection.dialect.name == "postgresql" else ""
-    connection.exec_driver_sql(f"DROP TRIGGER IF EXISTS {trigger}{where}")
+    table_clause = f" ON {table.name}" if connection.dialect.name == "postgresql" else ""
+    connection.exec_driver_sql(f"DROP TRIGGER IF EXISTS {trigger}{table_clause}")
 
 
-def _format_sql_literal(prefix: str | bytes, *, postgresql: bool) -> str:
+def _format_sql_literal(prefix: str | bytes, *, is_postgresql: bool) -> str:
     if isinstance(prefix, str):
         return f"'{prefix}'"
-    return f"'\\x{prefix.hex()}'::bytea" if postgresql else f"X'{prefix.hex()}'"
+    return f"'\\x{prefix.hex()}'::bytea" if is_postgresql else f"X'{prefix.hex()}'"
 
 
-def configure_cipher(sealing: ColumnCipher, marker: EncryptionState | None) -> None:
-    """Have contents written as a marker says. Raises ``EncryptionKeyError`` if the key for it isn't there."""
-    if marker is None or not marker.encrypted:
-        sealing.enabled = False
+def configure_cipher(cipher: ColumnCipher, state: EncryptionState | None) -> None:
+    """Enable or disable a cipher to match the stored state. Raises ``EncryptionKeyError`` if the key is missing."""
+    if state is None or not state.encrypted:
+        cipher.enabled = False
         return
-    if sealing.keyring is None:
-        raise build_missing_key_error(sealing.description, marker.key_id, None)
-    if sealing.keyring.find_key(marker.key_id) is None:
-        raise build_missing_key_error(sealing.description, marker.key_id, sealing.keyring.path)
-    sealing.enabled = True
+    if cipher.keyring is None:
+        raise build_missing_key_error(cipher.description, state.key_id, None)
+    if cipher.keyring.find_key(state.key_id) is None:
+        raise build_missing_key_error(cipher.description, state.key_id, cipher.keyring.path)
+    cipher.enabled = True

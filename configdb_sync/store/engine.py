@@ -1,7 +1,8 @@
-"""The engine of a database: SQLite's or PostgreSQL's by URL, and how long to wait while PostgreSQL is away (R2).
+"""Creates SQLAlchemy engines for SQLite and PostgreSQL, and tracks PostgreSQL outages (R2).
 
-PostgreSQL's URL may name several servers, of which one is the primary: ``postgresql://user@one:5432,two:5432/name`` as
-libpq takes it, or ``?host=one:5432&host=two:5432`` as SQLAlchemy does. ``docs/decisions/failover.md``.
+A PostgreSQL URL may list several servers, one of which is the primary. Both libpq's syntax,
+``postgresql://user@one:5432,two:5432/name``, and SQLAlchemy's, ``?host=one:5432&host=two:5432``, are accepted. See
+``docs/decisions/failover.md``.
 """
 
 from __future__ import annotations
@@ -35,7 +36,7 @@ _LIBPQ_DEFAULTS = {
     "keepalives_count": "3",
     "tcp_user_timeout": "20000",
 }
-"""libpq's parameters: without them a client waits for hours for a server that lost its power."""
+"""Without these libpq parameters, a client waits for hours for a server that has lost power."""
 
 _SESSION_SETUP_SQL = """
 SET idle_in_transaction_session_timeout = '60s';
@@ -44,98 +45,103 @@ SET tcp_keepalives_idle = 10;
 SET tcp_keepalives_interval = 5;
 SET tcp_keepalives_count = 3
 """
-"""What each session asks of the server: a client that lost its power mustn't hold locks for hours."""
+"""These settings keep a client that has lost power from holding locks for hours."""
 
 _UNAVAILABLE_SQLSTATES = frozenset({"57P01", "57P02", "57P03", "25006", "53300"})
-"""PostgreSQL: shut down, crashed, starting, a standby, no connection left."""
+"""PostgreSQL is shutting down, has crashed, is starting, is a standby, or has no free connections."""
 
 _INITIAL_PAUSE_SECONDS, _MAX_PAUSE_SECONDS = 0.05, 1.0
 
 
 def parse_database_url(text: str, description: str) -> sqlalchemy.URL:
-    """Return the URL of ``what``. Raises ``StateError``, which doesn't show the text: it may hold a password."""
-    servers = _MULTI_HOST_URL.fullmatch(text)
+    """Parse a database URL. The ``StateError`` does not show the URL, which may contain a password."""
+    multi_host_match = _MULTI_HOST_URL.fullmatch(text)
     try:
-        url = sqlalchemy.make_url(text if servers is None else servers["head"] + servers["rest"])
+        url = sqlalchemy.make_url(
+            text if multi_host_match is None else multi_host_match["head"] + multi_host_match["rest"]
+        )
         backend = url.get_backend_name()
         if backend == "postgresql":
-            named = () if servers is None else [("host", server) for server in servers["servers"].split(",")]
-            url = url.update_query_pairs(named, append=True).set(drivername="postgresql+psycopg")
-            # This call checks the ports of several servers.
+            host_parameters = (
+                ()
+                if multi_host_match is None
+                else [("host", server) for server in multi_host_match["servers"].split(",")]
+            )
+            url = url.update_query_pairs(host_parameters, append=True).set(drivername="postgresql+psycopg")
+            # This call validates the ports in a multi-host URL.
             url.get_dialect()().create_connect_args(url)
             return url
     except (ArgumentError, NoSuchModuleError, ValueError):
         raise StateError(
-            f"the URL of {description} can't be read",
-            hint="sqlite:////path/file or postgresql://host/name",
+            f"the URL of {description} is invalid",
+            hint="use sqlite:////path/file or postgresql://host/name",
         ) from None
     if backend != "sqlite":
-        raise StateError(f"{description} can't be kept in {backend}", hint="use sqlite:// or postgresql://")
+        raise StateError(f"{description} cannot be stored in {backend}", hint="use sqlite:// or postgresql://")
     if not url.database or url.database == ":memory:" or url.database.startswith("file:"):
-        raise StateError(f"{description} can't be kept in memory", hint="name a file: sqlite:////path/file")
+        raise StateError(f"{description} cannot be an in-memory database", hint="use a file, like sqlite:////path/file")
     return url
 
 
 def with_key_file(text: str, path: Path | None) -> str:
-    """Return a database's URL that also names the file of its encryption keys (U30)."""
+    """Add the path of the encryption key file to a database URL (U30)."""
     if path is None:
         return text
     return f"{text}{'&' if '?' in text else '?'}{_KEY_FILE_PARAMETER}={quote(str(path.absolute()), safe='/')}"
 
 
 def split_key_file(url: sqlalchemy.URL) -> tuple[sqlalchemy.URL, Path | None]:
-    """Return a URL without the key file that it names, and the file."""
-    named = url.query.get(_KEY_FILE_PARAMETER)
-    if named is None:
+    """Return a URL without its ``key_file`` parameter, and the path from that parameter."""
+    value = url.query.get(_KEY_FILE_PARAMETER)
+    if value is None:
         return url, None
-    return url.difference_update_query([_KEY_FILE_PARAMETER]), Path(named if isinstance(named, str) else named[-1])
+    return url.difference_update_query([_KEY_FILE_PARAMETER]), Path(value if isinstance(value, str) else value[-1])
 
 
 def format_hosts(url: sqlalchemy.URL) -> str:
-    """Return the server that a URL names, or all of them as libpq takes them."""
-    named = url.query.get("host", url.host or "")
-    return named if isinstance(named, str) else ",".join(named)
+    """Return a URL's host, or its comma-separated hosts."""
+    hosts = url.query.get("host", url.host or "")
+    return hosts if isinstance(hosts, str) else ",".join(hosts)
 
 
 def has_multiple_hosts(url: sqlalchemy.URL) -> bool:
-    """Return whether a URL names several servers."""
+    """Return whether a URL lists several servers."""
     return "," in format_hosts(url)
 
 
 def build_connect_args(url: sqlalchemy.URL) -> dict[str, Any]:
-    """Return libpq's parameters, except those that the URL sets itself. Of several servers only the primary is used:
-    the others refuse every change."""
-    wanted = {**_LIBPQ_DEFAULTS, "target_session_attrs": "read-write"} if has_multiple_hosts(url) else _LIBPQ_DEFAULTS
-    return {name: value for name, value in wanted.items() if name not in url.query}
+    """Return the default libpq parameters that the URL does not override. With several hosts, use only the primary."""
+    defaults = {**_LIBPQ_DEFAULTS, "target_session_attrs": "read-write"} if has_multiple_hosts(url) else _LIBPQ_DEFAULTS
+    return {name: value for name, value in defaults.items() if name not in url.query}
 
 
 def create_engine(url: sqlalchemy.URL, description: str, connections: int) -> Engine:
-    """Return the engine of ``what``, with so many connections, twice as many at peaks.
+    """Create an engine with a pool of ``connections``, which can grow to twice that size.
 
-    Raises ``StateError`` if the driver is missing, or SQLite's file can't be made.
+    Raises ``StateError`` if the driver is not installed, or the SQLite file cannot be created.
     """
-    postgresql = url.get_backend_name() == "postgresql"
-    if postgresql:
-        arguments, pool = build_connect_args(url), {"pool_timeout": 30}
+    is_postgresql = url.get_backend_name() == "postgresql"
+    if is_postgresql:
+        connect_args, pool_options = build_connect_args(url), {"pool_timeout": 30}
     else:
         _create_sqlite_file(Path(url.database or ""), description)
-        arguments = {"timeout": _BUSY_SECONDS, "check_same_thread": False}
-        pool = {"pool_timeout": 60, "pool_use_lifo": True}
+        connect_args = {"timeout": _BUSY_SECONDS, "check_same_thread": False}
+        pool_options = {"pool_timeout": 60, "pool_use_lifo": True}
     try:
         engine = sqlalchemy.create_engine(
             url,
             pool_size=connections,
             max_overflow=connections,
             hide_parameters=True,
-            connect_args=arguments,
-            **pool,
+            connect_args=connect_args,
+            **pool_options,
         )
     except ModuleNotFoundError as error:
         raise StateError(
-            f"the database driver {error.name} isn't installed",
+            f"the database driver {error.name} is not installed",
             hint="pip install 'configdb-sync[postgresql]'",
         ) from None
-    if postgresql:
+    if is_postgresql:
         event.listen(engine, "connect", _set_up_postgresql)
         event.listen(engine, "handle_error", _discard_standby_connection)
     else:
@@ -144,38 +150,40 @@ def create_engine(url: sqlalchemy.URL, description: str, connections: int) -> En
 
 
 def _create_sqlite_file(path: Path, description: str) -> None:
-    # It holds passwords; SQLite would create it under the umask, and its side files take its mode.
+    # The database contains passwords. SQLite would apply the umask, and its log files inherit the mode.
     try:
         with contextlib.suppress(FileExistsError), create_private_file(path):
             pass
     except OSError as error:
         raise StateError(
-            f"{description} {path} can't be used: {error.strerror}", hint="name a file in a directory that is there"
+            f"cannot use {description} {path}: {error.strerror}", hint="choose a file in an existing directory"
         ) from None
 
 
 def _set_up_sqlite(connection: Any, _record: object) -> None:
-    connection.isolation_level = None  # no BEGIN of the driver's own: it would be a deferred one
+    connection.isolation_level = None  # keep the driver from issuing a deferred BEGIN
     cursor = connection.cursor()
     cursor.execute("PRAGMA foreign_keys=ON")
     cursor.execute("PRAGMA synchronous=FULL")
-    # KiB, for each of a dozen connections. Another one's write empties it anyway, and the kernel has the pages.
+    # 256 KiB per connection. Any other connection's write clears the cache, and the kernel caches the pages anyway.
     cursor.execute("PRAGMA cache_size=-256")
     cursor.close()
 
 
 def enable_wal(execute: Callable[[str], object]) -> None:
-    """Switch an SQLite database to WAL, where readers don't wait for a writer; ``execute`` runs a statement outside of
-    a transaction. Raises its ``OperationalError`` if the database stays locked.
+    """Switch an SQLite database to WAL mode, in which readers do not wait for writers.
 
-    SQLite refuses the switch at once while anyone reads or writes, such as a backup, whatever the timeout is. Only a
-    transaction that begins waits for the others to end.
+    ``execute`` runs a statement outside a transaction. Its ``OperationalError`` propagates if the database stays
+    locked.
+
+    SQLite ignores the busy timeout for this switch, and fails at once if another connection, such as a backup, is
+    active. Starting an exclusive transaction does wait, so that is used between attempts.
     """
-    for left in range(_MAX_WAL_ATTEMPTS - 1, -1, -1):
+    for retries_left in range(_MAX_WAL_ATTEMPTS - 1, -1, -1):
         try:
             execute("PRAGMA journal_mode=WAL")
         except (sqlite3.OperationalError, OperationalError):
-            if not left:
+            if not retries_left:
                 raise
             execute("BEGIN EXCLUSIVE")
             execute("ROLLBACK")
@@ -190,25 +198,25 @@ def _set_up_postgresql(connection: Any, _record: object) -> None:
 
 
 def _discard_standby_connection(context: ExceptionContext) -> None:
-    # A connection that leads to a standby works as long as nothing is changed: it must not go back into the pool.
+    # A connection to a standby works until the first write, so it must not return to the pool.
     if getattr(context.original_exception, "sqlstate", None) == "25006":
         context.is_disconnect = True
 
 
 def is_connection_error(error: DBAPIError) -> bool:
-    """Return whether PostgreSQL's error says that the server, or the way to it, is away for now."""
-    state: str | None = getattr(error.orig, "sqlstate", None)
-    if error.connection_invalidated or (state is None and isinstance(error, OperationalError)):
+    """Return whether a PostgreSQL error means that the server or the network is temporarily unavailable."""
+    sqlstate: str | None = getattr(error.orig, "sqlstate", None)
+    if error.connection_invalidated or (sqlstate is None and isinstance(error, OperationalError)):
         return True
-    return state is not None and (state in _UNAVAILABLE_SQLSTATES or state.startswith("08"))
+    return sqlstate is not None and (sqlstate in _UNAVAILABLE_SQLSTATES or sqlstate.startswith("08"))
 
 
 class OutageTracker:
-    """Whether to wait for a database that is away: restarted, or its standby is just being promoted. Thread-safe.
+    """Decides whether to wait for a database that is restarting or failing over. Thread-safe.
 
-    All wait at most ``patience`` seconds from when the first of them found it away. Once that time is over, each asks
-    once and gets the error at once, so that a service doesn't fill up with waiting requests. ``expected``: wait also
-    for a database that has never answered; otherwise its address is more likely wrong.
+    All callers share one deadline, ``timeout`` seconds after the first failure. After it, callers fail at once, so that
+    a service does not fill up with waiting requests. A database that has never responded probably has a wrong URL, so
+    it is only waited for with ``wait_at_startup``.
     """
 
     def __init__(self, clock: Clock, timeout: float, *, wait_at_startup: bool) -> None:
@@ -220,13 +228,13 @@ class OutageTracker:
         self._lock = threading.Lock()
 
     def reset(self) -> None:
-        """Take note that the database answered."""
+        """Record that the database responded."""
         if self._started_at is not None or not self._should_wait:
             with self._lock:
                 self._started_at, self._timed_out, self._should_wait = None, False, True
 
     def wait(self, attempt: int) -> bool:
-        """Wait a little longer at each try, counted from 0; return False once the patience is over."""
+        """Sleep with exponential backoff and return True, or False after the deadline. ``attempt`` starts at 0."""
         pause = min(_MAX_PAUSE_SECONDS, _INITIAL_PAUSE_SECONDS * 2.0**attempt)
         with self._lock:
             now = self._clock.monotonic()

@@ -1,17 +1,18 @@
-"""What the watch found, since when, and whether it is settled; and each environment's last round (U29).
+"""Storage for the findings of the watch, and for each environment's last watch round (U29).
 
-The status page and the metrics read this. A finding is the same one as long as its identity is, whatever its text.
+The status page and the metrics read these. A finding keeps its ID, and so its history, when its text changes.
 """
 
 from __future__ import annotations
 
 import hashlib
 from collections.abc import Callable, Collection, Iterable, Mapping
-from dataclasses import asdict, dataclass, field, replace
+from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
 from enum import StrEnum
 from typing import Any
 
+import msgspec
 import sqlalchemy as sa
 from sqlalchemy import Connection
 
@@ -22,13 +23,13 @@ from configdb_sync.store.database import Database
 from configdb_sync.store.schema import FINDING_CHANGES, FINDINGS, WATCH_ROUNDS
 
 SKIPPED = "SKIPPED"
-"""The outcome of a round that left the environment alone, since a run was at work; else an exit code's name."""
+"""The outcome of a round that was skipped because a run was active. Other outcomes are names of exit codes."""
 _RETENTION = timedelta(days=30)
 _BATCH_SIZE = 500
 
 
 class FindingKind(StrEnum):
-    """What is the matter."""
+    """The kinds of problem that the watch reports."""
 
     DRIFT = "drift"
     WITHHELD = "withheld"
@@ -51,15 +52,15 @@ RESOLVED_BY_RUNS = frozenset(
         *(FindingKind.OVERRIDE_EXPIRED, FindingKind.RUN_FAILED, FindingKind.RUN_MISSING),
     }
 )
-"""What a run settles of the nodes that are in sync after it; what is about the whole, if all are."""
+"""A run resolves these kinds for each node that it brings in sync, and for the environment if all nodes are."""
 
 
 @dataclass(frozen=True)
 class Finding:
-    """One finding about an environment, and what of it it is about; ``""`` where it is about the whole.
+    """A problem in an environment. ``node``, ``data_source``, ``level`` and ``key`` are empty if they do not apply.
 
-    ``text``: one line, without secrets. ``count``: how many keys, problems or nodes it is about. ``changes``: how a
-    file differs, a line for each key, with secrets masked; they are no part of what it is.
+    ``text`` is one line without secrets. ``count`` is the number of affected keys, problems or nodes. ``changes`` shows
+    how a file differs, with one line per key and secrets masked.
     """
 
     environment: int
@@ -74,15 +75,20 @@ class Finding:
 
     @property
     def id(self) -> str:
-        """The same for the same finding at any time."""
-        place = [self.environment, self.kind.value, self.node, self.data_source, self.level, self.key]
-        return hashlib.sha256(dumps_canonical(place).encode("ascii")).hexdigest()[:32]
+        """A stable ID, computed from the kind and location of the finding."""
+        id_fields = [self.environment, self.kind.value, self.node, self.data_source, self.level, self.key]
+        return hashlib.sha256(dumps_canonical(id_fields).encode("ascii")).hexdigest()[:32]
+
+
+class _StoredChanges(msgspec.Struct):
+    """The body of a row in ``FINDING_CHANGES``."""
+
+    changes: tuple[str, ...]
 
 
 @dataclass(frozen=True)
 class StoredFinding:
-    """A finding with its history. ``settled``: when it no longer was so, None while it is so. ``notification``: the
-    unread notification in the Fuel UI that tells of it."""
+    """A finding with its history. ``notification`` is the ID of its unread notification in the Fuel UI."""
 
     finding: Finding
     first_seen: datetime
@@ -93,10 +99,10 @@ class StoredFinding:
 
 @dataclass(frozen=True)
 class WatchRound:
-    """An environment's last round: when, its outcome (``SKIPPED`` or an exit code's name), and why in words.
+    """An environment's last watch round. ``outcome`` is ``SKIPPED`` or an exit code's name, and ``text`` explains it.
 
-    ``complete``: when the last round with a plan ended; the counts are of that one, None before it. ``expiring``:
-    overrides that end soon.
+    ``last_completed`` is the end of the last round that produced a plan, and the counts come from that round. They are
+    None until there has been one. ``expiring`` counts the overrides that expire soon.
     """
 
     environment: int
@@ -112,117 +118,121 @@ class WatchRound:
 
 @dataclass(frozen=True)
 class FindingStore:
-    """The findings in the product's own database. Raises ``StateError`` if it can't be used."""
+    """Stores findings in the state database. Methods raise ``StateError`` if it is unavailable."""
 
     database: Database
     clock: Clock
 
     def save(self, environment: int, findings: Iterable[Finding], should_resolve: Callable[[Finding], bool]) -> None:
-        """Note what a round found. Of what it no longer found, that is settled of which ``settles`` says so."""
+        """Store a round's findings, and resolve each missing finding for which ``should_resolve`` returns true."""
         now = self.clock.now().timestamp()
-        wanted = {one.id: one for one in findings}
+        findings_by_id = {finding.id: finding for finding in findings}
 
         def work(connection: Connection) -> None:
-            here = FINDINGS.c.environment == environment
-            rows = {row.id: row for row in connection.execute(sa.select(FINDINGS).where(here))}
-            for identity, one in wanted.items():
-                told = {"text": one.text, "count": one.count, "last_seen": now}
-                if identity not in rows:
-                    row = asdict(replace(one, changes=())) | told | {"id": identity, "first_seen": now}
-                    del row["changes"]
-                    connection.execute(sa.insert(FINDINGS).values(**row))
+            in_environment = FINDINGS.c.environment == environment
+            rows = {row.id: row for row in connection.execute(sa.select(FINDINGS).where(in_environment))}
+            for finding_id, finding in findings_by_id.items():
+                values: dict[str, Any] = {name: getattr(finding, name) for name in _FINDING_COLUMNS}
+                values["last_seen"] = now
+                if finding_id not in rows:
+                    connection.execute(sa.insert(FINDINGS).values(id=finding_id, first_seen=now, **values))
                     continue
-                if rows[identity].resolved_at is not None:
-                    told |= {"first_seen": now, "resolved_at": None}
-                connection.execute(sa.update(FINDINGS).where(FINDINGS.c.id == identity).values(**told))
-            gone = [
-                identity
-                for identity, row in rows.items()
-                if identity not in wanted and row.resolved_at is None and should_resolve(_row_to_finding(row))
+                if rows[finding_id].resolved_at is not None:
+                    values |= {"first_seen": now, "resolved_at": None}
+                connection.execute(sa.update(FINDINGS).where(FINDINGS.c.id == finding_id).values(values))
+            resolved_ids = [
+                row.id
+                for row in rows.values()
+                if row.id not in findings_by_id and row.resolved_at is None and should_resolve(_row_to_finding(row))
             ]
-            _mark_resolved(connection, gone, now)
-            old = sa.and_(FINDINGS.c.resolved_at < now - _RETENTION.total_seconds(), FINDINGS.c.notification.is_(None))
-            connection.execute(sa.delete(FINDINGS).where(here, old))
-            _save_changes(connection, wanted)
+            _update_findings(connection, resolved_ids, resolved_at=now)
+            is_expired = FINDINGS.c.resolved_at < now - _RETENTION.total_seconds()
+            connection.execute(sa.delete(FINDINGS).where(in_environment, is_expired, FINDINGS.c.notification.is_(None)))
+            _save_changes(connection, findings_by_id)
 
         self.database.write(work)
 
     def resolve(self, environment: int, kinds: Collection[FindingKind], nodes: Collection[str] | None = None) -> None:
-        """Settle the open findings of these kinds, and with ``nodes`` only what is about these; ``""`` is the whole."""
+        """Resolve the open findings of these kinds, optionally only for ``nodes``, where ``""`` is the environment."""
         now = self.clock.now().timestamp()
-        there = [
-            one.finding.id
-            for one in self.list_open(environment)
-            if one.finding.kind in kinds and (nodes is None or one.finding.node in nodes)
+        open_findings = [stored_finding.finding for stored_finding in self.list_open(environment)]
+        finding_ids = [
+            finding.id
+            for finding in open_findings
+            if finding.kind in kinds and (nodes is None or finding.node in nodes)
         ]
-        if there:
-            self.database.write(lambda connection: _mark_resolved(connection, there, now))
+        if finding_ids:
+            self.database.write(lambda connection: _update_findings(connection, finding_ids, resolved_at=now))
 
     def list_open(self, environment: int | None = None) -> list[StoredFinding]:
-        """Return what is so now, of one environment or all, by environment, node and kind."""
+        """Return the open findings of one or all environments, sorted by environment, node and kind."""
         query = sa.select(FINDINGS).where(FINDINGS.c.resolved_at.is_(None))
         return self._fetch_findings(
             query if environment is None else query.where(FINDINGS.c.environment == environment)
         )
 
     def read_changes(self, environment: int) -> dict[str, tuple[str, ...]]:
-        """Return how files differ, by the identity of the finding about it."""
-        joined = FINDING_CHANGES.join(FINDINGS, FINDINGS.c.id == FINDING_CHANGES.c.finding)
-        query = sa.select(FINDING_CHANGES).select_from(joined).where(FINDINGS.c.environment == environment)
+        """Return the ``changes`` of an environment's findings, by finding ID."""
+        join = FINDING_CHANGES.join(FINDINGS, FINDINGS.c.id == FINDING_CHANGES.c.finding)
+        query = sa.select(FINDING_CHANGES).select_from(join).where(FINDINGS.c.environment == environment)
         rows = self.database.read(lambda connection: connection.execute(query).all())
-        return {row.finding: tuple(map(str, decompress_json(row.body)["changes"])) for row in rows}
+        return {row.finding: msgspec.convert(decompress_json(row.body), _StoredChanges).changes for row in rows}
 
     def list_resolved_since(self, moment: datetime, environment: int | None = None) -> list[StoredFinding]:
-        """Return what was settled since then; it is kept for 30 days."""
+        """Return the findings that were resolved at or after ``moment``. They are kept for 30 days."""
         query = sa.select(FINDINGS).where(FINDINGS.c.resolved_at >= moment.timestamp())
         return self._fetch_findings(
             query if environment is None else query.where(FINDINGS.c.environment == environment)
         )
 
     def count_open(self) -> dict[int, dict[FindingKind, tuple[int, int]]]:
-        """Return by environment and kind how many findings are open, and the sum of what they count."""
+        """Return the number of open findings and the sum of their ``count``, by environment and kind."""
         query = (
             sa.select(FINDINGS.c.environment, FINDINGS.c.kind, sa.func.count(), sa.func.sum(FINDINGS.c.count))
             .where(FINDINGS.c.resolved_at.is_(None))
             .group_by(FINDINGS.c.environment, FINDINGS.c.kind)
         )
-        found: dict[int, dict[FindingKind, tuple[int, int]]] = {}
-        for environment, kind, number, whole in self.database.read(lambda one: one.execute(query).all()):
-            found.setdefault(environment, {})[FindingKind(kind)] = number, int(whole)
-        return found
+        counts: dict[int, dict[FindingKind, tuple[int, int]]] = {}
+        for environment, kind, count, total in self.database.read(lambda connection: connection.execute(query).all()):
+            counts.setdefault(environment, {})[FindingKind(kind)] = count, int(total)
+        return counts
 
     def set_notification(self, findings: Iterable[Finding], notification: int) -> None:
-        """Note that a notification tells of these findings."""
-        there = [one.id for one in findings]
-        self.database.write(lambda connection: _update_findings(connection, there, notification=notification))
+        """Record the notification that reports these findings."""
+        finding_ids = [finding.id for finding in findings]
+        self.database.write(lambda connection: _update_findings(connection, finding_ids, notification=notification))
 
     def list_resolved_notifications(self, environment: int) -> list[int]:
-        """Return the notifications of which nothing is open any more."""
-        still = FINDINGS.alias("still")
-        open_too = sa.exists().where(still.c.notification == FINDINGS.c.notification, still.c.resolved_at.is_(None))
+        """Return the notifications whose findings are all resolved."""
+        sibling = FINDINGS.alias("sibling")
+        has_open_finding = sa.exists().where(
+            sibling.c.notification == FINDINGS.c.notification, sibling.c.resolved_at.is_(None)
+        )
         query = (
             sa.select(FINDINGS.c.notification)
-            .where(FINDINGS.c.environment == environment, FINDINGS.c.notification.is_not(None), ~open_too)
+            .where(FINDINGS.c.environment == environment, FINDINGS.c.notification.is_not(None), ~has_open_finding)
             .distinct()
         )
         return sorted(self.database.read(lambda connection: connection.execute(query).scalars().all()))
 
     def clear_notification(self, notification: int) -> None:
-        """Forget a notification: it was marked as read."""
-        there = FINDINGS.c.notification == notification
-        self.database.write(lambda one: one.execute(sa.update(FINDINGS).where(there).values(notification=None)))
+        """Forget a notification after it was marked as read."""
+        condition = FINDINGS.c.notification == notification
+        self.database.write(
+            lambda connection: connection.execute(sa.update(FINDINGS).where(condition).values(notification=None))
+        )
 
     def save_round(self, watch_round: WatchRound) -> None:
-        """Note an environment's last round; without counts those of the last complete one stay."""
+        """Store an environment's last round. If it has no plan, the counts of the last complete round are kept."""
         row = {
             name: value.timestamp() if isinstance(value, datetime) else value
             for name, value in vars(watch_round).items()
         }
-        here = WATCH_ROUNDS.c.environment == watch_round.environment
-        told = row if watch_round.last_completed is not None else {name: row[name] for name in _ROUND_STATUS_COLUMNS}
+        in_environment = WATCH_ROUNDS.c.environment == watch_round.environment
+        updates = row if watch_round.last_completed is not None else {name: row[name] for name in _ROUND_STATUS_COLUMNS}
 
         def work(connection: Connection) -> None:
-            if not connection.execute(sa.update(WATCH_ROUNDS).where(here).values(**told)).rowcount:
+            if not connection.execute(sa.update(WATCH_ROUNDS).where(in_environment).values(**updates)).rowcount:
                 connection.execute(sa.insert(WATCH_ROUNDS).values(**row))
 
         self.database.write(work, retry_on_conflict=True)
@@ -230,20 +240,23 @@ class FindingStore:
     def read_rounds(self) -> dict[int, WatchRound]:
         """Return each environment's last round."""
         rows = self.database.read(lambda connection: connection.execute(sa.select(WATCH_ROUNDS)).mappings().all())
-        found = [
+        rounds = [
             WatchRound(**{name: _convert_round_column(name, value) for name, value in row.items()}) for row in rows
         ]
-        return {one.environment: one for one in sorted(found, key=lambda one: one.environment)}
+        return {
+            watch_round.environment: watch_round
+            for watch_round in sorted(rounds, key=lambda watch_round: watch_round.environment)
+        }
 
     def forget_environment(self, environment: int) -> None:
-        """Settle all of an environment that is no more, and drop its round."""
+        """Resolve all findings of a deleted environment, and delete its round."""
         self.resolve(environment, tuple(FindingKind))
-        here = WATCH_ROUNDS.c.environment == environment
-        self.database.write(lambda connection: connection.execute(sa.delete(WATCH_ROUNDS).where(here)))
+        in_environment = WATCH_ROUNDS.c.environment == environment
+        self.database.write(lambda connection: connection.execute(sa.delete(WATCH_ROUNDS).where(in_environment)))
 
     def _fetch_findings(self, query: sa.Select[Any]) -> list[StoredFinding]:
         rows = self.database.read(lambda connection: connection.execute(query).all())
-        found = [
+        findings = [
             StoredFinding(
                 _row_to_finding(row),
                 datetime.fromtimestamp(row.first_seen, UTC),
@@ -253,49 +266,51 @@ class FindingStore:
             )
             for row in rows
         ]
-        return sorted(found, key=_sort_key)
+        return sorted(findings, key=_sort_key)
 
 
+_FINDING_COLUMNS = ("environment", "kind", "text", "node", "data_source", "level", "key", "count")
 _ROUND_STATUS_COLUMNS = ("started", "finished", "outcome", "text")
 _ROUND_TIME_COLUMNS = frozenset({"started", "finished", "last_completed"})
 
 
-def _sort_key(one: StoredFinding) -> tuple[Any, ...]:
-    found = one.finding
-    return found.environment, natural_sort_key(found.node), found.kind.value, found.data_source, found.level, found.key
+def _sort_key(stored_finding: StoredFinding) -> tuple[Any, ...]:
+    finding = stored_finding.finding
+    return (
+        finding.environment,
+        natural_sort_key(finding.node),
+        finding.kind.value,
+        finding.data_source,
+        finding.level,
+        finding.key,
+    )
 
 
 def _convert_round_column(name: str, value: Any) -> Any:
     return datetime.fromtimestamp(value, UTC) if name in _ROUND_TIME_COLUMNS and value is not None else value
 
 
-def _row_to_finding(row: Any) -> Finding:
-    of: Mapping[str, Any] = row._mapping  # noqa: SLF001 SQLAlchemy's own name for it
-    names = ("environment", "text", "node", "data_source", "level", "key", "count")
-    return Finding(kind=FindingKind(of["kind"]), **{name: of[name] for name in names})
+def _row_to_finding(row: sa.Row[Any]) -> Finding:
+    return msgspec.convert(row._asdict(), Finding)
 
 
-def _save_changes(connection: Connection, wanted: Mapping[str, Finding]) -> None:
-    identities = list(wanted)
-    for start in range(0, len(identities), _BATCH_SIZE):
-        some = FINDING_CHANGES.c.finding.in_(identities[start : start + _BATCH_SIZE])
-        connection.execute(sa.delete(FINDING_CHANGES).where(some))
+def _save_changes(connection: Connection, findings_by_id: Mapping[str, Finding]) -> None:
+    finding_ids = list(findings_by_id)
+    for start in range(0, len(finding_ids), _BATCH_SIZE):
+        in_batch = FINDING_CHANGES.c.finding.in_(finding_ids[start : start + _BATCH_SIZE])
+        connection.execute(sa.delete(FINDING_CHANGES).where(in_batch))
     rows = [
-        {"finding": identity, "body": compress_json({"changes": list(one.changes)})}
-        for identity, one in wanted.items()
-        if one.changes
+        {"finding": finding_id, "body": compress_json(msgspec.to_builtins(_StoredChanges(finding.changes)))}
+        for finding_id, finding in findings_by_id.items()
+        if finding.changes
     ]
     if rows:
         connection.execute(sa.insert(FINDING_CHANGES), rows)
-    there = sa.select(FINDINGS.c.id)
-    connection.execute(sa.delete(FINDING_CHANGES).where(FINDING_CHANGES.c.finding.not_in(there)))
+    is_orphaned = FINDING_CHANGES.c.finding.not_in(sa.select(FINDINGS.c.id))
+    connection.execute(sa.delete(FINDING_CHANGES).where(is_orphaned))
 
 
-def _mark_resolved(connection: Connection, identities: list[str], now: float) -> None:
-    _update_findings(connection, identities, resolved_at=now)
-
-
-def _update_findings(connection: Connection, identities: list[str], **values: Any) -> None:
-    for start in range(0, len(identities), _BATCH_SIZE):
-        some = FINDINGS.c.id.in_(identities[start : start + _BATCH_SIZE])
-        connection.execute(sa.update(FINDINGS).where(some).values(**values))
+def _update_findings(connection: Connection, finding_ids: list[str], **values: Any) -> None:
+    for start in range(0, len(finding_ids), _BATCH_SIZE):
+        in_batch = FINDINGS.c.id.in_(finding_ids[start : start + _BATCH_SIZE])
+        connection.execute(sa.update(FINDINGS).where(in_batch).values(**values))

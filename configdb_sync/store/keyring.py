@@ -1,7 +1,7 @@
-"""The keys that encrypt (*seal*) stored contents: a file of Fernet keys, outside of every database (U30).
+"""The file of Fernet keys that encrypt stored data. It is kept outside the databases (U30).
 
-One key a line; the first seals, each opens what it sealed. Sealed contents name their key by an id, a digest of the
-key, so an error can say which key is missing. ``docs/decisions/secrets-at-rest.md``.
+The file has one key per line. The first key encrypts, and any key can decrypt. Each ciphertext starts with the ID of
+its key, so an error can name a missing key. See ``docs/decisions/secrets-at-rest.md``.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from base64 import urlsafe_b64decode, urlsafe_b64encode
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from sqlalchemy.exc import DontWrapMixin
 
@@ -27,18 +27,18 @@ if TYPE_CHECKING:
 
 
 MAGIC = b"\xc5CS1"
-"""The beginning of sealed bytes; the key's id follows. No other content begins so: zlib's, JSON, or a count of keys."""
+"""The prefix of every ciphertext, followed by the key ID. No plaintext (zlib, JSON or a key count) starts with it."""
 KEY_ID_DIGITS = 8
 _MAX_FILE_BYTES = 1 << 16
 
 
 class EncryptionKeyError(StateError, DontWrapMixin):
-    """A key is missing, or sealed contents were changed."""
+    """A key is missing, or encrypted data is corrupt."""
 
 
 @dataclass(frozen=True)
 class EncryptionKey:
-    """One key. ``text`` is its line in the file."""
+    """An encryption key. ``text`` is its line in the key file."""
 
     text: bytes = field(repr=False)
     fernet: Fernet = field(repr=False)
@@ -47,29 +47,30 @@ class EncryptionKey:
 
     @property
     def prefix(self) -> bytes:
-        """The beginning of everything that it sealed."""
+        """The prefix of all ciphertexts that this key produces."""
         return MAGIC + bytes.fromhex(self.id)
 
 
-def parse_encryption_key(text: bytes) -> EncryptionKey:
-    """Return the key of a line. Raises ``ValueError`` if it is no Fernet key."""
-    # Late: most installations have no keys.
-    from cryptography.fernet import Fernet
+def _import_fernet() -> Any:
+    # Imported here because cryptography is slow to load, and most installations do not use encryption.
+    from cryptography import fernet
 
-    fernet = Fernet(text)
-    raw = urlsafe_b64decode(text)
-    number = hashlib.sha256(b"configdb-sync key id\0" + raw).hexdigest()[:KEY_ID_DIGITS]
-    return EncryptionKey(text, fernet, hmac.digest(raw, b"configdb-sync addresses", "sha256"), number)
+    return fernet
+
+
+def parse_encryption_key(text: bytes) -> EncryptionKey:
+    """Parse a line of the key file. Raises ``ValueError`` if it is not a Fernet key."""
+    fernet = _import_fernet().Fernet(text)
+    raw_key = urlsafe_b64decode(text)
+    key_id = hashlib.sha256(b"configdb-sync key id\0" + raw_key).hexdigest()[:KEY_ID_DIGITS]
+    return EncryptionKey(text, fernet, hmac.digest(raw_key, b"configdb-sync addresses", "sha256"), key_id)
 
 
 class Keyring:
-    """The keys of one file, read again when the file changes or an unknown key is needed.
-
-    Safe for several threads.
-    """
+    """The keys of one file, which is reloaded when it changes. Thread-safe."""
 
     def __init__(self, path: Path) -> None:
-        """Raise ``SettingsError`` for a file that others may read, that holds no keys, or can't be read."""
+        """Load the keys. Raises ``SettingsError`` if the file is unreadable, is not private, or has no keys."""
         self.path = path
         self._loaded_signature: tuple[int, ...] = ()
         self._keys: tuple[EncryptionKey, ...] = ()
@@ -77,171 +78,167 @@ class Keyring:
 
     @property
     def keys(self) -> tuple[EncryptionKey, ...]:
-        """All keys, the one that seals first."""
+        """All keys, starting with the primary one."""
         if self._read_file_signature() != self._loaded_signature:
-            # While the file can't be read the known keys stay.
+            # Keep the loaded keys while the file is unreadable.
             with contextlib.suppress(SettingsError):
                 self._load()
         return self._keys
 
     @property
     def primary(self) -> EncryptionKey:
-        """The key that seals."""
+        """The key that encrypts new data."""
         return self.keys[0]
 
     def find_key(self, key_id: str) -> EncryptionKey | None:
-        """Return a key by its id, None if the file doesn't hold it."""
+        """Return the key with this ID, or None. The file is checked only if the key is not loaded yet."""
         return next((key for key in self._keys if key.id == key_id), None) or next(
             (key for key in self.keys if key.id == key_id), None
         )
 
     def encrypt(self, content: bytes) -> bytes:
-        """Return bytes sealed with the first key."""
+        """Encrypt bytes with the primary key."""
         key = self.primary
         return key.prefix + urlsafe_b64decode(key.fernet.encrypt(content))
 
     def decrypt(self, ciphertext: bytes, description: str) -> bytes:
-        """Return what was sealed; ``what`` names in errors what holds it. Raises ``EncryptionKeyError``."""
-        from cryptography.fernet import InvalidToken
-
-        number = get_key_id(ciphertext)
-        key = self.find_key(number)
+        """Decrypt bytes. Raises an ``EncryptionKeyError`` that names their source by ``description``."""
+        key_id = get_key_id(ciphertext)
+        key = self.find_key(key_id)
         if key is None:
-            raise build_missing_key_error(description, number, self.path)
+            raise build_missing_key_error(description, key_id, self.path)
         try:
             return key.fernet.decrypt(urlsafe_b64encode(ciphertext[len(key.prefix) :]))
-        except InvalidToken:
+        except _import_fernet().InvalidToken:
             raise EncryptionKeyError(
-                f"{description} holds contents that key {number} encrypted and that were damaged or changed since",
-                hint="bring it back from a backup",
+                f"{description} contains data that was encrypted with key {key_id}, but is corrupt or was modified",
+                hint="restore it from a backup",
             ) from None
 
-    def derive_address(self, plain: str) -> str:
-        """Return the address of a content under the first key; ``plain`` is the sha256 of its text."""
-        return f"k{hmac.new(self.primary.address_key, plain.encode('ascii'), 'sha256').hexdigest()[:63]}"
+    def derive_address(self, digest: str) -> str:
+        """Return a blob's address under the primary key. ``digest`` is the SHA-256 of its content."""
+        return f"k{hmac.new(self.primary.address_key, digest.encode('ascii'), 'sha256').hexdigest()[:63]}"
 
     def _read_file_signature(self) -> tuple[int, ...]:
         try:
-            found = self.path.stat()
+            file_stat = self.path.stat()
         except OSError:
             return ()
-        return found.st_mtime_ns, found.st_ino, found.st_size
+        return file_stat.st_mtime_ns, file_stat.st_ino, file_stat.st_size
 
     def _load(self) -> None:
-        seen = self._read_file_signature()
+        signature = self._read_file_signature()
         self._keys = read_key_file(self.path)
-        self._loaded_signature = seen
+        self._loaded_signature = signature
 
 
 def is_encrypted(content: bytes) -> bool:
-    """Return whether bytes are sealed."""
+    """Return whether bytes are a ciphertext."""
     return content.startswith(MAGIC)
 
 
 def get_key_id(ciphertext: bytes) -> str:
-    """Return the id of the key that sealed bytes name."""
+    """Return the ID of the key that produced a ciphertext."""
     return ciphertext[len(MAGIC) : len(MAGIC) + KEY_ID_DIGITS // 2].hex()
 
 
 def build_missing_key_error(description: str, key_id: str, path: Path | None) -> EncryptionKeyError:
-    """Return the error for a missing key; ``path`` is the key file, None if none is set."""
+    """Return the error for a missing key. ``path`` is the key file, or None if none is set."""
     if path is None:
         return EncryptionKeyError(
             f"{description} is encrypted with key {key_id}, and no key file is set",
-            hint="name it by the setting key_file",
+            hint="set key_file to the file that contains this key",
         )
     return EncryptionKeyError(
         f"{description} is encrypted with key {key_id}, which is not in {path}",
-        hint="bring back the key file that holds it; without this key nobody can read it",
+        hint="restore the key file that contains it; the data cannot be read without this key",
     )
 
 
 def read_key_file(path: Path) -> tuple[EncryptionKey, ...]:
-    """Return the keys of a file. Raises ``SettingsError``; no error shows a part of a key."""
+    """Return the keys in a file. Raises ``SettingsError``, which never shows any part of a key."""
     content = read_private_file(
         path,
         "the key file",
         limit=_MAX_FILE_BYTES,
-        hint="`configdb-sync admin encryption create-key` makes one; a lost one is in no backup",
+        hint="restore your copy, because backups do not include it; or run `configdb-sync admin encryption create-key`",
     )
     keys = []
-    for number, line in enumerate(content.splitlines(), 1):
+    for line_number, line in enumerate(content.splitlines(), 1):
         if not line.strip() or line.startswith(b"#"):
             continue
         try:
             keys.append(parse_encryption_key(line.strip()))
         except ValueError:
             raise SettingsError(
-                f"the key file {path} has no key at line {number}", hint="bring back your copy of the file"
+                f"the key file {path} has an invalid key at line {line_number}", hint="restore your copy of the file"
             ) from None
     if not keys:
         raise SettingsError(
-            f"the key file {path} holds no key", hint="`configdb-sync admin encryption create-key` makes one"
+            f"the key file {path} has no keys", hint="remove it and run `configdb-sync admin encryption create-key`"
         )
     return tuple(keys)
 
 
 def _generate_key() -> EncryptionKey:
-    from cryptography.fernet import Fernet
-
-    return parse_encryption_key(Fernet.generate_key())
+    return parse_encryption_key(_import_fernet().Fernet.generate_key())
 
 
 def create_key_file(path: Path) -> EncryptionKey:
-    """Write a new file of mode 0600 with one new key. Raises ``SettingsError`` if there is one, or it can't be made."""
+    """Create a private key file with one new key. Raises ``SettingsError`` if it exists or cannot be created."""
     key = _generate_key()
     try:
         with create_private_file(path) as file:
             file.write(key.text + b"\n")
     except OSError as error:
         hint = (
-            "`configdb-sync admin encryption add-key` adds a key to one"
+            "run `configdb-sync admin encryption add-key` to add a key to it"
             if path.exists()
-            else "name a file in a directory that is there"
+            else "choose a file in an existing directory"
         )
-        raise SettingsError(f"the key file {path} can't be made: {error.strerror}", hint=hint) from None
+        raise SettingsError(f"cannot create the key file {path}: {error.strerror}", hint=hint) from None
     return key
 
 
 def add_key(path: Path) -> EncryptionKey:
-    """Add a new key to a file, as the first one. Raises ``SettingsError``."""
-    new = _generate_key()
-    with _lock_for_update(path) as replace:
-        replace((new, *read_key_file(path)))
-    return new
+    """Add a new primary key to a key file. Raises ``SettingsError``."""
+    new_key = _generate_key()
+    with _lock_for_update(path) as write_keys:
+        write_keys((new_key, *read_key_file(path)))
+    return new_key
 
 
 def drop_key(path: Path, key_id: str, check_unused: Callable[[], None]) -> None:
-    """Remove a key from a file unless ``unused`` raises. Raises ``SettingsError``, and what ``unused`` raises."""
-    with _lock_for_update(path) as replace:
+    """Remove a key from a key file, unless ``check_unused`` raises. Raises ``SettingsError``."""
+    with _lock_for_update(path) as write_keys:
         keys = read_key_file(path)
         if key_id not in {key.id for key in keys}:
             raise SettingsError(
                 f"the key file {path} has no key {key_id[:40]!r}",
-                hint="`configdb-sync admin encryption list-keys` shows its keys",
+                hint="run `configdb-sync admin encryption list-keys` to see its keys",
             )
         if key_id == keys[0].id:
             raise SettingsError(
-                f"key {key_id} is the one that encrypts",
-                hint="`configdb-sync admin encryption add-key`, `configdb-sync admin encryption convert`, and drop it then",
+                f"key {key_id} is the primary key, so it cannot be dropped",
+                hint="first run `configdb-sync admin encryption add-key` and `configdb-sync admin encryption convert`",
             )
         check_unused()
-        replace([key for key in keys if key.id != key_id])
+        write_keys([key for key in keys if key.id != key_id])
 
 
 @contextlib.contextmanager
 def _lock_for_update(path: Path) -> Iterator[Callable[[Sequence[EncryptionKey]], None]]:
-    """Yield a function that replaces a file's keys; one process at a time. A link to the file stays one."""
+    """Lock a key file, and yield a function that replaces its keys. A symlink to the file is preserved."""
     path = path.resolve()
 
-    def replace(keys: Sequence[EncryptionKey]) -> None:
+    def write_keys(keys: Sequence[EncryptionKey]) -> None:
         temporary = path.with_name(f".{path.name}.{os.getpid()}")
         temporary.unlink(missing_ok=True)
         try:
             with create_private_file(temporary) as file:
-                owner = path.stat()
-                if owner.st_uid != os.geteuid():
-                    os.fchown(file.fileno(), owner.st_uid, owner.st_gid)
+                file_stat = path.stat()
+                if file_stat.st_uid != os.geteuid():
+                    os.fchown(file.fileno(), file_stat.st_uid, file_stat.st_gid)
                 file.writelines(key.text + b"\n" for key in keys)
             temporary.replace(path)
         finally:
@@ -251,11 +248,11 @@ def _lock_for_update(path: Path) -> Iterator[Callable[[Sequence[EncryptionKey]],
         directory = os.open(path.parent, os.O_RDONLY | os.O_DIRECTORY)
         try:
             fcntl.flock(directory, fcntl.LOCK_EX)
-            yield replace
+            yield write_keys
             os.fsync(directory)
         finally:
             os.close(directory)
     except OSError as error:
         raise SettingsError(
-            f"the key file {path} can't be changed: {error.strerror}", hint="put it into a directory of this user"
+            f"cannot update the key file {path}: {error.strerror}", hint="move it to a directory that you can write to"
         ) from None

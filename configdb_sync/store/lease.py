@@ -1,10 +1,10 @@
-"""One at a time (U14): on this machine by a file lock, over all masters of a database by a lease.
+"""Locks that allow one run per environment: a file lock on this machine, and a lease across masters (U14).
 
-The kernel frees a file lock when its holder ends.
+The kernel releases a file lock when its holder exits.
 
-A lease is a row that is renewed while its holder works. It is free once it has stood unchanged for as long as a lease
-lasts, by the monotonic seconds of the one that waits for it: no clock can be wrong about that. A holder that is known
-to have ended is not waited for.
+A lease is a row that its holder keeps renewing. A waiting process may take it over once the row has not changed for
+``LEASE_SECONDS`` of its own monotonic time, so wrong clocks do not matter. It does not wait for a holder that is known
+to have exited.
 """
 
 from __future__ import annotations
@@ -28,18 +28,17 @@ from configdb_sync.store.database import Database
 from configdb_sync.store.schema import LEASES, read_shared_time
 
 LEASE_SECONDS = 60.0
-"""Seconds after which the lease of a holder that no longer renews it is free. Its row holds the end of that time for
-readers that don't wait."""
+"""A lease expires this long after its last renewal. The row stores the expiry time for readers that do not wait."""
 RENEW_INTERVAL_SECONDS = 15.0
 _LEASE_POLL_SECONDS = 1.0
 _LOCK_POLL_SECONDS = 0.2
-_LOCK_HINT = "name another state directory with --state DIR"
+_LOCK_HINT = "choose another state directory with --state DIR"
 _MAX_RECORDED_HOLDERS = 8
 _MAX_LOCK_FILE_BYTES = 4096
 
 
 def process_exists(pid: int) -> bool:
-    """Return whether there is a process of this number on this machine."""
+    """Return whether a process with this ID exists on this machine."""
     try:
         os.kill(pid, 0)
     except ProcessLookupError:
@@ -51,7 +50,7 @@ def process_exists(pid: int) -> bool:
 
 @dataclass(frozen=True)
 class LeaseHolder:
-    """Who has a lease: a row of ``LEASES``."""
+    """The current holder of a lease, as stored in ``LEASES``."""
 
     holder: str
     host: str
@@ -60,10 +59,10 @@ class LeaseHolder:
 
 @dataclass
 class Lease:
-    """The lease of one holder, such as a run by its identity. ``name`` says what is leased.
+    """One holder's claim on the resource ``name``. The holder of an environment's lease is a run ID.
 
-    ``ended`` tells of holders of this host that have ended. With ``by_clock`` a row whose time is over is free at
-    once: for those who don't wait.
+    ``has_exited`` reports whether another holder on this host has exited. With ``trust_expiry``, a lease whose stored
+    expiry time has passed is taken over at once, which suits callers that do not wait.
     """
 
     database: Database
@@ -78,100 +77,100 @@ class Lease:
     _released: threading.Event = field(default_factory=threading.Event, repr=False)
 
     def check(self) -> None:
-        """Raise ``BusyError`` if the lease may be another's by now: nothing new may then be begun."""
+        """Raise ``BusyError`` if the lease may have been lost, in which case no new work must be started."""
         if self._lost or self.clock.monotonic() >= self._valid_until:
             raise BusyError(
-                f"this run lost its lock on {self.name}: it could not renew it in time",
-                hint="see that the database can be reached, run again",
+                f"this run lost its lock on {self.name}, because it could not renew it in time",
+                hint="check that the database is reachable, and try again",
             )
 
     def acquire(self, wait: float) -> None:
-        """Take the lease; wait at most ``wait`` seconds. Raises ``BusyError`` that names the run that holds it."""
-        began = self.clock.monotonic()
-        seen: tuple[LeaseHolder, float] | None = None
+        """Acquire the lease within ``wait`` seconds. Raises a ``BusyError`` that names the current holder."""
+        deadline = self.clock.monotonic() + wait
+        last_holder: LeaseHolder | None = None
+        unchanged_since = 0.0
         while True:
             now = self.clock.monotonic()
-            abandoned = seen[0] if seen is not None and now - seen[1] >= LEASE_SECONDS else None
-            held = self.try_acquire(abandoned)
-            if held is None:
+            holder = self.try_acquire(last_holder if now - unchanged_since >= LEASE_SECONDS else None)
+            if holder is None:
                 return
-            if seen is None or held != seen[0]:
-                seen = held, now
-            left = began + wait - self.clock.monotonic()
-            if left <= 0:
-                raise _build_busy_error(self.name, wait, f"run {held.holder} on {held.host}")
-            self.clock.sleep(min(_LEASE_POLL_SECONDS, left))
+            if holder != last_holder:
+                last_holder, unchanged_since = holder, now
+            remaining = deadline - self.clock.monotonic()
+            if remaining <= 0:
+                raise _build_busy_error(self.name, wait, f"run {holder.holder} on {holder.host}")
+            self.clock.sleep(min(_LEASE_POLL_SECONDS, remaining))
 
     def try_acquire(self, stale_holder: LeaseHolder | None = None) -> LeaseHolder | None:
-        """Take the lease if it is free, or still as an ``abandoned`` one was; else return who holds it."""
-        began = self.clock.monotonic()
+        """Acquire the lease if it is free or still equals ``stale_holder``. Otherwise return its holder."""
+        started_at = self.clock.monotonic()
 
         def work(connection: Connection) -> LeaseHolder | None:
             now = read_shared_time(connection, self.clock)
-            mine = {"holder": self.holder, "host": self.host, "until": now + LEASE_SECONDS}
+            new_values = {"holder": self.holder, "host": self.host, "until": now + LEASE_SECONDS}
             row = connection.execute(
                 sa.select(LEASES.c.holder, LEASES.c.host, LEASES.c.until).where(LEASES.c.name == self.name)
             ).first()
             if row is None:
-                connection.execute(sa.insert(LEASES).values(name=self.name, **mine))
+                connection.execute(sa.insert(LEASES).values(name=self.name, **new_values))
                 return None
-            held = LeaseHolder(*row)
-            # One that ends later than any can was taken under another clock.
-            late = self.trust_expiry and not now < held.until <= now + LEASE_SECONDS
-            if late or held == stale_holder or (held.host == self.host and self.has_exited(held.holder)):
-                unchanged = [LEASES.c[name] == value for name, value in vars(held).items()]
-                here = sa.and_(LEASES.c.name == self.name, *unchanged)
-                if connection.execute(sa.update(LEASES).where(here).values(mine)).rowcount:
+            current = LeaseHolder(*row)
+            # An expiry time that is too far in the future was written under a different clock.
+            is_expired = self.trust_expiry and not now < current.until <= now + LEASE_SECONDS
+            if is_expired or current == stale_holder or (current.host == self.host and self.has_exited(current.holder)):
+                conditions = [LEASES.c[name] == value for name, value in vars(current).items()]
+                is_unchanged = sa.and_(LEASES.c.name == self.name, *conditions)
+                if connection.execute(sa.update(LEASES).where(is_unchanged).values(new_values)).rowcount:
                     return None
-            return held
+            return current
 
         try:
-            held = self.database.write(work)
+            current = self.database.write(work)
         except IntegrityError:
-            held = LeaseHolder("unknown", "another master", 0.0)
-        if held is None:
-            self._valid_until = began + LEASE_SECONDS
-        return held
+            current = LeaseHolder("unknown", "another master", 0.0)
+        if current is None:
+            self._valid_until = started_at + LEASE_SECONDS
+        return current
 
     def renew(self) -> None:
-        """Renew it; take note if it is another's by now."""
-        began = self.clock.monotonic()
+        """Extend the lease. If another holder has taken it over, ``check`` raises from now on."""
+        started_at = self.clock.monotonic()
 
         def work(connection: Connection) -> int:
             until = read_shared_time(connection, self.clock) + LEASE_SECONDS
             return connection.execute(sa.update(LEASES).where(self._match_own_row()).values(until=until)).rowcount
 
         if self.database.write(work):
-            self._valid_until = began + LEASE_SECONDS
+            self._valid_until = started_at + LEASE_SECONDS
         else:
             self._lost = True
 
     def release(self) -> None:
-        """Give it back."""
+        """Release the lease."""
         self._released.set()
         try:
             self.database.write(lambda connection: connection.execute(sa.delete(LEASES).where(self._match_own_row())))
         except ConfigDBSyncError:
-            # It expires; what was done under it matters more.
+            # The lease expires by itself, and this error must not hide the result of the work.
             return
 
     @contextmanager
     def keep_alive(self) -> Iterator[None]:
-        """Renew it from time to time, and give it back at the end. It was taken."""
-        keeper = threading.Thread(target=self._renew_until_released, name="lease", daemon=True)
-        keeper.start()
+        """Renew the acquired lease in the background, and release it when the block ends."""
+        renewal_thread = threading.Thread(target=self._renew_until_released, name="lease", daemon=True)
+        renewal_thread.start()
         try:
             yield
         finally:
             self.release()
-            keeper.join()
+            renewal_thread.join()
 
     def _renew_until_released(self) -> None:
         while not self._released.wait(RENEW_INTERVAL_SECONDS) and not self._lost:
             try:
                 self.renew()
             except ConfigDBSyncError:
-                # ``check`` stops the work if this goes on until the lease may have expired.
+                # If renewals keep failing, check() stops the work before the lease can expire.
                 continue
 
     def _match_own_row(self) -> sa.ColumnElement[bool]:
@@ -179,7 +178,7 @@ class Lease:
 
 
 def format_lease_name(environment: int) -> str:
-    """Return the name of the lease of runs on an environment."""
+    """Return the name of an environment's lease."""
     return f"environment {environment}"
 
 
@@ -191,10 +190,10 @@ def lock_environment(
 
     Waits up to ``wait`` seconds for both together, then raises ``BusyError``.
     """
-    started = clock.monotonic()
+    started_at = clock.monotonic()
     with acquire_file_lock(directory, environment, wait, clock, holder) as finished_holders:
         lease = Lease(database, format_lease_name(environment), holder, host, clock, finished_holders.__contains__)
-        lease.acquire(max(0.0, wait - (clock.monotonic() - started)))
+        lease.acquire(max(0.0, wait - (clock.monotonic() - started_at)))
         with lease.keep_alive():
             yield lease
 
@@ -203,48 +202,49 @@ def lock_environment(
 def acquire_file_lock(
     directory: Path, environment: int, wait: float, clock: Clock, run: str = ""
 ) -> Iterator[frozenset[str]]:
-    """Hold the environment's lock in the state directory; wait at most ``wait`` seconds for it.
+    """Hold an environment's file lock in the state directory, waiting up to ``wait`` seconds for it.
 
-    Yields the identities of the last runs that held it before: whoever holds it knows that those are over. ``run``
-    is the identity that later holders get. Raises ``BusyError`` if another run still holds it when the wait is
-    over, ``StateError`` if the file can't be used.
+    Yields the IDs of the most recent previous holders, which must have exited. ``run`` is recorded for later holders.
+    Raises ``BusyError`` on timeout, and ``StateError`` if the lock file is unusable.
     """
     path = directory / f"environment-{environment}.lock"
     try:
-        handle = os.open(path, os.O_CREAT | os.O_RDWR | os.O_CLOEXEC | os.O_NOFOLLOW | os.O_NONBLOCK, 0o600)
+        descriptor = os.open(path, os.O_CREAT | os.O_RDWR | os.O_CLOEXEC | os.O_NOFOLLOW | os.O_NONBLOCK, 0o600)
     except OSError as error:
-        raise StateError(f"the lock {path} can't be used: {error.strerror}", hint=_LOCK_HINT) from error
+        raise StateError(f"cannot use the lock {path}: {error.strerror}", hint=_LOCK_HINT) from error
     try:
-        if not stat.S_ISREG(os.fstat(handle).st_mode):
-            raise StateError(f"the lock {path} can't be used: it is no file", hint="remove it")
-        end = clock.monotonic() + wait
+        if not stat.S_ISREG(os.fstat(descriptor).st_mode):
+            raise StateError(f"cannot use the lock {path}: it is not a regular file", hint="remove it")
+        deadline = clock.monotonic() + wait
         while True:
             try:
-                fcntl.flock(handle, fcntl.LOCK_EX | fcntl.LOCK_NB)
+                fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
                 break
             except BlockingIOError:
-                left = end - clock.monotonic()
-                if left <= 0:
+                remaining = deadline - clock.monotonic()
+                if remaining <= 0:
                     raise _build_busy_error(format_lease_name(environment), wait) from None
-                clock.sleep(min(_LOCK_POLL_SECONDS, left))
+                clock.sleep(min(_LOCK_POLL_SECONDS, remaining))
             except OSError as error:
-                raise StateError(f"the lock {path} can't be used: {error.strerror}", hint=_LOCK_HINT) from error
-        yield frozenset(_record_holder(handle, run))
+                raise StateError(f"cannot use the lock {path}: {error.strerror}", hint=_LOCK_HINT) from error
+        yield frozenset(_record_holder(descriptor, run))
     finally:
-        os.close(handle)
+        os.close(descriptor)
 
 
-def _build_busy_error(name: str, wait: float, who: str = "another run") -> BusyError:
+def _build_busy_error(name: str, wait: float, holder: str = "another run") -> BusyError:
     return BusyError(
-        f"{who} works on {name}, also after {wait:.0f} s",
-        hint="wait until it is done and run again, or wait longer with --wait",
+        f"{name} is still locked by {holder} after {wait:.0f} s",
+        hint="try again when it has finished, or wait longer with --wait",
     )
 
 
-def _record_holder(handle: int, run: str) -> list[str]:
-    earlier = os.pread(handle, _MAX_LOCK_FILE_BYTES, 0).decode("ascii", "replace").split()[-_MAX_RECORDED_HOLDERS:]
+def _record_holder(descriptor: int, run: str) -> list[str]:
+    previous_holders = (
+        os.pread(descriptor, _MAX_LOCK_FILE_BYTES, 0).decode("ascii", "replace").split()[-_MAX_RECORDED_HOLDERS:]
+    )
     if run:
-        text = "".join(f"{one}\n" for one in [*earlier, run]).encode("ascii", "replace")
-        os.pwrite(handle, text, 0)
-        os.ftruncate(handle, len(text))
-    return earlier
+        text = "".join(f"{holder}\n" for holder in [*previous_holders, run]).encode("ascii", "replace")
+        os.pwrite(descriptor, text, 0)
+        os.ftruncate(descriptor, len(text))
+    return previous_holders

@@ -1,8 +1,8 @@
-"""The product's memory of each document: what was uploaded, what the file held, the node's own text (U18).
+"""Records of each node's documents: what was uploaded, what the file contained, and the node's original text (U18).
 
-A record is small: only hidden keys are kept with their whole contents. Before a file is written its record names both
-contents, the one that was read and the one that will be there; after the write only the second. So it is known what the
-file holds, whenever a run is killed.
+Records are small, because only overridden keys are stored with their values. Before a file is written, its record lists
+both the old and the new content. After the write, it lists only the new one. So the file's content can be recognized
+wherever a run is killed.
 """
 
 from __future__ import annotations
@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
 
+import msgspec
 import sqlalchemy as sa
 from sqlalchemy import Connection
 
@@ -21,7 +22,7 @@ from configdb_sync.store.schema import FINGERPRINTS, LEASES, NODES, RECORDS, get
 
 @dataclass(frozen=True)
 class OverriddenKey:
-    """What is remembered of a key whose content in the file is not, or may not be, the node's own."""
+    """A key whose value in the file may come from an override: the node's own value, and the values that we wrote."""
 
     node_value: JsonOrAbsent
     written_values: tuple[JsonOrAbsent, ...]
@@ -29,13 +30,16 @@ class OverriddenKey:
 
 @dataclass(frozen=True)
 class Record:
-    """What is remembered of one document of one node.
+    """The record of one document of one node.
 
-    ``values`` is the digest of the document last uploaded. ``files`` are the sha256 of the contents that the file
-    may have (None: no file): one, or two while a write is unconfirmed. ``kept`` is the node's own text of what
-    we replaced (``HieraDocument.rewritten``), ``marks`` the types that JSON lacks in it. ``created``: the file
-    is there for an override alone. ``unsettled`` are the keys that were ambiguous: they are judged again each time.
-    ``restored``: it comes from a backup, and what happened to the file since isn't known.
+    Attributes:
+        values_digest: The digest of the last uploaded document.
+        file_digests: The SHA-256 of the file, or None if it does not exist. There are two while a write is unconfirmed.
+        original_texts: The node's own text for each key that we replaced.
+        marks: The types in the file that JSON cannot represent.
+        created: The file exists only because of an override.
+        ambiguous_keys: Keys that were ambiguous, and are checked again in every run.
+        restored: The record comes from a backup, so the file may have changed since.
     """
 
     values_digest: str
@@ -49,59 +53,78 @@ class Record:
 
     @property
     def is_plain(self) -> bool:
-        """Whether the file held what the node means, and nothing else."""
+        """Whether the file contained only the node's own values."""
         return not (self.overridden or self.ambiguous_keys or self.created or self.restored)
 
 
+class _StoredKey(msgspec.Struct):
+    """The stored form of an ``OverriddenKey``. Each value is wrapped in a list, which is empty for ``ABSENT``."""
+
+    node_value: list[Json] = msgspec.field(name="values")
+    written_values: list[list[Json]] = msgspec.field(name="ours")
+
+
+class _StoredRecord(msgspec.Struct, omit_defaults=True):
+    """The stored form of a ``Record``. Each original text is followed by its replacement digests."""
+
+    values_digest: str = msgspec.field(name="values")
+    file_digests: tuple[str | None, ...] = msgspec.field(name="files")
+    overridden: dict[str, _StoredKey] = msgspec.field(name="hidden")
+    original_texts: dict[str, list[str]] = msgspec.field(name="kept")
+    marks: dict[str, Json]
+    created: bool
+    ambiguous_keys: tuple[str, ...] = msgspec.field(name="unsettled")
+    restored: bool = False
+
+
 def encode_record(record: Record) -> bytes:
-    """Return a record as bytes; ``decode`` gives the same record back."""
-    body = {
-        "values": record.values_digest,
-        "files": list(record.file_digests),
-        "hidden": {
-            key: {
-                "values": _wrap_optional(hidden.node_value),
-                "ours": [_wrap_optional(own) for own in hidden.written_values],
-            }
-            for key, hidden in record.overridden.items()
+    """Serialize a record for storage."""
+    stored_record = _StoredRecord(
+        values_digest=record.values_digest,
+        file_digests=record.file_digests,
+        overridden={
+            key: _StoredKey(_wrap_optional(entry.node_value), [_wrap_optional(value) for value in entry.written_values])
+            for key, entry in record.overridden.items()
         },
-        "kept": {key: [kept.text, *kept.replacement_digests] for key, kept in record.original_texts.items()},
-        "marks": dict(record.marks),
-        "created": record.created,
-        "unsettled": list(record.ambiguous_keys),
-        **({"restored": True} if record.restored else {}),
-    }
-    return compress_json(body)
+        original_texts={key: [entry.text, *entry.replacement_digests] for key, entry in record.original_texts.items()},
+        marks=dict(record.marks),
+        created=record.created,
+        ambiguous_keys=record.ambiguous_keys,
+        restored=record.restored,
+    )
+    return compress_json(msgspec.to_builtins(stored_record))
 
 
 def decode_record(body: bytes) -> Record:
-    """Return the record that ``encode`` made the bytes of."""
-    found = decompress_json(body)
+    """Reverse ``encode_record``."""
+    stored_record = msgspec.convert(decompress_json(body), _StoredRecord)
     return Record(
-        values_digest=found["values"],
-        file_digests=tuple(found["files"]),
+        values_digest=stored_record.values_digest,
+        file_digests=stored_record.file_digests,
         overridden={
-            key: OverriddenKey(_unwrap_optional(hidden["values"]), tuple(map(_unwrap_optional, hidden["ours"])))
-            for key, hidden in found["hidden"].items()
+            key: OverriddenKey(_unwrap_optional(entry.node_value), tuple(map(_unwrap_optional, entry.written_values)))
+            for key, entry in stored_record.overridden.items()
         },
-        original_texts={key: OriginalText(text, tuple(written)) for key, (text, *written) in found["kept"].items()},
-        marks=found["marks"],
-        created=found["created"],
-        ambiguous_keys=tuple(found["unsettled"]),
-        restored=found.get("restored", False),
+        original_texts={
+            key: OriginalText(text, tuple(digests)) for key, (text, *digests) in stored_record.original_texts.items()
+        },
+        marks=stored_record.marks,
+        created=stored_record.created,
+        ambiguous_keys=stored_record.ambiguous_keys,
+        restored=stored_record.restored,
     )
 
 
-def _wrap_optional(slot: JsonOrAbsent) -> list[Json]:
-    return [] if slot is ABSENT else [slot]
+def _wrap_optional(value: JsonOrAbsent) -> list[Json]:
+    return [] if value is ABSENT else [value]
 
 
-def _unwrap_optional(box: list[Json]) -> JsonOrAbsent:
-    return box[0] if box else ABSENT
+def _unwrap_optional(wrapper: list[Json]) -> JsonOrAbsent:
+    return wrapper[0] if wrapper else ABSENT
 
 
 class RecordStore:
-    """The records of one environment's nodes at one place, in the product's own database."""
+    """Stores the records of one environment's nodes from one source in the state database."""
 
     def __init__(self, database: Database, source: str, environment: int, run: str) -> None:
         self._database = database
@@ -117,22 +140,24 @@ class RecordStore:
         return {name: decode_record(body) for name, body in rows}
 
     def load_from_other_environments(self, node: str) -> dict[str, Record]:
-        """Return the node's records of other environments that are newer than those of this one, by data source.
+        """Return the node's records from other environments, by data source, where they are newer than this one's.
 
-        A node whose files move to another environment takes our writing along (U18).
+        When a node moves to another environment, its files still contain the values that we wrote (U18).
         """
         query = sa.select(RECORDS).where(RECORDS.c.node == node).order_by(RECORDS.c.number)
         rows = self._database.read(lambda connection: connection.execute(query).all())
-        newest = {row.data_source: row for row in rows}
-        here = self._scope["environment"]
-        return {name: decode_record(row.body) for name, row in newest.items() if row.environment != here}
+        newest_rows = {row.data_source: row for row in rows}
+        environment = self._scope["environment"]
+        return {name: decode_record(row.body) for name, row in newest_rows.items() if row.environment != environment}
 
     def save(self, node: str, records: Mapping[str, Record]) -> None:
-        """Replace the node's records of the given data sources, durably, all or none."""
+        """Atomically replace the node's records for the given data sources."""
         if not records:
             return
-        about = {**self._scope, "node": node, "run": self._run_id}
-        rows = [{**about, "data_source": name, "body": encode_record(record)} for name, record in records.items()]
+        common_values = {**self._scope, "node": node, "run": self._run_id}
+        rows = [
+            {**common_values, "data_source": name, "body": encode_record(record)} for name, record in records.items()
+        ]
 
         def work(connection: Connection) -> None:
             number = get_next_number(connection, RECORDS.c.number)
@@ -142,65 +167,68 @@ class RecordStore:
         self._database.write(work)
 
     def delete(self, node: str, data_sources: Iterable[str]) -> None:
-        """Drop records of documents that are neither stored nor on the node any more."""
+        """Delete the records of documents that no longer exist in ConfigDB or on the node."""
         names = list(data_sources)
         if names:
             self._database.write(lambda connection: self._delete_rows(connection, node, names))
 
-    def save_fqdns(self, names: Mapping[str, str]) -> None:
-        """Remember the FQDNs of nodes, by identity."""
-        here = self._match_scope(NODES)
+    def save_fqdns(self, fqdns: Mapping[str, str]) -> None:
+        """Store the FQDN of each node, by node ID."""
+        in_scope = self._match_scope(NODES)
 
         rows = self._database.read(
-            lambda connection: connection.execute(sa.select(NODES.c.node, NODES.c.fqdn).where(here)).all()
+            lambda connection: connection.execute(sa.select(NODES.c.node, NODES.c.fqdn).where(in_scope)).all()
         )
-        known = {row.node: row.fqdn for row in rows}
-        new = {node: fqdn for node, fqdn in names.items() if known.get(node) != fqdn}
-        if not new:
+        stored_fqdns = {row.node: row.fqdn for row in rows}
+        changed_fqdns = {node: fqdn for node, fqdn in fqdns.items() if stored_fqdns.get(node) != fqdn}
+        if not changed_fqdns:
             return
 
         def work(connection: Connection) -> None:
-            connection.execute(sa.delete(NODES).where(here, NODES.c.node.in_(list(new))))
-            about = {**self._scope, "run": self._run_id}
-            connection.execute(sa.insert(NODES), [{**about, "node": node, "fqdn": fqdn} for node, fqdn in new.items()])
+            connection.execute(sa.delete(NODES).where(in_scope, NODES.c.node.in_(list(changed_fqdns))))
+            common_values = {**self._scope, "run": self._run_id}
+            connection.execute(
+                sa.insert(NODES),
+                [{**common_values, "node": node, "fqdn": fqdn} for node, fqdn in changed_fqdns.items()],
+            )
 
         self._database.write(work)
 
     def load_fingerprints(self) -> dict[str, bytes]:
-        """Return what ``keep_fingerprints`` kept, by node."""
+        """Return the stored fingerprints, by node ID."""
         query = sa.select(FINGERPRINTS.c.node, FINGERPRINTS.c.body).where(self._match_scope(FINGERPRINTS))
         rows = self._database.read(lambda connection: connection.execute(query).all())
         return {row.node: row.body for row in rows}
 
     def save_fingerprints(self, nodes: Mapping[str, bytes]) -> None:
-        """Remember the fingerprints of nodes on which nothing is left to do."""
+        """Store the fingerprints of nodes that are in sync."""
         if not nodes:
             return
         rows = [{**self._scope, "node": node, "body": body} for node, body in nodes.items()]
 
         def work(connection: Connection) -> None:
-            here = self._match_scope(FINGERPRINTS), FINGERPRINTS.c.node.in_(list(nodes))
-            connection.execute(sa.delete(FINGERPRINTS).where(*here))
+            conditions = self._match_scope(FINGERPRINTS), FINGERPRINTS.c.node.in_(list(nodes))
+            connection.execute(sa.delete(FINGERPRINTS).where(*conditions))
             connection.execute(sa.insert(FINGERPRINTS), rows)
 
         self._database.write(work)
 
-    def _delete_rows(self, connection: Connection, node: str, names: Iterable[str]) -> None:
-        here = self._match_scope(RECORDS), RECORDS.c.node == node, RECORDS.c.data_source.in_(list(names))
-        connection.execute(sa.delete(RECORDS).where(*here))
+    def _delete_rows(self, connection: Connection, node: str, data_sources: Iterable[str]) -> None:
+        conditions = self._match_scope(RECORDS), RECORDS.c.node == node, RECORDS.c.data_source.in_(list(data_sources))
+        connection.execute(sa.delete(RECORDS).where(*conditions))
 
     def _match_scope(self, table: sa.Table) -> sa.ColumnElement[bool]:
         return sa.and_(*(table.c[name] == value for name, value in self._scope.items()))
 
 
 def mark_records_restored(database: Database) -> None:
-    """Mark all records as restored from a backup: they may be older than the nodes' files. No run is at work."""
+    """Mark all records as restored from a backup, so possibly older than the files. No run may be active."""
 
     def work(connection: Connection) -> None:
         for row in connection.execute(sa.select(RECORDS)).mappings().all():
-            here = sa.and_(*(column == row[column.name] for column in RECORDS.primary_key))
+            is_same_row = sa.and_(*(column == row[column.name] for column in RECORDS.primary_key))
             body = encode_record(replace(decode_record(row["body"]), restored=True))
-            connection.execute(sa.update(RECORDS).where(here).values(body=body))
+            connection.execute(sa.update(RECORDS).where(is_same_row).values(body=body))
         connection.execute(sa.delete(FINGERPRINTS))
         connection.execute(sa.delete(LEASES))
 
@@ -208,46 +236,51 @@ def mark_records_restored(database: Database) -> None:
 
 
 def load_environment_records(database: Database, environment: int) -> dict[str, dict[str, dict[str, Record]]]:
-    """Return all that is remembered of an environment: records by node, place and data source.
+    """Return all records of an environment, by node, source and data source.
 
-    A node that was only seen has a place without records.
+    A node that was seen but has no records appears with an empty mapping for its source.
     """
-    seen = sa.select(NODES.c.node, NODES.c.source).where(NODES.c.environment == environment)
-    kept = sa.select(RECORDS.c.node, RECORDS.c.source, RECORDS.c.data_source, RECORDS.c.body)
+    nodes_query = sa.select(NODES.c.node, NODES.c.source).where(NODES.c.environment == environment)
+    records_query = sa.select(RECORDS.c.node, RECORDS.c.source, RECORDS.c.data_source, RECORDS.c.body)
 
     def work(connection: Connection) -> dict[str, dict[str, dict[str, Record]]]:
-        found: dict[str, dict[str, dict[str, Record]]] = {}
-        for node, place in connection.execute(seen):
-            found.setdefault(node, {}).setdefault(place, {})
-        for node, place, name, body in connection.execute(kept.where(RECORDS.c.environment == environment)):
-            found.setdefault(node, {}).setdefault(place, {})[name] = decode_record(body)
-        return found
+        records: dict[str, dict[str, dict[str, Record]]] = {}
+        for node, source in connection.execute(nodes_query):
+            records.setdefault(node, {}).setdefault(source, {})
+        for node, source, data_source, body in connection.execute(
+            records_query.where(RECORDS.c.environment == environment)
+        ):
+            records.setdefault(node, {}).setdefault(source, {})[data_source] = decode_record(body)
+        return records
 
     return database.read(work)
 
 
 def load_fqdns(database: Database, environment: int) -> dict[str, tuple[str, ...]]:
-    """Return the FQDNs under which nodes of an environment were seen, wherever they were read, by identity."""
+    """Return the FQDNs that each node of an environment has in any source, by node ID."""
     query = sa.select(NODES.c.node, NODES.c.fqdn).where(NODES.c.environment == environment)
     rows = database.read(lambda connection: connection.execute(query.order_by(NODES.c.source)).all())
-    found: dict[str, tuple[str, ...]] = {}
+    fqdns: dict[str, tuple[str, ...]] = {}
     for row in rows:
-        found[row.node] = (*found.get(row.node, ()), row.fqdn)
-    return found
+        fqdns[row.node] = (*fqdns.get(row.node, ()), row.fqdn)
+    return fqdns
 
 
 def delete_node_records(
     database: Database, environment: int, node: str, sources: Iterable[str], data_sources: Iterable[str]
 ) -> None:
-    """Drop the records of a node's documents at these places; where none is left, the node itself."""
-    where, names = list(sources), list(data_sources)
+    """Delete a node's records for these sources and data sources. Forget the node in each source that has none left."""
+    source_names, data_source_names = list(sources), list(data_sources)
 
     def work(connection: Connection) -> None:
-        here = sa.and_(RECORDS.c.environment == environment, RECORDS.c.node == node, RECORDS.c.source.in_(where))
-        connection.execute(sa.delete(RECORDS).where(here, RECORDS.c.data_source.in_(names)))
-        left = connection.execute(sa.select(RECORDS.c.source).where(here)).scalars()
-        gone = set(where) - set(left)
-        seen = NODES.c.environment == environment, NODES.c.node == node, NODES.c.source.in_(sorted(gone))
-        connection.execute(sa.delete(NODES).where(*seen))
+        in_scope = RECORDS.c.environment == environment, RECORDS.c.node == node, RECORDS.c.source.in_(source_names)
+        connection.execute(sa.delete(RECORDS).where(*in_scope, RECORDS.c.data_source.in_(data_source_names)))
+        remaining_sources = connection.execute(sa.select(RECORDS.c.source).where(*in_scope)).scalars()
+        empty_sources = sorted(set(source_names) - set(remaining_sources))
+        connection.execute(
+            sa.delete(NODES).where(
+                NODES.c.environment == environment, NODES.c.node == node, NODES.c.source.in_(empty_sources)
+            )
+        )
 
     database.write(work)

@@ -1,6 +1,6 @@
-"""Runs: what a run records while it works, and the list of active and past runs (U14, U17, S8).
+"""The journal that a run writes while it works, and queries for active and past runs (U14, U17, S8).
 
-A node's row is written within a second or two after the node is done, so the run after a killed one continues there.
+Each node's result is stored within a second or two, so that the next run can continue where a killed one stopped.
 """
 
 from __future__ import annotations
@@ -43,7 +43,7 @@ _MAX_MESSAGE_LENGTH = 1000
 
 @dataclass(frozen=True)
 class RunInfo:
-    """Who runs what, where: what is known when a run begins. ``stage`` is Fuel's, None without it."""
+    """The facts about a run that are known when it starts. ``stage`` is Fuel's deployment stage, if any."""
 
     id: str
     environment: int
@@ -57,7 +57,7 @@ class RunInfo:
 
 @dataclass(frozen=True)
 class Problem:
-    """What was wrong with a node, or with one data source of it, when it was last worked on. No secret is in it."""
+    """A problem from the last time a node was processed. ``data_source`` is None if it affects the whole node."""
 
     data_source: str | None
     message: str
@@ -65,7 +65,7 @@ class Problem:
 
 @dataclass(frozen=True)
 class RunNode:
-    """What a run did with one node. ``outcome``: ``done`` or ``failed``."""
+    """A run's result for one node. ``outcome`` is ``DONE`` or ``FAILED``."""
 
     node: str
     outcome: str
@@ -75,7 +75,7 @@ class RunNode:
 
 
 class RunJournal:
-    """Writes one run down. Safe for several threads. ``whole``: the run is for all nodes of the environment."""
+    """Records the progress of one run. Thread-safe. ``all_nodes`` is false if the run covers only some nodes."""
 
     def __init__(self, database: Database, run_info: RunInfo, clock: Clock, *, all_nodes: bool = True) -> None:
         self._database = database
@@ -87,55 +87,62 @@ class RunJournal:
         self._lock = threading.Lock()
 
     def begin(self) -> None:
-        """Write the beginning. The caller holds the environment's lock, so other runs without an end have died."""
-        about = self._run_info
-        open_runs = sa.and_(RUNS.c.environment == about.environment, RUNS.c.outcome.is_(None))
+        """Record the start. The caller holds the environment's lock, so other unfinished runs are marked as dead."""
+        run_info = self._run_info
+        open_runs = sa.and_(RUNS.c.environment == run_info.environment, RUNS.c.outcome.is_(None))
 
         def work(connection: Connection) -> None:
             connection.execute(sa.update(RUNS).where(open_runs).values(outcome=DIED))
             number = get_next_number(connection, RUNS.c.number)
             started = self._clock.now().timestamp()
-            connection.execute(sa.insert(RUNS).values(**asdict(about), number=number, started=started))
+            connection.execute(sa.insert(RUNS).values(**asdict(run_info), number=number, started=started))
 
         self._database.write(work)
 
     def order_nodes(self, node_ids: Sequence[str]) -> list[str]:
-        """Return the nodes in the order of work: first those that were not done for longest (F5), else as given."""
-        about = self._run_info
+        """Sort nodes so that those that have gone longest without a successful sync come first (F5). Ties keep their
+        order.
+        """
+        run_info = self._run_info
         query = (
             sa.select(RUN_NODES.c.node, sa.func.max(RUNS.c.number))
             .join_from(RUN_NODES, RUNS, RUN_NODES.c.run == RUNS.c.id)
-            .where(RUNS.c.environment == about.environment, RUNS.c.source == about.source, RUN_NODES.c.outcome == DONE)
+            .where(
+                RUNS.c.environment == run_info.environment,
+                RUNS.c.source == run_info.source,
+                RUN_NODES.c.outcome == DONE,
+            )
             .group_by(RUN_NODES.c.node)
         )
         rows = self._database.read(lambda connection: connection.execute(query).all())
-        last: dict[str, int] = {row[0]: row[1] for row in rows}
-        return sorted(node_ids, key=lambda identity: last.get(identity, 0))
+        last_run_numbers: dict[str, int] = {row[0]: row[1] for row in rows}
+        return sorted(node_ids, key=lambda node_id: last_run_numbers.get(node_id, 0))
 
     def record_node(self, run_node: RunNode, problems: Sequence[Problem]) -> None:
-        """Take note of what was done with a node."""
+        """Record a node's result. Results are written in batches."""
         with self._lock:
             self._pending.append((run_node, problems))
             now = self._clock.monotonic()
             if now - self._flushed_at < _FLUSH_INTERVAL_SECONDS:
                 return
             self._flushed_at = now
-            waiting, self._pending = self._pending, []
-            self._database.write(lambda connection: self._write_nodes(connection, waiting))
+            batch, self._pending = self._pending, []
+            self._database.write(lambda connection: self._write_nodes(connection, batch))
 
     def finish(
         self, code: ExitCode, totals: Mapping[str, Any], report: Mapping[str, Any], node_ids: Iterable[str], keep: int
     ) -> None:
-        """Write the end, with the report as it is to be shown later; drop all but the ``keep`` newest runs.
+        """Record the outcome and report, and delete all but the ``keep`` newest runs.
 
-        ``totals``: columns of ``RUNS``. ``there`` are all nodes of the place: problems of others are dropped.
+        ``totals`` has values for columns of ``RUNS``. ``node_ids`` lists all nodes of the source, and the open problems
+        of any other nodes are deleted.
         """
-        known = set(node_ids)
+        current_node_ids = set(node_ids)
 
         def work(connection: Connection) -> None:
             self._write_nodes(connection, self._pending)
             if self._all_nodes:
-                self._delete_stale_problems(connection, known)
+                self._delete_stale_problems(connection, current_node_ids)
             self._write_result(connection, {"outcome": code.name, "exit": int(code), **totals}, report)
             self._prune(connection, keep)
 
@@ -144,7 +151,7 @@ class RunJournal:
             self._pending = []
 
     def abort(self, outcome: str, code: ExitCode, report: Mapping[str, Any]) -> None:
-        """Write the end of a run that an error ended before any node was begun, or that its user ended."""
+        """Record the outcome of a run that failed before processing any node, or that the user interrupted."""
 
         def work(connection: Connection) -> None:
             self._write_nodes(connection, self._pending)
@@ -154,57 +161,60 @@ class RunJournal:
             self._database.write(work)
             self._pending = []
 
-    def _write_result(self, connection: Connection, values: Mapping[str, Any], shown: Mapping[str, Any]) -> None:
+    def _write_result(self, connection: Connection, values: Mapping[str, Any], report: Mapping[str, Any]) -> None:
         run, finished = self._run_info.id, self._clock.now().timestamp()
         connection.execute(sa.update(RUNS).where(RUNS.c.id == run).values(finished=finished, **values))
         connection.execute(sa.delete(RUN_REPORTS).where(RUN_REPORTS.c.run == run))
-        connection.execute(sa.insert(RUN_REPORTS).values(run=run, body=compress_json(shown)))
+        connection.execute(sa.insert(RUN_REPORTS).values(run=run, body=compress_json(report)))
 
-    def _write_nodes(self, connection: Connection, done: Sequence[tuple[RunNode, Sequence[Problem]]]) -> None:
-        if not done:
+    def _write_nodes(self, connection: Connection, results: Sequence[tuple[RunNode, Sequence[Problem]]]) -> None:
+        if not results:
             return
-        about, names = self._run_info, [one.node for one, _ in done]
-        connection.execute(sa.delete(RUN_NODES).where(RUN_NODES.c.run == about.id, RUN_NODES.c.node.in_(names)))
-        connection.execute(sa.insert(RUN_NODES), [{"run": about.id, **asdict(one)} for one, _ in done])
-        connection.execute(sa.delete(OPEN_PROBLEMS).where(self._match_problems(), OPEN_PROBLEMS.c.node.in_(names)))
+        run_info, node_ids = self._run_info, [run_node.node for run_node, _ in results]
+        connection.execute(sa.delete(RUN_NODES).where(RUN_NODES.c.run == run_info.id, RUN_NODES.c.node.in_(node_ids)))
+        connection.execute(sa.insert(RUN_NODES), [{"run": run_info.id, **asdict(run_node)} for run_node, _ in results])
+        connection.execute(sa.delete(OPEN_PROBLEMS).where(self._match_problems(), OPEN_PROBLEMS.c.node.in_(node_ids)))
         rows = [
             {
-                "environment": about.environment,
-                "source": about.source,
-                "node": one.node,
+                "environment": run_info.environment,
+                "source": run_info.source,
+                "node": run_node.node,
                 "number": number,
                 "data_source": problem.data_source,
                 "message": problem.message[:_MAX_MESSAGE_LENGTH],
-                "run": about.id,
+                "run": run_info.id,
             }
-            for one, problems in done
+            for run_node, problems in results
             for number, problem in enumerate(problems)
         ]
         if rows:
             connection.execute(sa.insert(OPEN_PROBLEMS), rows)
 
-    def _delete_stale_problems(self, connection: Connection, there: Collection[str]) -> None:
-        found = connection.execute(sa.select(OPEN_PROBLEMS.c.node).where(self._match_problems()).distinct())
-        gone = sorted({node for (node,) in found} - set(there), key=natural_sort_key)
-        if gone:
-            connection.execute(sa.delete(OPEN_PROBLEMS).where(self._match_problems(), OPEN_PROBLEMS.c.node.in_(gone)))
+    def _delete_stale_problems(self, connection: Connection, current_node_ids: Collection[str]) -> None:
+        rows = connection.execute(sa.select(OPEN_PROBLEMS.c.node).where(self._match_problems()).distinct())
+        stale_node_ids = sorted({node for (node,) in rows} - set(current_node_ids), key=natural_sort_key)
+        if stale_node_ids:
+            connection.execute(
+                sa.delete(OPEN_PROBLEMS).where(self._match_problems(), OPEN_PROBLEMS.c.node.in_(stale_node_ids))
+            )
 
     def _prune(self, connection: Connection, keep: int) -> None:
-        here = RUNS.c.environment == self._run_info.environment
-        old = sa.select(RUNS.c.id).where(here).order_by(RUNS.c.number.desc()).offset(max(keep, 1))
-        for table, run in ((RUN_NODES, RUN_NODES.c.run), (RUN_REPORTS, RUN_REPORTS.c.run), (RUNS, RUNS.c.id)):
-            connection.execute(sa.delete(table).where(run.in_(old)))
+        in_environment = RUNS.c.environment == self._run_info.environment
+        old_run_ids = sa.select(RUNS.c.id).where(in_environment).order_by(RUNS.c.number.desc()).offset(max(keep, 1))
+        for table, run_column in ((RUN_NODES, RUN_NODES.c.run), (RUN_REPORTS, RUN_REPORTS.c.run), (RUNS, RUNS.c.id)):
+            connection.execute(sa.delete(table).where(run_column.in_(old_run_ids)))
 
     def _match_problems(self) -> sa.ColumnElement[bool]:
-        about = self._run_info
-        return sa.and_(OPEN_PROBLEMS.c.environment == about.environment, OPEN_PROBLEMS.c.source == about.source)
+        run_info = self._run_info
+        return sa.and_(OPEN_PROBLEMS.c.environment == run_info.environment, OPEN_PROBLEMS.c.source == run_info.source)
 
 
 @dataclass(frozen=True, kw_only=True)
 class StoredRun(RunInfo):
-    """One run; a later one has a higher ``number``, whatever the clocks say.
+    """A stored run. ``number`` increases with each run, even if the clock goes backward.
 
-    ``outcome`` is an exit code's name, ``RUNNING``, ``DIED`` or ``INTERRUPTED``; counts are None without a report.
+    ``outcome`` is an exit code's name, ``RUNNING``, ``DIED`` or ``INTERRUPTED``. The counts are None if the run has no
+    report.
     """
 
     number: int
@@ -221,7 +231,7 @@ class StoredRun(RunInfo):
 
     @property
     def seconds(self) -> float | None:
-        """How long it took; None while it has no end."""
+        """The duration, or None if the run has not finished."""
         return None if self.finished is None else (self.finished - self.started).total_seconds()
 
 
@@ -233,12 +243,12 @@ class LocalProcesses:
     exists: Callable[[int], bool] = process_exists
 
     def may_be_running(self, host: str, pid: int) -> bool:
-        """Return whether the process may still be at work; of other hosts only their lease tells."""
+        """Return false only for a process on this host that has exited. For other hosts, only the lease can tell."""
         return host != self.host or self.exists(pid)
 
 
 class RunStore:
-    """Reads runs. A run without an end is at work as long as it holds its lease, else it died."""
+    """Queries runs. An unfinished run counts as running while it holds its lease, and as dead otherwise."""
 
     def __init__(self, database: Database, clock: Clock, processes: LocalProcesses | None = None) -> None:
         self._database = database
@@ -254,17 +264,19 @@ class RunStore:
         nodes: sa.Select[Any] | None = None,
         since: datetime | None = None,
     ) -> list[StoredRun]:
-        """Return the newest runs, of one environment or all, newest first.
+        """Return the latest runs of one or all environments, newest first.
 
-        ``before``: only those before the run of that number. ``nodes``: only those that were done with any of these
-        nodes. ``since``: only those that began then or later.
+        Args:
+            before: Only runs with a lower number.
+            nodes: Only runs that processed one of the nodes that this query selects.
+            since: Only runs that started at or after this time.
         """
         query = sa.select(RUNS).order_by(RUNS.c.number.desc(), RUNS.c.id).limit(limit)
         if environment is not None:
             query = query.where(RUNS.c.environment == environment)
         if nodes is not None:
-            done = sa.exists().where(RUN_NODES.c.run == RUNS.c.id, RUN_NODES.c.node.in_(nodes))
-            query = query.where(done)
+            has_matching_node = sa.exists().where(RUN_NODES.c.run == RUNS.c.id, RUN_NODES.c.node.in_(nodes))
+            query = query.where(has_matching_node)
         if before is not None:
             query = query.where(RUNS.c.number < before)
         if since is not None:
@@ -272,16 +284,18 @@ class RunStore:
         return self._fetch_runs(query)
 
     def get_latest_by_environment(self, environments: Collection[int]) -> dict[int, StoredRun]:
-        """Return the newest run of each of these environments that had one."""
-        other = RUNS.alias("other")
-        newest = sa.select(sa.func.max(other.c.number)).where(other.c.environment == RUNS.c.environment)
+        """Return the latest run of each of these environments that has one."""
+        other_runs = RUNS.alias("other")
+        latest_number = sa.select(sa.func.max(other_runs.c.number)).where(
+            other_runs.c.environment == RUNS.c.environment
+        )
         query = sa.select(RUNS).where(
-            RUNS.c.environment.in_(sorted(environments)), RUNS.c.number == newest.scalar_subquery()
+            RUNS.c.environment.in_(sorted(environments)), RUNS.c.number == latest_number.scalar_subquery()
         )
         return {run.environment: run for run in self._fetch_runs(query)}
 
     def count_failed_nodes(self, runs: Collection[str]) -> dict[str, int]:
-        """Return how many nodes failed in each of these runs; a run without any is not in it."""
+        """Return the number of failed nodes by run ID. Runs without failures are omitted."""
         query = (
             sa.select(RUN_NODES.c.run, sa.func.count())
             .where(RUN_NODES.c.run.in_(sorted(runs)), RUN_NODES.c.outcome == FAILED)
@@ -290,12 +304,12 @@ class RunStore:
         return {row[0]: row[1] for row in self._fetch_rows(query)}
 
     def list_environments(self) -> list[int]:
-        """Return the environments of which runs are remembered."""
+        """Return the environments that have stored runs."""
         query = sa.select(RUNS.c.environment).distinct().order_by(RUNS.c.environment)
         return [row[0] for row in self._fetch_rows(query)]
 
     def list_sources(self, environment: int) -> list[str]:
-        """Return the sources (``Nodes.place``) of an environment's syncs, most recently used first."""
+        """Return the sources of an environment's syncs, most recently used first."""
         query = (
             sa.select(RUNS.c.source)
             .where(RUNS.c.environment == environment, RUNS.c.kind == "sync")
@@ -305,7 +319,7 @@ class RunStore:
         return [row.source for row in self._fetch_rows(query)]
 
     def get_last_sync_times(self, environment: int) -> dict[str, datetime]:
-        """Return when the last run began that was done with a node, by identity."""
+        """Return the start time of each node's last successful run, by node ID."""
         query = (
             sa.select(RUN_NODES.c.node, sa.func.max(RUNS.c.started))
             .join(RUNS, RUNS.c.id == RUN_NODES.c.run)
@@ -315,40 +329,42 @@ class RunStore:
         return {row[0]: datetime.fromtimestamp(row[1], UTC) for row in self._fetch_rows(query)}
 
     def get_node_outcomes(self, run: str) -> dict[str, str]:
-        """Return the outcome of each node that a run was done with: ``done`` or ``failed``, by identity."""
+        """Return ``DONE`` or ``FAILED`` for each node that a run has processed, by node ID."""
         query = sa.select(RUN_NODES.c.node, RUN_NODES.c.outcome).where(RUN_NODES.c.run == run)
         return {row[0]: row[1] for row in self._fetch_rows(query)}
 
     def find_running(self, environment: int) -> StoredRun | None:
-        """Return the run that works on the environment now."""
+        """Return the environment's active run, or None."""
         query = sa.select(RUNS).where(RUNS.c.environment == environment, RUNS.c.outcome.is_(None))
         return next((run for run in self._fetch_runs(query) if run.outcome == RUNNING), None)
 
     def find(self, name: str, environment: int | None = None) -> StoredRun:
-        """Return the run of that identity or of which it is the beginning; ``last`` is the newest.
+        """Return the run whose ID starts with ``name``, or the latest run for ``last``.
 
-        Raises ``SettingsError`` if there is none, or several.
+        Raises ``SettingsError`` unless exactly one run matches.
         """
         if name == "last":
-            found = self.list_recent(environment, 1)
+            runs = self.list_recent(environment, 1)
         else:
-            start = name if name.startswith("req-") else f"req-{name}"
-            query = sa.select(RUNS).where(RUNS.c.id.startswith(start, autoescape=True)).limit(2)
-            found = self._fetch_runs(query)
-        if len(found) != 1:
-            where = "" if environment is None else f" of environment {environment}"
-            what = f"several runs begin with {name[:60]!r}" if found else f"no run {name[:60]!r}{where} is remembered"
-            raise SettingsError(what, hint="`configdb-sync history list` lists them")
-        return found[0]
+            prefix = name if name.startswith("req-") else f"req-{name}"
+            query = sa.select(RUNS).where(RUNS.c.id.startswith(prefix, autoescape=True)).limit(2)
+            runs = self._fetch_runs(query)
+        hint = "run `configdb-sync history list` to see the runs"
+        if not runs:
+            scope = "" if environment is None else f" in environment {environment}"
+            raise SettingsError(f"there is no run {name[:60]!r}{scope}", hint=hint)
+        if len(runs) > 1:
+            raise SettingsError(f"several runs start with {name[:60]!r}", hint=hint)
+        return runs[0]
 
     def list_nodes(self, run: str) -> list[RunNode]:
-        """Return what a run did with each node that it was done with."""
-        query = sa.select(*(RUN_NODES.c[one.name] for one in fields(RunNode))).where(RUN_NODES.c.run == run)
-        found = [RunNode(*row) for row in self._fetch_rows(query)]
-        return sorted(found, key=lambda node: natural_sort_key(node.node))
+        """Return a run's result for each node that it has processed."""
+        query = sa.select(*(RUN_NODES.c[column.name] for column in fields(RunNode))).where(RUN_NODES.c.run == run)
+        run_nodes = [RunNode(*row) for row in self._fetch_rows(query)]
+        return sorted(run_nodes, key=lambda node: natural_sort_key(node.node))
 
     def get_report(self, run: str) -> Mapping[str, Any] | None:
-        """Return the report that a run left: ``json``, ``text`` and ``markdown`` of it; None if it left none."""
+        """Return a run's report in the formats ``json``, ``text`` and ``markdown``, or None if it has none."""
         query = sa.select(RUN_REPORTS.c.body).where(RUN_REPORTS.c.run == run)
         body = self._database.read(lambda connection: connection.execute(query).scalar())
         return None if body is None else decompress_json(body)
@@ -358,22 +374,22 @@ class RunStore:
 
     def _fetch_runs(self, query: sa.Select[Any]) -> list[StoredRun]:
         def work(connection: Connection) -> list[StoredRun]:
-            working = self._list_lease_holders(connection)
-            return [self._row_to_run(row, working) for row in connection.execute(query)]
+            lease_holders = self._list_lease_holders(connection)
+            return [self._row_to_run(row, lease_holders) for row in connection.execute(query)]
 
         return self._database.read(work)
 
     def _list_lease_holders(self, connection: Connection) -> frozenset[str]:
-        # A lease that ends later than any can was taken under another clock; one at work is renewed under this one.
+        # An expiry time too far in the future was written under a different clock. A live run would have renewed it.
         now = read_shared_time(connection, self._clock)
-        holds = LEASES.c.until.between(now, now + LEASE_SECONDS)
-        return frozenset(connection.execute(sa.select(LEASES.c.holder).where(holds)).scalars())
+        is_valid = LEASES.c.until.between(now, now + LEASE_SECONDS)
+        return frozenset(connection.execute(sa.select(LEASES.c.holder).where(is_valid)).scalars())
 
-    def _row_to_run(self, row: Row[Any], working: frozenset[str]) -> StoredRun:
-        facts = dict(row._mapping)  # noqa: SLF001 SQLAlchemy's own name for it
-        if facts["outcome"] is None:
-            lives = row.id in working and self._processes.may_be_running(row.host, row.pid)
-            facts["outcome"] = RUNNING if lives else DIED
+    def _row_to_run(self, row: Row[Any], lease_holders: frozenset[str]) -> StoredRun:
+        values = row._asdict()
+        if values["outcome"] is None:
+            is_running = row.id in lease_holders and self._processes.may_be_running(row.host, row.pid)
+            values["outcome"] = RUNNING if is_running else DIED
         for name in ("started", "finished"):
-            facts[name] = None if facts[name] is None else datetime.fromtimestamp(facts[name], UTC)
-        return StoredRun(**facts)
+            values[name] = None if values[name] is None else datetime.fromtimestamp(values[name], UTC)
+        return StoredRun(**values)

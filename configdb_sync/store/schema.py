@@ -1,8 +1,6 @@
-"""The tables of the product's own database. Migrations make them; a test keeps the two equal.
+"""The tables of the state database. Migrations create them, and a test checks that the two agree.
 
-Runs: times are seconds since the epoch. A *record* is what is remembered of one document of one node.
-
-Tenants have theirs in ``tenant_schema``.
+Times are seconds since the epoch. The tenant tables are in ``tenant_schema``.
 """
 
 from __future__ import annotations
@@ -20,7 +18,7 @@ NAMING_CONVENTION = {
     "ix": "ix_%(table_name)s_%(column_0_N_name)s",
     "ck": "ck_%(table_name)s_%(constraint_name)s",
 }
-"""How constraints and indexes without a name of their own are called, in tables and in migrations."""
+"""The names of constraints and indexes that are not named explicitly, for both tables and migrations."""
 
 metadata = sa.MetaData(naming_convention=NAMING_CONVENTION)
 
@@ -179,8 +177,7 @@ FINDINGS = sa.Table(
     sa.Column("notification", sa.Integer),
     sa.Index("findings_by_environment", "environment", "resolved_at"),
 )
-"""What the watch found (U29). ``settled``: when it no longer was so, None while it is. ``notification``: the number of
-the notification in the Fuel UI that tells of it and has not been marked as read."""
+"""The findings of the watch (U29). ``notification`` is the ID of the finding's unread notification in the Fuel UI."""
 
 FINDING_CHANGES = sa.Table(
     "finding_changes",
@@ -188,7 +185,7 @@ FINDING_CHANGES = sa.Table(
     sa.Column("finding", sa.String(32), primary_key=True),
     sa.Column("body", EncryptedBytes, nullable=False),
 )
-"""How a file differs, a line for each key, of the finding of that identity."""
+"""For findings about a file, the differences, with one line per key."""
 
 WATCH_ROUNDS = sa.Table(
     "watch_rounds",
@@ -203,7 +200,7 @@ WATCH_ROUNDS = sa.Table(
     sa.Column("overrides", sa.Integer),
     sa.Column("expiring", sa.Integer),
 )
-"""Each environment's last round of the watch; ``complete`` and the counts are those of the last one with a plan."""
+"""Each environment's last watch round. ``last_completed`` and the counts come from the last round with a plan."""
 
 FINGERPRINTS = sa.Table(
     "fingerprints",
@@ -215,8 +212,8 @@ FINGERPRINTS = sa.Table(
 )
 
 
-def _update_blob_references(connection: Connection, old: str, new: str) -> None:
-    connection.execute(sa.update(VERSIONS).where(VERSIONS.c.content == old).values(content=new))
+def _update_blob_references(connection: Connection, old_address: str, new_address: str) -> None:
+    connection.execute(sa.update(VERSIONS).where(VERSIONS.c.content == old_address).values(content=new_address))
 
 
 ENCRYPTED_TABLES = (
@@ -229,17 +226,17 @@ ENCRYPTED_TABLES = (
     EncryptedTable(BLOBS, _update_blob_references),
     EncryptedTable(VERSIONS),
 )
-"""Those whose contents can be sealed (U30)."""
+"""The tables with columns that can be encrypted (U30)."""
 
 
 def get_next_number(connection: Connection, column: sa.Column[int]) -> int:
-    """Return a number above all that a table has: an order of rows that no clock can turn around."""
-    last = connection.execute(sa.select(sa.func.max(column))).scalar()
-    return 1 if last is None else last + 1
+    """Return one more than the column's highest value. Unlike a timestamp, this always increases."""
+    highest = connection.execute(sa.select(sa.func.max(column))).scalar()
+    return 1 if highest is None else highest + 1
 
 
 def read_shared_time(connection: Connection, clock: Clock) -> float:
-    """Return seconds since the epoch by the clock that all masters share: the database server's where there is one."""
+    """Return the epoch time that all masters share: the database server's, or the local one for SQLite."""
     if connection.dialect.name == "sqlite":
         return clock.now().timestamp()
     return float(connection.execute(sa.select(sa.extract("epoch", sa.func.clock_timestamp()))).scalar_one())

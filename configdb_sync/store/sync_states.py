@@ -1,4 +1,4 @@
-"""The states of an environment's data sources, by node or over all nodes, from what runs recorded (S2, S8)."""
+"""The sync state of an environment's data sources, per node and overall, derived from the run history (S2, S8)."""
 
 from __future__ import annotations
 
@@ -21,11 +21,11 @@ from configdb_sync.store.schema import NODES, OPEN_PROBLEMS, RECORDS, RUN_NODES
 _MAX_PROBLEMS_LISTED = 3
 _MAX_DETAILS_LENGTH = 500
 _MAX_RUNS_SEARCHED = 20
-"""Runs that are searched for the last one that was done with a node."""
+"""How many runs to search for the last one that processed a node."""
 
 
 class SyncState(Enum):
-    """Whether files and ConfigDB agree on a data source: ACTIVE, not yet (BUILD), or not (ERROR)."""
+    """Whether the files and ConfigDB agree (ACTIVE), are being synced (BUILD), or failed to sync (ERROR)."""
 
     BUILD = "BUILD"
     ACTIVE = "ACTIVE"
@@ -34,47 +34,51 @@ class SyncState(Enum):
 
 @dataclass(frozen=True)
 class SourceState:
-    """A data source's state, with the run at work or the problems. No secret is in it."""
+    """A data source's state. ``details`` names the active run or the problems, and contains no secrets."""
 
     state: SyncState
     details: str = ""
 
 
 def read_source_states(database: Database, run_store: RunStore, environment: int) -> dict[str, SourceState]:
-    """Return the state of every data source that runs have a record or an open problem of.
+    """Return the state of every data source that has a record or an open problem.
 
-    BUILD while a run is at work on the environment. Else ERROR if some node's document of it, or such a node as a
-    whole, failed when it was last worked on, or the last run died; else ACTIVE: files and ConfigDB agreed.
+    The state is BUILD while a run is active. It is ERROR if the last run died, or if the data source or a node that has
+    it failed when last processed. Otherwise it is ACTIVE.
     """
-    working = run_store.find_running(environment)
+    active_run = run_store.find_running(environment)
     _, documents, problems = database.read(lambda connection: _read_node_data(connection, environment))
-    nodes: dict[str, set[str]] = defaultdict(set)
+    nodes_by_source: dict[str, set[str]] = defaultdict(set)
     for node in sorted({*documents, *problems}, key=natural_sort_key):
-        for name in (*documents.get(node, ()), *(one.data_source for one in problems.get(node, ()))):
+        for name in (*documents.get(node, ()), *(problem.data_source for problem in problems.get(node, ()))):
             if name is not None:
-                nodes[name].add(node)
-    if working is not None:
-        return dict.fromkeys(sorted(nodes), SourceState(SyncState.BUILD, f"run {working.id} is at work"))
-    newest = run_store.list_recent(environment, 1)
-    died = f"run {newest[0].id} died" if newest and newest[0].outcome == DIED else ""
-    found = {}
-    for name in sorted(nodes):
-        lines = [died] if died else []
+                nodes_by_source[name].add(node)
+    if active_run is not None:
+        return dict.fromkeys(
+            sorted(nodes_by_source), SourceState(SyncState.BUILD, f"run {active_run.id} is in progress")
+        )
+    latest_runs = run_store.list_recent(environment, 1)
+    crash_message = f"run {latest_runs[0].id} died" if latest_runs and latest_runs[0].outcome == DIED else ""
+    states = {}
+    for name in sorted(nodes_by_source):
+        lines = [crash_message] if crash_message else []
         lines += [
             f"node {node}: {problem.message}"
             for node in sorted(problems, key=natural_sort_key)
             for problem in problems[node]
-            if problem.data_source == name or (problem.data_source is None and node in nodes[name])
+            if problem.data_source == name or (problem.data_source is None and node in nodes_by_source[name])
         ]
-        more = f" ... ({len(lines)})" if len(lines) > _MAX_PROBLEMS_LISTED else ""
-        details = sanitize_line("; ".join(lines[:_MAX_PROBLEMS_LISTED]) + more, _MAX_DETAILS_LENGTH)
-        found[name] = SourceState(SyncState.ERROR if lines else SyncState.ACTIVE, details)
-    return found
+        suffix = f" ... ({len(lines)})" if len(lines) > _MAX_PROBLEMS_LISTED else ""
+        details = sanitize_line("; ".join(lines[:_MAX_PROBLEMS_LISTED]) + suffix, _MAX_DETAILS_LENGTH)
+        states[name] = SourceState(SyncState.ERROR if lines else SyncState.ACTIVE, details)
+    return states
 
 
 class NodeRow(NamedTuple):
-    """One node: the state of each data source in the matrix's order (None: no such file of it is known), the last run
-    that was done with it, and what is wrong."""
+    """One node's row in the matrix, with the last run that processed it and its problems.
+
+    ``states`` is in the order of the matrix's data sources, with None where the node has no such file.
+    """
 
     node: str
     fqdn: str | None
@@ -87,7 +91,7 @@ class NodeRow(NamedTuple):
 
 @dataclass(frozen=True)
 class SyncMatrix:
-    """An environment's nodes by data sources. ``newest``: its newest run, which may be at work."""
+    """The state of each data source on each node of an environment. ``latest_run`` may still be active."""
 
     environment: int
     data_sources: tuple[str, ...]
@@ -97,8 +101,9 @@ class SyncMatrix:
 
 @dataclass(frozen=True)
 class MatrixRecords:
-    """What runs recorded: names of nodes, their data sources, open problems; and the runs, newest first, with the nodes
-    that each was done with."""
+    """The input of ``build_matrix``. The mappings are by node ID. ``runs`` is newest first, with each run's node
+    outcomes.
+    """
 
     fqdns: Mapping[str, str | None]
     documents: Mapping[str, tuple[str, ...]]
@@ -107,56 +112,61 @@ class MatrixRecords:
 
 
 def read_matrix_version(database: Database, run_store: RunStore, environment: int) -> tuple[object, ...]:
-    """Return a value that changes when the environment's matrix may.
+    """Return a cheap value that changes whenever the environment's matrix may have changed.
 
-    Only runs change what the matrix is made of, or drop it with nodes that are gone. So the value has the newest run,
-    how far it is, and the number of records of each kind.
+    The matrix changes only through runs and the removal of nodes. So the value consists of the latest run, its
+    progress, and the row counts of the underlying tables.
     """
-    newest = run_store.list_recent(environment, 1)
-    counted = [
+    latest_runs = run_store.list_recent(environment, 1)
+    count_queries = [
         sa.select(sa.func.count()).select_from(table).where(table.c.environment == environment)
         for table in (RECORDS, NODES, OPEN_PROBLEMS)
     ]
-    done = sa.select(sa.func.count()).select_from(RUN_NODES)
-    counted.append(done.where(RUN_NODES.c.run == (newest[0].id if newest else "")))
-    whole = sa.select(*(query.scalar_subquery() for query in counted))
-    return (*newest, *database.read(lambda connection: tuple(connection.execute(whole).one())))
+    latest_run_id = latest_runs[0].id if latest_runs else ""
+    count_queries.append(sa.select(sa.func.count()).select_from(RUN_NODES).where(RUN_NODES.c.run == latest_run_id))
+    query = sa.select(*(count_query.scalar_subquery() for count_query in count_queries))
+    return (*latest_runs, *database.read(lambda connection: tuple(connection.execute(query).one())))
 
 
 def read_matrix(
     database: Database, run_store: RunStore, environment: int, data_sources: Collection[str], *, include_recorded: bool
 ) -> SyncMatrix:
-    """Return the matrix of an environment with these data sources, and with ``more`` all others that have records."""
-    names, documents, problems = database.read(lambda connection: _read_node_data(connection, environment))
-    known = MatrixRecords(names, documents, problems, _list_relevant_runs(run_store, environment, set(names)))
-    return build_matrix(environment, known, data_sources, include_recorded=include_recorded)
+    """Return an environment's matrix for ``data_sources``, and with ``include_recorded`` for all that have records."""
+    fqdns, documents, problems = database.read(lambda connection: _read_node_data(connection, environment))
+    records = MatrixRecords(fqdns, documents, problems, _list_relevant_runs(run_store, environment, set(fqdns)))
+    return build_matrix(environment, records, data_sources, include_recorded=include_recorded)
 
 
 def build_matrix(
     environment: int, records: MatrixRecords, data_sources: Collection[str] = (), *, include_recorded: bool = True
 ) -> SyncMatrix:
-    """Return the matrix of what is known. Pure.
+    """Build the matrix from an environment's records.
 
-    BUILD while a run is at work that is not done with the node yet; ERROR if the document, or the node as a whole,
-    failed when it was last worked on, or if the newest run died before it was done with the node; else ACTIVE.
+    A document is BUILD if an active run has not processed its node yet. It is ERROR if the document or its node failed
+    when last processed, or if the latest run died before reaching the node. Otherwise it is ACTIVE.
     """
-    found = set(data_sources)
+    names = set(data_sources)
     if include_recorded:
-        found |= {name for documents in set(records.documents.values()) for name in documents}
-        found |= {one.data_source for several in records.problems.values() for one in several if one.data_source}
-    sources = tuple(sorted(found))
-    newest = records.runs[0] if records.runs else None
+        names |= {name for documents in set(records.documents.values()) for name in documents}
+        names |= {
+            problem.data_source for problems in records.problems.values() for problem in problems if problem.data_source
+        }
+    columns = tuple(sorted(names))
 
-    @cache  # most nodes look alike
-    def look(documents: tuple[str, ...], broken: frozenset[str | None], whole: SyncState | None) -> _States:
-        there = {*documents, *broken}
+    @cache  # most nodes have the same states
+    def compute_states(
+        documents: tuple[str, ...], failed_sources: frozenset[str | None], node_state: SyncState | None
+    ) -> _States:
+        node_sources = {*documents, *failed_sources}
         return tuple(
-            None if name not in there else whole or (SyncState.ERROR if name in broken else SyncState.ACTIVE)
-            for name in sources
+            node_state or (SyncState.ERROR if name in failed_sources else SyncState.ACTIVE)
+            if name in node_sources
+            else None
+            for name in columns
         )
 
-    rows = [_build_row(node, records, look, newest) for node in sorted(records.fqdns, key=natural_sort_key)]
-    return SyncMatrix(environment, sources, tuple(rows), None if newest is None else newest[0])
+    rows = [_build_row(node, records, compute_states) for node in sorted(records.fqdns, key=natural_sort_key)]
+    return SyncMatrix(environment, columns, tuple(rows), records.runs[0][0] if records.runs else None)
 
 
 _States = tuple[SyncState | None, ...]
@@ -165,27 +175,27 @@ _NO_FAILURES: frozenset[str | None] = frozenset()
 
 def _build_row(
     node: str,
-    known: MatrixRecords,
-    look: Callable[[tuple[str, ...], frozenset[str | None], SyncState | None], _States],
-    newest: tuple[StoredRun, Mapping[str, str]] | None,
+    records: MatrixRecords,
+    compute_states: Callable[[tuple[str, ...], frozenset[str | None], SyncState | None], _States],
 ) -> NodeRow:
-    documents, problems = known.documents.get(node, ()), tuple(known.problems.get(node, ()))
-    whole = None
-    if newest is not None and node not in newest[1]:
-        if newest[0].outcome == RUNNING:
-            whole = SyncState.BUILD
-        elif newest[0].outcome == DIED:
-            whole = SyncState.ERROR
-            problems += (Problem(None, f"run {newest[0].id} died before it was done with this node"),)
-    broken = frozenset(one.data_source for one in problems) if problems else _NO_FAILURES
-    if whole is None and None in broken:
-        whole = SyncState.ERROR
-    states = look(documents, broken, whole)
-    for run, outcomes in known.runs:
+    documents, problems = records.documents.get(node, ()), tuple(records.problems.get(node, ()))
+    node_state = None
+    if records.runs:
+        latest_run, processed_nodes = records.runs[0]
+        if node not in processed_nodes and latest_run.outcome == RUNNING:
+            node_state = SyncState.BUILD
+        elif node not in processed_nodes and latest_run.outcome == DIED:
+            node_state = SyncState.ERROR
+            problems += (Problem(None, f"run {latest_run.id} died before it finished this node"),)
+    failed_sources = frozenset(problem.data_source for problem in problems) if problems else _NO_FAILURES
+    if node_state is None and None in failed_sources:
+        node_state = SyncState.ERROR
+    states = compute_states(documents, failed_sources, node_state)
+    for run, outcomes in records.runs:
         if node in outcomes:
-            failed = outcomes[node] == FAILED
-            return NodeRow(node, known.fqdns[node], states, run.id, run.started, failed, problems)
-    return NodeRow(node, known.fqdns[node], states, problems=problems)
+            has_failed = outcomes[node] == FAILED
+            return NodeRow(node, records.fqdns[node], states, run.id, run.started, has_failed, problems)
+    return NodeRow(node, records.fqdns[node], states, problems=problems)
 
 
 def _read_node_data(
@@ -193,29 +203,35 @@ def _read_node_data(
 ) -> tuple[dict[str, str | None], dict[str, tuple[str, ...]], dict[str, list[Problem]]]:
     documents: dict[str, list[str]] = defaultdict(list)
     problems: dict[str, list[Problem]] = defaultdict(list)
-    seen = sa.select(NODES.c.node, NODES.c.fqdn).where(NODES.c.environment == environment).order_by(NODES.c.source)
-    names: dict[str, str | None] = {row.node: row.fqdn for row in connection.execute(seen).all()}
-    # These columns are in the key: no record's body is read.
-    records = sa.select(RECORDS.c.node, RECORDS.c.data_source).where(RECORDS.c.environment == environment)
-    for node, name in connection.execute(records).all():
+    nodes_query = (
+        sa.select(NODES.c.node, NODES.c.fqdn).where(NODES.c.environment == environment).order_by(NODES.c.source)
+    )
+    fqdns: dict[str, str | None] = {row.node: row.fqdn for row in connection.execute(nodes_query).all()}
+    # Both columns are in the primary key, so no record body is read.
+    records_query = sa.select(RECORDS.c.node, RECORDS.c.data_source).where(RECORDS.c.environment == environment)
+    for node, name in connection.execute(records_query).all():
         documents[node].append(name)
-    wrong = sa.select(OPEN_PROBLEMS).where(OPEN_PROBLEMS.c.environment == environment).order_by(OPEN_PROBLEMS.c.number)
-    for row in connection.execute(wrong).all():
+    problems_query = (
+        sa.select(OPEN_PROBLEMS).where(OPEN_PROBLEMS.c.environment == environment).order_by(OPEN_PROBLEMS.c.number)
+    )
+    for row in connection.execute(problems_query).all():
         problems[row.node].append(Problem(row.data_source, row.message))
     for node in (*documents, *problems):
-        names.setdefault(node, None)
-    return names, {node: tuple(found) for node, found in documents.items()}, problems
+        fqdns.setdefault(node, None)
+    return fqdns, {node: tuple(data_sources) for node, data_sources in documents.items()}, problems
 
 
-def _list_relevant_runs(past: RunStore, environment: int, nodes: set[str]) -> list[tuple[StoredRun, Mapping[str, str]]]:
-    """Return the newest run, and as many before it as are needed to have one for each node."""
-    found: list[tuple[StoredRun, Mapping[str, str]]] = []
-    left = set(nodes)
-    for run in past.list_recent(environment, _MAX_RUNS_SEARCHED):
-        if found and not left:
+def _list_relevant_runs(
+    run_store: RunStore, environment: int, nodes: set[str]
+) -> list[tuple[StoredRun, Mapping[str, str]]]:
+    """Return the latest run, plus the earlier runs that were the last to process one of ``nodes``."""
+    runs: list[tuple[StoredRun, Mapping[str, str]]] = []
+    remaining_nodes = set(nodes)
+    for run in run_store.list_recent(environment, _MAX_RUNS_SEARCHED):
+        if runs and not remaining_nodes:
             break
-        outcomes = past.get_node_outcomes(run.id)
-        if not found or not left.isdisjoint(outcomes):
-            found.append((run, outcomes))
-            left -= outcomes.keys()
-    return found
+        outcomes = run_store.get_node_outcomes(run.id)
+        if not runs or not remaining_nodes.isdisjoint(outcomes):
+            runs.append((run, outcomes))
+            remaining_nodes -= outcomes.keys()
+    return runs

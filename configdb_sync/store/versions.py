@@ -1,7 +1,7 @@
-"""Versions of values and overrides in the product's own database, for servers that keep none (U17).
+"""Stores versions of values and overrides in the state database, for servers that keep none (U17).
 
-We know of the changes that we made. What others made shows when the document that is found isn't the one that our
-last version left.
+Only our own changes are recorded as they happen. A change by someone else is detected when the current document differs
+from our last version.
 """
 
 from __future__ import annotations
@@ -32,9 +32,9 @@ _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 
 @dataclass(frozen=True)
 class DocumentKey:
-    """One document of one server (by its address), as its versions are found.
+    """Identifies one document on one server. ``server`` is its URL, and ``kind`` is ``values`` or ``overrides``.
 
-    A data source has its name here, which outlives definitions. ``kind`` is ``values`` or ``overrides``.
+    The data source is identified by name, which stays the same if its definition is recreated.
     """
 
     server: str
@@ -45,7 +45,7 @@ class DocumentKey:
 
 
 class StoredVersion(NamedTuple):
-    """One version of a document: ``time`` is ISO 8601 in UTC, ``digest`` that of the value."""
+    """One version of a document. ``time`` is ISO 8601 in UTC, and ``digest`` is from ``hash_document``."""
 
     number: int
     time: str
@@ -57,8 +57,11 @@ class StoredVersion(NamedTuple):
 
 @dataclass(frozen=True)
 class PackedDocument:
-    """A document to be stored: ``address`` is the sha256 (hex) of its JSON text, ``body`` the text compressed (zlib),
-    ``digest`` that of the value (``jsonvalues.document_digest``), key order aside."""
+    """A document that is ready to be stored.
+
+    ``body`` is its compressed JSON text, and ``address`` is the SHA-256 of that text. ``digest`` is from
+    ``hash_document``, and so ignores key order.
+    """
 
     address: str
     digest: str
@@ -66,28 +69,25 @@ class PackedDocument:
 
 
 def pack_document(document: Document) -> PackedDocument:
-    """Return a document made ready to be stored; ``jsonvalues.unpacked`` gives it back from its body."""
+    """Prepare a document for storage. ``decompress_json`` restores it from ``body``."""
     text = dumps(document).encode("ascii")
     return PackedDocument(hashlib.sha256(text).hexdigest(), hash_document(document), zlib.compress(text))
 
 
 def is_external_change(last_digest: str | None, current_digest: str) -> bool:
-    """Return whether someone else changed a document.
-
-    ``last`` is the digest that our last version left (None: there is none), ``found`` that of the document now.
-    """
+    """Return whether a document differs from our last version of it. ``last_digest`` is None if there is none."""
     return current_digest != (EMPTY_DIGEST if last_digest is None else last_digest)
 
 
 def format_epoch_time(seconds: float) -> str:
-    """Return a time since the epoch as ISO 8601 in UTC, to the microsecond."""
+    """Format seconds since the epoch as ISO 8601 in UTC, with microseconds."""
     return (_EPOCH + timedelta(seconds=seconds)).isoformat(timespec="microseconds")
 
 
 class VersionStore:
-    """Keeps the newest ``keep`` versions of each document. Safe for several threads.
+    """Keeps the newest ``keep`` versions of each document. Thread-safe.
 
-    The database is opened by ``opened`` when it is first needed, and again if it is needed after ``close``.
+    ``open_database`` is called on first use, and again if the store is used after ``close``.
     """
 
     def __init__(self, open_database: Callable[[], Database], keep: int, clock: Clock) -> None:
@@ -114,25 +114,26 @@ class VersionStore:
         run: str | None = None,
         comment: str | None = None,
     ) -> None:
-        """Remember a change that was made, and one by others that shows by it. Raises ``StateError``.
+        """Record a change, preceded by any external change that ``before`` reveals. Raises ``StateError``.
 
-        The product's own records in ConfigDB are no one's settings: they have no versions.
+        The records data source contains no user settings, so it is not versioned.
         """
-        was, made = pack_document(before), pack_document(after)
-        if was.digest == made.digest or key.data_source == RECORDS_DATA_SOURCE:
+        old_content, new_content = pack_document(before), pack_document(after)
+        if old_content.digest == new_content.digest or key.data_source == RECORDS_DATA_SOURCE:
             return
         author_and_run = {"author": _sanitize_text(author), "run": run, "comment": _sanitize_text(comment)}
         try:
             self._get_database().write(
-                lambda connection: self._insert_versions(connection, key, was, made, author_and_run)
+                lambda connection: self._insert_versions(connection, key, old_content, new_content, author_and_run)
             )
         except StateError as error:
             raise StateError(
-                f"the change was made in ConfigDB, but isn't in the history: {error.message}", hint=error.hint
+                f"the change was made in ConfigDB, but could not be saved in the history: {error.message}",
+                hint=error.hint,
             ) from error
 
     def list_versions(self, key: DocumentKey) -> list[StoredVersion]:
-        """Return the versions that are stored of a document, newest first. Raises ``StateError``."""
+        """Return the stored versions of a document, newest first. Raises ``StateError``."""
         query = sa.select(VERSIONS).where(*_match_document(key)).order_by(VERSIONS.c.number.desc()).limit(self._keep)
         rows = self._get_database().read(lambda connection: connection.execute(query).all())
         return [
@@ -141,7 +142,7 @@ class VersionStore:
         ]
 
     def get_content(self, key: DocumentKey, number: int) -> dict[str, Json] | None:
-        """Return a document as it was in a version that ``history`` lists, None for others. Raises ``StateError``."""
+        """Return one version of a document, or None if it is not stored. Raises ``StateError``."""
         query = (
             sa.select(BLOBS.c.body)
             .join_from(VERSIONS, BLOBS, VERSIONS.c.content == BLOBS.c.address)
@@ -151,7 +152,7 @@ class VersionStore:
         return None if body is None else decompress_json(body)
 
     def now(self) -> float:
-        """Return the time by the clock of the versions, in seconds since the epoch."""
+        """Return the current epoch time according to the clock that timestamps the versions."""
         return self._get_database().read(lambda connection: read_shared_time(connection, self._clock))
 
     def _get_database(self) -> Database:
@@ -169,27 +170,27 @@ class VersionStore:
         author_and_run: dict[str, str | None],
     ) -> None:
         if connection.dialect.name == "postgresql":
-            # One writer at a time, as on SQLite: versions are counted, and a content is dropped when none has it.
+            # Allow one writer at a time, as SQLite does: versions are numbered, and unreferenced blobs are deleted.
             connection.execute(sa.text("LOCK TABLE document_versions IN SHARE ROW EXCLUSIVE MODE"))
-        last = connection.execute(_SELECT_LATEST_VERSION, vars(key)).first()
-        first = 1 if last is None else last.number + 1
+        latest = connection.execute(_SELECT_LATEST_VERSION, vars(key)).first()
+        first_number = 1 if latest is None else latest.number + 1
         now = read_shared_time(connection, self._clock)
-        added = [(after, author_and_run)]
-        if is_external_change(None if last is None else last.digest, before.digest):
-            added.insert(0, (before, {"comment": EXTERNAL_CHANGE_COMMENT}))
-        for number, (content, about) in enumerate(added, first):
+        new_versions = [(after, author_and_run)]
+        if is_external_change(None if latest is None else latest.digest, before.digest):
+            new_versions.insert(0, (before, {"comment": EXTERNAL_CHANGE_COMMENT}))
+        for number, (content, metadata) in enumerate(new_versions, first_number):
             address = get_cipher(connection.dialect).derive_address(content.address)
             if connection.execute(_SELECT_BLOB, {"address": address}).first() is None:
                 connection.execute(sa.insert(BLOBS), {"address": address, "body": content.body})
             row = {"number": number, "time": now, "digest": content.digest, "content": address}
-            connection.execute(sa.insert(VERSIONS), {**vars(key), **row, **about})
-        if (upto := first + len(added) - 1 - self._keep) > 0:
-            _prune(connection, key, upto)
+            connection.execute(sa.insert(VERSIONS), {**vars(key), **row, **metadata})
+        if (last_expired_number := first_number + len(new_versions) - 1 - self._keep) > 0:
+            _prune(connection, key, last_expired_number)
 
 
 _SELECT_LATEST_VERSION = (
     sa.select(VERSIONS.c.number, VERSIONS.c.digest)
-    .filter_by(**{one.name: sa.bindparam(one.name) for one in fields(DocumentKey)})
+    .filter_by(**{column.name: sa.bindparam(column.name) for column in fields(DocumentKey)})
     .order_by(VERSIONS.c.number.desc())
     .limit(1)
 )
@@ -200,16 +201,16 @@ def _match_document(key: DocumentKey) -> list[sa.ColumnElement[bool]]:
     return [VERSIONS.c[name] == value for name, value in asdict(key).items()]
 
 
-def _prune(connection: Connection, key: DocumentKey, upto: int) -> None:
-    """Drop the versions up to a number, and the contents that no version has any more."""
-    old = [*_match_document(key), VERSIONS.c.number <= upto]
-    contents = set(connection.execute(sa.select(VERSIONS.c.content).where(*old)).scalars())
-    if contents:
-        connection.execute(sa.delete(VERSIONS).where(*old))
-        used = sa.select(VERSIONS.c.content).where(VERSIONS.c.content == BLOBS.c.address)
-        connection.execute(sa.delete(BLOBS).where(BLOBS.c.address.in_(sorted(contents)), ~used.exists()))
+def _prune(connection: Connection, key: DocumentKey, last_number: int) -> None:
+    """Delete the versions up to and including ``last_number``, and the blobs that only they referred to."""
+    is_expired = [*_match_document(key), VERSIONS.c.number <= last_number]
+    addresses = set(connection.execute(sa.select(VERSIONS.c.content).where(*is_expired)).scalars())
+    if addresses:
+        connection.execute(sa.delete(VERSIONS).where(*is_expired))
+        references = sa.select(VERSIONS.c.content).where(VERSIONS.c.content == BLOBS.c.address)
+        connection.execute(sa.delete(BLOBS).where(BLOBS.c.address.in_(sorted(addresses)), ~references.exists()))
 
 
 def _sanitize_text(text: str | None) -> str | None:
-    """Return what any database stores: a user's bytes that aren't UTF-8, and NUL, become ``?``."""
+    """Replace NUL and invalid Unicode with ``?``, so that every database can store the text."""
     return None if text is None else text.encode("utf-8", "replace").decode().replace("\0", "?")

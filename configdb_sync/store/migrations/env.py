@@ -1,4 +1,4 @@
-"""Alembic's environment for all databases: migrations run on ``store.opening``'s connection, in its transaction."""
+"""The Alembic environment for all databases. Migrations run in the transaction that ``store.bootstrap`` opens."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
-"""The product's own tables: runs and what they know of nodes and documents; the registry of tenants; leases.
+"""Create the tables for runs, records, leases and tenants.
 
-Times of runs are seconds since the epoch, those of tenants microseconds. Before 0.1.0 the two halves had a history
-each: what such a database has already, stays.
+Times are seconds since the epoch for runs, and microseconds for tenants. Before 0.1.0, the sync tables and the tenant
+tables had separate migration histories. If either group exists, it is adopted with its data.
 """
 
 from __future__ import annotations
@@ -18,71 +18,71 @@ down_revision = None
 branch_labels = None
 depends_on = None
 
-_RUNS, _TENANTS = "sync_schema", "tenants_schema"
-"""The tables that held the version of each half."""
+_SYNC_VERSION_TABLE, _TENANTS_VERSION_TABLE = "sync_schema", "tenants_schema"
+"""The version tables of the two earlier histories."""
 _STATUSES = ("active", "build", "error")
 
 
 def upgrade() -> None:
-    """Make all tables."""
-    there = set(sa.inspect(op.get_bind()).get_table_names())
-    if not _adopted(_RUNS, there):
-        _nodes()
-        _runs()
-        _leases()
-        _versions()
+    """Create or adopt all tables."""
+    existing_tables = set(sa.inspect(op.get_bind()).get_table_names())
+    if not _adopt_history(_SYNC_VERSION_TABLE, existing_tables):
+        _create_node_tables()
+        _create_run_tables()
+        _create_lease_table()
+        _create_version_tables()
     else:
-        _convert(there)
-    _override_notes()
-    if not _adopted(_TENANTS, there):
-        _tenants()
-        _holdings()
-        _former()
-        _work()
-        _page()
+        _convert_sync_tables(existing_tables)
+    _create_override_notes_table()
+    if not _adopt_history(_TENANTS_VERSION_TABLE, existing_tables):
+        _create_tenant_table()
+        _create_holding_tables()
+        _create_former_owner_tables()
+        _create_outbox_and_audit_tables()
+        _create_status_page_tables()
     else:
         op.drop_table("tenant_leases")
 
 
-def _convert(there: set[str]) -> None:
-    """Have leases be for anything, and the key's marker for all tables."""
+def _convert_sync_tables(existing_tables: set[str]) -> None:
+    """Generalize the leases from environments to named resources, and rename the encryption state's table set."""
     bind = op.get_bind()
-    held = bind.execute(sa.text("SELECT 'environment ' || environment AS name, run, host, until FROM leases"))
-    rows = [dict(row) for row in held.mappings()]
+    old_leases = bind.execute(sa.text("SELECT 'environment ' || environment AS name, run, host, until FROM leases"))
+    rows = [dict(row) for row in old_leases.mappings()]
     op.drop_table("leases")
-    _leases()
+    _create_lease_table()
     if rows:
         bind.execute(
             sa.text("INSERT INTO leases (name, holder, host, until) VALUES (:name, :run, :host, :until)"), rows
         )
-    if "configdb_sync_keys" in there:
+    if "configdb_sync_keys" in existing_tables:
         op.execute("UPDATE configdb_sync_keys SET tables = 'configdb_sync_schema' WHERE tables = 'sync_schema'")
 
 
-def _adopted(table: str, there: set[str]) -> bool:
-    """Return whether a half is there, and drop its version's table. Raises ``CommandError`` for an older one."""
-    if table not in there:
+def _adopt_history(table: str, existing_tables: set[str]) -> bool:
+    """Drop an earlier version table, and return whether it existed. Raises ``CommandError`` for an unknown revision."""
+    if table not in existing_tables:
         return False
-    found = op.get_bind().execute(sa.text(f"SELECT version_num FROM {table}")).scalar()  # noqa: S608
-    if found != revision:
-        raise CommandError(f"{table} holds {found!r}")
+    old_revision = op.get_bind().execute(sa.text(f"SELECT version_num FROM {table}")).scalar()  # noqa: S608
+    if old_revision != revision:
+        raise CommandError(f"{table} is at revision {old_revision!r}")
     op.drop_table(table)
     return True
 
 
-def _required(**columns: Any) -> list[sa.Column[Any]]:
+def _build_required_columns(**columns: Any) -> list[sa.Column[Any]]:
     return [sa.Column(name, kind, nullable=False) for name, kind in columns.items()]
 
 
-def _optional(**columns: Any) -> list[sa.Column[Any]]:
+def _build_optional_columns(**columns: Any) -> list[sa.Column[Any]]:
     return [sa.Column(name, kind) for name, kind in columns.items()]
 
 
-def _nodes() -> None:
-    here = {"place": sa.Text, "environment": sa.Integer, "node": sa.Text}
+def _create_node_tables() -> None:
+    node_key = {"place": sa.Text, "environment": sa.Integer, "node": sa.Text}
     op.create_table(
         "records",
-        *_required(**here, data_source=sa.Text, body=sa.LargeBinary, run=sa.Text),
+        *_build_required_columns(**node_key, data_source=sa.Text, body=sa.LargeBinary, run=sa.Text),
         sa.Column("number", sa.BigInteger, nullable=False, server_default="0"),
         sa.PrimaryKeyConstraint("place", "environment", "node", "data_source"),
     )
@@ -90,23 +90,25 @@ def _nodes() -> None:
     op.create_index("records_by_node", "records", ["node"])
     op.create_table(
         "nodes",
-        *_required(**here, fqdn=sa.Text, run=sa.Text),
+        *_build_required_columns(**node_key, fqdn=sa.Text, run=sa.Text),
         sa.PrimaryKeyConstraint("place", "environment", "node"),
     )
     op.create_table(
         "quiet",
-        *_required(**here, body=sa.LargeBinary),
+        *_build_required_columns(**node_key, body=sa.LargeBinary),
         sa.PrimaryKeyConstraint("place", "environment", "node"),
     )
 
 
-def _runs() -> None:
+def _create_run_tables() -> None:
     op.create_table(
         "runs",
-        *_required(identity=sa.Text, environment=sa.Integer, place=sa.Text, author=sa.Text, host=sa.Text),
-        *_required(pid=sa.Integer, kind=sa.Text, started=sa.Double),
-        *_optional(stage=sa.Text, finished=sa.Double, outcome=sa.Text, exit=sa.Integer, nodes=sa.Integer),
-        *_optional(uploads=sa.Integer, writes=sa.Integer, problems=sa.Integer, digest=sa.Text, bytes=sa.BigInteger),
+        *_build_required_columns(identity=sa.Text, environment=sa.Integer, place=sa.Text, author=sa.Text, host=sa.Text),
+        *_build_required_columns(pid=sa.Integer, kind=sa.Text, started=sa.Double),
+        *_build_optional_columns(stage=sa.Text, finished=sa.Double, outcome=sa.Text, exit=sa.Integer, nodes=sa.Integer),
+        *_build_optional_columns(
+            uploads=sa.Integer, writes=sa.Integer, problems=sa.Integer, digest=sa.Text, bytes=sa.BigInteger
+        ),
         sa.Column("number", sa.BigInteger, nullable=False, server_default="0"),
         sa.PrimaryKeyConstraint("identity"),
     )
@@ -114,123 +116,129 @@ def _runs() -> None:
     op.create_index("runs_by_number", "runs", ["number"])
     op.create_table(
         "run_nodes",
-        *_required(run=sa.Text, node=sa.Text, outcome=sa.Text),
-        *_required(uploads=sa.Integer, writes=sa.Integer, problems=sa.Integer),
+        *_build_required_columns(run=sa.Text, node=sa.Text, outcome=sa.Text),
+        *_build_required_columns(uploads=sa.Integer, writes=sa.Integer, problems=sa.Integer),
         sa.PrimaryKeyConstraint("run", "node"),
     )
-    op.create_table("run_reports", *_required(run=sa.Text, body=sa.LargeBinary), sa.PrimaryKeyConstraint("run"))
+    op.create_table(
+        "run_reports", *_build_required_columns(run=sa.Text, body=sa.LargeBinary), sa.PrimaryKeyConstraint("run")
+    )
     op.create_table(
         "open_problems",
-        *_required(environment=sa.Integer, place=sa.Text, node=sa.Text, number=sa.Integer),
-        *_required(what=sa.Text, run=sa.Text),
-        *_optional(data_source=sa.Text),
+        *_build_required_columns(environment=sa.Integer, place=sa.Text, node=sa.Text, number=sa.Integer),
+        *_build_required_columns(what=sa.Text, run=sa.Text),
+        *_build_optional_columns(data_source=sa.Text),
         sa.PrimaryKeyConstraint("environment", "place", "node", "number"),
     )
     op.create_table(
         "withheld",
-        *_required(digest=sa.Text, noted=sa.Double),
-        *_optional(environment=sa.Integer, run=sa.Text, changes=sa.LargeBinary, author=sa.Text),
-        *_optional(approved=sa.Double, spent=sa.Text),
+        *_build_required_columns(digest=sa.Text, noted=sa.Double),
+        *_build_optional_columns(environment=sa.Integer, run=sa.Text, changes=sa.LargeBinary, author=sa.Text),
+        *_build_optional_columns(approved=sa.Double, spent=sa.Text),
         sa.Column("runs", sa.Integer, nullable=False, server_default="0"),
         sa.PrimaryKeyConstraint("digest"),
     )
 
 
-def _leases() -> None:
+def _create_lease_table() -> None:
     op.create_table(
         "leases",
-        *_required(name=sa.Text, holder=sa.Text, host=sa.Text, until=sa.Double),
+        *_build_required_columns(name=sa.Text, holder=sa.Text, host=sa.Text, until=sa.Double),
         sa.PrimaryKeyConstraint("name"),
     )
 
 
-def _versions() -> None:
+def _create_version_tables() -> None:
     op.create_table(
-        "document_blobs", *_required(address=sa.Text, body=sa.LargeBinary), sa.PrimaryKeyConstraint("address")
+        "document_blobs",
+        *_build_required_columns(address=sa.Text, body=sa.LargeBinary),
+        sa.PrimaryKeyConstraint("address"),
     )
     op.create_table(
         "document_versions",
-        *_required(server=sa.Text, environment=sa.BigInteger, level=sa.Text, data_source=sa.Text, kind=sa.Text),
-        *_required(number=sa.Integer, time=sa.Double, digest=sa.Text, content=sa.Text),
-        *_optional(author=sa.Text, run=sa.Text, comment=sa.Text),
+        *_build_required_columns(
+            server=sa.Text, environment=sa.BigInteger, level=sa.Text, data_source=sa.Text, kind=sa.Text
+        ),
+        *_build_required_columns(number=sa.Integer, time=sa.Double, digest=sa.Text, content=sa.Text),
+        *_build_optional_columns(author=sa.Text, run=sa.Text, comment=sa.Text),
         sa.PrimaryKeyConstraint("server", "environment", "level", "data_source", "kind", "number"),
         sa.ForeignKeyConstraint(["content"], ["document_blobs.address"]),
     )
     op.create_index("document_versions_by_content", "document_versions", ["content"])
 
 
-def _override_notes() -> None:
+def _create_override_notes_table() -> None:
     op.create_table(
         "override_notes",
-        *_required(server=sa.Text, environment=sa.BigInteger, body=sa.LargeBinary),
+        *_build_required_columns(server=sa.Text, environment=sa.BigInteger, body=sa.LargeBinary),
         sa.PrimaryKeyConstraint("server", "environment"),
     )
 
 
-def _key() -> sa.Column[int]:
-    return sa.Column("number", _number(), primary_key=True)
+def _build_key_column() -> sa.Column[int]:
+    return sa.Column("number", _build_id_type(), primary_key=True)
 
 
-def _number() -> sa.types.TypeEngine[int]:
+def _build_id_type() -> sa.types.TypeEngine[int]:
     return sa.BigInteger().with_variant(sa.Integer, "sqlite")
 
 
-def _by_code_point() -> sa.types.TypeEngine[str]:
+def _build_sortable_text_type() -> sa.types.TypeEngine[str]:
     return sa.Text().with_variant(sa.Text(collation="C"), "postgresql")
 
 
-def _status() -> list[sa.Column[Any]]:
+def _build_status_columns() -> list[sa.Column[Any]]:
     status: Any = sa.Enum(*_STATUSES, name="resource_status")
     if op.get_bind().dialect.name == "postgresql":
         status = postgresql.ENUM(*_STATUSES, name="resource_status", create_type=False)
     return [
-        *_optional(status=status, status_details=sa.String(4096)),
+        *_build_optional_columns(status=status, status_details=sa.String(4096)),
         sa.Column("version", sa.BigInteger, nullable=False, server_default="1"),
         sa.Column("tag", sa.BigInteger, nullable=False, server_default="1"),
-        *_required(created=sa.BigInteger, updated=sa.BigInteger),
+        *_build_required_columns(created=sa.BigInteger, updated=sa.BigInteger),
     ]
 
 
-def _counts() -> list[sa.Column[Any]]:
+def _build_count_columns() -> list[sa.Column[Any]]:
     return [
         sa.Column(name, sa.Integer, nullable=False, server_default="0") for name in ("size", "active", "build", "error")
     ]
 
 
-def _to(table: str, column: str, target: str) -> sa.ForeignKeyConstraint:
+def _build_foreign_key(table: str, column: str, target: str) -> sa.ForeignKeyConstraint:
     return sa.ForeignKeyConstraint(
         [column], [f"{target}.number"], name=f"fk_{table}_{column}_{target}"[:63], ondelete="CASCADE"
     )
 
 
-def _tenants() -> None:
+def _create_tenant_table() -> None:
     if op.get_bind().dialect.name == "postgresql":
         postgresql.ENUM(*_STATUSES, name="resource_status").create(op.get_bind(), checkfirst=True)
     op.create_table(
         "tenants",
-        _key(),
-        sa.Column("id", _by_code_point(), nullable=False, unique=True),
+        _build_key_column(),
+        sa.Column("id", _build_sortable_text_type(), nullable=False, unique=True),
         sa.Column("metadata", sa.Text, nullable=False, server_default="{}"),
         sa.Column("updatable", sa.Boolean, nullable=False, server_default=sa.true()),
-        *_counts(),
-        *_status(),
-        *_optional(deleted=sa.BigInteger, purge_after=sa.BigInteger),
+        *_build_count_columns(),
+        *_build_status_columns(),
+        *_build_optional_columns(deleted=sa.BigInteger, purge_after=sa.BigInteger),
         sa.CheckConstraint("length(id) BETWEEN 1 AND 255", name="id_length"),
         sqlite_autoincrement=True,
     )
     op.create_index("ix_tenants_purge_after", "tenants", ["purge_after"])
 
 
-def _holdings() -> None:
+def _create_holding_tables() -> None:
     op.create_table(
         "tenant_holdings",
-        _key(),
-        *_required(tenant=_number(), environment=sa.BigInteger),
+        _build_key_column(),
+        *_build_required_columns(tenant=_build_id_type(), environment=sa.BigInteger),
         sa.Column("home", sa.Boolean, nullable=False, server_default=sa.false()),
-        *_counts(),
-        *_status(),
+        *_build_count_columns(),
+        *_build_status_columns(),
         sa.UniqueConstraint("tenant", "environment"),
-        _to("tenant_holdings", "tenant", "tenants"),
+        _build_foreign_key("tenant_holdings", "tenant", "tenants"),
         sqlite_autoincrement=True,
     )
     op.create_index("ix_tenant_holdings_environment", "tenant_holdings", ["environment"])
@@ -244,56 +252,58 @@ def _holdings() -> None:
     )
     op.create_table(
         "tenant_resources",
-        _key(),
-        *_required(holding=_number(), environment=sa.BigInteger, name=_by_code_point()),
-        *_optional(definition=sa.BigInteger),
-        *_required(entered=sa.BigInteger),
-        *_optional(run=sa.Text),
-        *_status(),
+        _build_key_column(),
+        *_build_required_columns(holding=_build_id_type(), environment=sa.BigInteger, name=_build_sortable_text_type()),
+        *_build_optional_columns(definition=sa.BigInteger),
+        *_build_required_columns(entered=sa.BigInteger),
+        *_build_optional_columns(run=sa.Text),
+        *_build_status_columns(),
         sa.UniqueConstraint("environment", "name"),
-        _to("tenant_resources", "holding", "tenant_holdings"),
+        _build_foreign_key("tenant_resources", "holding", "tenant_holdings"),
         sqlite_autoincrement=True,
     )
     op.create_index("ix_tenant_resources_holding_name", "tenant_resources", ["holding", "name"])
 
 
-def _former() -> None:
+def _create_former_owner_tables() -> None:
     op.create_table(
         "tenant_former_homes",
-        sa.Column("tenant", _number(), primary_key=True),
-        sa.Column("resource", _number(), primary_key=True, index=True),
+        sa.Column("tenant", _build_id_type(), primary_key=True),
+        sa.Column("resource", _build_id_type(), primary_key=True, index=True),
     )
     op.create_table(
         "tenant_former_holders",
-        sa.Column("tenant", _number(), primary_key=True),
-        sa.Column("holding", _number(), primary_key=True, index=True),
-        *_required(cut=sa.BigInteger, moved=sa.BigInteger),
-        _to("tenant_former_holders", "tenant", "tenants"),
-        _to("tenant_former_holders", "holding", "tenant_holdings"),
+        sa.Column("tenant", _build_id_type(), primary_key=True),
+        sa.Column("holding", _build_id_type(), primary_key=True, index=True),
+        *_build_required_columns(cut=sa.BigInteger, moved=sa.BigInteger),
+        _build_foreign_key("tenant_former_holders", "tenant", "tenants"),
+        _build_foreign_key("tenant_former_holders", "holding", "tenant_holdings"),
     )
 
 
-def _work() -> None:
+def _create_outbox_and_audit_tables() -> None:
     op.create_table(
         "tenant_outbox",
-        _key(),
-        *_required(kind=sa.String(16), environment=sa.BigInteger, body=sa.Text, noted=sa.BigInteger),
+        _build_key_column(),
+        *_build_required_columns(kind=sa.String(16), environment=sa.BigInteger, body=sa.Text, noted=sa.BigInteger),
         sa.Column("tries", sa.Integer, nullable=False, server_default="0"),
-        *_optional(failure=sa.Text),
+        *_build_optional_columns(failure=sa.Text),
         sqlite_autoincrement=True,
     )
     op.create_table(
         "tenant_audit",
-        _key(),
-        *_required(time=sa.BigInteger, tenant=_by_code_point(), path=sa.Text, action=sa.String(32)),
-        *_required(actor=sa.Text, origin=sa.Text, request=sa.Text),
+        _build_key_column(),
+        *_build_required_columns(
+            time=sa.BigInteger, tenant=_build_sortable_text_type(), path=sa.Text, action=sa.String(32)
+        ),
+        *_build_required_columns(actor=sa.Text, origin=sa.Text, request=sa.Text),
         sa.Column("details", sa.Text, nullable=False, server_default="{}"),
         sqlite_autoincrement=True,
     )
     op.create_index("ix_tenant_audit_tenant_number", "tenant_audit", ["tenant", "number"])
 
 
-def _page() -> None:
+def _create_status_page_tables() -> None:
     op.create_table(
         "tenant_status_turns",
         sa.Column("place", sa.String(64), primary_key=True),

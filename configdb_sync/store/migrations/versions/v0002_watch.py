@@ -1,4 +1,4 @@
-"""What the watch finds, and each environment's last round of it (U29). Times are seconds since the epoch."""
+"""Add the findings of the watch and each environment's last round (U29). Times are seconds since the epoch."""
 
 from __future__ import annotations
 
@@ -12,13 +12,13 @@ depends_on = None
 
 
 def upgrade() -> None:
-    """Make the two tables."""
-    texts = ("kind", "node", "data_source", "level", "key", "text")
+    """Create the tables."""
+    text_columns = ("kind", "node", "data_source", "level", "key", "text")
     op.create_table(
         "findings",
         sa.Column("identity", sa.String(32), nullable=False),
         sa.Column("environment", sa.Integer, nullable=False),
-        *(sa.Column(name, sa.Text, nullable=False) for name in texts),
+        *(sa.Column(name, sa.Text, nullable=False) for name in text_columns),
         sa.Column("count", sa.Integer, nullable=False),
         *(sa.Column(name, sa.Double, nullable=False) for name in ("first_seen", "last_seen")),
         sa.Column("settled", sa.Double),

@@ -1,4 +1,4 @@
-"""How a file differs, of each finding of the watch that is about a file (U29); sealed as reports are."""
+"""Add the file differences of findings (U29). Like reports, they can be encrypted."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ depends_on = None
 
 
 def upgrade() -> None:
-    """Make the table."""
+    """Create the table."""
     op.create_table(
         "finding_changes",
         sa.Column("finding", sa.String(32), nullable=False),
