@@ -114,7 +114,7 @@ def test_over_tls_the_authority_must_be_right(doctor: Doctor, tmp_path: Path) ->
     other = create_authority(tmp_path, "other").certificate
     found = doctor(**tls, ssl_ca=other, code=ExitCode.NODES)
     assert found["broker"].startswith("failed: ")
-    assert "the certificate can't be verified" in found["broker"]
+    assert "the certificate cannot be verified" in found["broker"]
     assert found["nodes"] == "unused: "
 
 

@@ -70,7 +70,9 @@ def test_what_is_there_and_differs_is_replaced_only_when_asked(run: Run, other: 
     other("config override", "-k", "debug", "-t", "int", "-v", "2")
     other("config set", "-k", "debug", "-t", "int", "-v", "3")
     before = contents(other)
-    with pytest.raises(ConflictError, match=r"globals at /nodes/46/ .* has other values already; nothing was written"):
+    with pytest.raises(
+        ConflictError, match=r"globals at /nodes/46/ .* already has different values; nothing was written"
+    ):
         other.bare("admin", "load", str(dumped))
     assert contents(other) == before
     assert "2 documents written" in other.bare("admin", "load", "--replace", str(dumped)).stdout
@@ -93,7 +95,7 @@ def test_to_0_1_0_and_back(
     )  # Accept "node 47".
     legacy = Run(run.state, ("--configdb", legacy_url))
     assert "4 documents written" in legacy.bare("admin", "load", str(dumped)).stdout
-    with pytest.raises(SettingsError, match="name them: --level"):
+    with pytest.raises(SettingsError, match="with --level"):
         legacy.bare("admin", "dump", "--env", "7", str(tmp_path / "second"))
     legacy.bare(
         "admin", "dump", "--env", "7", "--level", "nodes=46", "--level", "nodes=node 47", str(tmp_path / "second")
@@ -119,13 +121,13 @@ def test_levels_below_levels(run: Run, other: Run, tmp_path: Path) -> None:
 
 
 def test_what_can_not_be_loaded(run: Run, other: Run, dumped: Path, tmp_path: Path) -> None:
-    with pytest.raises(SettingsError, match="holds no dump"):
+    with pytest.raises(SettingsError, match="is not a dump"):
         other.bare("admin", "load", str(tmp_path / "nothing"))
-    with pytest.raises(SettingsError, match="isn't empty"):
+    with pytest.raises(SettingsError, match="is not empty"):
         run.bare("admin", "dump", "--env", "7", str(dumped))
-    with pytest.raises(NotFoundError, match="environment 99 isn't in ConfigDB"):
+    with pytest.raises(NotFoundError, match="environment 99 does not exist in ConfigDB"):
         run.bare("admin", "dump", "--env", "99", str(tmp_path / "new"))
-    with pytest.raises(SettingsError, match=r"--level is for tuning-box 0\.1\.0"):
+    with pytest.raises(SettingsError, match=r"--level is only needed for tuning-box 0\.1\.0"):
         run.bare("admin", "dump", "--env", "7", "--level", "nodes=46", str(tmp_path / "new"))
     with connect_embedded(other.configdb[-1]) as client:
         client.create_environment(7, [], ["role"])

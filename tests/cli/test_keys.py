@@ -307,6 +307,6 @@ def test_a_key_is_not_dropped_while_another_process_keeps_a_database_to_itself(
     with closing(sqlite3.connect(sealed.state / "configdb-sync.sqlite", isolation_level=None)) as other:
         other.execute("BEGIN IMMEDIATE")
         refused = sealed("admin", "encryption", "drop-key", old.id)
-    assert (refused.code, "can't be used now" in refused.err) == (ExitCode.USAGE, True)
+    assert (refused.code, "is unavailable" in refused.err) == (ExitCode.USAGE, True)
     assert len(keyring.read_key_file(keys)) == 2
     good(sealed, "admin", "encryption", "drop-key", old.id)

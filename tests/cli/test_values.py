@@ -36,11 +36,11 @@ def test_get_shows_the_level_and_the_raw_documents(run: Run) -> None:
 
 
 def test_what_is_missing_is_named_with_what_there_is(run: Run) -> None:
-    with pytest.raises(SettingsError, match=r"no key nothing \(the keys there: admin, block, debug, region\)"):
+    with pytest.raises(SettingsError, match=r"no key nothing \(available keys: admin, block, debug, region\)"):
         run("config get", "--key", "nothing")
     with pytest.raises(NotFoundError, match=r"no data source nope \(it has globals, override/plugins\)"):
         run("config get", source="nope")
-    with pytest.raises(NotFoundError, match=r"environment 8 isn't in ConfigDB \S*[^: ] \(see --env"):
+    with pytest.raises(NotFoundError, match=r"environment 8 does not exist in ConfigDB \S*[^: ] \(check --env"):
         run("config get", "--env", "8")
     with pytest.raises(SettingsError, match="its levels, outermost first: nodes"):
         run("config get", "--level", "role=x", node=None)
@@ -51,7 +51,7 @@ def test_what_is_missing_is_named_with_what_there_is(run: Run) -> None:
 @pytest.mark.parametrize("text", ['"\\ud800"', '"\\u0000"', '{"a\\udcff": 1}', '[["\\u0000"]]'])
 def test_what_no_file_can_hold_is_refused_when_it_is_given(run: Run, text: str) -> None:
     for command in ("config set", "config override"):
-        with pytest.raises(SettingsError, match="no file can hold it"):
+        with pytest.raises(SettingsError, match="cannot be stored"):
             run(command, "--key", "new", "--type", "json", "--value", text)
         with pytest.raises(SettingsError, match="not UTF-8"):
             run(command, "--key", "a.\ud800", "--type", "int", "--value", "1")
@@ -68,7 +68,7 @@ def test_an_override_of_a_key_and_back(run: Run) -> None:
     assert "no longer overridden: debug" in run("config rm-override", "--key", "debug").stdout
     assert run("config get", "--key", "debug").stdout == "false\n"
     with pytest.raises(
-        SettingsError, match=r"debug isn't overridden \(nothing is overridden there; `configdb-sync override list`"
+        SettingsError, match=r"debug is not overridden .*nothing is overridden.*`configdb-sync override list`"
     ):
         run("config rm-override", "--key", "debug")
 

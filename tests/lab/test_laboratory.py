@@ -214,7 +214,7 @@ def test_tls_with_the_wrong_ca_fails_before_the_login(laboratory: Laboratory, tm
     host = replace(settings.hosts[0], tls=BrokerTLS(ca=(str(other_authority.certificate),)))
     with (
         BusRpc(replace(settings, hosts=(host,))) as rpc,
-        pytest.raises(BrokerUnreachableError, match="can't be verified") as error,
+        pytest.raises(BrokerUnreachableError, match="cannot be verified") as error,
     ):
         rpc.discover(timeout=1)
     assert error.value.phase == "handshake"
@@ -223,7 +223,7 @@ def test_tls_with_the_wrong_ca_fails_before_the_login(laboratory: Laboratory, tm
     host = replace(host, tls=BrokerTLS())
     with (
         BusRpc(replace(settings, hosts=(host,))) as rpc,
-        pytest.raises(BrokerUnreachableError, match="can't be verified"),
+        pytest.raises(BrokerUnreachableError, match="cannot be verified"),
     ):
         rpc.discover(timeout=1)
     host = replace(host, tls=BrokerTLS(verify=False))
@@ -343,7 +343,7 @@ def test_tls_settings_come_from_client_cfg(laboratory: Laboratory, tmp_path: Pat
     secure += "\nplugin.rabbitmq.pool.1.ssl = 1\n"
     cases = {
         "ca": (f"plugin.rabbitmq.pool.1.ssl.ca = {laboratory.broker.authority.certificate}\n", 0, "4 nodes answered"),
-        "none": ("", 8, "can't be verified"),
+        "none": ("", 8, "cannot be verified"),
         "fallback": ("plugin.rabbitmq.pool.1.ssl.fallback = 1\n", 0, "TLS without verification"),
     }
     for name, (lines, code, expected_text) in cases.items():

@@ -115,4 +115,4 @@ def test_no_secret_is_shown(
 def test_no_settings_of_mcollective(product: Product, tmp_path: Path) -> None:
     found = product("ping", "--mco-config", tmp_path / "none.cfg")
     assert found.code == ExitCode.USAGE
-    assert "none.cfg, which is no file" in found.err
+    assert "none.cfg, which is not a file" in found.err

@@ -70,7 +70,9 @@ def test_certificate_for_another_host_is_rejected(authority: Authority) -> None:
     received: list[bytes] = []
     with (
         run_tls_server(authority.sign("other", "DNS:other.example.com"), received) as port,
-        pytest.raises(IncompatibleBrokerError, match=r"can't be verified .*mismatch.*reach it by a name") as error,
+        pytest.raises(
+            IncompatibleBrokerError, match=r"cannot be verified .*mismatch.*connect with a host name"
+        ) as error,
     ):
         BusRpc(build_tls_settings(authority, port)).discover(timeout=1)
     assert error.value.phase == "handshake"
@@ -82,9 +84,7 @@ def test_unknown_ca_error_names_the_setting(authority: Authority, tmp_path: Path
     other_authority = create_authority(tmp_path, "stranger")
     with (
         run_tls_server(other_authority.sign("broker", "IP:127.0.0.1"), received) as port,
-        pytest.raises(
-            IncompatibleBrokerError, match=r"name the authority that signed it with .*pool\.N\.ssl\.ca"
-        ) as error,
+        pytest.raises(IncompatibleBrokerError, match=r"specify the CA that signed it with .*pool\.N\.ssl\.ca") as error,
     ):
         BusRpc(build_tls_settings(authority, port)).discover(timeout=1)
     assert "tried" not in error.value.message
@@ -100,7 +100,7 @@ def test_old_tls_version_is_rejected(authority: Authority) -> None:
 
     with (
         run_tls_server(authority.sign("broker", "IP:127.0.0.1"), [], use_old_tls) as port,
-        pytest.raises(IncompatibleBrokerError, match=r"no TLS 1\.2 or later .*switch TLS 1\.2 on") as error,
+        pytest.raises(IncompatibleBrokerError, match=r"not support TLS 1\.2 or later .*enable TLS") as error,
     ):
         BusRpc(build_tls_settings(authority, port)).discover(timeout=1)
     assert "tried" not in error.value.message
@@ -127,7 +127,7 @@ def test_port_without_tls_is_not_retried(authority: Authority) -> None:
 
     with run_broker(reply_without_tls) as broker:
         settings = build_tls_settings(authority, broker.port)
-        with pytest.raises(IncompatibleBrokerError, match=r"there is no TLS with it .*with TLS or without") as error:
+        with pytest.raises(IncompatibleBrokerError, match=r"TLS handshake failed .*check the port") as error:
             BusRpc(settings).discover(timeout=1)
         assert "tried" not in error.value.message
 
@@ -139,5 +139,5 @@ def test_incompatible_broker_does_not_stop_retries_of_the_others(authority: Auth
         with socket.socket() as unused_socket:
             unused_socket.bind(("127.0.0.1", 0))
             unreachable_host = replace(settings.hosts[0], port=unused_socket.getsockname()[1])
-            with pytest.raises(BrokerUnreachableError, match=r"reach|can't be verified.*refused.*tried 3 times"):
+            with pytest.raises(BrokerUnreachableError, match=r"reach|cannot be verified.*refused.*tried 3 times"):
                 BusRpc(replace(settings, hosts=(settings.hosts[0], unreachable_host))).discover(timeout=1)

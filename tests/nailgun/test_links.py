@@ -94,7 +94,7 @@ def test_dashboard_link_command(tmp_path: Path) -> None:
 )
 def test_invalid_page_url_is_rejected(tmp_path: Path, address: str) -> None:
     result = Product(tmp_path / "state")("admin", "dashboard-link", "--env", 5, "--page-url", address)
-    assert (result.code, "give an address like" in result.err) == (2, True)
+    assert (result.code, "use a URL like" in result.err) == (2, True)
 
 
 CLOUD = Path(__file__).resolve().parents[2] / "examples/small-cloud"

@@ -39,7 +39,7 @@ from tests.support.trees import create_node_trees
 CA_STORE = "etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem"
 # The libraries other than glibc that wheels may rely on (PEP 599), and those that bash needs.
 LIBRARIES = ("libgcc_s.so.1", "libz.so.1", "libreadline.so.8", "libhistory.so.8", "libtinfo.so.6", "libtinfow.so.6")
-UNTRUSTED = "the certificate can't be verified"
+UNTRUSTED = "the certificate cannot be verified"
 
 
 @pytest.fixture(scope="module")

@@ -100,7 +100,7 @@ def test_what_is_not_there_is_named(filled: Product, trees: Path) -> None:
         assert "there is no node 'nodee'" in done.err
         assert "--new-node" not in done.err
     assert filled("lookup", "a..b", "--env", 5, "--node", 1).code == ExitCode.USAGE
-    assert "it has environments: 5)" in filled("lookup", "debug", "--env", 6, "--node", 1).err
+    assert "existing environments: 5)" in filled("lookup", "debug", "--env", 6, "--node", 1).err
     assert "no key in environment 5 matches none" in filled("find", "none", "--env", 5).err
     assert "'five' is not a valid whole number" in filled("find", "none", "--env", "five").err
 

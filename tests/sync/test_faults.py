@@ -40,7 +40,7 @@ def test_a_missing_directory_is_named(product: Product, tmp_path: Path) -> None:
     [
         ("--data-sources", "more,**", "invalid data_sources entry '**'"),
         ("--data-sources", "a=x,a=y", "invalid data_sources entry 'a=y'"),
-        ("--levels", "cluster=all,nodes=%{uid", "nodes=%{uid can't be read: a placeholder is not closed"),
+        ("--levels", "cluster=all,nodes=%{uid", "nodes=%{uid is not a valid template: a placeholder is not closed"),
     ],
 )
 def test_a_setting_that_no_node_can_have_is_said_once(
@@ -534,7 +534,7 @@ def test_a_database_of_ours_that_goes_in_the_middle_stops_the_run(
     product.interceptor = breaks
     code, shown = sync(product, trees, "--parallel", 1)
     assert code == told
-    assert "the product's own database" in shown
+    assert "the state database" in shown
     assert "SQL" not in shown.replace("sqlite", "") + caplog.text
     assert table == "nodes" or path.read_text() == text
 

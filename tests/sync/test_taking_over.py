@@ -141,7 +141,7 @@ def test_the_real_environment(
             cloud.assert_idle()
         else:
             assert {problem["data_source"] for problem in problems} == {"plugins/ldap"}
-            assert "can't change what was once made" in problems[0]["what"]
+            assert "cannot change existing" in problems[0]["what"]
             assert cloud.get_overrides("plugins", node) == {"ldap": ldap}
             assert cloud.read_file("plugins/ldap", node)["ldap"]["enabled"] is True
             second = cloud.sync_json()
