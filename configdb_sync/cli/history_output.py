@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 from datetime import datetime
-from typing import Any
 
 import click
 import msgspec
@@ -23,6 +22,7 @@ from configdb_sync.overrides.expiry import format_time
 from configdb_sync.overrides.rules import Change, Rule
 from configdb_sync.store.runs import RunNode, StoredRun
 from configdb_sync.sync.diff import LeafChange
+from configdb_sync.sync.render.outputs import LeafChangeOutput, ReportOutput, convert_leaf_change
 from configdb_sync.sync.render.wording import format_count
 
 SHORT_RUN_ID_LENGTH = 12
@@ -38,9 +38,9 @@ class RunRow(msgspec.Struct, tag_field="type", tag="run"):
     author: str
     summary: str
     stage: str | None
-    finished: datetime | None
+    finished_at: datetime | None
     outcome: str
-    exit: int | None
+    exit_code: int | None
     nodes: int | None
     uploads: int | None
     writes: int | None
@@ -71,12 +71,15 @@ class HistoryOutput(msgspec.Struct):
     entries: list[RunRow | ChangeRow]
 
 
-class LeafChangeRow(msgspec.Struct):
-    """A changed key. The values are masked, shortened JSON texts, and null where the key is absent."""
+class VersionRow(msgspec.Struct):
+    """A version of a document. The author and the run are null if they are unknown."""
 
-    key: KeyPath
-    before: str | None
-    after: str | None
+    number: int
+    time: datetime
+    author: str | None
+    run: str | None
+    comment: str | None
+    digest: str
 
 
 class BlockChangeRow(msgspec.Struct):
@@ -86,14 +89,14 @@ class BlockChangeRow(msgspec.Struct):
     level: str
     kind: str
     key: KeyPath
-    changes: list[LeafChangeRow] | None
+    changes: list[LeafChangeOutput] | None
 
 
 class RunDetailsOutput(RunRow):
-    """A run with its result on each node, and the output of `sync --format json` if it has a report."""
+    """A run with its result on each node, and its report if that is stored in the current format."""
 
     node_results: list[RunNode]
-    report: dict[str, Any] | None
+    report: ReportOutput | None
 
 
 class ChangeDetailsOutput(ChangeRow):
@@ -114,7 +117,7 @@ class _DocumentOutput(msgspec.Struct):
 class VersionListOutput(_DocumentOutput):
     """The versions of a document, the newest first."""
 
-    versions: list[DocumentVersion]
+    versions: list[VersionRow]
 
 
 class VersionDiffOutput(_DocumentOutput):
@@ -122,7 +125,7 @@ class VersionDiffOutput(_DocumentOutput):
 
     old: int
     new: int
-    changes: list[LeafChangeRow]
+    changes: list[LeafChangeOutput]
 
 
 ENTRY_TABLE = Table(
@@ -139,15 +142,14 @@ ENTRY_TABLE = Table(
 )
 VERSION_TABLE = Table(
     "versions",
-    DocumentVersion,
+    VersionRow,
     ("number", "time", "author", "run", "comment"),
     truncate=("author", "comment"),
     formatters={
-        "time": lambda version: version.time[:16].replace("T", " "),
         "run": lambda version: (version.run or "")[:SHORT_RUN_ID_LENGTH],
     },
 )
-VERSION_DIFF_TABLE = Table("changes", LeafChangeRow, ("key", "before", "after"), truncate=("before", "after"))
+VERSION_DIFF_TABLE = Table("changes", LeafChangeOutput, ("key", "before", "after"), truncate=("before", "after"))
 
 
 def show_log(log: Log, output: TableOutput) -> None:
@@ -180,8 +182,9 @@ def show_versions(
     address: DocumentAddress, kind: str, versions: Sequence[DocumentVersion], output: TableOutput
 ) -> None:
     """Print the versions of a document."""
+    rows = [_build_version_row(version) for version in versions]
     replace(output, table=VERSION_TABLE).show(
-        VersionListOutput(address.env, address.level_text, address.data_source, kind, list(versions)),
+        VersionListOutput(address.env, address.level_text, address.data_source, kind, rows),
         empty_message=sanitize_line(f"{address.data_source} at {address.level_text} has no {kind}."),
     )
 
@@ -222,7 +225,7 @@ def _show_run(details: RunDetails, output: TableOutput) -> None:
     _show_errors(details.errors)
     if not output.is_text:
         row = msgspec.structs.asdict(_build_run_row(run))
-        json_report = None if report is None else report["json"]
+        json_report = None if report is None else ReportOutput.from_stored(report["json"])
         _show_entry(RunDetailsOutput(**row, node_results=list(details.nodes), report=json_report), output)
     elif output.format == "text":
         show_lines(_format_run(details))
@@ -241,9 +244,9 @@ def _build_run_row(run: StoredRun) -> RunRow:
         author=run.author,
         summary=_summarize_run(run),
         stage=run.stage,
-        finished=run.finished,
+        finished_at=run.finished,
         outcome=run.outcome,
-        exit=run.exit,
+        exit_code=run.exit,
         nodes=run.nodes,
         uploads=run.uploads,
         writes=run.writes,
@@ -284,8 +287,13 @@ def _build_change_details(details: ChangeDetails) -> ChangeDetailsOutput:
     return ChangeDetailsOutput(**row, removed=details.change.removed, added=details.change.added, blocks=blocks)
 
 
-def _build_leaf_rows(leaves: Iterable[LeafChange]) -> list[LeafChangeRow]:
-    return [LeafChangeRow(leaf.path, leaf.before, leaf.after) for leaf in leaves]
+def _build_leaf_rows(leaves: Iterable[LeafChange]) -> list[LeafChangeOutput]:
+    return [convert_leaf_change(leaf) for leaf in leaves]
+
+
+def _build_version_row(version: DocumentVersion) -> VersionRow:
+    time = datetime.fromisoformat(version.time)
+    return VersionRow(version.number, time, version.author, version.run, version.comment, version.digest)
 
 
 def _summarize_run(run: StoredRun) -> str:

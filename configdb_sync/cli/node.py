@@ -31,7 +31,7 @@ from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.inventory.nodes import Node
 from configdb_sync.overrides.results import OverrideRecord
 from configdb_sync.sync.forget import ForgetResult, RemovedNode
-from configdb_sync.sync.render.json_values import problem_json
+from configdb_sync.sync.render.outputs import ProblemOutput
 from configdb_sync.sync.render.wording import format_count
 
 _CHANGE_SETTINGS = (*CONNECTION_SETTINGS, "tenant", "wait")
@@ -94,7 +94,7 @@ class ForgetOutput(msgspec.Struct):
     notes: list[str]
     nodes: list[RemovedNodeRow]
     forgotten: list[str] | None
-    problems: list[dict[str, Any]]
+    problems: list[ProblemOutput]
 
 
 _NODES = Table("nodes", NodeRow, ("node", "fqdn", "name", "roles"), truncate=("name", "roles"), omit_if_empty=("name",))
@@ -199,7 +199,7 @@ def _build_forget_output(environment_id: int, result: ForgetResult) -> ForgetOut
         notes=list(result.notes),
         nodes=[_build_removed_node_row(removed_node) for removed_node in result.nodes],
         forgotten=None if result.forgotten_ids is None else list(result.forgotten_ids),
-        problems=[problem_json(error) for error in result.errors],
+        problems=[ProblemOutput.from_error(error) for error in result.errors],
     )
 
 

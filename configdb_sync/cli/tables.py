@@ -22,6 +22,7 @@ from configdb_sync.errors import SettingsError
 from configdb_sync.hiera.keys import format_key
 
 _COLUMN_GAP = "  "
+_READABLE_COLUMN_WIDTH = 20
 _MIN_COLUMN_WIDTH = 8
 _CSV_ESCAPED_PREFIXES = ("=", "+", "-", "@", "\t", "\r", "\n", "'")
 """Characters that start a spreadsheet formula, and the apostrophe that escapes them."""
@@ -152,11 +153,14 @@ def format_table(
     # Without any column to shorten, a regular grid is more useful than a narrow one.
     max_total = shutil.get_terminal_size().columns - len(_COLUMN_GAP) * (len(headings) - 1) if truncate else sys.maxsize
     column_lengths = [sorted(map(cell_len, column)) for column in zip(*lines, strict=True)]
-    usual_lengths = [
-        max(len(heading), _MIN_COLUMN_WIDTH if heading in truncate else lengths[len(lengths) * 3 // 4])
-        for heading, lengths in zip(headings, column_lengths, strict=True)
-    ]
-    column_widths = _fit_widths([lengths[-1] for lengths in column_lengths], usual_lengths, max_total)
+    column_widths = [lengths[-1] for lengths in column_lengths]
+    # Let the longer half of the IDs overflow before the other columns become too narrow to read.
+    for truncated_width in (_READABLE_COLUMN_WIDTH, _MIN_COLUMN_WIDTH):
+        min_column_widths = [
+            max(len(heading), truncated_width if heading in truncate else lengths[len(lengths) // 2])
+            for heading, lengths in zip(headings, column_lengths, strict=True)
+        ]
+        column_widths = _fit_widths(column_widths, min_column_widths, max_total)
 
     def fit_cell(text: str, width: int) -> str:
         return set_cell_size(text, width) if cell_len(text) <= width else f"{set_cell_size(text, width - 1)}…"

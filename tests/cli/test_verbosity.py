@@ -37,7 +37,7 @@ def test_quiet_leaves_results_and_errors(product: Product, run: tuple[object, ..
     failed = product("plan", flag, *run)
     assert (failed.code, failed.err) == (ExitCode.PARTIAL, "")
     assert "globals.yaml" in failed.out
-    assert "no key in environment 5" in product("find", "none", "--env", 5).err
+    assert "No key in environment 5" in product("find", "none", "--env", 5).err
     assert product(flag, "find", "none", "--env", 5).err == ""
     assert "there is no node" in product(flag, "find", "none", "--env", 5, "--node", "x").err
 

@@ -123,7 +123,7 @@ def test_all_commands_work_with_a_role_level(empty_cloud: Cloud) -> None:
     run(cloud, "sync", "--role", "compute")
     assert run(cloud, "lookup", "workers", "--node", "node-2") == "4\n"
     assert "/role/compute/nodes/2/" in run(cloud, "lookup", "workers", "--node", 2, "--explain")
-    assert "4  (1 node: 2)" in run(cloud, "find", "workers")
+    assert run(cloud, "find", "workers").split()[-2:] == ["2", "4"]
     assert "4  (1 node: 2)" in run(cloud, "diff", "--key", "workers")
     assert run(cloud, "config", "get", "-r", "astute", "-k", "workers", "--level", "nodes=node-2") == "4\n"
     assert "synced" in run(cloud, "override", "list", "--node", 2)
@@ -286,7 +286,7 @@ def test_queries_share_one_key_syntax(cloud: Cloud) -> None:
     cloud.rewrite(2, ports={"eth0.5": {"100": ["up"]}})
     cloud.sync()
     key = 'ports."eth0.5".100.0'
-    assert f"{key} = up" in run(cloud, "find", '"eth0.*".100.0')
+    assert run(cloud, "find", '"eth0.*".100.0').split()[-3:] == [key, "2", '"up"']
     assert run(cloud, "lookup", key, "--node", 2) == "up\n"
     assert '"up"  (1 node: 2)' in run(cloud, "diff", "--key", key)
 

@@ -359,7 +359,7 @@ class TestPastRuns:
             ("OK", "main", 1),
             ("OK", None, 6),
         ]
-        assert product("history", "list", "--env", 6).out == "No runs or changes were found.\n"
+        assert product("history", "list", "--env", 6).out == "There are no runs or changes.\n"
         assert len(product("history", "list").out.splitlines()) == 3
         main = listed[1]["run"]
         shown = product("history", "show", main[:14])

@@ -403,7 +403,7 @@ def test_the_history_says_where_an_override_was_and_who_had_set_it(product: Prod
     cloud.put_overrides("plugins", {"ldap": {"more": 7}}, author="Zoë", comment="ticket 7")
     assert cloud.sync().code == ExitCode.OK
     where = ("--env", 5, "--level", "nodes=1")
-    shown = product("history", "list", *where, "-r", "plugins/ldap").out
+    shown = product("history", "list", *where, "-r", "plugins/ldap", "-c", "comment").out
     assert "moved from plugins.ldap, set by Zoë on" in shown
     assert "ticket 7" in shown
     assert "moved to plugins/ldap" in product("history", "list", *where, "-r", "plugins").out
