@@ -67,6 +67,6 @@ def _resolve(
             node_source.nodes,
             *selection,
             environment_id=environment_id,
-            known=[*nailgun_nodes, *stored_nodes],
+            known_nodes=[*nailgun_nodes, *stored_nodes],
             expected_ids=expected_ids,
         )

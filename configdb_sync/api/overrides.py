@@ -205,7 +205,7 @@ class Overrides:
         """Replace raw overrides with rules for the leaves that differ from Fuel's values (U32).
 
         An override at the environment's level becomes rules for all nodes. What rules cannot express stays raw, and is
-        listed in the result's ``kept``.
+        listed in the result's ``skipped``.
 
         Args:
             keys: Only these top-level keys.

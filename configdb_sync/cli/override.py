@@ -209,7 +209,7 @@ def adopt_overrides(env: Environment, *, keys: Sequence[str], dry_run: bool, yes
         raise SettingsError("there is no terminal to ask for confirmation", hint="give --dry-run or --yes")
     result = env.overrides.adopt(*keys, dry_run=True, **options)
     show_wrapped(format_adoption(result))
-    exit_code = ExitCode.PARTIAL if result.kept or result.kept_standing else ExitCode.OK
+    exit_code = ExitCode.PARTIAL if result.skipped or result.skipped_standing else ExitCode.OK
     if not result.has_changes:
         click.echo("Nothing to adopt.")
         return exit_code

@@ -126,9 +126,9 @@ def format_adoption(result: AdoptionResult) -> Iterator[str]:
     yield from format_result(result.rules, max_changes=len(result.rules.value_changes))
     if result.legacy_count:
         yield f"Delete {format_count(result.legacy_count, 'obsolete note')} of an earlier version"
-    for address, reason in result.kept.items():
+    for address, reason in result.skipped.items():
         yield f"Stays raw: {format_key([address.key])} {address.location}: {reason}"
-    for key, reason in result.kept_standing.items():
+    for key, reason in result.skipped_standing.items():
         yield f"Not adopted: the earlier all-nodes override of {format_key([key])}: {reason}"
     yield from (f"Warning: {notice}" for notice in result.notices)
 

@@ -6,6 +6,8 @@ import re
 from collections.abc import Mapping
 from dataclasses import dataclass
 
+import msgspec
+
 from configdb_sync.common.jsonvalues import Json
 from configdb_sync.errors import DocumentError
 from configdb_sync.hiera.documents import HieraReader
@@ -55,15 +57,11 @@ def to_json(hierarchy: Hierarchy) -> dict[str, Json]:
 
 def from_json(value: Json) -> Hierarchy | None:
     """Convert the output of ``to_json`` back to a hierarchy. Returns None if the value is malformed."""
-    if not isinstance(value, dict):
+    try:
+        hierarchy = msgspec.convert(value, Hierarchy)
+    except msgspec.ValidationError:
         return None
-    levels, notes = value.get("levels"), value.get("notes", [])
-    if not isinstance(levels, list) or not isinstance(notes, list):
-        return None
-    texts = [text for text in (*levels, *notes) if isinstance(text, str)]
-    if not levels or len(texts) < len(levels) + len(notes):
-        return None
-    return Hierarchy(tuple(texts[: len(levels)]), tuple(texts[len(levels) :]))
+    return hierarchy if hierarchy.levels else None
 
 
 def parse(raw: bytes) -> Hierarchy:

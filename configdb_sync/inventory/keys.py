@@ -1,4 +1,4 @@
-"""Parse the key paths that users give, and read or change the values at them."""
+"""Parse key paths, and get or replace the values at them."""
 
 from __future__ import annotations
 
@@ -99,7 +99,7 @@ def iter_leaves(data: Json, path: KeyPath = ()) -> Iterator[tuple[KeyPath, Json]
 def suggest_keys(documents: Iterable[Document], path: KeyPath) -> list[str]:
     """Return up to five existing keys that resemble ``path``, the closest first (U25).
 
-    A key resembles it if one segment is spelled similarly, or if it has the same last segment in another block.
+    A key qualifies if one segment is spelled similarly, or if it has the same last segment in another block.
     """
     scores: dict[KeyPath, float] = {}
     for document in documents:
@@ -114,5 +114,5 @@ def suggest_keys(documents: Iterable[Document], path: KeyPath) -> list[str]:
         for top_key, block in document.items():
             if isinstance(block, dict) and path[-1] in block and (top_key, path[-1]) != path:
                 scores.setdefault((top_key, path[-1]), 0.5)
-    ranked = sorted(scores, key=lambda candidate: (-scores[candidate], candidate))
-    return [format_key(candidate) for candidate in ranked[:_MAX_SUGGESTIONS]]
+    ranked_paths = sorted(scores, key=lambda candidate: (-scores[candidate], candidate))
+    return [format_key(candidate) for candidate in ranked_paths[:_MAX_SUGGESTIONS]]

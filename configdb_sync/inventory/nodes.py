@@ -87,9 +87,9 @@ def select_nodes(nodes: Sequence[Node], names: Iterable[str] = (), roles: Iterab
 
     Raises ``UnknownNodeError`` for a name or role that no node has, and ``AmbiguousNodeError``.
     """
-    selected = [resolve_node(name, nodes) for name in names]
-    selected += [node for role in roles for node in _find_by_role(role, nodes)]
-    return list(dict.fromkeys(selected) or nodes)
+    selected_nodes = [resolve_node(name, nodes) for name in names]
+    selected_nodes += [node for role in roles for node in _find_by_role(role, nodes)]
+    return list(dict.fromkeys(selected_nodes) or nodes)
 
 
 def list_roles(nodes: Iterable[Node]) -> list[str]:
@@ -160,8 +160,8 @@ class Inventory:
             return self._locate_new_node(name, levels)
         for level, value in levels:
             if level != self.addresses.node_level and (level, value) not in node.levels:
-                actual = ",".join(map("=".join, node.levels))
-                raise SettingsError(f"node {node.id} is not in {level}={value}", hint=f"its levels are {actual}")
+                actual_levels = ",".join(map("=".join, node.levels))
+                raise SettingsError(f"node {node.id} is not in {level}={value}", hint=f"its levels are {actual_levels}")
         return node.levels
 
     def _locate_new_node(self, name: str, levels: LevelPath) -> LevelPath:

@@ -38,56 +38,49 @@ def load_inventory(
     """Read the inventory of an environment.
 
     Args:
-        levels, data_sources: The settings to use if no sync has recorded its own.
+        levels, data_sources: The settings to use if no sync has recorded any.
         fqdns: The FQDNs that this master has seen, by node ID, for a server that cannot list its nodes.
 
     Raises ``UnknownNameError`` if the environment does not exist, and ``ConfigDBError``.
     """
     environment = changes.require_environment(client, environment_id)
     definitions = client.get_definitions(environment)
-    records = (
-        client.get_values(environment_id, (), definitions[RECORDS_DATA_SOURCE].id)
-        if RECORDS_DATA_SOURCE in definitions
-        else {}
-    )
+    records = _read_records(client, environment_id, definitions)
     addresses = Addresses(environment_id, read_recorded_levels(records) or levels)
     index = _parse_index(records)
     level_names = [name for name, _ in addresses.levels]
     nodes = {node.id: node for node in index.nodes if [name for name, _ in node.levels] == level_names}
-    indexed = {level for node in nodes.values() for level in node.levels}
-    unindexed = [path for path in _list_levels(client, environment, addresses, fqdns) if path[-1] not in indexed]
-    for path in unindexed:
+    indexed_levels = {level for node in nodes.values() for level in node.levels}
+    unindexed_paths = [
+        path for path in _list_levels(client, environment, addresses, fqdns) if path[-1] not in indexed_levels
+    ]
+    for path in unindexed_paths:
         if path[-1][0] == addresses.node_level:
             with suppress(NodeError):
                 node = _read_node(client, definitions, addresses, path)
                 nodes.setdefault(node.id, node)
-    occupied = {level for node in nodes.values() for level in node.levels}
+    occupied_levels = {level for node in nodes.values() for level in node.levels}
     return Inventory(
         addresses,
         _sort_nodes(nodes.values()),
         tuple(data_sources) if index.data_sources is None else index.data_sources,
-        tuple(path for path in unindexed if path[-1] not in occupied),
+        tuple(path for path in unindexed_paths if path[-1] not in occupied_levels),
     )
 
 
 def load_addresses(client: ConfigDBClient, environment_id: int, levels: Levels) -> Addresses:
     """Return only the ``addresses`` of ``load_inventory``, without looking for nodes."""
     definitions = client.get_definitions(changes.require_environment(client, environment_id))
-    records = (
-        client.get_values(environment_id, (), definitions[RECORDS_DATA_SOURCE].id)
-        if RECORDS_DATA_SOURCE in definitions
-        else {}
-    )
-    return Addresses(environment_id, read_recorded_levels(records) or levels)
+    return Addresses(environment_id, read_recorded_levels(_read_records(client, environment_id, definitions)) or levels)
 
 
 def add_to_index(records: Document, nodes: Collection[Node], data_sources: Sequence[Json]) -> dict[str, Json]:
     """Return an environment's records with these nodes added to the index, or updated in it."""
     node_ids, node_levels = {node.id for node in nodes}, {node.levels[-1:] for node in nodes}
-    others = [
+    other_nodes = [
         node for node in _parse_index(records).nodes if node.id not in node_ids and node.levels[-1:] not in node_levels
     ]
-    return _replace_index(records, _Index(_sort_nodes([*others, *nodes]), tuple(data_sources)))
+    return _replace_index(records, _Index(_sort_nodes([*other_nodes, *nodes]), tuple(data_sources)))
 
 
 def remove_from_index(client: ConfigDBClient, address: DocumentAddress, node_ids: Collection[str]) -> None:
@@ -99,6 +92,12 @@ def remove_from_index(client: ConfigDBClient, address: DocumentAddress, node_ids
         return records if remaining == index.nodes else _replace_index(records, _Index(remaining, index.data_sources))
 
     changes.rewrite(client, address, remove)
+
+
+def _read_records(client: ConfigDBClient, environment_id: int, definitions: Mapping[str, Definition]) -> Document:
+    if RECORDS_DATA_SOURCE not in definitions:
+        return {}
+    return client.get_values(environment_id, (), definitions[RECORDS_DATA_SOURCE].id)
 
 
 def _parse_index(records: Document) -> _Index:
@@ -126,8 +125,8 @@ def _list_levels(
         for name in environment.levels:
             values = client.list_level_values(environment.id, name)
             paths += [(*parent, (name, value)) for value in values]
-            # A document belongs to its innermost level, so any value of an outer level leads to it. The embedded
-            # server lists only the values that have documents of their own, which may be none.
+            # A document belongs to its innermost level, so any value of an outer level leads to it. The embedded server
+            # lists only the values that directly hold documents, so the list may be empty.
             parent = (*parent, (name, values[0] if values else addresses.constant_levels.get(name, "any")))
     except UnsupportedError:
         candidates = (addresses.resolve_node(node_id, fqdn) for node_id in fqdns for fqdn in fqdns[node_id])

@@ -1,1 +1,1 @@
-"""Override rules: what users ask for, and the ConfigDB overrides that are rendered from it (U32)."""
+"""Override rules, and the ConfigDB overrides that are rendered from them (U32)."""

@@ -1,7 +1,7 @@
 """Turn raw overrides into rules (U32).
 
-The rules are stored first, then the raw overrides go, and the notes of an earlier version go last. So
-an interrupted adoption loses nothing and can be repeated.
+Adoption first stores the rules, then removes the raw overrides, and finally deletes the legacy notes. An interrupted
+adoption therefore loses nothing and can be repeated.
 """
 
 from __future__ import annotations
@@ -28,12 +28,12 @@ from configdb_sync.overrides.rules import Change, Rule, RuleSet, Scope
 
 _ACTION = "adopt"
 _RETRY_HINT = "run `configdb-sync override adopt` again"
-_CHANGED = "the overrides or values changed after the rules were computed; nothing was adopted"
+_CHANGED_MESSAGE = "the overrides or values changed after the rules were computed; nothing was adopted"
 
 
 @dataclass(frozen=True)
 class Adoption:
-    """One adoption of the top-level ``keys`` on ``nodes``. None means all, for both."""
+    """Adopts the raw overrides of some top-level ``keys`` on some ``nodes``. None selects all keys or all nodes."""
 
     manager: OverrideManager
     legacy_store: LegacyStore
@@ -42,31 +42,33 @@ class Adoption:
     reason: str | None = None
 
     def run(self, *, dry_run: bool = False, digest: str | None = None) -> AdoptionResult:
-        """Adopt what can be adopted. See ``api.overrides.Overrides.adopt``."""
+        """Adopt all selected overrides that rules can express. See ``api.overrides.Overrides.adopt``."""
         rule_set = self.manager.read_rules()
-        listed = [status.override for status in self.manager.list_overrides(self.nodes)]
-        overrides = [raw for raw in listed if isinstance(raw, RawOverride) and self._is_selected(raw.address.key)]
+        all_overrides = [status.override for status in self.manager.list_overrides(self.nodes)]
+        overrides = [
+            raw for raw in all_overrides if isinstance(raw, RawOverride) and self._is_selected(raw.address.key)
+        ]
         legacy = [entry for entry in self.legacy_store.read() if self._is_selected(entry.key[0])]
         plans = self._plan(rule_set, overrides, legacy)
-        kept = {address: reason for plan in plans.values() for address, reason in plan.kept.items()}
-        adopted = [raw for raw in overrides if raw.address not in kept]
-        obsolete = [entry for entry in legacy if self._is_obsolete(entry, plans[entry.key[0]], overrides)]
+        skipped = {address: reason for plan in plans.values() for address, reason in plan.skipped.items()}
+        adopted = [raw for raw in overrides if raw.address not in skipped]
+        obsolete_entries = [entry for entry in legacy if self._is_obsolete(entry, plans[entry.key[0]], overrides)]
         request = self._build_request(rule_set, plans.values(), adopted)
         preview = self.manager.change(request, dry_run=True)
         result = AdoptionResult(
             rules=preview,
             adopted=tuple(raw.address for raw in adopted),
-            kept=kept,
-            kept_standing={key: plan.standing_obstacle for key, plan in plans.items() if plan.standing_obstacle},
+            skipped=skipped,
+            skipped_standing={key: plan.standing_obstacle for key, plan in plans.items() if plan.standing_obstacle},
             notices=tuple(notice for plan in plans.values() for notice in plan.notices),
-            legacy_count=len(obsolete),
+            legacy_count=len(obsolete_entries),
             digest=_digest_adoption(preview, adopted),
         )
         if digest is not None and digest != result.digest:
-            raise PlanChangedError(_CHANGED, hint=_RETRY_HINT)
+            raise PlanChangedError(_CHANGED_MESSAGE, hint=_RETRY_HINT)
         if dry_run or not result.has_changes:
             return result
-        return replace(result, rules=self._apply(request, obsolete))
+        return replace(result, rules=self._apply(request, obsolete_entries))
 
     def _is_selected(self, key: str) -> bool:
         return self.keys is None or key in self.keys
@@ -90,7 +92,7 @@ class Adoption:
                 self._create_rule,
                 manager.now,
             )
-            plans[key] = _recall_plan(planner, rule_set.history) or planner.plan()
+            plans[key] = _find_undone_plan(planner, rule_set.history) or planner.plan()
         return plans
 
     def _create_rule(self, scope: Scope, source: str, key: KeyPath, value: JsonOrAbsent) -> Rule:
@@ -112,10 +114,10 @@ class Adoption:
 
     def _is_obsolete(self, entry: Entry, plan: BlockPlan, overrides: Iterable[RawOverride]) -> bool:
         if isinstance(entry, StandingOverride):
-            is_needed = any(raw.address in plan.kept and entry.matches(raw) for raw in overrides)
+            is_needed = any(raw.address in plan.skipped and entry.matches(raw) for raw in overrides)
             return not is_needed and plan.standing_obstacle is None
         is_examined = self.nodes is None or any(entry.is_about(raw.address) for raw in overrides)
-        return is_examined and not any(map(entry.is_about, plan.kept))
+        return is_examined and not any(map(entry.is_about, plan.skipped))
 
     def _build_request(
         self, rule_set: RuleSet, plans: Iterable[BlockPlan], adopted: Sequence[RawOverride]
@@ -125,12 +127,12 @@ class Adoption:
         def check(change: Change) -> None:
             # Other tools and other masters do not take our lock.
             if change.revision != rule_set.revision + 1 or _get_adopted(change) != _digest_overrides(adopted):
-                raise PlanChangedError(_CHANGED, hint=_RETRY_HINT)
+                raise PlanChangedError(_CHANGED_MESSAGE, hint=_RETRY_HINT)
             for source in {raw.address.data_source for raw in adopted}:
                 self.manager.check_writable(source)
 
         addresses = frozenset(raw.address for raw in adopted)
-        # If one of these outlived a node's raw override, it would block the rules that replace the node's.
+        # Remove environment-level overrides before rendering, or they would block the nodes' new rules.
         remove = partial(self._remove, [raw for raw in adopted if not raw.address.levels])
         return ChangeRequest(_ACTION, lambda _: rules, self.reason, check, addresses, before_render=remove)
 
@@ -147,14 +149,14 @@ class Adoption:
         if result.errors:
             return result
         try:
-            self._check_gone(request.adopted)
+            self._check_removed(request.adopted)
             if obsolete:
                 self.legacy_store.delete(lambda entry: entry in obsolete)
         except ConfigDBSyncError as error:
             return replace(result, errors=(error,))
         return result
 
-    def _check_gone(self, addresses: Collection[RawAddress]) -> None:
+    def _check_removed(self, addresses: Collection[RawAddress]) -> None:
         for levels in {address.levels for address in addresses}:
             for raw in self.manager.storage.read_raw_overrides(levels):
                 if raw.address in addresses:
@@ -162,17 +164,17 @@ class Adoption:
                     raise ConflictError(f"someone else changed {subject} at the same time", hint=_RETRY_HINT)
 
 
-def _recall_plan(planner: BlockPlanner, history: Sequence[Change]) -> BlockPlan | None:
+def _find_undone_plan(planner: BlockPlanner, history: Sequence[Change]) -> BlockPlan | None:
     """Return the rules of an undone adoption of exactly these raw overrides, if there was one.
 
-    That adoption deleted the notes, so only its rules still tell which keys were meant, and until when.
+    That adoption deleted the legacy notes, so only its rules still record the intended keys and expiry times.
     """
     if planner.rules or planner.legacy or not planner.is_whole_environment:
         return None
-    undone = {rule for change in history if change.action.startswith("undo") for rule in change.removed}
+    undone_rules = {rule for change in history if change.action.startswith("undo") for rule in change.removed}
     for change in reversed(history):
         rules = [rule for rule in change.added if rule.key[0] == planner.key]
-        if change.action == _ACTION and rules and undone.issuperset(rules):
+        if change.action == _ACTION and rules and undone_rules.issuperset(rules):
             blocks = {address: digest for address, digest in _get_adopted(change).items() if address.key == planner.key}
             return BlockPlan(rules) if blocks == _digest_overrides(planner.overrides) else None
     return None

@@ -1,7 +1,7 @@
 """Decide which rules replace raw overrides (U32). No I/O.
 
 A raw override blocks every rule on its top-level key. So the raw overrides of one key at one level are adopted
-together or not at all, and each top-level key is planned on its own.
+together or not at all, and each top-level key is planned separately.
 """
 
 from __future__ import annotations
@@ -35,13 +35,13 @@ class BlockPlan:
 
     Attributes:
         rules: The rules to add.
-        kept: The reason for each raw override that stays raw. All others are adopted.
+        skipped: The reason for each raw override that stays raw. All others are adopted.
         standing_obstacle: Why standing overrides cannot be adopted, if so.
-        notices: What else the user should know.
+        notices: Additional messages for the user.
     """
 
     rules: list[Rule] = field(default_factory=list)
-    kept: dict[RawAddress, str] = field(default_factory=dict)
+    skipped: dict[RawAddress, str] = field(default_factory=dict)
     standing_obstacle: str | None = None
     notices: list[str] = field(default_factory=list)
 
@@ -52,8 +52,8 @@ class BlockPlanner:
 
     Attributes:
         nodes: The selected nodes.
-        is_whole_environment: Whether rules for all nodes may be made.
-        create_rule: Makes a rule from a scope, data source, key and value. Raises ``SettingsError`` if it is invalid.
+        is_whole_environment: Whether rules for all nodes may be created.
+        create_rule: Creates a rule from a scope, data source, key and value. Raises ``SettingsError`` if it is invalid.
     """
 
     key: str
@@ -66,28 +66,32 @@ class BlockPlanner:
     now: datetime
 
     def plan(self) -> BlockPlan:
-        """Return the plan. What concerns all nodes comes first, so that nodes get rules only for their exceptions."""
-        obstacle = "it concerns all nodes; adopt it without --node and --role"
+        """Return the plan. Rules for all nodes are planned first, so that node rules cover only the exceptions."""
+        obstacle = "it applies to all nodes; adopt it without selecting nodes or roles"
         if self.is_whole_environment:
             try:
                 return self._plan_environment()
             except SettingsError as error:
                 obstacle = error.message
-        kept = {override.address: obstacle for override in self.overrides if not override.address.levels}
-        return self._plan_nodes(BlockPlan(kept=kept, standing_obstacle=obstacle if self._standing else None), [])
+        skipped = {override.address: obstacle for override in self.overrides if not override.address.levels}
+        return self._plan_nodes(
+            BlockPlan(skipped=skipped, standing_obstacle=obstacle if self._standing_overrides else None), []
+        )
 
     @cached_property
-    def _standing(self) -> list[StandingOverride]:
+    def _standing_overrides(self) -> list[StandingOverride]:
         return [entry for entry in self.legacy if isinstance(entry, StandingOverride)]
 
     def _plan_environment(self) -> BlockPlan:
         plan, rules = BlockPlan(), []
-        for entry in self._standing:
+        for entry in self._standing_overrides:
             blocks = [get_value(data.values, (entry.data_source, self.key)) for data in self.nodes]
-            if all(_stop_at_list(block, entry.key) == entry.key for block in blocks):
+            if all(_truncate_at_list(block, entry.key) == entry.key for block in blocks):
                 rules.append(self.create_rule(ALL_NODES, entry.data_source, entry.key, entry.value))
             else:
-                plan.notices.append(f"{format_key(entry.key)} is inside a list, so later nodes will not get it")
+                plan.notices.append(
+                    f"{format_key(entry.key)} is inside a list, so nodes that are added later will not get it"
+                )
         for override in self.overrides:
             if not override.address.levels:
                 views = [(data, raw) for data in self.nodes for raw in data.raw if raw.address == override.address]
@@ -100,7 +104,7 @@ class BlockPlanner:
         self._plan_nodes(plan, rules)
         for data in self.nodes:
             in_force = [raw.address for raw in data.raw if raw.address.key == self.key and raw.hidden_by is None]
-            if any(address in plan.kept for address in in_force) and not all(address.levels for address in in_force):
+            if any(address in plan.skipped for address in in_force) and not all(address.levels for address in in_force):
                 raise _NotAdoptableError(f"another raw override on node {data.node.id} would block its rules")
         return plan
 
@@ -108,7 +112,7 @@ class BlockPlanner:
         known_levels = {(), *(data.node.levels for data in self.nodes)}
         for override in self.overrides:
             if override.address.levels not in known_levels:
-                plan.kept[override.address] = "its level is neither the environment nor a known node"
+                plan.skipped[override.address] = "its level is neither the environment nor a known node"
         other_rules = [*self.rules, *plan.rules]
         for data in self.nodes:
             overrides = [
@@ -119,14 +123,14 @@ class BlockPlanner:
                     self._check_dependencies(data, plan)
                     plan.rules += self._plan_node(data, overrides, shared_rules, other_rules)
                 except SettingsError as error:
-                    plan.kept |= {override.address: error.message for override in overrides}
+                    plan.skipped |= {override.address: error.message for override in overrides}
         return plan
 
     def _check_dependencies(self, data: NodeData, plan: BlockPlan) -> None:
         for raw in data.raw:
-            if raw.address in plan.kept and not raw.is_hidden_by_values:
+            if raw.address in plan.skipped and not raw.is_hidden_by_values:
                 raise _NotAdoptableError(f"the raw override {raw.address.location} would block its rules")
-            if plan.standing_obstacle and any(entry.matches(raw) for entry in self._standing):
+            if plan.standing_obstacle and any(entry.matches(raw) for entry in self._standing_overrides):
                 raise _NotAdoptableError(plan.standing_obstacle)
 
     def _plan_node(
@@ -142,7 +146,7 @@ class BlockPlanner:
         rules: list[Rule] = []
         ranks = {source: rank for rank, source in enumerate(data.hierarchy)}
         for override in sorted(overrides, key=lambda raw: ranks.get(raw.address.data_source, -1), reverse=True):
-            # Repeating Fuel's value is a difference too where that overrules all nodes, or a lower data source.
+            # Repeating Fuel's value also needs a rule if it overrules an all-nodes rule or a lower data source.
             keys = {*_find_differences(data, override), *_find_shared_keys(override, shared_rules)}
             keys = {key for key in keys if not _has_value(data, blocks, override, key)}
             keys |= _find_shared_keys(override, rules)
@@ -160,36 +164,40 @@ class BlockPlanner:
         """Yield a rule for each key that the override's author meant to change."""
         keys = {key for key in changed_keys if not any(is_prefix(stale, key) for stale in stale_keys)}
         entries = [entry for entry in self.legacy if entry.is_about(override.address)]
-        matching = [entry for entry in entries if entry.matches(override)]
-        notes = {_stop_at_list(override.value, entry.key): entry for entry in matching if isinstance(entry, Note)}
-        if matching:
+        matching_entries = [entry for entry in entries if entry.matches(override)]
+        notes = {
+            _truncate_at_list(override.value, entry.key): entry for entry in matching_entries if isinstance(entry, Note)
+        }
+        if matching_entries:
             # The earlier version copied the rest of the block, which differs only because Fuel has changed since.
-            named = [entry.key for entry in entries if isinstance(entry, Note) or entry in matching]
-            keys = {key for key in keys if any(is_overlapping(key, named_key) for named_key in named)}
+            named_keys = [entry.key for entry in entries if isinstance(entry, Note) or entry in matching_entries]
+            keys = {key for key in keys if any(is_overlapping(key, named_key) for named_key in named_keys)}
             keys |= {key for key in notes if not isinstance(get_value(override.value, key[1:]), dict)}
         for key in sorted(keys):
             rule = self.create_rule(scope, override.address.data_source, key, get_value(override.value, key[1:]))
-            if covering := [notes[noted] for noted in sorted(notes, key=len) if is_prefix(noted, key)]:
-                note = covering[-1]
+            if covering_notes := [
+                notes[noted_key] for noted_key in sorted(notes, key=len) if is_prefix(noted_key, key)
+            ]:
+                note = covering_notes[-1]
                 rule = replace(rule, reason=note.reason or rule.reason, author=note.author, created_at=note.time)
                 rule = replace(rule, expires_at=note.until, manager=note.file)
             yield rule
 
     def _reconcile(self, rules: Sequence[Rule]) -> list[Rule]:
-        """Return those rules of one scope that do not exist yet. Raises ``SettingsError`` for a clash."""
+        """Return the rules, all of one scope, that do not exist yet. Raises ``SettingsError`` for a conflict."""
         if len({rule.data_source for rule in rules}) > 1:
             # A scope has only one rule per key, which must then serve all data sources.
             rules = [replace(rule, data_source=None) for rule in rules]
-        unrelated = [old for old in self.rules if not any(_is_equivalent(old, rule) for rule in rules)]
+        other_rules = [old for old in self.rules if not any(_is_equivalent(old, rule) for rule in rules)]
         new_rules: list[Rule] = []
         for rule in rules:
             if any(_is_equivalent(old, rule) for old in (*self.rules, *new_rules)):
                 continue
             if any(other.key == rule.key for other in new_rules):
                 raise _NotAdoptableError(f"{format_key(rule.key)} is overridden in several places, and they disagree")
-            for old in unrelated:
+            for old in other_rules:
                 if old.scope == rule.scope and is_overlapping(old.key, rule.key):
-                    raise _NotAdoptableError(f"it clashes with {old}")
+                    raise _NotAdoptableError(f"it conflicts with {old}")
             new_rules.append(rule)
         return new_rules
 
@@ -235,6 +243,6 @@ def _is_equivalent(existing: Rule, rule: Rule) -> bool:
     )
 
 
-def _stop_at_list(block: JsonOrAbsent, key: KeyPath) -> KeyPath:
-    """Shorten a key to the first list on its path, because rules replace lists whole."""
+def _truncate_at_list(block: JsonOrAbsent, key: KeyPath) -> KeyPath:
+    """Shorten a key to the first list on its path, because rules replace entire lists."""
     return next((key[:end] for end in range(1, len(key)) if isinstance(get_value(block, key[1:end]), list)), key)

@@ -1,7 +1,7 @@
 """Track the values that Fuel's ``globals`` task derives from overridden keys.
 
-The task computes ``globals.yaml`` from the base files, and an override never triggers it. What it computed from an
-override therefore outlives that override, until the task runs again.
+The task computes ``globals.yaml`` from the base files, and an override never triggers it. A value that it derived from
+an override therefore outlives the override, until the task runs again.
 """
 
 from __future__ import annotations
@@ -41,7 +41,7 @@ DERIVED_KEYS: Mapping[str, tuple[str, ...]] = {
     "use_ssl": ("nova",),
     "workers_ratio": ("workers_max",),
 }
-"""Inputs of the task in fuel-library 9.0 to 10, with patterns for the differently named keys that follow from them."""
+"""The task's inputs in fuel-library 9.0 to 10, with patterns for the differently named keys derived from each."""
 
 _MIN_SUBSTRING = 4
 """Shorter strings occur in other values by chance."""
@@ -70,7 +70,7 @@ def find_copies(
         mirror = (name, *key[1:])
         if isinstance(get_value(after, mirror[:-1]), Mapping) and is_json_equal(get_value(after, mirror), value):
             paths.add(mirror)
-        # A scalar input leaves no recognisable copy, as with the log levels that follow from `debug`.
+        # A scalar input leaves no recognizable copy, as with the log levels that follow from `debug`.
         if is_derived and len(key) == 1 and name in before:
             paths.add((name,))
         for path in paths:

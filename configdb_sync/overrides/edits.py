@@ -20,25 +20,28 @@ class NoSuchRuleError(SettingsError):
 
 def set_rules(current: RuleSet, proposals: Sequence[Proposal]) -> list[Rule | Proposal]:
     """Add rules, dropping those that they replace."""
-    kept = [rule for rule in current.rules if not any(proposal.rule.replaces(rule) for proposal in proposals)]
-    return [*kept, *proposals]
+    remaining_rules = [
+        rule for rule in current.rules if not any(proposal.rule.replaces(rule) for proposal in proposals)
+    ]
+    return [*remaining_rules, *proposals]
 
 
-def move_rules(current: RuleSet, old: Scope, new: Scope) -> list[Rule]:
-    """Give the rules of one scope to another, with their metadata.
+def move_rules(current: RuleSet, old_scope: Scope, new_scope: Scope) -> list[Rule]:
+    """Move the rules of one scope to another, keeping their metadata.
 
     Raises ``NoSuchRuleError`` if there are none, and ``RuleConflictError`` if one would replace a different rule.
     """
-    moved = [replace(rule, scope=new) for rule in current.rules if rule.scope == old]
-    if not moved:
-        raise NoSuchRuleError(f"{old} has no rules to move", hint="see `configdb-sync override list`")
-    rules = {rule.id: rule for rule in current.rules if rule.scope != old}
-    for rule in moved:
-        existing = rules.setdefault(rule.id, rule)
-        has_same_terms = (existing.data_source, existing.expires_at) == (rule.data_source, rule.expires_at)
-        if not has_same_terms or not is_json_equal(existing.target, rule.target):
+    moved_rules = [replace(rule, scope=new_scope) for rule in current.rules if rule.scope == old_scope]
+    if not moved_rules:
+        raise NoSuchRuleError(f"{old_scope} has no rules to move", hint="see `configdb-sync override list`")
+    rules = {rule.id: rule for rule in current.rules if rule.scope != old_scope}
+    for rule in moved_rules:
+        existing_rule = rules.setdefault(rule.id, rule)
+        has_same_terms = (existing_rule.data_source, existing_rule.expires_at) == (rule.data_source, rule.expires_at)
+        if not has_same_terms or not is_json_equal(existing_rule.target, rule.target):
             raise RuleConflictError(
-                f"{existing} differs from that for {old}", hint="remove one with `configdb-sync override unset`"
+                f"{existing_rule} differs from the rule for {old_scope}",
+                hint="remove one with `configdb-sync override unset`",
             )
     return list(rules.values())
 

@@ -13,7 +13,7 @@ _DURATION = re.compile(r"([1-9][0-9]{0,4})([mhdw])", re.ASCII)
 
 
 def parse_duration(text: str, name: str) -> timedelta:
-    """Parse a duration such as ``8h``. Raises ``SettingsError``, which calls the value ``name``."""
+    """Parse a duration such as ``8h``. Raises ``SettingsError``, using ``name`` to describe the value."""
     match = _DURATION.fullmatch(text.strip())
     if match is None:
         raise SettingsError(f"{name} {text!r} is not a duration", hint="for example: 30m, 8h, 7d or 2w")
@@ -29,14 +29,14 @@ def parse_expiry(value: str | date) -> datetime:
     try:
         with suppress(ValueError):
             return datetime.combine(date.fromisoformat(text) + timedelta(days=1), time(), UTC)
-        moment = datetime.fromisoformat(text)
-        return moment.replace(tzinfo=moment.tzinfo or UTC).astimezone(UTC)
+        timestamp = datetime.fromisoformat(text)
+        return timestamp.replace(tzinfo=timestamp.tzinfo or UTC).astimezone(UTC)
     except (ValueError, OverflowError):
         raise SettingsError(
             f"the expiry {text!r} is not a date or time", hint="for example: 2027-03-01 or 2027-03-01T18:00+01:00"
         ) from None
 
 
-def format_time(moment: datetime) -> str:
+def format_time(timestamp: datetime) -> str:
     """Return a time for display, in UTC and to the minute."""
-    return moment.astimezone(UTC).strftime("%Y-%m-%d %H:%M UTC")
+    return timestamp.astimezone(UTC).strftime("%Y-%m-%d %H:%M UTC")

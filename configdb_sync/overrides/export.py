@@ -25,16 +25,16 @@ from configdb_sync.overrides.validation import InvalidRuleError, Proposal, find_
 def propose_unchanged(rule: Rule, rules: Sequence[Rule], nodes: Iterable[NodeData], now: datetime) -> Proposal:
     """Return a proposal that recreates one of ``rules`` on these nodes if they have no overrides yet.
 
-    It waives only the checks that it must, so that mistakes in later edits of the file are still caught.
+    It disables as few checks as possible, so that mistakes in later edits of the file are still caught.
     """
-    in_scope = [replace(data, raw=()) for data in nodes if rule.scope.matches(data.node)]
-    if in_scope:
+    nodes_in_scope = [replace(data, raw=()) for data in nodes if rule.scope.matches(data.node)]
+    if nodes_in_scope:
         for new_key, change_type in ((False, False), (True, False), (False, True)):
             proposal = Proposal(rule, new_key=new_key, change_type=change_type)
             with suppress(InvalidRuleError):
-                if fit_to_nodes(proposal, in_scope, find_parents(rule, rules), now, ()) == rule:
+                if fit_to_nodes(proposal, nodes_in_scope, find_parents(rule, rules), now, ()) == rule:
                     return proposal
-    return Proposal(rule, new_key=True, new_node=not in_scope, change_type=True)
+    return Proposal(rule, new_key=True, new_node=not nodes_in_scope, change_type=True)
 
 
 def assign_variables(rules: Iterable[Rule], masker: Masker) -> dict[Rule, str]:
@@ -43,7 +43,7 @@ def assign_variables(rules: Iterable[Rule], masker: Masker) -> dict[Rule, str]:
         rule: _name_variable(rule) for rule in rules if not is_json_equal(masker.mask(rule.key, rule.value), rule.value)
     }
     counts = Counter(names.values())
-    # A serial number could come to stand for another rule's secret in the next export.
+    # Use a hash: a serial number could refer to a different rule's secret in the next export.
     return {
         rule: name if counts[name] == 1 else f"{name}_{hash_value([str(rule.scope), *rule.key])[-8:].upper()}"
         for rule, name in names.items()

@@ -29,7 +29,7 @@ class InvalidFileError(SettingsError):
 
 
 class Reference(msgspec.Struct, frozen=True, omit_defaults=True):
-    """A value that is kept in either a file or an environment variable. ``type`` says how to parse its text."""
+    """A value that is read from a file or an environment variable, and parsed as ``type``."""
 
     file: Annotated[str, Meta(min_length=1)] = ""
     env: Annotated[str, Meta(min_length=1)] = ""
@@ -78,7 +78,7 @@ class OverridesFile:
     """A parsed overrides file.
 
     Attributes:
-        path: Where it was read from. ``{file: ...}`` is relative to it, or to the working directory if it is None.
+        path: The file's location. ``{file: ...}`` is relative to it, or to the working directory if it is None.
         spellings: Each value with its scalars as written, by entry index, so that ``1.10`` can replace a string.
     """
 
@@ -91,7 +91,7 @@ class OverridesFile:
         if self.content.environment not in {None, environment_id}:
             raise SettingsError(
                 f"the overrides file is for environment {self.content.environment}, not {environment_id}",
-                hint="omit --env, or change `environment` in the file",
+                hint="select that environment, or change the environment field in the file",
             )
 
 
@@ -135,17 +135,17 @@ def check_name(name: str) -> None:
         )
 
 
-def decode_value(written: Json) -> Json | Reference:
-    """Return what an entry's ``value`` stands for. Raises ``InvalidFileError`` for a malformed reference."""
-    if _is_reference(written):
+def decode_value(encoded_value: Json) -> Json | Reference:
+    """Decode an entry's ``value``. Raises ``InvalidFileError`` for a malformed reference."""
+    if _is_reference(encoded_value):
         try:
-            return msgspec.convert(written, Reference)
+            return msgspec.convert(encoded_value, Reference)
         except msgspec.ValidationError as error:
             raise InvalidFileError(
                 f"the reference is invalid: {error}",
                 hint="write {env: NAME} or {file: PATH}, or {literal: ...} for an ordinary mapping",
             ) from None
-    return written["literal"] if _is_escaped(written) else written
+    return encoded_value["literal"] if _is_escaped(encoded_value) else encoded_value
 
 
 def encode_value(value: Json | Reference) -> Json:
@@ -179,7 +179,7 @@ def _is_escaped(value: Json) -> bool:
 
 
 def _check_size(document: Json, max_values: int) -> None:
-    """Raise ``ValueError`` if YAML aliases make the document endless or huge."""
+    """Raise ``ValueError`` if YAML aliases make the document recursive or huge."""
     values = [document]
     for value in values:
         if isinstance(value, (dict, list)):

@@ -24,7 +24,7 @@ def describe_manager(rule: Rule) -> str:
 
 @dataclass(frozen=True)
 class FileEdit:
-    """What one overrides file declares.
+    """The entries of one overrides file.
 
     Attributes:
         name: The file's name, which is the manager of its rules.
@@ -41,38 +41,39 @@ class FileEdit:
         """Return the rules that should exist.
 
         Unlike ``override set``, a permanent entry leaves a temporary rule on its key in place: a pipeline that applies
-        the file every night must not end someone's emergency override.
+        the file every night must not cancel someone's emergency override.
         """
-        dropped = {proposal.rule.id for proposal in self.proposals}
+        dropped_ids = {proposal.rule.id for proposal in self.proposals}
         if prune:
-            dropped |= {rule.id for rule in self.find_undeclared(current)}
-        return [*(self._update_expiry(rule) for rule in current.rules if rule.id not in dropped), *self.proposals]
+            dropped_ids |= {rule.id for rule in self.find_undeclared(current)}
+        return [*(self._update_expiry(rule) for rule in current.rules if rule.id not in dropped_ids), *self.proposals]
 
     def find_undeclared(self, current: RuleSet) -> tuple[Rule, ...]:
         """Return the rules that the file manages but no longer has an entry for."""
-        declared = {*self.expired, *(proposal.rule.id for proposal in self.proposals)}
-        return tuple(rule for rule in current.rules if rule.manager == self.name and rule.id not in declared)
+        declared_ids = {*self.expired, *(proposal.rule.id for proposal in self.proposals)}
+        return tuple(rule for rule in current.rules if rule.manager == self.name and rule.id not in declared_ids)
 
     def find_taken_over(self, change: Change) -> tuple[Rule, ...]:
-        """Return the rules, as they were, that a change takes from another file or from the command line."""
+        """Return the old versions of the rules that a change takes over from another file or the command line."""
         return tuple(rule for rule in change.removed if rule.manager != self.name)
 
     def check_takeovers(self, change: Change) -> None:
         """Raise ``TakeoverError`` if a rule that is taken over gets another value or data source."""
-        added = {rule.id: rule for rule in change.added}
+        added_rules = {rule.id: rule for rule in change.added}
         conflicts = [
             f"{rule} (set by {describe_manager(rule)})"
             for rule in self.find_taken_over(change)
-            if not is_json_equal(rule.target, added[rule.id].target) or rule.data_source != added[rule.id].data_source
+            if not is_json_equal(rule.target, added_rules[rule.id].target)
+            or rule.data_source != added_rules[rule.id].data_source
         ]
         if conflicts:
             raise TakeoverError(
                 f"the file has a different value or data source for {format_names(conflicts)}",
-                hint="--force replaces what was set; add --dry-run to see the difference first",
+                hint="use `force` to replace the existing rules, and `dry_run` to preview the change",
             )
 
     def _update_expiry(self, rule: Rule) -> Rule:
-        """End one of the file's rules if its ``until`` was moved into the past."""
+        """Expire one of the file's rules if its ``until`` was moved into the past."""
         if rule.manager == self.name and rule.id in self.expired and not rule.is_expired(self.now):
             return replace(rule, expires_at=self.expired[rule.id])
         return rule

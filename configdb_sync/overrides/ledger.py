@@ -1,4 +1,4 @@
-"""The per-node record of what was rendered and synced. It is stored in ConfigDB and holds digests, never values."""
+"""The per-node record of rendered and synced overrides. It is stored in ConfigDB and has digests, never values."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ def compute_digest(value: JsonOrAbsent) -> str:
 
 
 class BlockDigest(NamedTuple):
-    """The value of a top-level key in one of the node's override documents."""
+    """The digest of a top-level key in one of the node's override documents."""
 
     data_source: str
     key: str
@@ -30,7 +30,7 @@ class BlockDigest(NamedTuple):
 
 
 class KeyDigest(NamedTuple):
-    """The values that the node's files have for a key."""
+    """The digest of a key's values in the node's files."""
 
     key: KeyPath
     digest: str
@@ -56,13 +56,13 @@ class CopiedValue(NamedTuple):
 
 @dataclass(frozen=True)
 class Ledger:
-    """What is known about one node's overrides.
+    """The rendering and sync state of one node's overrides.
 
     Attributes:
         revision: The revision of the rules that was last rendered.
         rendered: The blocks that were rendered from rules. Every other block is a raw override.
-        pending: Blocks that are about to be written, so that they are recognised after a crash.
-        synced: What the node's files held for each overridden key at the end of the last sync.
+        pending: Blocks that are about to be written, so that they are recognized after a crash.
+        synced: The digest of each overridden key in the node's files at the end of the last sync.
     """
 
     revision: int = 0

@@ -1,8 +1,8 @@
-"""What the version before rules stored beside its overrides. Only ``override adopt`` uses it, and then deletes it.
+"""Metadata from the version that predates rules. ``override adopt`` reads it and then deletes it.
 
-That version copied a whole block to override one key. A *note* says which key was meant, why and for how long. A
-*standing override* asked each sync to make such a copy for new nodes. Both are in the environment's records; for
-tuning-box the notes are in our own database.
+That version copied an entire block to override one key. A *note* records the intended key, the reason and the expiry.
+A *standing override* made each sync create such a copy for new nodes. Both are stored in the environment's records,
+except that with tuning-box the notes are in the local database.
 """
 
 from __future__ import annotations
@@ -74,7 +74,7 @@ class StandingOverride(msgspec.Struct, frozen=True, rename={"key": "path"}):
     value: Json
 
     def is_about(self, address: RawAddress) -> bool:
-        """Return whether the block at this address is where a copy would have been made."""
+        """Return whether this override would have been copied to the block at ``address``."""
         return bool(address.levels) and (self.data_source, self.key[0]) == (address.data_source, address.key)
 
     def matches(self, override: RawOverride) -> bool:
@@ -111,7 +111,7 @@ class LegacyStore:
         return (OverrideWarning(WarningKind.LEGACY, min(keys), message),) if keys else ()
 
     def delete(self, is_obsolete: Callable[[Entry], bool]) -> None:
-        """Delete the obsolete entries. Hold the environment's lock."""
+        """Delete the obsolete entries. The caller must hold the environment's lock."""
 
         def prune(document: Document) -> dict[str, Json]:
             pruned = {name: value for name, value in document.items() if name not in _FIELDS}

@@ -1,4 +1,4 @@
-"""The one flow for every change of rules: validate, store with a history entry, render (U17, U25, U32)."""
+"""Change override rules: validate them, store them with a history entry, and render them (U17, U25, U32)."""
 
 from __future__ import annotations
 
@@ -35,11 +35,11 @@ _MAX_ATTEMPTS = 30
 
 @dataclass(frozen=True)
 class ChangeRequest:
-    """A change to make.
+    """A requested change of the rules.
 
     Attributes:
         action, reason: For the history entry.
-        check: Called with the validated change before it is stored. It may raise to refuse the change.
+        check: Called with the validated change before it is stored. It may raise to reject the change.
         adopted: Raw overrides that the new rules supersede. Rendering replaces those at a node's level; the caller
             removes the others.
         replace_damaged: Start from no rules if the rules document is unreadable or missing.
@@ -60,7 +60,7 @@ class ChangeRequest:
 
 @dataclass(frozen=True)
 class OverrideManager:
-    """Lists and changes the overrides of one environment. Hold the environment's lock while changing them.
+    """Lists and changes the overrides of one environment. Changes require the environment's lock.
 
     Attributes:
         max_history: The number of history entries to keep.
@@ -127,24 +127,26 @@ class OverrideManager:
                     raise
                 current, is_damaged = NO_RULES, True
             entries = list(request.edit(current))
-            pending = self._check_proposals(entries, current)
+            pending_rules = self._check_proposals(entries, current)
             nodes, keys = (self.inventory.nodes, None) if is_damaged else self._find_affected(entries, current, request)
             node_data = list(self.read_nodes(nodes, keys))
-            rules = [self._finalise(entry, pending, node_data, current) for entry in entries]
+            rules = [self._finalize_rule(entry, pending_rules, node_data, current) for entry in entries]
             change = self._build_change(request, current, rules)
             is_changed = bool(change.added or change.removed or change.blocks or is_damaged)
-            updated = current.apply(change, self.max_history) if is_changed else current
-            requested = [rule for rule, entry in zip(rules, entries, strict=True) if isinstance(entry, Proposal)]
+            new_rule_set = current.apply(change, self.max_history) if is_changed else current
+            requested_rules = [rule for rule, entry in zip(rules, entries, strict=True) if isinstance(entry, Proposal)]
             adopted_data = [data.adopt(request.adopted) for data in node_data]
-            result = self.preview(updated, {*requested, *change.added}, zip(node_data, adopted_data, strict=True))
+            result = self.preview(
+                new_rule_set, {*requested_rules, *change.added}, zip(node_data, adopted_data, strict=True)
+            )
             result = replace(result, change=change if is_changed else None, replaced_damaged=is_damaged)
             if dry_run:
                 return result
-            if not is_changed or self.storage.write_rules(updated, document, etag):
+            if not is_changed or self.storage.write_rules(new_rule_set, document, etag):
                 failpoints.hit("rules-written")
                 request.before_render()
-                return replace(result, errors=self._write_nodes(adopted_data, updated, keys))
-        raise ConflictError("others keep changing the override rules; nothing was stored", hint="try again")
+                return replace(result, errors=self._write_nodes(adopted_data, new_rule_set, keys))
+        raise ConflictError("the override rules kept changing concurrently, so nothing was stored", hint="try again")
 
     def render_nodes(self, nodes: Iterable[Node], keys: Collection[str] | None = None) -> tuple[ConfigDBSyncError, ...]:
         """Render the current rules, as needed after values or raw overrides change. Return the failures."""
@@ -165,23 +167,23 @@ class OverrideManager:
 
         A value that is already stored was checked when it was set. Converting it again could change it.
         """
-        stored = defaultdict(list)
+        stored_values = defaultdict(list)
         for rule in current.rules:
-            stored[rule.scope, rule.key, rule.data_source].append(rule.target)
-        pending, rule_ids = set(), set()
+            stored_values[rule.scope, rule.key, rule.data_source].append(rule.target)
+        pending_rules, rule_ids = set(), set()
         for entry in entries:
             rule = _get_rule(entry)
             if rule.id in rule_ids:
-                raise InvalidRuleError(f"{rule} is given twice", hint="remove one of them")
+                raise InvalidRuleError(f"{rule} is specified twice", hint="remove one of them")
             rule_ids.add(rule.id)
             if isinstance(entry, Proposal):
                 validation.check_reason(rule.reason)
                 if not any(
-                    is_json_equal(rule.target, value) for value in stored[rule.scope, rule.key, rule.data_source]
+                    is_json_equal(rule.target, value) for value in stored_values[rule.scope, rule.key, rule.data_source]
                 ):
                     validation.check_proposal(entry, self.inventory, self.storage.data_sources)
-                    pending.add(rule)
-        return pending
+                    pending_rules.add(rule)
+        return pending_rules
 
     def _find_affected(
         self, entries: Sequence[Rule | Proposal], current: RuleSet, request: ChangeRequest
@@ -198,15 +200,15 @@ class OverrideManager:
         ]
         return nodes, {rule.key[0] for rule in rules} | {address.key for address in request.adopted}
 
-    def _finalise(
-        self, entry: Rule | Proposal, pending: set[Rule], node_data: Sequence[NodeData], current: RuleSet
+    def _finalize_rule(
+        self, entry: Rule | Proposal, pending_rules: set[Rule], node_data: Sequence[NodeData], current: RuleSet
     ) -> Rule:
         rule = _get_rule(entry)
-        if isinstance(entry, Proposal) and rule in pending:
-            in_scope = [data for data in node_data if rule.scope.matches(data.node)]
+        if isinstance(entry, Proposal) and rule in pending_rules:
+            nodes_in_scope = [data for data in node_data if rule.scope.matches(data.node)]
             # One change may set both a mapping and a key in it.
-            rules = [*current.rules, *validation.find_parents(rule, pending)]
-            rule = validation.fit_to_nodes(entry, in_scope, rules, self.now, self._read_samples(rule.scope))
+            rules = [*current.rules, *validation.find_parents(rule, pending_rules)]
+            rule = validation.fit_to_nodes(entry, nodes_in_scope, rules, self.now, self._read_samples(rule.scope))
         return replace(rule, sensitive=True) if is_secret_path(rule.key) and not rule.sensitive else rule
 
     def _read_samples(self, scope: Scope) -> Iterator[Document]:
@@ -241,7 +243,7 @@ class OverrideManager:
     def preview(
         self,
         rule_set: RuleSet,
-        reported: set[Rule],
+        reported_rules: set[Rule],
         node_data: Iterable[tuple[NodeData, NodeData]],
         reported_raw: Iterable[RawOverride] = (),
     ) -> ChangeResult:
@@ -252,7 +254,7 @@ class OverrideManager:
         raw = {override.address: override for override in reported_raw}
         raw_states: dict[RawAddress, dict[str, NodeState]] = defaultdict(dict)
         masker = rule_set.extend_masker(self.masker)
-        states: dict[Rule, dict[str, NodeState]] = {rule: {} for rule in rule_set.rules if rule in reported}
+        states: dict[Rule, dict[str, NodeState]] = {rule: {} for rule in rule_set.rules if rule in reported_rules}
         value_changes: dict[tuple[object, ...], ValueChange] = {}
         warnings: dict[OverrideWarning, list[str]] = defaultdict(list)
         for data, new_data in node_data:
@@ -261,29 +263,31 @@ class OverrideManager:
             for override in new_data.raw:
                 if override.address in raw:
                     raw_states[override.address][data.node.id] = compute_state(rendering, override)
-            for rule in reported.intersection(rendering.rules):
+            for rule in reported_rules.intersection(rendering.rules):
                 states[rule][data.node.id] = compute_state(rendering, rule)
             before, after = data.merge(data.rendered), rendering.effective
             for source in {**before, **after}:
                 for key in find_changed_paths(before.get(source, {}), after.get(source, {})):
-                    old, new = (masker.mask(key, get_value(side, (source, *key))) for side in (before, after))
+                    old, new = (masker.mask(key, get_value(documents, (source, *key))) for documents in (before, after))
                     group = (source, key, compute_digest(old), compute_digest(new))
                     value_change = value_changes.setdefault(group, ValueChange(source, key, old, new, []))
                     value_change.node_ids.append(data.node.id)
             # A change can block other rules, as when it removes the node rule that settled a conflict.
-            blocked = check_states(rendering, [rule for rule in rendering.blocked if rule not in reported])
-            for warning in (*blocked, *check_globals_inputs(before, after, data.ledger.copied)):
+            blocked_warnings = check_states(
+                rendering, [rule for rule in rendering.blocked if rule not in reported_rules]
+            )
+            for warning in (*blocked_warnings, *check_globals_inputs(before, after, data.ledger.copied)):
                 warnings[warning].append(data.node.id)
         statuses = tuple(self._build_status(rule, nodes, masker) for rule, nodes in states.items())
         statuses += tuple(
             OverrideStatus(override, masker.mask((address.key,), override.value), raw_states[address])
             for address, override in raw.items()
         )
-        permanent = {(rule.scope, rule.key): rule for rule in rule_set.rules if rule.expires_at is None}
+        permanent_rules = {(rule.scope, rule.key): rule for rule in rule_set.rules if rule.expires_at is None}
         covered = {
-            rule: permanent[rule.scope, rule.key]
+            rule: permanent_rules[rule.scope, rule.key]
             for rule in states
-            if rule.expires_at and not rule.is_expired(self.now) and (rule.scope, rule.key) in permanent
+            if rule.expires_at and not rule.is_expired(self.now) and (rule.scope, rule.key) in permanent_rules
         }
         return ChangeResult(None, statuses, tuple(value_changes.values()), dict(warnings), masker, covered=covered)
 

@@ -33,10 +33,10 @@ class RawAddress(NamedTuple):
 
 @dataclass(frozen=True)
 class RawOverride:
-    """An override that was written to ConfigDB directly. It replaces a whole top-level key.
+    """An override that was written to ConfigDB directly. It replaces an entire top-level key.
 
     ``hidden_by`` is the deeper level that has the same key for this node, if any. ConfigDB prefers that level.
-    ``is_hidden_by_values`` says that it would stay hidden without the deeper overrides.
+    ``is_hidden_by_values`` is true if it would stay hidden even without the deeper overrides.
     """
 
     address: RawAddress

@@ -41,40 +41,42 @@ def purge_rules(storage: OverrideStorage, sources: AbstractSet[str], now: dateti
             raise
         current = NO_RULES
     # The sensitive keys stay, because the nodes' files hold their values until the next sync.
-    remaining = replace(current, rules=(), history=()) if is_total else _remove_rules(storage, current, sources)
+    new_rule_set = replace(current, rules=(), history=()) if is_total else _remove_rules(storage, current, sources)
     # Write even if no rule is affected: older versions of the document may have rules that the history has dropped.
     change = Change(revision=current.revision + 1, action=_ACTION, author="configdb-sync", time=now)
-    if not storage.write_rules(remaining.apply(change, len(remaining.history) + 1), document, etag, PURGE_COMMENT):
+    if not storage.write_rules(
+        new_rule_set.apply(change, len(new_rule_set.history) + 1), document, etag, PURGE_COMMENT
+    ):
         raise ConflictError("the override rules changed during the purge", hint="try again")
-    return len(current.rules) - len(remaining.rules)
+    return len(current.rules) - len(new_rule_set.rules)
 
 
 def _remove_rules(storage: OverrideStorage, rule_set: RuleSet, sources: AbstractSet[str]) -> RuleSet:
     rules = {*rule_set.rules, *(rule for change in rule_set.history for rule in (*change.removed, *change.added))}
-    purged = {rule for rule, targets in _find_targets(storage, rules).items() if targets <= sources}
+    purged_rules = {rule for rule, targets in _find_targets(storage, rules).items() if targets <= sources}
 
-    def keep(candidates: tuple[Rule, ...]) -> tuple[Rule, ...]:
-        return tuple(rule for rule in candidates if rule not in purged)
+    def drop_purged(candidates: tuple[Rule, ...]) -> tuple[Rule, ...]:
+        return tuple(rule for rule in candidates if rule not in purged_rules)
 
     history = []
     for change in rule_set.history:
         blocks = tuple(block for block in change.blocks if block.data_source not in sources)
-        remainder = replace(change, removed=keep(change.removed), added=keep(change.added), blocks=blocks)
+        remainder = replace(change, removed=drop_purged(change.removed), added=drop_purged(change.added), blocks=blocks)
         if remainder.removed or remainder.added or blocks or remainder == change:
             history.append(remainder)
-    return replace(rule_set, rules=keep(rule_set.rules), history=tuple(history))
+    return replace(rule_set, rules=drop_purged(rule_set.rules), history=tuple(history))
 
 
 def _find_targets(storage: OverrideStorage, rules: set[Rule]) -> dict[Rule, set[str]]:
     """Return the data sources of each rule. A rule that names none and reaches no node is omitted."""
     targets = defaultdict(set, {rule: {rule.data_source} for rule in rules if rule.data_source})
-    if unplaced := rules - targets.keys():
+    if rules_without_source := rules - targets.keys():
         # Rules exist only after a sync, which has recorded the real settings.
         inventory = load_inventory(
             storage.client, storage.environment_id, levels=DEFAULT_LEVELS, data_sources=(), fqdns={}
         )
         for data in storage.read_nodes(inventory.nodes, LayerBuilder(inventory.data_sources)):
-            for rule in unplaced:
+            for rule in rules_without_source:
                 if rule.scope.matches(data.node):
                     targets[rule].update(find_target_sources(data, rule))
     return targets

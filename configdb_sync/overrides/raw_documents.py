@@ -1,4 +1,4 @@
-"""The one flow for every change of raw documents: preview, write, record in the history, render (U16, U17)."""
+"""Change raw documents: preview, write, record the change in the history, and render the rules again (U16, U17)."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ from configdb_sync.overrides.states import State
 
 @dataclass(frozen=True)
 class RawEdit:
-    """A change to make to one document. ``kind`` is ``values`` or ``overrides``.
+    """A requested change of one document. ``kind`` is ``values`` or ``overrides``.
 
     Attributes:
         update: Returns the new document, given the current one without its rendered blocks. It is called repeatedly.
@@ -52,7 +52,7 @@ class RawResult(ChangeResult):
 
     Attributes:
         documents: Each document before and after, without its rendered blocks. The values are not masked.
-        notes: Sentences about the change that its author should read.
+        notes: Messages for the user about the change.
     """
 
     documents: tuple[DocumentEdit, ...] = field(default=(), repr=False)
@@ -82,21 +82,21 @@ class RawDocuments:
         """Like ``Inventory.resolve_levels``, but also accept the levels that other tools have created."""
         inventory, client = self.manager.inventory, self.manager.storage.client
         try:
-            resolved = inventory.resolve_levels(levels)
+            resolved_levels = inventory.resolve_levels(levels)
         except UnknownNodeError:
             node_level = inventory.addresses.node_level
-            vacant = {path[-1] for path in inventory.vacant_levels}
+            vacant_levels = {path[-1] for path in inventory.vacant_levels}
             is_complete = len(levels) == len(self._environment.levels)
             is_foreign = RECORDS_DATA_SOURCE not in self._definitions
             name = dict(levels)[node_level]
-            if is_complete and ((node_level, name) in vacant or inventory.addresses.is_node_value(name)):
-                resolved = levels
+            if is_complete and ((node_level, name) in vacant_levels or inventory.addresses.is_node_value(name)):
+                resolved_levels = levels
             else:
-                resolved = inventory.resolve_levels(levels, allow_new=True)
+                resolved_levels = inventory.resolve_levels(levels, allow_new=True)
             is_unverifiable = is_foreign and not self.can_list_levels
-            if not (allow_new or is_unverifiable or (node_level, dict(resolved)[node_level]) in vacant):
+            if not (allow_new or is_unverifiable or (node_level, dict(resolved_levels)[node_level]) in vacant_levels):
                 raise
-        return changes.order_levels(client, self._environment, resolved)
+        return changes.order_levels(client, self._environment, resolved_levels)
 
     def locate(self, levels: LevelPath, data_source: str) -> DocumentAddress:
         """Return a document's address. Raises ``UnknownNameError`` or ``SettingsError``, listing what exists."""
@@ -118,7 +118,7 @@ class RawDocuments:
         return self._split(address, kind, changes.read(self.manager.storage.client, address, kind))
 
     def write(self, edits: Sequence[RawEdit], request: ChangeRequest, *, dry_run: bool = False) -> RawResult:
-        """Change documents, at most one edit each, and the rules as ``request`` says, in one history entry.
+        """Change documents, at most one edit each, and the rules in ``request``, in one history entry.
 
         Everything is checked first: after ``SettingsError`` or ``DamagedRulesError`` nothing has changed. If a write
         fails, the documents already written are recorded, the rules stay as they are, and the error is raised.
@@ -133,18 +133,23 @@ class RawDocuments:
         result = self._preview(edits, request)
         if dry_run:
             return result
-        written: list[DocumentEdit] = []
+        written_edits: list[DocumentEdit] = []
         try:
             for edit in edits:
-                written.append(self._write_document(edit, request.reason))  # noqa: PERF401  # needed after a failure
+                written_edits.append(self._write_document(edit, request.reason))  # noqa: PERF401  # needed after a failure
         except ConfigDBSyncError:
-            if written:
-                self._record(written, build_request(f"{request.action} (incomplete)", request.reason))
+            if written_edits:
+                self._record(written_edits, build_request(f"{request.action} (incomplete)", request.reason))
             raise
-        recorded = self._record(written, request)
+        recorded_result = self._record(written_edits, request)
         nodes = self.find_nodes(edit.address.levels for edit in edits)
-        errors = manager.render_nodes(nodes, _collect_keys(edits, written))
-        return replace(result, change=recorded.change, documents=tuple(written), errors=(*recorded.errors, *errors))
+        errors = manager.render_nodes(nodes, _collect_keys(edits, written_edits))
+        return replace(
+            result,
+            change=recorded_result.change,
+            documents=tuple(written_edits),
+            errors=(*recorded_result.errors, *errors),
+        )
 
     def _split(
         self, address: DocumentAddress, kind: str, document: dict[str, Json]
@@ -166,7 +171,7 @@ class RawDocuments:
             return rendered | attempts[-1].after
 
         changes.rewrite(storage.client, address, update, kind=edit.kind, reason=reason)
-        # A raw block may equal the rendered one that it replaces, and must not be taken for it.
+        # A raw block may equal the rendered one that it replaces, and must not be mistaken for it.
         ledger, keys = self._read_ledger(address, edit.kind), attempts[-1].after
         if ledger.release(address.data_source, keys) != ledger:
             storage.update_ledger(address.levels, lambda old: old.release(address.data_source, keys))
@@ -186,7 +191,7 @@ class RawDocuments:
         return self.manager.change(replace(request, blocks=(*request.blocks, *blocks)), dry_run=dry_run)
 
     def _simulate(self, edits: Iterable[RawEdit]) -> tuple[list[DocumentEdit], OverrideManager]:
-        """Return what the edits would do, and a manager that reads as if they had been made."""
+        """Return the results of the edits without storing them, and a manager that sees those results."""
         documents = []
         stored: dict[str, dict[DocumentAddress, dict[str, Json]]] = {VALUES: {}, OVERRIDES: {}}
         ledgers: dict[LevelPath, Ledger] = {}
@@ -207,20 +212,20 @@ class RawDocuments:
 
     def _preview(self, edits: Sequence[RawEdit], request: ChangeRequest) -> RawResult:
         manager = self.manager
-        documents, simulated = self._simulate(edits)
+        documents, simulated_manager = self._simulate(edits)
         change = self._record(documents, request, dry_run=True).change
         rule_set = manager.storage.read_rules()
         keys, nodes = _collect_keys(edits, documents), self.find_nodes(edit.address.levels for edit in edits)
-        added = set(change.added if change else ())
+        added_rules = set(change.added if change else ())
         if change:
             rule_set = rule_set.apply(change, manager.max_history)
-            rules = added.union(change.removed)
+            rules = added_rules.union(change.removed)
             keys |= {rule.key[0] for rule in rules}
-            scopes, edited = {rule.scope for rule in rules}, set(nodes)
+            scopes, edited_nodes = {rule.scope for rule in rules}, set(nodes)
             nodes = [
                 node
                 for node in manager.inventory.nodes
-                if node in edited or any(scope.matches(node) for scope in scopes)
+                if node in edited_nodes or any(scope.matches(node) for scope in scopes)
             ]
         overrides = [
             RawOverride(RawAddress(edit.address.data_source, edit.address.levels, key), document.after[key])
@@ -230,20 +235,22 @@ class RawDocuments:
         ]
         # A node drops out of either side if the edit removes or restores its identity.
         before = {data.node.levels: data for data in manager.read_nodes(nodes, keys)}
-        pairs = ((before.get(data.node.levels, data), data) for data in simulated.read_nodes(nodes, keys))
+        pairs = ((before.get(data.node.levels, data), data) for data in simulated_manager.read_nodes(nodes, keys))
         result = manager.preview(rule_set, {rule for rule in rule_set.rules if rule.key[0] in keys}, pairs, overrides)
         statuses = tuple(
             status
             for status in result.statuses
             if isinstance(status.override, RawOverride)
-            or status.override in added
+            or status.override in added_rules
             or any(node_state.state is State.BLOCKED for node_state in status.nodes.values())
         )
         notes = []
         if overrides and not nodes and not all(edit.address.innermost for edit in edits):
             notes.append("A value or override of the same key at a deeper level takes precedence.")
         if any(edit.kind == VALUES and edit.address.innermost for edit in edits):
-            notes.append("The node's next run replaces values at its own level; `configdb-sync override set` lasts.")
+            notes.append(
+                "The next sync overwrites a node's values. Use `configdb-sync override set` for a lasting change."
+            )
         return RawResult(
             change,
             statuses,
@@ -262,10 +269,10 @@ def build_request(action: str, reason: str | None) -> ChangeRequest:
 
 
 def check_not_records(data_source: str | None) -> None:
-    """Raise ``SettingsError`` for the data source that holds the rules, the ledgers and the runs' records."""
+    """Raise ``SettingsError`` for the data source that holds the rules, ledgers and sync records."""
     if data_source == RECORDS_DATA_SOURCE:
         raise SettingsError(
-            f"{RECORDS_DATA_SOURCE} holds the override rules and the runs' records; it is not a data source of the nodes",
+            f"{RECORDS_DATA_SOURCE} is reserved for override rules and sync records",
             hint="`configdb-sync override` changes the rules, and `configdb-sync history list` shows their changes",
         )
 

@@ -1,6 +1,6 @@
-"""Set and remove keys of raw documents, refusing what looks like a mistake (U16, U25).
+"""Set and remove keys of raw documents, rejecting likely mistakes (U16, U25).
 
-The functions take resolved levels, and raise what ``RawDocuments.write`` raises.
+The functions take resolved levels, and raise the same errors as ``RawDocuments.write``.
 """
 
 from __future__ import annotations
@@ -52,7 +52,7 @@ def replace_documents(
     check_not_records(data_source)
     if not isinstance(content, dict):
         raise SettingsError(
-            "a whole data source must be a mapping", hint="name a key with --key, or use --type json|yaml"
+            "the content of a data source must be a mapping", hint="pass `key`, or give a JSON or YAML mapping"
         )
 
     def update(address: DocumentAddress, _: Document) -> dict[str, Json]:
@@ -62,8 +62,11 @@ def replace_documents(
     addresses = [documents.locate(levels, data_source) for levels in level_paths]
     raw_edits = [RawEdit(address, kind, partial(update, address), tuple(content)) for address in addresses]
     result = documents.write(raw_edits, build_request(_SET_ACTIONS[kind], reason), dry_run=dry_run)
-    skipped = [key for key in content if any(key not in document.after for document in result.documents)]
-    notes = [f"{format_key([key])} repeats what a rule rendered, and keeps following that rule." for key in skipped]
+    skipped_keys = [key for key in content if any(key not in document.after for document in result.documents)]
+    notes = [
+        f"{format_key([key])} equals the value that a rule rendered, so it keeps following that rule."
+        for key in skipped_keys
+    ]
     return replace(result, notes=(*result.notes, *notes))
 
 
@@ -96,19 +99,19 @@ def set_keys(
             notes.append(f"Puppet reads {format_key(key)} from {source}.")
         if kind == OVERRIDES and len(key) > 1:
             notes.append(
-                f"The whole block {format_key(key[:1])} keeps its present content, because ConfigDB merges whole"
+                f"The rest of {format_key(key[:1])} is frozen at its current content, because ConfigDB replaces entire"
                 " top-level keys. `configdb-sync override set` changes only the key."
             )
         for levels in level_paths:
             address = documents.locate(levels, source)
-            below = [data for data in node_data if data.node.levels[: len(levels)] == levels]
-            replaced_values = list(_iter_replaced_values(below, source, key))
-            if below and not replaced_values and not new_key:
+            nodes_below = [data for data in node_data if data.node.levels[: len(levels)] == levels]
+            replaced_values = list(_iter_replaced_values(nodes_below, source, key))
+            if nodes_below and not replaced_values and not new_key:
                 raise UnknownKeyError(
                     f"no node at {format_level_path(levels)} has the key {format_key(key)} in {source}",
-                    hint=f"{_suggest(documents, below, key)}--new-key adds it",
+                    hint=f"{_format_suggestions(documents, nodes_below, key)}use `new_key` to add it",
                 )
-            values[address][key] = assignment.value if change_type else _fit_type(assignment, replaced_values)
+            values[address][key] = assignment.value if change_type else _convert_assignment(assignment, replaced_values)
 
     def update(address: DocumentAddress, document: dict[str, Json]) -> dict[str, Json]:
         for key, value in values[address].items():
@@ -179,7 +182,7 @@ def _find_overridden(
             errors.append(changes.add_location(error, address))
     name, sources = format_key(key), sorted({address.data_source for address in addresses})
     if len(sources) > 1:
-        raise SettingsError(f"{name} is overridden in {' and '.join(sources)}", hint="name one with --data-source")
+        raise SettingsError(f"{name} is overridden in {' and '.join(sources)}", hint="choose one with `data_source`")
     if addresses:
         return addresses
     if any(rendered and edits.has_key(rendered, key[:1]) for _, rendered in stored.values()):
@@ -196,7 +199,7 @@ def _remove_override(documents: RawDocuments, address: DocumentAddress, raw: Doc
     if key:
         return edits.remove_override(raw, _read_base(documents, address, key) if key[0] in raw else {}, key)
     if not raw:
-        raise edits.NotOverriddenError("nothing is overridden there", hint=edits.LIST_OVERRIDES_HINT)
+        raise edits.NotOverriddenError("there are no raw overrides at that level", hint=edits.LIST_OVERRIDES_HINT)
     return {}
 
 
@@ -220,7 +223,7 @@ def _check_distinct(keys: Iterable[KeyPath]) -> None:
     for first, second in combinations(keys, 2):
         if is_overlapping(first, second):
             raise SettingsError(
-                f"{format_key(second)} is given twice, or once within another key", hint="keep one of them"
+                f"{format_key(second)} is specified twice or overlaps another key", hint="keep one of them"
             )
 
 
@@ -251,19 +254,19 @@ def _choose_source(documents: RawDocuments, node_data: Sequence[NodeData], key: 
             node_ids[sources[0]].append(data.node.id)
     if not node_ids:
         raise UnknownKeyError(
-            f"no node of that level has the key {format_key(key)}",
-            hint=f"{_suggest(documents, node_data, key)}name the data source of a new key with --data-source",
+            f"no node at that level has the key {format_key(key)}",
+            hint=f"{_format_suggestions(documents, node_data, key)}to add a new key, pass `data_source`",
         )
     if len(node_ids) > 1:
         listing = "; ".join(f"{source} on {format_names(ids)}" for source, ids in node_ids.items())
         raise SettingsError(
             f"the nodes read {format_key(key)} from different data sources: {listing}",
-            hint="name one with --data-source",
+            hint="choose one with `data_source`",
         )
     return next(iter(node_ids))
 
 
-def _suggest(documents: RawDocuments, node_data: Sequence[NodeData], key: KeyPath) -> str:
+def _format_suggestions(documents: RawDocuments, node_data: Sequence[NodeData], key: KeyPath) -> str:
     if source := next((source for data in node_data for source in _find_values(data, key)), None):
         return f"{source} has it; "
     samples = documents.manager.read_nodes({data.node.roles: data.node for data in node_data}.values())
@@ -271,11 +274,11 @@ def _suggest(documents: RawDocuments, node_data: Sequence[NodeData], key: KeyPat
     return f"did you mean {' or '.join(suggestions)}? " if suggestions else ""
 
 
-def _fit_type(assignment: Assignment, replaced_values: Sequence[Json]) -> Json:
+def _convert_assignment(assignment: Assignment, replaced_values: Sequence[Json]) -> Json:
     value = convert_value(assignment.key, assignment.value, replaced_values, assignment.spelling)
     if assignment.spelling is None and not is_json_equal(value, assignment.value):
         raise TypeMismatchError(
-            f"the new value of {format_key(assignment.key)} has another type than the one it replaces",
-            hint="check --type, or use --change-type",
+            f"the new value of {format_key(assignment.key)} has a different type from the one it replaces",
+            hint="check the value's type, or use `change_type`",
         )
     return value

@@ -47,7 +47,7 @@ class Rendering:
 
     @cached_property
     def effective(self) -> Documents:
-        """What the node's files should hold."""
+        """The data that the node's files should contain."""
         return self.data.merge(self.overrides)
 
     @cached_property
@@ -76,27 +76,29 @@ class Rendering:
 
 def render(data: NodeData, rules: Iterable[Rule], now: datetime) -> Rendering:
     """Apply the rules that are in force at ``now`` to a node's own values."""
-    in_force = select_rules((rule for rule in rules if data.keys is None or rule.key[0] in data.keys), data.node, now)
+    active_rules = select_rules(
+        (rule for rule in rules if data.keys is None or rule.key[0] in data.keys), data.node, now
+    )
     raw_addresses = {override.address.key: override.address for override in data.raw if override.hidden_by is None}
     overrides: dict[str, dict[str, Json]] = defaultdict(dict)
     blocked: dict[Rule, str] = {}
-    for key, block_rules in _group_by_block(in_force).items():
+    for key, block_rules in _group_by_block(active_rules).items():
         if address := raw_addresses.get(key):
             blocked |= dict.fromkeys(block_rules, f"the raw override of {format_key([key])} {address.location}")
             continue
-        suspended = set()
+        suspended_rules = set()
         for first, second in find_conflicts(block_rules):
             for rule, rival in ((first, second), (second, first)):
                 blocked[rule] = f"a conflict with {rival}"
                 # A conflict must leave the key unchanged, so the rule that the node already follows stays applied.
                 if not _is_rendered(data, rule, second.key):
-                    suspended.add(rule)
-        blocks, failures = apply_rules(data, key, [rule for rule in block_rules if rule not in suspended])
+                    suspended_rules.add(rule)
+        blocks, failures = apply_rules(data, key, [rule for rule in block_rules if rule not in suspended_rules])
         blocked |= failures
         for source, block in blocks.items():
             if not is_json_equal(block, data.values[source].get(key, ABSENT)):
                 overrides[source][key] = block
-    return Rendering(data, tuple(in_force), dict(overrides), blocked)
+    return Rendering(data, tuple(active_rules), dict(overrides), blocked)
 
 
 def get_blocks(documents: Documents, key: str) -> Blocks:

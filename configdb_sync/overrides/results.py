@@ -1,4 +1,4 @@
-"""What listing and changing overrides return."""
+"""The results of listing and changing overrides."""
 
 from __future__ import annotations
 
@@ -195,17 +195,17 @@ class AdoptionResult:
     Attributes:
         rules: The new rules and their effect. If it has ``errors``, adopt again to finish.
         adopted: The raw overrides that the rules replace.
-        kept: The reason for each raw override that stays raw.
-        kept_standing: The same for the all-nodes overrides of an earlier version, by top-level key.
-        notices: What else the user should know.
+        skipped: The reason for each raw override that stays raw.
+        skipped_standing: The same for the all-nodes overrides of an earlier version, by top-level key.
+        notices: Additional messages for the user.
         legacy_count: How many notes and all-nodes overrides of an earlier version are deleted.
         digest: Identifies the adopted overrides, the rules and their effect.
     """
 
     rules: ChangeResult
     adopted: tuple[RawAddress, ...]
-    kept: Mapping[RawAddress, str]
-    kept_standing: Mapping[str, str]
+    skipped: Mapping[RawAddress, str]
+    skipped_standing: Mapping[str, str]
     notices: tuple[str, ...]
     legacy_count: int
     digest: str = field(repr=False)

@@ -110,7 +110,7 @@ class Rule:
 
     @cached_property
     def digest(self) -> str:
-        """The SHA-256 of the fields that equality compares. Unlike ``==`` on values, it tells 1 from true."""
+        """The SHA-256 of the fields that equality compares. Unlike ``==`` on values, it distinguishes 1 from true."""
         return hash_value(msgspec.to_builtins(self) | {"author": None, "created_at": None})
 
     @cached_property
@@ -140,7 +140,7 @@ class Rule:
         return Provenance(self.scope, self.author, self.created_at, self.reason, self.expires_at)
 
     def is_expired(self, now: datetime) -> bool:
-        """Return whether the rule has expired. It is kept all the same, because the clock may be wrong."""
+        """Return whether the rule has expired. Expired rules are kept, because the clock may be wrong."""
         return self.expires_at is not None and self.expires_at <= now
 
     def replaces(self, other: Rule) -> bool:
@@ -256,7 +256,7 @@ NO_RULES = RuleSet(0, (), (), ())
 def mask_records(data: Json, masker: Masker) -> Json:
     """Return a document of the ``records`` data source without secrets. The document may be damaged.
 
-    Values are not stored under their own keys there, so each is masked whole if its top-level key has a secret.
+    Values there are not stored under their usual keys, so each is masked entirely if its top-level key has a secret.
     """
     secret_blocks = {key[0] for key in masker.secret_keys}
 

@@ -18,11 +18,11 @@ from configdb_sync.overrides.rendering import Blocks, Rendering, apply_rules, ge
 from configdb_sync.overrides.rules import Rule
 
 OWN_LEVEL = "the node's own level"
-"""What shadows a raw override above a node that has the key itself."""
+"""The cause for a raw override that is shadowed by the same key at the node's level."""
 
 
 class State(StrEnum):
-    """How far an override has come on a node."""
+    """The progress of an override on a node."""
 
     PENDING = "pending"
     SYNCED = "synced"
@@ -73,7 +73,7 @@ def compute_state(rendering: Rendering, override: Rule | RawOverride) -> NodeSta
 
 
 def digest_files(rendering: Rendering, files: Documents) -> frozenset[KeyDigest]:
-    """Return what a node's files hold for each overridden key, for ``Ledger.synced``."""
+    """Return the digest of each overridden key in a node's files, for ``Ledger.synced``."""
     raw_keys = [(override.address.key,) for override in rendering.data.raw if override.hidden_by is None]
     return frozenset(_digest_key(files, key) for key in {*raw_keys, *(rule.key for rule in rendering.rules)})
 
@@ -87,15 +87,18 @@ def _get_values(blocks: Blocks, key: KeyPath) -> dict[str, Json]:
 
 
 def _is_synced(rendering: Rendering, key: KeyPath) -> bool:
-    wanted, synced = _digest_key(rendering.effective, key), rendering.data.ledger.synced
-    if wanted in synced:
+    expected_digest, synced_digests = _digest_key(rendering.effective, key), rendering.data.ledger.synced
+    if expected_digest in synced_digests:
         return True
     # The key may have been synced as part of a larger override, such as the raw one that its rule was adopted from.
-    if any(is_prefix(entry.key, key[:-1]) and entry == _digest_key(rendering.effective, entry.key) for entry in synced):
+    if any(
+        is_prefix(entry.key, key[:-1]) and entry == _digest_key(rendering.effective, entry.key)
+        for entry in synced_digests
+    ):
         return True
     # Where nothing was overridden at the last sync, the files hold the node's own values.
-    is_own_value = wanted == _digest_key(rendering.data.values, key)
-    return is_own_value and not any(is_overlapping(entry.key, key) for entry in synced)
+    is_own_value = expected_digest == _digest_key(rendering.data.values, key)
+    return is_own_value and not any(is_overlapping(entry.key, key) for entry in synced_digests)
 
 
 def _check_rule(rendering: Rendering, rule: Rule) -> NodeState | None:
@@ -107,10 +110,10 @@ def _check_rule(rendering: Rendering, rule: Rule) -> NodeState | None:
     if later_rules:
         blocks_without, _ = apply_rules(data, top_key, [other for other in rules if other != rule])
         results = _look_up(data, blocks, rule.key)
-        covering = [other for other in later_rules if is_prefix(other.key, rule.key)]
-        is_overruled = covering or not is_json_equal(results[0], rule.target)
+        covering_rules = [other for other in later_rules if is_prefix(other.key, rule.key)]
+        is_overruled = covering_rules or not is_json_equal(results[0], rule.target)
         if is_overruled and is_json_equal(results, _look_up(data, blocks_without, rule.key)):
-            winner = (covering or later_rules)[-1]
+            winner = (covering_rules or later_rules)[-1]
             return NodeState(State.SHADOWED, str(winner), winner)
     if rule.data_source is None:
         return None
@@ -135,20 +138,23 @@ def _check_raw(rendering: Rendering, override: RawOverride) -> NodeState | None:
 def _look_up(data: NodeData, blocks: Blocks, key: KeyPath) -> list[JsonOrAbsent]:
     """Return the results of a first-match lookup and of a deep merge, without interpolation."""
     values = [get_value(blocks[source], key[1:]) for source in data.hierarchy if source in blocks]
-    present = [value for value in values if value is not ABSENT]
-    return [values[0], reduce(deep_merge, present)] if present else [ABSENT, ABSENT]
+    existing_values = [value for value in values if value is not ABSENT]
+    return [values[0], reduce(deep_merge, existing_values)] if existing_values else [ABSENT, ABSENT]
 
 
 def _find_winning_sources(data: NodeData, blocks: Blocks, source: str, key: KeyPath) -> tuple[str | None, str | None]:
-    """Return what keeps a first-match lookup, and what keeps a merging one, from giving the value in ``source``."""
+    """Return the causes that hide the value in ``source`` from a first-match lookup and from a merging lookup."""
     if source not in data.hierarchy:
         cause = None if is_caller_specific(source) else f"hiera.yaml, which does not list {source}"
         return cause, cause
     values = _get_values(blocks, key)
-    wanted = values.get(source, ABSENT)
-    first_match, merged = _look_up(data, blocks, key)
-    rivals = [name for name in data.hierarchy if name in blocks and name != source]
-    differing = (name for name in rivals if name in values and not is_json_equal(values[name], wanted))
-    return None if is_json_equal(first_match, wanted) else rivals[0], None if is_json_equal(merged, wanted) else next(
-        differing, None
+    expected_value = values.get(source, ABSENT)
+    first_match, merged_value = _look_up(data, blocks, key)
+    other_sources = [name for name in data.hierarchy if name in blocks and name != source]
+    differing_sources = (
+        name for name in other_sources if name in values and not is_json_equal(values[name], expected_value)
+    )
+    return (
+        None if is_json_equal(first_match, expected_value) else other_sources[0],
+        None if is_json_equal(merged_value, expected_value) else next(differing_sources, None),
     )

@@ -1,6 +1,6 @@
 """Read and write rules, ledgers and rendered blocks in ConfigDB.
 
-Rules and ledgers are the *overrides* documents of the product's own data source, ``records``: the rules at the
+Rules and ledgers are the *overrides* documents of the reserved data source ``records``: the rules at the
 environment's level, a ledger at each node's. That needs no new definition, which tuning-box 0.1.0 could not add to an
 existing environment.
 """
@@ -62,7 +62,7 @@ class OverrideStorage:
 
     @property
     def data_sources(self) -> list[str]:
-        """The names of the data sources that stand for files."""
+        """The names of the data sources that correspond to files."""
         return [name for name in self.definitions if name != RECORDS_DATA_SOURCE]
 
     def read_rules(self) -> RuleSet:
@@ -104,7 +104,7 @@ class OverrideStorage:
         change, document = rule_set.history[-1], rule_set.to_document()
         # Dataclasses do not check their fields, and an unreadable document would stop every sync.
         msgspec.convert(document, RuleSet)
-        # After a lost response, the retry fails its condition although the write succeeded. Reading back tells.
+        # After a lost response, the retry fails its condition although the write succeeded. So read it back.
         with suppress(PreconditionError):
             definition = self.definitions[RECORDS_DATA_SOURCE]
             self.client.put_overrides(self.environment_id, (), definition, document, if_match=etag, comment=comment)
@@ -127,21 +127,21 @@ class OverrideStorage:
     def write_rendering(self, rendering: Rendering, revision: int, sources: Collection[str]) -> bool:
         """Store a node's rendered blocks in the given data sources, and return whether anything was written.
 
-        The ledger names a block before it is written and until it is gone, so a crash never turns one into a raw
+        The ledger lists a block before it is written and until it is removed, so a crash never turns one into a raw
         override. Raises ``ConflictError`` if someone else changed one of the blocks after it was read.
         """
         data = rendering.data
         levels, ledger = data.node.levels, data.ledger
-        wanted = frozenset(
+        new_blocks = frozenset(
             BlockDigest(source, key, compute_digest(block))
             for source in sources
             for key, block in rendering.overrides.get(source, {}).items()
         )
-        added = wanted - ledger.rendered
-        obsolete = {entry for entry in ledger.rendered - wanted if entry.data_source in sources}
-        settled = added | {entry for entry in ledger.pending if entry.data_source in sources}
-        if added:
-            self.update_ledger(levels, lambda old: replace(old, revision=revision, pending=old.pending | added))
+        added_blocks = new_blocks - ledger.rendered
+        obsolete_blocks = {entry for entry in ledger.rendered - new_blocks if entry.data_source in sources}
+        settled_blocks = added_blocks | {entry for entry in ledger.pending if entry.data_source in sources}
+        if added_blocks:
+            self.update_ledger(levels, lambda old: replace(old, revision=revision, pending=old.pending | added_blocks))
             failpoints.hit("render-announced")
         changed_sources = [source for source in sources if rendering.is_changed(source)]
         for source in changed_sources:
@@ -150,13 +150,13 @@ class OverrideStorage:
 
         def confirm(old: Ledger) -> Ledger:
             # Apply only the difference, and keep what is still stored: another master may have rendered it meanwhile.
-            in_use = self._filter_stored(levels, (obsolete | settled) - wanted)
-            rendered = (old.rendered - obsolete) | added | in_use
-            return replace(old, revision=revision, rendered=rendered, pending=old.pending - settled)
+            stored_blocks = self._filter_stored(levels, (obsolete_blocks | settled_blocks) - new_blocks)
+            rendered = (old.rendered - obsolete_blocks) | added_blocks | stored_blocks
+            return replace(old, revision=revision, rendered=rendered, pending=old.pending - settled_blocks)
 
-        if obsolete or settled:
+        if obsolete_blocks or settled_blocks:
             self.update_ledger(levels, confirm)
-        return bool(changed_sources or obsolete or settled)
+        return bool(changed_sources or obsolete_blocks or settled_blocks)
 
     def check_unchanged(self, data: NodeData) -> None:
         """Raise ``ConflictError`` if someone else has rendered a node since its data was read."""
@@ -174,7 +174,7 @@ class OverrideStorage:
             )
 
     def read_nodes(
-        self, nodes: Iterable[Node], arrangement: LayerBuilder, keys: Collection[str] | None = None
+        self, nodes: Iterable[Node], layer_builder: LayerBuilder, keys: Collection[str] | None = None
     ) -> Iterator[NodeData]:
         """Yield the stored data of nodes, one at a time, restricted to the top-level ``keys`` if given.
 
@@ -192,18 +192,18 @@ class OverrideStorage:
 
         read_outer_level = cache(read_level)
         for node in nodes:
-            stored = read_level(node.levels)
-            records, ledger = stored.pop(RECORDS_DATA_SOURCE, ({}, {}))
-            values = {name: level_values for name, (level_values, _) in stored.items()}
+            node_documents = read_level(node.levels)
+            records, ledger = node_documents.pop(RECORDS_DATA_SOURCE, ({}, {}))
+            values = {name: level_values for name, (level_values, _) in node_documents.items()}
             try:
-                layout = arrangement.order_sources(values, hierarchy.from_json(records.get(HIERARCHY_KEY)))
+                source_order = layer_builder.order_sources(values, hierarchy.from_json(records.get(HIERARCHY_KEY)))
             except NodeError:
                 continue
-            stack = [*(read_outer_level(node.levels[:depth]) for depth in range(len(node.levels))), stored]
+            stack = [*(read_outer_level(node.levels[:depth]) for depth in range(len(node.levels))), node_documents]
             yield NodeData.from_documents(
-                Node.from_facts(layout.facts, node.levels),
-                layout.hierarchy,
-                {name: [level[name] for level in stack] for name in layout.data_sources},
+                Node.from_facts(source_order.facts, node.levels),
+                source_order.hierarchy,
+                {name: [level[name] for level in stack] for name in source_order.data_sources},
                 Ledger.from_document(ledger),
                 keys,
             )
@@ -234,11 +234,11 @@ class OverrideStorage:
         # A document belongs to its innermost level.
         by_level = {path[:depth][-1:]: path[:depth] for path in paths for depth in range(len(path) + 1)}
         if self.client.keeps_versions:
-            used = {
+            used_levels = {
                 parse_level_path(document.level_path)[-1:]
                 for document in self.client.list_overrides(self.environment_id)
             }
-            by_level = {level: path for level, path in by_level.items() if level in used}
+            by_level = {level: path for level, path in by_level.items() if level in used_levels}
         return [override.address for path in by_level.values() for override in self.read_raw_overrides(path)]
 
     def _filter_stored(self, levels: LevelPath, entries: Collection[BlockDigest]) -> set[BlockDigest]:

@@ -39,7 +39,7 @@ class UnknownKeyError(InvalidRuleError):
 
 
 class TypeMismatchError(InvalidRuleError):
-    """The value has another type than the one it replaces, and cannot be converted."""
+    """The value has a different type from the one it replaces, and cannot be converted."""
 
 
 class RuleConflictError(InvalidRuleError):
@@ -53,7 +53,7 @@ class Untyped:
     text: str = field(repr=False)
 
     def parse(self) -> Json:
-        """Return the value on its own. Lists, mappings and quoted strings are YAML. Raises ``SettingsError``."""
+        """Parse the text. Lists, mappings and quoted strings are YAML. Raises ``SettingsError``."""
         if not self.text:
             raise InvalidRuleError("the value is empty", hint="write KEY='\"\"' for an empty string")
         if self.text.startswith(_YAML_STARTS):
@@ -71,14 +71,14 @@ class Untyped:
 
 @dataclass(frozen=True)
 class Secret:
-    """A value that is masked wherever it is shown, whatever its key is called."""
+    """A value that is always masked in output, regardless of its key."""
 
     value: Json = field(repr=False)
 
 
-def unwrap_value(key: KeyPath, given: Secret | Untyped | JsonOrAbsent) -> tuple[JsonOrAbsent, Json]:
+def unwrap_value(key: KeyPath, wrapped_value: Secret | Untyped | JsonOrAbsent) -> tuple[JsonOrAbsent, Json]:
     """Return a checked value, and its spelling if it was ``Untyped``. Raises ``SettingsError``."""
-    value = given.value if isinstance(given, Secret) else given
+    value = wrapped_value.value if isinstance(wrapped_value, Secret) else wrapped_value
     spelling = None
     if isinstance(value, Untyped):
         try:
@@ -86,7 +86,7 @@ def unwrap_value(key: KeyPath, given: Secret | Untyped | JsonOrAbsent) -> tuple[
         except InvalidRuleError as error:
             raise replace(error, message=f"{format_key(key)}: {error.message}") from None
     if value is not ABSENT:
-        check_value(key, value, sensitive=isinstance(given, Secret))
+        check_value(key, value, sensitive=isinstance(wrapped_value, Secret))
     return value, spelling
 
 
@@ -120,9 +120,13 @@ def check_value(key: KeyPath, value: Json, *, sensitive: bool = False) -> None:
     if _measure_depth(value) > _MAX_DEPTH:
         raise InvalidRuleError(f"the value of {name} is nested too deeply", hint=f"use at most {_MAX_DEPTH} levels")
     if contains_mask(dumps(value)):
-        raise InvalidRuleError(f"the value of {name} contains a mask instead of a secret", hint="give the secret")
+        raise InvalidRuleError(
+            f"the value of {name} contains a mask instead of a secret", hint="pass the actual secret"
+        )
     if (sensitive or is_secret_path(key)) and isinstance(value, str) and not value.strip():
-        raise InvalidRuleError(f"the secret value of {name} is empty", hint="check the file or variable it is from")
+        raise InvalidRuleError(
+            f"the secret value of {name} is empty", hint="check the file or variable that provides it"
+        )
 
 
 def _measure_depth(value: Json) -> int:
@@ -134,7 +138,7 @@ def _measure_depth(value: Json) -> int:
 def check_reason(reason: object) -> None:
     """Raise ``SettingsError`` for a reason that cannot be stored."""
     if reason is not None and not isinstance(reason, str):
-        raise InvalidRuleError(f"the reason has the type {type(reason).__name__}", hint="give a string")
+        raise InvalidRuleError(f"the reason must be a string, not {type(reason).__name__}", hint="pass a string")
     typed.check_strings(reason)
     if len(reason or "") > _MAX_REASON_LENGTH:
         raise InvalidRuleError("the reason is too long", hint=f"use at most {_MAX_REASON_LENGTH} characters")
@@ -159,7 +163,7 @@ def check_proposal(proposal: Proposal, inventory: Inventory, data_sources: Colle
         try:
             find(rule.scope.name)
         except UnknownNodeError as error:
-            raise replace(error, hint=f"{error.hint}; use --new-node if it will be added later") from None
+            raise replace(error, hint=f"{error.hint}; use `new_node` if it will be added later") from None
 
 
 def find_parents(rule: Rule, rules: Iterable[Rule]) -> list[Rule]:
@@ -180,34 +184,34 @@ def fit_to_nodes(
     """
     rule = proposal.rule
     name, top_key = format_key(rule.key), rule.key[0]
-    related = [other for other in rules if other.key[0] == top_key]
+    related_rules = [other for other in rules if other.key[0] == top_key]
     replaced_values, failures = [], []
     for data in nodes:
-        in_force = select_rules(related, data.node, now)
-        earlier = [other for other in in_force if other.precedence < rule.precedence]
-        failures.append(apply_rules(data, top_key, [*earlier, rule])[1].get(rule))
-        replaced_value = next(_iter_replaced_values(data, rule, in_force), ABSENT)
+        active_rules = select_rules(related_rules, data.node, now)
+        earlier_rules = [other for other in active_rules if other.precedence < rule.precedence]
+        failures.append(apply_rules(data, top_key, [*earlier_rules, rule])[1].get(rule))
+        replaced_value = next(_iter_replaced_values(data, rule, active_rules), ABSENT)
         if replaced_value is not ABSENT:
             replaced_values.append(replaced_value)
     if failures and all(failures):
         raise InvalidRuleError(
             f"{name} cannot be overridden because of {failures[0]}",
-            hint="check the key with `configdb-sync lookup`; a list can only be replaced whole",
+            hint="check the key with `configdb-sync lookup`; a list can only be replaced entirely",
         )
     if nodes and not replaced_values and not proposal.new_key:
         suggestions = " or ".join(suggest_keys(samples, rule.key))
         hint = f"did you mean {suggestions}? " if suggestions else ""
-        raise UnknownKeyError(f"the key {name} does not exist for {rule.scope}", hint=f"{hint}--new-key adds it")
+        raise UnknownKeyError(f"the key {name} does not exist for {rule.scope}", hint=f"{hint}use `new_key` to add it")
     if proposal.change_type:
         return rule
     return replace(rule, value=convert_value(rule.key, rule.value, replaced_values, proposal.spelling))
 
 
-def _iter_replaced_values(data: NodeData, rule: Rule, in_force: Sequence[Rule]) -> Iterator[Json]:
+def _iter_replaced_values(data: NodeData, rule: Rule, active_rules: Sequence[Rule]) -> Iterator[Json]:
     """Yield a node's values for a rule's key: Fuel's in lookup order, then those that overrides added."""
     top_key = rule.key[0]
     raw_blocks = {raw.address.data_source: raw.value for raw in data.raw if raw.address.key == top_key}
-    for blocks in (get_blocks(data.values, top_key), apply_rules(data, top_key, in_force)[0], raw_blocks):
+    for blocks in (get_blocks(data.values, top_key), apply_rules(data, top_key, active_rules)[0], raw_blocks):
         for source in (rule.data_source, *data.hierarchy, *blocks):
             if source in blocks and (value := get_value(blocks[source], rule.key[1:])) is not ABSENT:
                 yield value
@@ -239,7 +243,7 @@ def convert_value(key: KeyPath, value: Json, replaced_values: Sequence[Json], sp
     expected = " or ".join(sorted(types))
     raise TypeMismatchError(
         f"{format_key(key)} is a {expected}, but the new value is a {_TYPE_NAMES[type(value)]}",
-        hint=f"give a {expected}, or use --change-type",
+        hint=f"pass a {expected}, or use `change_type`",
     )
 
 
@@ -267,11 +271,11 @@ def _parse_scalar(text: str) -> Json:
 def check_conflicts(rules: Sequence[Rule], added: Collection[Rule], nodes: Iterable[Node], now: datetime) -> None:
     """Raise ``RuleConflictError`` if an added rule conflicts with another on a node, now or after a rule expires."""
     top_keys = {rule.key[0] for rule in added if rule.scope.kind == "role"}
-    related = [rule for rule in rules if rule.key[0] in top_keys]
-    examples = {tuple(select_rules(related, node, now)): node for node in nodes}
-    for in_force, node in examples.items():
-        for moment in sorted({now, *(rule.expires_at for rule in in_force if rule.expires_at)}):
-            for first, second in find_conflicts(select_rules(in_force, node, moment)):
+    related_rules = [rule for rule in rules if rule.key[0] in top_keys]
+    examples = {tuple(select_rules(related_rules, node, now)): node for node in nodes}
+    for active_rules, node in examples.items():
+        for check_time in sorted({now, *(rule.expires_at for rule in active_rules if rule.expires_at)}):
+            for first, second in find_conflicts(select_rules(active_rules, node, check_time)):
                 if first in added or second in added:
                     raise RuleConflictError(
                         f"{first} conflicts with {second} on node {node.id}",

@@ -1,4 +1,4 @@
-"""What plans, syncs, the watch and the override commands report about a node's overrides."""
+"""Warnings about a node's overrides, for plans, syncs, the watch and the override commands."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ class WarningKind(StrEnum):
 
 @dataclass(frozen=True)
 class OverrideWarning:
-    """Something about an override that its author should know. The message names keys, never values.
+    """A potential problem with an override. The message names keys, never values.
 
     Attributes:
         scope: The rule's scope or the raw override's levels, if the warning is about the state of an override.
@@ -105,13 +105,15 @@ def check_globals_inputs(
     inputs = {copy.input_key[0]: (f"{copy.key[0]} in {GLOBALS}",) for copy in sorted(copies)} | dict(DERIVED_KEYS)
     sources = list(filter(is_input_source, {**before, **after}))
     for key, derived_keys in inputs.items():
-        changed = {
+        changed_sources = {
             name for name in sources if not is_json_equal(get_value(before, (name, key)), get_value(after, (name, key)))
         }
-        if changed:
+        if changed_sources:
             message = f"Fuel's globals task must run: it computes {', '.join(derived_keys)} from {key}"
-            if changed.isdisjoint(BASE_SOURCES):
-                message += f"; from Fuel 9.2 on it ignores {min(changed)}, and needs a base file as --data-source"
+            if changed_sources.isdisjoint(BASE_SOURCES):
+                message += (
+                    f"; from Fuel 9.2 on it ignores {min(changed_sources)}, so override the key in a base file instead"
+                )
             yield OverrideWarning(WarningKind.GLOBALS_INPUT, (key,), message)
 
 

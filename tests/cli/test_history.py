@@ -61,7 +61,7 @@ def test_going_back_before_the_first_override(run: Run) -> None:
 
 def test_values_go_back_only_when_asked_and_with_a_warning(run: Run) -> None:
     run("config set", "-k", "debug", "-t", "int", "-v", "5")
-    assert "next run replaces values" in run("history undo", "last", "--values").stderr
+    assert "next sync overwrites" in run("history undo", "last", "--values").stderr
     assert json.loads(run("config get", "--values", "--key", "debug").stdout) is False
 
 

@@ -202,7 +202,7 @@ MISTAKES: list[tuple[str, ExitCode, str, str, str]] = [
     ("override apply TOP/secret.yaml", USAGE, "TOP/secret.txt", "mode 0644", "chmod 0600 TOP/secret.txt"),
     ("override apply TOP/until.yaml", USAGE, "until", "'tomorrow'", "2027-03-01"),
     ("override apply TOP/no-name.yaml", USAGE, "overrides file", "`name`", "overrides-file.md"),
-    ("override apply TOP/ok.yaml --env 2", USAGE, "environment 1", "not 2", "omit --env"),
+    ("override apply TOP/ok.yaml --env 2", USAGE, "environment 1", "not 2", "select that environment"),
     ("override export --env 1 -o TOP/no/x.yaml", USAGE, "TOP/no/x.yaml", "No such file", "--output"),
     # Versions, runs, digests
     (

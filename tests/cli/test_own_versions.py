@@ -161,7 +161,7 @@ def test_what_was_there_before_us_is_someone_elses(elsewhere: Elsewhere) -> None
     elsewhere.good("config set", "-k", "debug", "-t", "bool", "-v", "true")
     assert [found["comment"] for found in elsewhere.history("--values")] == [None, EXTERNAL_CHANGE_COMMENT]
     back = elsewhere.good("history undo", "last", "--values")
-    assert "next run replaces values" in back.err
+    assert "next sync overwrites" in back.err
     assert elsewhere.other.get_values(ENV, NODE, elsewhere.definition) == VALUES
 
 

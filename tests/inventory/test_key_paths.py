@@ -24,7 +24,7 @@ def test_formatted_key_parses_back(path: KeyPath, value: str) -> None:
 
 
 @pytest.mark.parametrize("key", ["", " ", "a..b", ".a", "a.", 'a."b', 'a"b"', "a\0", "\udc80", "a." * 50 + "a", ()])
-def test_malformed_key_is_refused(key: str | KeyPath) -> None:
+def test_malformed_key_is_rejected(key: str | KeyPath) -> None:
     with pytest.raises(SettingsError):
         keys.parse_key(key)
 
@@ -32,9 +32,9 @@ def test_malformed_key_is_refused(key: str | KeyPath) -> None:
 def test_replacing_a_value_changes_only_its_path() -> None:
     original = {"nova": {"port": 1, "hosts": ["a"]}}
     for value in (True, ABSENT):
-        changed = keys.replace_value(original, ("nova", "port"), value)
-        assert keys.get_value(changed, ("nova", "port")) is value
-        assert list(find_changed_paths(original, changed)) == [("nova", "port")]
+        new_document = keys.replace_value(original, ("nova", "port"), value)
+        assert keys.get_value(new_document, ("nova", "port")) is value
+        assert list(find_changed_paths(original, new_document)) == [("nova", "port")]
     with pytest.raises(keys.NotAMappingError):
         keys.replace_value(original, ("nova", "hosts", "0"), "b")
 

@@ -15,7 +15,7 @@ _KILL_POINTS = failpoints.RULES_NAMES | {"after-upload", "before-write", "after-
 
 
 class _Killed(BaseException):
-    """Not an ``Exception``, so that the product cannot handle it."""
+    """Not an ``Exception``, so that the code under test cannot handle it."""
 
 
 @contextmanager
@@ -49,14 +49,14 @@ def run_until_killed(operation: Callable[[], object], max_steps: int | None) -> 
     def is_killed() -> bool:
         return max_steps is not None and len(steps) > max_steps
 
-    def reach(step: str) -> None:
+    def record_step(step: str) -> None:
         if not is_killed() and (step in _KILL_POINTS or step == "PUT"):
             steps.append(step)
         if is_killed():
             raise _Killed
 
-    with pytest.MonkeyPatch.context() as patch, before_requests(lambda request: reach(request.method)):
-        patch.setattr(failpoints, "hit", reach)
+    with pytest.MonkeyPatch.context() as patch, before_requests(lambda request: record_step(request.method)):
+        patch.setattr(failpoints, "hit", record_step)
         with suppress(_Killed):
             operation()
     return steps

@@ -1,6 +1,6 @@
-"""What the nodes' files should hold, computed naively from the specified behaviour (U32).
+"""What the nodes' files should hold, computed naively from the specified behavior (U32).
 
-This is the oracle of ``test_machine.py``, so it must import nothing from the product. A node has one role here, so
+This is the oracle of ``test_machine.py``, so it must import nothing from ``configdb_sync``. A node has one role here, so
 rules never conflict.
 """
 
@@ -28,7 +28,7 @@ class Rule(NamedTuple):
     manager: str | None = None
 
     @property
-    def identity(self) -> tuple[str | int, str, bool]:
+    def id(self) -> tuple[str | int, str, bool]:
         return self.scope, self.key, self.expiry is not None
 
     @property
@@ -47,28 +47,28 @@ class Model:
     def predict(self, node: int, now: float) -> Files:
         """Return what a node's files hold after a sync."""
         files = {source: deepcopy(self.fuel[node].get(source, {})) for source in HIERARCHY}
-        blocked = set()
+        blocked_keys = set()
         for level in (node, None):
             for (raw_level, source, key), value in self.raw.items():
                 if raw_level == level and (level == node or key not in files[source]):
                     files[source][key] = value
-                    blocked.add(key)
+                    blocked_keys.add(key)
         scopes = ("all", files["astute"]["role"].removeprefix("primary-"), node)
         for rule in sorted(self.rules, key=lambda rule: rule.order):
             is_in_force = rule.scope in scopes and (rule.expiry is None or now < rule.expiry)
-            if is_in_force and rule.key.split(".")[0] not in blocked:
+            if is_in_force and rule.key.split(".")[0] not in blocked_keys:
                 _apply(files, rule)
         return files
 
 
 def _apply(files: Files, rule: Rule) -> None:
     path = rule.key.split(".")
-    first = next((source for source in HIERARCHY if path[0] in files[source]), "override/node")
-    automatic = {first, *(source for source in HIERARCHY if _has(files[source], path))}
-    for source in [rule.source] if rule.source else automatic:
-        below = [files[lower] for lower in HIERARCHY[HIERARCHY.index(source) :]]
-        base = next(({path[0]: deepcopy(file[path[0]])} for file in below if path[0] in file), {})
-        if rule.value == REMOVED and not _has(base, path):
+    first_source = next((source for source in HIERARCHY if path[0] in files[source]), "override/node")
+    default_sources = {first_source, *(source for source in HIERARCHY if _has_path(files[source], path))}
+    for source in [rule.source] if rule.source else default_sources:
+        lower_files = [files[lower] for lower in HIERARCHY[HIERARCHY.index(source) :]]
+        base = next(({path[0]: deepcopy(file[path[0]])} for file in lower_files if path[0] in file), {})
+        if rule.value == REMOVED and not _has_path(base, path):
             continue
         mapping = base
         for name in path[:-1]:
@@ -80,5 +80,5 @@ def _apply(files: Files, rule: Rule) -> None:
         files[source] |= base
 
 
-def _has(value: Any, path: list[str]) -> bool:
-    return not path or (path[0] in value and _has(value[path[0]], path[1:]))
+def _has_path(value: Any, path: list[str]) -> bool:
+    return not path or (path[0] in value and _has_path(value[path[0]], path[1:]))

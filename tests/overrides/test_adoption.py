@@ -16,7 +16,7 @@ from configdb_sync.overrides.rules import Rule
 from tests.support.cloud import Cloud
 
 NOVA = {"db_password": "old", "port": 2}
-one_server = pytest.mark.parametrize("server", ["sqlite"])
+sqlite_only = pytest.mark.parametrize("server", ["sqlite"])
 
 
 def list_rules(cloud: Cloud) -> dict[tuple[str, str], Any]:
@@ -68,7 +68,7 @@ def test_undo_restores_the_raw_overrides(cloud: Cloud) -> None:
     assert not list_rules(cloud)
 
 
-@one_server
+@sqlite_only
 def test_environment_level_becomes_all_nodes_and_exceptions_stay(cloud: Cloud) -> None:
     cloud.put_overrides(None, "astute", {"workers": 4, "nova": {"port": 2}})
     cloud.put_overrides(1, "astute", {"workers": 2, "nova": NOVA})
@@ -77,7 +77,7 @@ def test_environment_level_becomes_all_nodes_and_exceptions_stay(cloud: Cloud) -
     assert cloud.read_overrides(None) == {}
 
 
-@one_server
+@sqlite_only
 def test_held_back_values_are_not_frozen(cloud: Cloud) -> None:
     cloud.put_overrides(1, "astute", {"nova": NOVA})
     cloud.sync()
@@ -87,7 +87,7 @@ def test_held_back_values_are_not_frozen(cloud: Cloud) -> None:
     assert list_rules(cloud) == {("node 1", "nova.port"): 2}
 
 
-@one_server
+@sqlite_only
 def test_partial_block_does_not_remove_what_it_hid(cloud: Cloud) -> None:
     cloud.put_overrides(1, "override/node", {"nova": {"port": 2}})
     cloud.env.overrides.adopt()
@@ -95,27 +95,27 @@ def test_partial_block_does_not_remove_what_it_hid(cloud: Cloud) -> None:
     assert cloud.read_effective(1, "override/node") == {"nova": NOVA}
 
 
-@one_server
-@pytest.mark.parametrize(("higher", "is_adopted"), [(8, True), (9, False), (2, False)])
-def test_one_key_in_two_data_sources(cloud: Cloud, higher: int, is_adopted: bool) -> None:
+@sqlite_only
+@pytest.mark.parametrize(("higher_value", "is_adopted"), [(8, True), (9, False), (2, False)])
+def test_one_key_in_two_data_sources(cloud: Cloud, higher_value: int, is_adopted: bool) -> None:
     cloud.put_overrides(1, "astute", {"workers": 8})
-    cloud.put_overrides(1, "override/node", {"workers": higher})
+    cloud.put_overrides(1, "override/node", {"workers": higher_value})
     assert len(cloud.env.overrides.adopt().adopted) == (2 if is_adopted else 0)
-    assert cloud.env.lookup("workers", node="1").value == higher
+    assert cloud.env.lookup("workers", node="1").value == higher_value
 
 
-@one_server
-def test_clashing_and_inexpressible_overrides_stay_raw(cloud: Cloud) -> None:
+@sqlite_only
+def test_conflicting_and_inexpressible_overrides_stay_raw(cloud: Cloud) -> None:
     cloud.put_overrides(1, "astute", {"workers": 8, "fqdn": "other", "nova": NOVA})
     cloud.env.overrides.set("workers", 4, node=1)
-    reasons = {address.key: reason for address, reason in cloud.env.overrides.adopt().kept.items()}
-    assert "clashes" in reasons["workers"]
+    reasons = {address.key: reason for address, reason in cloud.env.overrides.adopt().skipped.items()}
+    assert "conflicts" in reasons["workers"]
     assert "identifies" in reasons["fqdn"]
     assert sorted(list_raw(cloud)) == ["fqdn", "workers"]
     assert list_rules(cloud) == {("node 1", "workers"): 4, ("node 1", "nova.port"): 2}
 
 
-@one_server
+@sqlite_only
 def test_blocked_rule_on_another_leaf_takes_effect(cloud: Cloud) -> None:
     cloud.put_overrides(1, "astute", {"nova": {"db_password": "old", "port": 1, "extra": 1}})
     cloud.env.overrides.set("nova.port", 2, node=1)
@@ -123,7 +123,7 @@ def test_blocked_rule_on_another_leaf_takes_effect(cloud: Cloud) -> None:
     assert cloud.read_effective(1)["nova"] == {**NOVA, "extra": 1}
 
 
-@one_server
+@sqlite_only
 def test_narrowing_never_uncovers_another_raw_override(cloud: Cloud) -> None:
     cloud.put_overrides(None, "astute", {"region": "a", "workers": 4})
     for node_id in (1, 2):
@@ -135,8 +135,8 @@ def test_narrowing_never_uncovers_another_raw_override(cloud: Cloud) -> None:
         cloud.env.overrides.adopt("nova.port")
 
 
-@one_server
-def test_only_what_was_shown_is_applied(cloud: Cloud) -> None:
+@sqlite_only
+def test_digest_must_match_the_dry_run(cloud: Cloud) -> None:
     cloud.put_overrides(1, "astute", {"workers": 8})
     digest = cloud.env.overrides.adopt(dry_run=True).digest
     cloud.put_overrides(1, "astute", {"workers": 9})
@@ -148,7 +148,7 @@ def test_only_what_was_shown_is_applied(cloud: Cloud) -> None:
     assert cloud.env.overrides.adopt(digest=digest).adopted
 
 
-@one_server
+@sqlite_only
 @pytest.mark.parametrize("node_id", [None, 1])
 def test_concurrent_write_is_kept(cloud: Cloud, monkeypatch: pytest.MonkeyPatch, node_id: int | None) -> None:
     cloud.put_overrides(node_id, "astute", {"workers": 8})
@@ -157,7 +157,7 @@ def test_concurrent_write_is_kept(cloud: Cloud, monkeypatch: pytest.MonkeyPatch,
     assert cloud.read_overrides(node_id) == {"workers": 9}
 
 
-@one_server
+@sqlite_only
 @pytest.mark.parametrize("step", ["rules-written", "render-announced", "render-written"])
 def test_interrupted_adoption_loses_nothing(cloud: Cloud, step: str) -> None:
     cloud.put_overrides(None, "astute", {"region": "a"})

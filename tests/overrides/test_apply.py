@@ -123,28 +123,28 @@ def test_an_export_recreates_every_kind_of_rule(
     ]
     overrides.set_many(new_values, all_nodes=True, new_key=True)
 
-    exported, path = overrides.export(with_secrets=with_secrets), tmp_path / "export.yaml"
-    assert ("hunter2" in exported.text) is with_secrets
-    assert yaml.safe_load(exported.text)["name"] != yaml.safe_load(overrides.export().text)["name"]
-    assert {"key": "workers", "value": 4, "all": True, "reason": "why"} in yaml.safe_load(exported.text)["overrides"]
-    path.write_text(exported.text)
-    for variable, rule in exported.variables.items():
+    export, path = overrides.export(with_secrets=with_secrets), tmp_path / "export.yaml"
+    assert ("hunter2" in export.text) is with_secrets
+    assert yaml.safe_load(export.text)["name"] != yaml.safe_load(overrides.export().text)["name"]
+    assert {"key": "workers", "value": 4, "all": True, "reason": "why"} in yaml.safe_load(export.text)["overrides"]
+    path.write_text(export.text)
+    for variable, rule in export.variables.items():
         monkeypatch.setenv(variable, rule.value if isinstance(rule.value, str) else json.dumps(rule.value))
     assert overrides.apply(path, prune=True).value_changes == ()
     assert overrides.apply(path, prune=True).change is None
 
-    with closing(Cloud(cloud.root, Product(tmp_path / "fresh"), dict(DEFAULT_SETTINGS), cloud.clock)) as fresh:
-        fresh.sync()
-        fresh.env.overrides.apply(path)
-        assert [replace(rule, manager=None) for rule in read_rules(fresh)] == [
-            replace(rule, sensitive=rule.sensitive or rule in exported.variables.values())
-            for rule in exported.rules
+    with closing(Cloud(cloud.root, Product(tmp_path / "fresh"), dict(DEFAULT_SETTINGS), cloud.clock)) as fresh_cloud:
+        fresh_cloud.sync()
+        fresh_cloud.env.overrides.apply(path)
+        assert [replace(rule, manager=None) for rule in read_rules(fresh_cloud)] == [
+            replace(rule, sensitive=rule.sensitive or rule in export.variables.values())
+            for rule in export.rules
             if not rule.is_expired(cloud.clock.now())
         ]
 
 
 @sqlite_only
-def test_export_writes_a_private_file_and_says_what_it_leaves_out(cloud: Cloud, tmp_path: Path) -> None:
+def test_export_writes_a_private_file_and_reports_omissions(cloud: Cloud, tmp_path: Path) -> None:
     cloud.env.overrides.set("nova.db_password", "hunter2", node=1)
     cloud.put_overrides(2, "astute", {"workers": 9})
     path = tmp_path / "export.yaml"
@@ -159,7 +159,7 @@ def test_export_writes_a_private_file_and_says_what_it_leaves_out(cloud: Cloud, 
 
 
 @sqlite_only
-def test_apply_is_one_change_and_a_dry_run_is_none(cloud: Cloud) -> None:
+def test_apply_records_one_change_and_a_dry_run_writes_nothing(cloud: Cloud) -> None:
     path = write_file(cloud, WORKERS, PORT)
     cloud.product.pop_writes()
     result = cloud.cli("override", "apply", path, "--dry-run", "--exit-code", "--format", "json")
@@ -208,7 +208,7 @@ def test_an_expired_entry_is_neither_an_error_nor_drift(cloud: Cloud) -> None:
 
 
 @sqlite_only
-def test_moving_until_into_the_past_ends_the_rule(cloud: Cloud) -> None:
+def test_moving_until_into_the_past_expires_the_rule(cloud: Cloud) -> None:
     for until, expected in (("2027-01-01", 4), ("2025-01-01", 2)):
         cloud.env.overrides.apply(write_file(cloud, f"{WORKERS}, until: {until}"))
         assert sync_workers(cloud) == [expected, expected]
@@ -216,7 +216,7 @@ def test_moving_until_into_the_past_ends_the_rule(cloud: Cloud) -> None:
 
 @sqlite_only
 @pytest.mark.parametrize("document", [{}, {"version": 1, "rules": "garbage"}])
-def test_force_replaces_damaged_rules_and_says_so(cloud: Cloud, document: dict[str, Any]) -> None:
+def test_force_replaces_damaged_rules_with_a_warning(cloud: Cloud, document: dict[str, Any]) -> None:
     cloud.env.overrides.set("nova.port", 9, all_nodes=True)
     cloud.put_overrides(None, "records", document)
     path = write_file(cloud, WORKERS)
@@ -244,12 +244,12 @@ def test_one_invalid_entry_changes_nothing(cloud: Cloud) -> None:
         f"{WORKERS}, data_source: records": "records",
         f"{WORKERS}, until: soon": "soon",
     }
-    for entry, named in problems.items():
+    for entry, expected_text in problems.items():
         path = write_file(cloud, "key: workers, value: 4, node: 2", entry)
         result = cloud.cli("override", "apply", path)
-        assert (result.code, named in result.err) == (ExitCode.USAGE, True), result.err
-        if named.startswith("--"):
-            assert cloud.cli("override", "apply", path, named, "--dry-run").code == ExitCode.OK
+        assert (result.code, expected_text in result.err) == (ExitCode.USAGE, True), result.err
+        if expected_text.startswith("--"):
+            assert cloud.cli("override", "apply", path, expected_text, "--dry-run").code == ExitCode.OK
     assert read_rules(cloud) == ()
 
 

@@ -20,9 +20,9 @@ def list_states(cloud: Cloud, node_id: int = 1) -> list[State]:
     return [status.nodes[str(node_id)].state for status in cloud.env.overrides.list()]
 
 
-@pytest.mark.parametrize("end", ["unset", "expiry"])
-def test_rest_of_the_block_follows_fuel(cloud: Cloud, end: str) -> None:
-    cloud.env.overrides.set("nova.port", 2, node=1, duration="1m" if end == "expiry" else None)
+@pytest.mark.parametrize("removal", ["unset", "expiry"])
+def test_rest_of_the_block_follows_fuel(cloud: Cloud, removal: str) -> None:
+    cloud.env.overrides.set("nova.port", 2, node=1, duration="1m" if removal == "expiry" else None)
     cloud.sync()
     original = cloud.rewrite(1, nova={"db_password": "new", "port": 1, "added": True})
     cloud.sync()
@@ -30,7 +30,7 @@ def test_rest_of_the_block_follows_fuel(cloud: Cloud, end: str) -> None:
     assert cloud.read(1) == cloud.read_effective(1)
     assert cloud.path(2).read_bytes() == cloud.read_original(2)
 
-    if end == "unset":
+    if removal == "unset":
         cloud.env.overrides.unset("nova.port", node=1)
     cloud.clock.advance(MINUTE)
     cloud.sync()
@@ -88,7 +88,7 @@ def test_new_node_gets_its_roles_rules_in_its_first_deployment(cloud: Cloud) -> 
     assert list_states(cloud, 3) == [State.SYNCED, State.SYNCED]
 
 
-def test_rule_without_a_scope_is_refused(cloud: Cloud) -> None:
+def test_rule_without_a_scope_is_rejected(cloud: Cloud) -> None:
     with pytest.raises(SettingsError, match="scope"):
         cloud.env.overrides.set("workers", 4)
     assert cloud.cli("override", "set", "workers=4").code == 2

@@ -34,7 +34,7 @@ ENTRY = {"key": "a", "value": "hunter2", "all": True}
 DOCUMENT = {"version": 2, "name": "a", "overrides": [ENTRY]}
 
 
-def make_rule(**fields: Any) -> Rule:
+def build_rule(**fields: Any) -> Rule:
     defaults: dict[str, Any] = {"scope": ALL_NODES, "key": ("a",), "value": "x"}
     return Rule(author="alice", created_at=datetime(2026, 1, 1, tzinfo=UTC), **defaults | fields)
 
@@ -48,7 +48,7 @@ values = st.recursive(
     max_leaves=6,
 )
 rules = st.builds(
-    make_rule,
+    build_rule,
     scope=st.just(ALL_NODES) | st.builds(Scope, st.sampled_from(["role", "node"]), texts),
     key=st.lists(texts, min_size=1, max_size=3).map(tuple),
     value=values,
@@ -61,8 +61,8 @@ rules = st.builds(
 
 
 @given(rules)
-@example(make_rule(value="a\x85b"))
-@example(make_rule(value={"literal": {"env": "A"}}))
+@example(build_rule(value="a\x85b"))
+@example(build_rule(value={"literal": {"env": "A"}}))
 def test_every_rule_survives_a_round_trip(rule: Rule) -> None:
     text = format_file(FileContent(version=2, name="a", overrides=(build_entry(Proposal(rule)),)))
     SCHEMA.validate(yaml.safe_load(text))
@@ -76,12 +76,12 @@ def test_every_rule_survives_a_round_trip(rule: Rule) -> None:
 
 
 def test_the_shipped_schema_is_the_output_of_build_schema() -> None:
-    shipped = resources.files("configdb_sync.overrides").joinpath("overrides.schema.json").read_text("utf-8")
-    assert json.loads(shipped) == build_schema()
+    shipped_schema = resources.files("configdb_sync.overrides").joinpath("overrides.schema.json").read_text("utf-8")
+    assert json.loads(shipped_schema) == build_schema()
 
 
 @pytest.mark.parametrize(
-    ("document", "named"),
+    ("document", "message"),
     [
         ([], "object"),
         ({"version": 2, "overrides": []}, "name"),
@@ -96,15 +96,15 @@ def test_the_shipped_schema_is_the_output_of_build_schema() -> None:
         (DOCUMENT | {"overrides": [{"key": "a", "all": True}]}, "value"),
     ],
 )
-def test_the_parser_and_the_schema_refuse_mistakes(document: object, named: str) -> None:
-    with pytest.raises(InvalidFileError, match=named) as caught:
+def test_parser_and_schema_reject_mistakes(document: object, message: str) -> None:
+    with pytest.raises(InvalidFileError, match=message) as excinfo:
         parse_file(json.dumps(document))
-    assert "hunter2" not in str(caught.value)
+    assert "hunter2" not in str(excinfo.value)
     assert not SCHEMA.is_valid(document)
 
 
 @pytest.mark.parametrize(
-    ("value", "named"),
+    ("value", "message"),
     [
         ("1, value: 2", "twice"),
         ("[", "line 1"),
@@ -116,14 +116,14 @@ def test_the_parser_and_the_schema_refuse_mistakes(document: object, named: str)
     ],
     ids=lambda text: text[:15],
 )
-def test_bad_yaml_is_refused(value: str, named: str) -> None:
-    with pytest.raises(InvalidFileError, match=named) as caught:
+def test_invalid_yaml_is_rejected(value: str, message: str) -> None:
+    with pytest.raises(InvalidFileError, match=message) as excinfo:
         parse_file(f"{{version: 2, name: a, overrides: [{{key: a, all: true, value: {value}}}]}}")
-    assert "hunter2" not in str(caught.value)
+    assert "hunter2" not in str(excinfo.value)
 
 
 def test_similar_keys_get_distinct_and_stable_variables() -> None:
-    similar = [make_rule(key=("db", "password")), make_rule(key=("db_password",))]
-    variables = assign_variables(similar, Masker(b"key"))
+    similar_rules = [build_rule(key=("db", "password")), build_rule(key=("db_password",))]
+    variables = assign_variables(similar_rules, Masker(b"key"))
     assert len(set(variables.values())) == 2
-    assert assign_variables(reversed(similar), Masker(b"key")) == variables
+    assert assign_variables(reversed(similar_rules), Masker(b"key")) == variables

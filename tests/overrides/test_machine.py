@@ -69,7 +69,7 @@ def build_scope(scope: str | int, all_nodes: str = "all_nodes") -> dict[str, Any
 
 
 class OverridesMachine(RuleBasedStateMachine):
-    """Drives the product and the model together. With ``sync``, a step ends by syncing and comparing them."""
+    """Drives a real workspace and the model together. With ``sync``, a step ends by syncing and comparing them."""
 
     def __init__(self, parent: Path) -> None:
         super().__init__()
@@ -99,48 +99,50 @@ class OverridesMachine(RuleBasedStateMachine):
         self.run_globals(0, ["nova", "workers"], sync=True)
         for draft in rules:
             self.set_rule(draft, kill=None, sync=False)
-        self.finish(sync=True)
+        self.finish_step(sync=True)
 
     # Operators
 
     @rule(draft=RULES, kill=KILLS, sync=st.booleans())
     def set_rule(self, draft: Rule, kill: int | None, sync: bool) -> None:
-        new = self.resolve(draft)
-        replaced = {new.identity, (new.scope, new.key, True)}
+        new_rule = self.resolve(draft)
+        replaced_ids = {new_rule.id, (new_rule.scope, new_rule.key, True)}
         self.change_rules(
             lambda: self.cloud.env.overrides.set(
-                new.key,
-                REMOVE if new.value == REMOVED else new.value,
-                data_source=new.source,
-                until=self.format_expiry(new),
+                new_rule.key,
+                REMOVE if new_rule.value == REMOVED else new_rule.value,
+                data_source=new_rule.source,
+                until=self.format_expiry(new_rule),
                 new_key=True,
                 new_node=True,
-                **build_scope(new.scope),
+                **build_scope(new_rule.scope),
             ),
-            [*(old for old in self.model.rules if old.identity not in replaced), new],
+            [*(old_rule for old_rule in self.model.rules if old_rule.id not in replaced_ids), new_rule],
             kill,
         )
-        self.finish(sync)
+        self.finish_step(sync)
 
     @precondition(lambda self: self.model.rules)
     @rule(index=INDEXES, draft=RULES, value_index=INDEXES, kill=KILLS, sync=st.booleans())
     def set_same_key_again(self, index: int, draft: Rule, value_index: int, kill: int | None, sync: bool) -> None:
-        old = pick(self.model.rules, index)
-        scope = list(self.model.fuel).index(old.scope) if old.scope in self.model.fuel else old.scope
-        self.set_rule(draft._replace(scope=scope, key=old.key, value=pick(VALUES[old.key], value_index)), kill, sync)
+        old_rule = pick(self.model.rules, index)
+        scope = list(self.model.fuel).index(old_rule.scope) if old_rule.scope in self.model.fuel else old_rule.scope
+        self.set_rule(
+            draft._replace(scope=scope, key=old_rule.key, value=pick(VALUES[old_rule.key], value_index)), kill, sync
+        )
 
     @precondition(lambda self: self.model.rules)
     @rule(index=INDEXES, kill=KILLS, sync=st.booleans())
     def unset_rule(self, index: int, kill: int | None, sync: bool) -> None:
-        scope, key, _ = pick(self.model.rules, index).identity
-        remaining = [old for old in self.model.rules if (old.scope, old.key) != (scope, key)]
-        self.change_rules(lambda: self.cloud.env.overrides.unset(key, **build_scope(scope)), remaining, kill)
-        self.finish(sync)
+        scope, key, _ = pick(self.model.rules, index).id
+        remaining_rules = [old_rule for old_rule in self.model.rules if (old_rule.scope, old_rule.key) != (scope, key)]
+        self.change_rules(lambda: self.cloud.env.overrides.unset(key, **build_scope(scope)), remaining_rules, kill)
+        self.finish_step(sync)
 
     @rule(kill=KILLS, sync=st.booleans())
     def undo(self, kill: int | None, sync: bool) -> None:
         self.change_rules(self.cloud.env.history.undo, self.previous_rules, kill)
-        self.finish(sync)
+        self.finish_step(sync)
 
     @rule(
         name=st.sampled_from(["a", "b"]),
@@ -153,30 +155,42 @@ class OverridesMachine(RuleBasedStateMachine):
     def apply_file(
         self, *, name: str, drafts: list[Rule], taken_over: list[int], prune: bool, kill: int | None, sync: bool
     ) -> None:
-        permanent = [old for old in self.model.rules if old.expiry is None]
-        entries = [*(pick(permanent, index) for index in taken_over if permanent), *map(self.resolve, drafts)]
-        declared = {entry.identity: entry._replace(manager=name) for entry in entries}
+        permanent_rules = [old_rule for old_rule in self.model.rules if old_rule.expiry is None]
+        entries = [
+            *(pick(permanent_rules, index) for index in taken_over if permanent_rules),
+            *map(self.resolve, drafts),
+        ]
+        declared_rules = {entry.id: entry._replace(manager=name) for entry in entries}
         path = self.directory / "overrides.yaml"
-        overrides = list(map(self.build_entry, declared.values()))
+        overrides = list(map(self.build_entry, declared_rules.values()))
         path.write_text(json.dumps({"version": 2, "name": name, "overrides": overrides}))
-        kept = [old for old in self.model.rules if old.identity not in declared and not (prune and old.manager == name)]
+        other_rules = [
+            old_rule
+            for old_rule in self.model.rules
+            if old_rule.id not in declared_rules and not (prune and old_rule.manager == name)
+        ]
         self.change_rules(
             lambda: self.cloud.env.overrides.apply(path, prune=prune, force=True, new_key=True, new_node=True),
-            [*kept, *declared.values()],
+            [*other_rules, *declared_rules.values()],
             kill,
         )
-        self.finish(sync)
+        self.finish_step(sync)
 
     @rule(index=INDEXES, kill=KILLS, is_deployed_first=st.booleans())
     def replace_node(self, index: int, kill: int | None, is_deployed_first: bool) -> None:
         old_node = pick(self.model.fuel, index)
         self.cloud.remove_node(old_node)
         new_node = self.create_node(self.model.fuel.pop(old_node)["astute"]["role"])
-        self.finish(sync=is_deployed_first)
-        moved = [old._replace(scope=new_node) if old.scope == old_node else old for old in self.model.rules]
-        if moved != self.model.rules:
-            self.change_rules(lambda: self.cloud.env.nodes.replace(old_node, new_node, new_node=True), moved, kill)
-        self.finish(sync=True)
+        self.finish_step(sync=is_deployed_first)
+        moved_rules = [
+            old_rule._replace(scope=new_node) if old_rule.scope == old_node else old_rule
+            for old_rule in self.model.rules
+        ]
+        if moved_rules != self.model.rules:
+            self.change_rules(
+                lambda: self.cloud.env.nodes.replace(old_node, new_node, new_node=True), moved_rules, kill
+            )
+        self.finish_step(sync=True)
 
     # Other tools
 
@@ -190,7 +204,7 @@ class OverridesMachine(RuleBasedStateMachine):
         node = None if index is None else pick(self.synced_nodes, index)
         self.cloud.put_overrides(node, source, self.cloud.read_overrides(node, source) | {key: RAW_VALUES[key]})
         self.model.raw[node, source, key] = RAW_VALUES[key]
-        self.finish(sync)
+        self.finish_step(sync)
 
     @precondition(lambda self: self.model.raw)
     @rule(index=INDEXES, sync=st.booleans())
@@ -199,7 +213,7 @@ class OverridesMachine(RuleBasedStateMachine):
         document = self.cloud.read_overrides(node, source)
         assert document.pop(key) == self.model.raw.pop((node, source, key))
         self.cloud.put_overrides(node, source, document)
-        self.finish(sync)
+        self.finish_step(sync)
 
     # Fuel
 
@@ -214,7 +228,7 @@ class OverridesMachine(RuleBasedStateMachine):
         elif changed != "nothing":
             astute["nova"][changed] = next(self.fresh_values)
         self.write_file(node, "astute", astute)
-        self.finish(sync)
+        self.finish_step(sync)
 
     @rule(index=INDEXES, keys=st.lists(st.sampled_from(["nova", "workers"]), unique=True), sync=st.booleans())
     def run_globals(self, index: int, keys: list[str], sync: bool) -> None:
@@ -222,35 +236,35 @@ class OverridesMachine(RuleBasedStateMachine):
         # The constant keys keep the file from losing so much that the safety check stops the sync.
         document = dict.fromkeys("abcd", 0) | {key: values[key] for key in keys}
         self.write_file(pick(self.model.fuel, index), "globals", document)
-        self.finish(sync)
+        self.finish_step(sync)
 
     @precondition(lambda self: len(self.model.fuel) < MAX_NODES)
     @rule(role=st.sampled_from(["compute", "controller"]), sync=st.booleans())
     def add_node(self, role: str, sync: bool) -> None:
         self.create_node(role)
-        self.finish(sync)
+        self.finish_step(sync)
 
     # Time and accidents
 
     @rule(seconds=st.sampled_from([60, 120, -60]), is_idle=st.booleans(), sync=st.booleans())
     def move_clock(self, seconds: int, is_idle: bool, sync: bool) -> None:
-        self.finish(sync=is_idle)
+        self.finish_step(sync=is_idle)
         self.cloud.clock.advance(seconds)
-        self.finish(sync)
+        self.finish_step(sync)
 
     @rule(draft=RULES, kill=st.integers(0, 14), sync=st.booleans())
     def kill_sync(self, draft: Rule, kill: int, sync: bool) -> None:
         # A rule that was stored but not rendered gives the sync work in every phase.
         self.set_rule(draft, kill=1, sync=False)
         self.sync_until_killed(kill)
-        self.finish(sync)
+        self.finish_step(sync)
 
     @rule(sync=st.booleans())
     def lose_state(self, sync: bool) -> None:
         self.cloud.close()
         shutil.rmtree(self.cloud.product.state, ignore_errors=True)
         self.was_state_ever_lost = self.are_records_in_doubt = True
-        self.finish(sync)
+        self.finish_step(sync)
 
     # Helpers
 
@@ -275,14 +289,18 @@ class OverridesMachine(RuleBasedStateMachine):
         scope = pick(self.model.fuel, draft.scope) if isinstance(draft.scope, int) else draft.scope
         return draft._replace(scope=scope, expiry=draft.expiry and self.cloud.clock.elapsed + draft.expiry)
 
-    def format_expiry(self, new: Rule) -> str | None:
+    def format_expiry(self, new_rule: Rule) -> str | None:
         clock = self.cloud.clock
-        return None if new.expiry is None else (clock.now() + timedelta(seconds=new.expiry - clock.elapsed)).isoformat()
+        return (
+            None
+            if new_rule.expiry is None
+            else (clock.now() + timedelta(seconds=new_rule.expiry - clock.elapsed)).isoformat()
+        )
 
-    def build_entry(self, new: Rule) -> dict[str, Any]:
-        target = {"remove": True} if new.value == REMOVED else {"value": new.value}
-        terms = {"key": new.key, "data_source": new.source, "until": self.format_expiry(new)}
-        return terms | target | build_scope(new.scope, all_nodes="all")
+    def build_entry(self, new_rule: Rule) -> dict[str, Any]:
+        target = {"remove": True} if new_rule.value == REMOVED else {"value": new_rule.value}
+        terms = {"key": new_rule.key, "data_source": new_rule.source, "until": self.format_expiry(new_rule)}
+        return terms | target | build_scope(new_rule.scope, all_nodes="all")
 
     def change_rules(self, command: Callable[[], object], rules: list[Rule], kill: int | None) -> None:
         """Run a command. Its first write must store the whole change, whatever happens afterwards."""
@@ -296,12 +314,12 @@ class OverridesMachine(RuleBasedStateMachine):
         self.are_records_in_doubt |= steps[kill:] == ["PUT"]
         return steps
 
-    def finish(self, sync: bool) -> None:
+    def finish_step(self, sync: bool) -> None:
         if not sync:
             return
         report = self.cloud.env.sync()
         if report.exit_code and self.are_records_in_doubt and self.has_fuel_written:
-            # Without reliable records, the product asks who changed an overridden block rather than guess (U18).
+            # Without reliable records, the sync asks who changed an overridden block rather than guess (U18).
             assert {type(problem) for node in report.nodes for problem in node.problems} == {AmbiguousError}
             report = self.cloud.env.sync(accept="node")
         assert report.exit_code == 0, str(report)
@@ -349,30 +367,30 @@ def test_files_equal_the_model(tmp_path: Path, examples: int, derandomize: bool)
 
 
 @pytest.mark.parametrize(
-    "sequel",
+    "follow_up",
     [
         "undo",
         *(pytest.param(name, marks=pytest.mark.long) for name in ("rewrite", "lose", "lose undo", "lose rewrite undo")),
     ],
 )
-def test_sync_killed_at_every_step(tmp_path: Path, sequel: str, request: pytest.FixtureRequest) -> None:
+def test_sync_killed_at_every_step(tmp_path: Path, follow_up: str, request: pytest.FixtureRequest) -> None:
     """Random histories rarely hit one particular step, so try them all."""
     machine = OverridesMachine(tmp_path)
     request.addfinalizer(machine.teardown)
     machine.create_node("compute")
-    machine.finish(sync=True)
+    machine.finish_step(sync=True)
     machine.set_rule(Rule("all", "nova.db.host", "a", "override/node"), kill=None, sync=True)
     for kill in count():
         machine.set_rule(Rule("all", "nova.port", -1 - kill), kill=1, sync=False)
         machine.rewrite_astute(0, "password", sync=False)
         steps = machine.sync_until_killed(kill)
-        if "lose" in sequel:
+        if "lose" in follow_up:
             machine.lose_state(sync=False)
-        if "rewrite" in sequel:
+        if "rewrite" in follow_up:
             machine.rewrite_astute(0, "all", sync=False)
-        if "undo" in sequel:
+        if "undo" in follow_up:
             machine.undo(kill=None, sync=False)
-        machine.finish(sync=True)
+        machine.finish_step(sync=True)
         if len(steps) <= kill:
             break
     assert failpoints.RULES_NAMES - set(steps) == {"rules-written"}

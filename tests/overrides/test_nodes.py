@@ -90,9 +90,9 @@ def test_replace_never_overwrites_a_different_rule(cloud: Cloud) -> None:
     with pytest.raises(SettingsError, match="itself"):
         cloud.env.nodes.replace(2, "node-2")
     assert read_rules(cloud).revision == 2
-    cloud.env.overrides.set("workers", 4, node=1, reason="its own")
+    cloud.env.overrides.set("workers", 4, node=1, reason="original")
     cloud.env.nodes.replace(2, 1)
-    assert [(rule.scope.name, rule.reason) for rule in read_rules(cloud).rules] == [("1", "its own")]
+    assert [(rule.scope.name, rule.reason) for rule in read_rules(cloud).rules] == [("1", "original")]
 
 
 @sqlite_only
@@ -158,7 +158,7 @@ def test_forget_waits_for_the_lease_of_another_master(cloud: Cloud) -> None:
         )
         lease.acquire(0)
         with lease.keep_alive():
-            assert [gone.node.id for gone in cloud.env.nodes.forget().nodes] == ["2"]
+            assert [candidate.node.id for candidate in cloud.env.nodes.forget().nodes] == ["2"]
             with pytest.raises(BusyError):
                 cloud.env.nodes.forget(remove=True)
             assert cloud.read_effective(2)["workers"] == 2
@@ -168,13 +168,13 @@ def test_forget_waits_for_the_lease_of_another_master(cloud: Cloud) -> None:
 @sqlite_only
 def test_forget_spares_a_node_that_appears_while_it_waits(cloud: Cloud, monkeypatch: pytest.MonkeyPatch) -> None:
     cloud.remove_node(2)
-    take = Lease.acquire
+    acquire = Lease.acquire
 
-    def add_node_and_take(lease: Lease, wait: float) -> None:
+    def add_node_and_acquire(lease: Lease, wait: float) -> None:
         cloud.add_node(2)
-        take(lease, wait)
+        acquire(lease, wait)
 
-    monkeypatch.setattr(Lease, "acquire", add_node_and_take)
+    monkeypatch.setattr(Lease, "acquire", add_node_and_acquire)
     assert cloud.env.nodes.forget(remove=True).forgotten_ids == ()
 
 
@@ -213,7 +213,7 @@ def test_forget_removes_rules_only_when_asked(cloud: Cloud) -> None:
 
 
 class Crash(BaseException):
-    """Stands for a killed process."""
+    """Simulates a killed process."""
 
 
 @sqlite_only

@@ -58,47 +58,49 @@ def check_nothing_is_lost(cloud: Cloud, names: tuple[str, str]) -> None:
     assert len(others) == (0 if "unset" in names else 1)
 
 
-def interleave(paused: Callable[[], object], other: Callable[[], object], position: int, method: str) -> bool:
-    """Run ``other`` before the request of ``paused`` at ``position`` among those with this method, if there is one."""
+def interleave(
+    paused_operation: Callable[[], object], other_operation: Callable[[], object], position: int, method: str
+) -> bool:
+    """Run ``other_operation`` before the request of ``paused_operation`` at ``position`` among those with this method, if there is one."""
     positions = count()
 
     def interrupt(request: HttpRequest) -> None:
         if request.method == method and next(positions) == position:
-            other()
+            other_operation()
 
     with before_requests(interrupt):
-        paused()
+        paused_operation()
     return next(positions) > position
 
 
 @pytest.mark.parametrize(
-    ("server", "shared"), [("sqlite", "state"), ("postgresql", "state"), ("tuning-box", "database")]
+    ("server", "shared_resource"), [("sqlite", "state"), ("postgresql", "state"), ("tuning-box", "database")]
 )
 @pytest.mark.parametrize("names", [("renew", "set"), ("unset", "renew"), ("sync", "renew")], ids="-".join)
-def test_lock_or_lease_is_held_at_every_request(cloud: Cloud, names: tuple[str, str], shared: str) -> None:
+def test_lock_or_lease_is_held_at_every_request(cloud: Cloud, names: tuple[str, str], shared_resource: str) -> None:
     rival = cloud
-    if shared == "database":
+    if shared_resource == "database":
         rival = cloud.add_master()
         rival.settings["database"] = cloud.env.session.database_url
-    paused, other = (OPERATIONS[name] for name in names)
+    paused_operation, other_operation = (OPERATIONS[name] for name in names)
     requests = []
 
     def try_other(request: HttpRequest) -> None:
         requests.append(request)
         with pytest.raises(BusyError):
-            other(rival)
+            other_operation(rival)
 
     prepare(cloud)
     with before_requests(try_other):
-        paused(cloud)
+        paused_operation(cloud)
     assert requests
-    other(rival)
+    other_operation(rival)
     check_nothing_is_lost(cloud, names)
 
 
 def list_races() -> Iterator[Any]:
     """Yield every pair on every server. Each request costs two syncs, so most of them need ``--long``."""
-    quick = [
+    quick_races = [
         ("sqlite", ("renew", "sync"), "GET"),
         ("sqlite", ("sync", "set"), "GET"),
         ("postgresql", ("set", "renew"), "PUT"),
@@ -108,17 +110,17 @@ def list_races() -> Iterator[Any]:
         server, names, method = race
         # tuning-box cannot notice a change between a read and the write that follows it. Only the lease prevents that.
         if (server, method) != ("tuning-box", "PUT"):
-            marks = () if race in quick else pytest.mark.long
+            marks = () if race in quick_races else pytest.mark.long
             yield pytest.param(*race, id="-".join([server, *names, method]), marks=marks)
 
 
 @pytest.mark.parametrize(("server", "names", "method"), list(list_races()))
 def test_masters_that_share_only_configdb(cloud: Cloud, names: tuple[str, str], method: str) -> None:
     rival = cloud.add_master()
-    paused, other = (OPERATIONS[name] for name in names)
+    paused_operation, other_operation = (OPERATIONS[name] for name in names)
     for position in count():
         prepare(cloud)
-        if not interleave(partial(paused, cloud), partial(other, rival), position, method):
+        if not interleave(partial(paused_operation, cloud), partial(other_operation, rival), position, method):
             break
         try:
             check_nothing_is_lost(cloud, names)
@@ -131,12 +133,12 @@ def test_masters_that_share_only_configdb(cloud: Cloud, names: tuple[str, str], 
 @pytest.mark.parametrize("server", ["tuning-box"])
 def test_overwritten_rules_are_noticed_by_reading_back(cloud: Cloud) -> None:
     prepare(cloud)
-    rival, outdated = cloud.add_master(), cloud.read_overrides(None, "records")
+    rival, outdated_rules = cloud.add_master(), cloud.read_overrides(None, "records")
     methods: list[str] = []
 
     def overwrite_after_first_write(request: HttpRequest) -> None:
         if methods[-1:] == ["PUT"] and methods.count("PUT") == 1:
-            rival.put_overrides(None, "records", outdated)
+            rival.put_overrides(None, "records", outdated_rules)
             OPERATIONS["set"](rival)
         methods.append(request.method)
 

@@ -31,7 +31,7 @@ IN_OVERRIDE_NODE = {"syslog.syslog_port": "1514", "nova.state_path": "/changed",
 
 
 def look_up_everything(nodes: list[RealNode], directory: Path) -> list[dict[str, Any]]:
-    """Return Hiera's answers for each node, by kind of lookup and top-level key."""
+    """Return Hiera's results for each node, by kind of lookup and top-level key."""
     cases = []
     for node in nodes:
         config = directory / f"hiera-{node.uid}.yaml"
@@ -39,14 +39,17 @@ def look_up_everything(nodes: list[RealNode], directory: Path) -> list[dict[str,
         scope = dict.fromkeys(("fqdn", "::fqdn"), node.facts["fqdn"])
         cases.append({"config": str(config), "scope": scope, "keys": [*node.keys, "added"]})
     return [
-        {kind: {key: value for key, used, value in answers if used == kind} for kind in ("priority", "hash", "array")}
-        for answers in run_hiera3(cases)
+        {
+            kind: {key: value for key, result_kind, value in results if result_kind == kind}
+            for kind in ("priority", "hash", "array")
+        }
+        for results in run_hiera3(cases)
     ]
 
 
-def predict(answers: dict[str, Any], rules: dict[str, Any]) -> dict[str, Any]:
-    """Return a node's answers with exactly the keys of the rules changed."""
-    expected = copy.deepcopy(answers)
+def predict(results: dict[str, Any], rules: dict[str, Any]) -> dict[str, Any]:
+    """Return a node's lookup results with exactly the keys of the rules changed."""
+    expected = copy.deepcopy(results)
     del expected["priority"]["added"]
     for key, value in rules.items():
         *parents, name = key.split(".")
@@ -76,13 +79,13 @@ def test_lookups_change_only_in_the_overridden_keys(empty_cloud: Cloud, release:
     for node in nodes:
         # A sync creates missing directories and leaves them in place.
         (node.datadir / "override/node").mkdir(parents=True)
-    original_files, original_answers = snapshot_contents(cloud.root), look_up_everything(nodes, tmp_path)
+    original_files, original_results = snapshot_contents(cloud.root), look_up_everything(nodes, tmp_path)
     cloud.sync()
 
     cloud.env.overrides.set_many(AUTOMATIC_PLACEMENT, all_nodes=True, new_key=True, change_type=True)
     cloud.env.overrides.set_many(IN_OVERRIDE_NODE, all_nodes=True, data_source="override/node")
     cloud.sync()
-    for before, after in zip(original_answers, look_up_everything(nodes, tmp_path), strict=True):
+    for before, after in zip(original_results, look_up_everything(nodes, tmp_path), strict=True):
         for kind, expected in predict(before, rules).items():
             assert after[kind] == expected, kind
     assert {str(state) for status in cloud.env.overrides.list() for state in status.nodes.values()} == {"synced"}

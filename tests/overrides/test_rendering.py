@@ -18,7 +18,7 @@ from tests.overrides.builders import CINDER, CONTROLLER, HIERARCHY, LATER, NODE,
 
 NOVA = {"port": 1, "hosts": ["a"]}
 DATA = build_data({"astute": {"nova": NOVA}})
-BOTH = build_data({"globals": {"nova": NOVA}, "astute": {"nova": NOVA}})
+DATA_IN_TWO_SOURCES = build_data({"globals": {"nova": NOVA}, "astute": {"nova": NOVA}})
 
 
 def list_states(data: NodeData, *rules: Rule) -> list[str]:
@@ -27,7 +27,7 @@ def list_states(data: NodeData, *rules: Rule) -> list[str]:
 
 
 def test_each_rule_beats_the_ones_before_it_whatever_the_order_of_creation() -> None:
-    ascending = [
+    rules_by_precedence = [
         build_rule("nova", NOVA | {"port": 2}, expires_at=LATER),
         build_rule("nova.port", 3),
         build_rule("nova.port", 4, expires_at=LATER),
@@ -35,10 +35,13 @@ def test_each_rule_beats_the_ones_before_it_whatever_the_order_of_creation() -> 
         build_rule("nova", {"port": 6}, NODE_1),
     ]
     for count in range(1, 6):
-        for rules in permutations(ascending[:count]):
+        for rules in permutations(rules_by_precedence[:count]):
             rendering = render(DATA, rules, NOW)
             assert rendering.overrides["astute"]["nova"]["port"] == count + 1
-            assert all(compute_state(rendering, rule).winner is ascending[count - 1] for rule in ascending[: count - 1])
+            assert all(
+                compute_state(rendering, rule).winner is rules_by_precedence[count - 1]
+                for rule in rules_by_precedence[: count - 1]
+            )
 
 
 @pytest.mark.parametrize(
@@ -72,7 +75,7 @@ def test_a_rule_that_cannot_apply_does_not_stop_the_others() -> None:
 
 
 @pytest.mark.parametrize("current", [1, 2, 3])
-def test_a_conflict_leaves_the_key_unchanged_while_its_neighbours_follow_fuel(current: int) -> None:
+def test_a_conflict_leaves_the_key_unchanged_while_its_neighbors_follow_fuel(current: int) -> None:
     data = replace(DATA, rendered={"astute": {"nova": {"port": current, "hosts": ["stale"]}}})
     rules = build_rule("nova.port", 2, CONTROLLER), build_rule("nova.port", 3, CINDER)
     assert render(data, rules, NOW).effective["astute"]["nova"] == NOVA | {"port": current}
@@ -105,22 +108,22 @@ def test_roles_conflict_only_if_they_disagree(others: list[Rule], is_conflict: b
     ],
 )
 def test_an_explicit_data_source_names_the_one_that_wins(rule: Rule, cause: str | None) -> None:
-    assert compute_state(render(BOTH, [rule], NOW), rule).cause == cause
+    assert compute_state(render(DATA_IN_TWO_SOURCES, [rule], NOW), rule).cause == cause
 
 
 def test_rules_on_one_block_are_synced_separately() -> None:
     port, hosts = build_rule("nova.port", 2), build_rule("nova.hosts", [])
     rendering = render(DATA, [port], NOW)
-    synced = replace(DATA, ledger=Ledger(synced=digest_files(rendering, rendering.effective)))
-    assert list_states(synced, port, hosts) == ["synced", "pending"]
-    assert list_states(synced, build_rule("nova.port", 1)) == ["pending"]
+    synced_data = replace(DATA, ledger=Ledger(synced=digest_files(rendering, rendering.effective)))
+    assert list_states(synced_data, port, hosts) == ["synced", "pending"]
+    assert list_states(synced_data, build_rule("nova.port", 1)) == ["pending"]
     assert list_states(DATA, build_rule("nova.port", 1)) == ["synced"]
 
 
 def test_a_raw_override_in_any_data_source_blocks_the_rules_on_its_key() -> None:
     raw = RawOverride(RawAddress("astute", NODE.levels, "nova"), NOVA | {"port": 7})
     rule = build_rule("nova.hosts", [])
-    rendering = render(replace(BOTH, raw=(raw,)), [rule], NOW)
+    rendering = render(replace(DATA_IN_TWO_SOURCES, raw=(raw,)), [rule], NOW)
     assert rendering.overrides == {}
     assert compute_state(rendering, rule).state is State.BLOCKED
     assert compute_state(rendering, raw).cause == "globals"

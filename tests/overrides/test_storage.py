@@ -12,7 +12,7 @@ from configdb_sync.api import Secret
 from configdb_sync.overrides.rules import DamagedRulesError
 from tests.support.cloud import Cloud
 
-on_sqlite = pytest.mark.parametrize("server", ["sqlite"])
+sqlite_only = pytest.mark.parametrize("server", ["sqlite"])
 
 
 @pytest.mark.parametrize("server", ["sqlite", "tuning-box"])
@@ -20,10 +20,15 @@ def test_damaged_rules_never_count_as_no_rules(cloud: Cloud) -> None:
     cloud.env.overrides.set("workers", 4, node=1)
     cloud.sync()
     cloud.sync()
-    intact = cloud.read_overrides(None, "records")
-    damages: list[dict[str, Any]] = [{}, {"version": 1}, intact | {"version": 99}, intact | {"rules": [{"key": []}]}]
-    for damaged in damages:
-        cloud.put_overrides(None, "records", damaged)
+    intact_document = cloud.read_overrides(None, "records")
+    damaged_documents: list[dict[str, Any]] = [
+        {},
+        {"version": 1},
+        intact_document | {"version": 99},
+        intact_document | {"rules": [{"key": []}]},
+    ]
+    for document in damaged_documents:
+        cloud.put_overrides(None, "records", document)
         with suppress(DamagedRulesError):
             assert isinstance(cloud.env.sync().problems[0], DamagedRulesError)
         with pytest.raises(DamagedRulesError):
@@ -33,7 +38,7 @@ def test_damaged_rules_never_count_as_no_rules(cloud: Cloud) -> None:
         assert cloud.read(1)["workers"] == cloud.read_effective(1)["workers"] == 4
 
 
-@on_sqlite
+@sqlite_only
 def test_without_a_ledger_blocks_stay_and_their_rules_are_blocked(cloud: Cloud) -> None:
     cloud.env.overrides.set("workers", 4, node=1)
     cloud.put_overrides(1, "records", {"version": 1, "rendered": "damaged"})
@@ -41,7 +46,7 @@ def test_without_a_ledger_blocks_stay_and_their_rules_are_blocked(cloud: Cloud) 
     assert cloud.read(1)["workers"] == 4
 
 
-@on_sqlite
+@sqlite_only
 def test_an_unreadable_file_keeps_its_rendered_blocks(cloud: Cloud) -> None:
     cloud.write(1, "globals", {"net": {"mtu": 1, "gateway": "g"}})
     cloud.sync()
@@ -53,20 +58,20 @@ def test_an_unreadable_file_keeps_its_rendered_blocks(cloud: Cloud) -> None:
     assert str(cloud.env.overrides.list()[0].nodes["1"]) == "pending"
 
 
-@on_sqlite
+@sqlite_only
 def test_a_dump_carries_the_rules(cloud: Cloud, tmp_path: Path) -> None:
     cloud.env.overrides.set("nova.port", 2, role="compute")
     cloud.sync()
     assert cloud.cli("admin", "dump", "--env", 5, tmp_path / "dump").code == 0
-    moved = cloud.add_master()
-    del moved.settings["configdb_database"]
-    assert moved.cli("admin", "load", tmp_path / "dump").code == 0
-    moved.env.overrides.unset("nova.port", role="compute")
-    moved.sync()
+    new_master = cloud.add_master()
+    del new_master.settings["configdb_database"]
+    assert new_master.cli("admin", "load", tmp_path / "dump").code == 0
+    new_master.env.overrides.unset("nova.port", role="compute")
+    new_master.sync()
     assert cloud.read(2)["nova"]["port"] == 1
 
 
-@on_sqlite
+@sqlite_only
 def test_a_sensitive_value_is_masked_when_set_copied_and_removed(cloud: Cloud) -> None:
     env = cloud.env
     outputs: list[object] = [env.overrides.set("nova.motd", Secret("CANARY"), node=1, new_key=True), cloud.sync()]
@@ -75,7 +80,7 @@ def test_a_sensitive_value_is_masked_when_set_copied_and_removed(cloud: Cloud) -
     assert not [output for output in outputs if "CANARY" in f"{output} {output!r}"]
 
 
-@on_sqlite
+@sqlite_only
 def test_rules_add_no_requests_to_an_idle_sync(cloud: Cloud) -> None:
     def count_requests() -> int:
         cloud.sync()
@@ -89,7 +94,7 @@ def test_rules_add_no_requests_to_an_idle_sync(cloud: Cloud) -> None:
     assert count_requests() == baseline
 
 
-@on_sqlite
+@sqlite_only
 def test_repeating_a_rule_writes_nothing(cloud: Cloud) -> None:
     cloud.env.overrides.set("workers", 1, all_nodes=True)
     cloud.clock.advance(60)
@@ -99,7 +104,7 @@ def test_repeating_a_rule_writes_nothing(cloud: Cloud) -> None:
     assert cloud.env.overrides.set("workers", True, all_nodes=True, change_type=True).change is not None
 
 
-@on_sqlite
+@sqlite_only
 @pytest.mark.parametrize("has_rules", [False, True])
 def test_loading_an_older_dump_leaves_nothing_of_later_rules(cloud: Cloud, tmp_path: Path, has_rules: bool) -> None:
     if has_rules:

@@ -15,15 +15,15 @@ sqlite_only = pytest.mark.parametrize("server", ["sqlite"])
 
 
 def test_undo_restores_reason_author_and_expiry(cloud: Cloud) -> None:
-    (original,) = cloud.env.overrides.set("workers", 4, node=2, duration="8h", reason="ticket 1").statuses
+    (original_status,) = cloud.env.overrides.set("workers", 4, node=2, duration="8h", reason="ticket 1").statuses
     cloud.sync()
     cloud.clock.sleep(3600)
     cloud.env.overrides.unset("workers", node=2)
     cloud.sync()
     assert cloud.cli("history", "undo", "last").code == ExitCode.OK
     cloud.sync()
-    (restored,) = cloud.env.overrides.list()
-    assert asdict(restored.override) == asdict(original.override)
+    (restored_status,) = cloud.env.overrides.list()
+    assert asdict(restored_status.override) == asdict(original_status.override)
     assert cloud.read_key("workers") == [2, 4]
     cloud.clock.sleep(7 * 3600)
     cloud.sync()
@@ -96,7 +96,7 @@ def test_undo_keeps_what_another_tool_wrote_since(cloud: Cloud) -> None:
 
 
 @pytest.mark.parametrize("server", ["tuning-box"])
-def test_undo_is_refused_without_the_earlier_value(cloud: Cloud) -> None:
+def test_undo_fails_without_the_earlier_value(cloud: Cloud) -> None:
     cloud.put_overrides(2, "astute", {"workers": 3})
     cloud.env.config.override({"workers": 4}, node=2)
     with pytest.raises(NoSuchEntryError, match="no longer kept"):
@@ -105,7 +105,7 @@ def test_undo_is_refused_without_the_earlier_value(cloud: Cloud) -> None:
 
 
 @sqlite_only
-def test_undo_says_that_a_restored_rule_has_expired(cloud: Cloud) -> None:
+def test_undo_reports_that_a_restored_rule_has_expired(cloud: Cloud) -> None:
     cloud.env.overrides.set("workers", 4, node=2, duration="1h")
     cloud.env.overrides.unset("workers", node=2)
     cloud.clock.sleep(7200)
@@ -124,9 +124,9 @@ def test_log_has_one_entry_per_command(cloud: Cloud) -> None:
         assert cloud.cli("history", "list", *option, "-f", "json").json["entries"] == entries[:2]
     blocks = cloud.cli("history", "show", "last", "-f", "json").json["blocks"]
     assert [block["changes"][0]["after"] for block in blocks] == ["5", "5"]
-    refused = cloud.cli("history", "undo", entries[1]["id"])
-    assert refused.code == ExitCode.USAGE
-    assert "a run cannot be undone" in refused.err
+    result = cloud.cli("history", "undo", entries[1]["id"])
+    assert result.code == ExitCode.USAGE
+    assert "a run cannot be undone" in result.err
 
 
 @sqlite_only

@@ -1,6 +1,6 @@
 """A state written by the version before rules keeps all its overrides (U32).
 
-``old_state`` holds dumps of both databases, and the nodes, after the user olga ran these commands of commit 36f8cce::
+``old_state`` holds dumps of both databases, and the nodes, after the user olga ran these commands of that version::
 
     sync
     override --node 1 --set nova.port=2 --reason "ticket 4711"
@@ -44,7 +44,7 @@ RULES = {
 
 
 @pytest.fixture
-def old(product: Product, tmp_path: Path) -> Iterator[Cloud]:
+def old_cloud(product: Product, tmp_path: Path) -> Iterator[Cloud]:
     nodes = shutil.copytree(OLD_STATE / "nodes", tmp_path / "nodes")
     product.state.mkdir(0o700, exist_ok=True)
     for dump in OLD_STATE.glob("*.sql"):
@@ -61,77 +61,77 @@ def read_records(cloud: Cloud) -> dict[str, Any]:
         return client.get_values(5, (), changes.resolve_address(client, 5, (), RECORDS_DATA_SOURCE).definition)
 
 
-def test_overrides_stay_as_raw_overrides(old: Cloud) -> None:
-    files = snapshot_contents(old.root)
-    old.sync()
-    assert snapshot_contents(old.root) == files
-    assert sorted(list_raw(old)) == ["nova", "rabbit", "rabbit", "verbose", "workers"]
-    assert not list_rules(old)
+def test_overrides_stay_as_raw_overrides(old_cloud: Cloud) -> None:
+    files = snapshot_contents(old_cloud.root)
+    old_cloud.sync()
+    assert snapshot_contents(old_cloud.root) == files
+    assert sorted(list_raw(old_cloud)) == ["nova", "rabbit", "rabbit", "verbose", "workers"]
+    assert not list_rules(old_cloud)
 
 
-def test_commands_warn_until_adoption(old: Cloud) -> None:
+def test_commands_warn_until_adoption(old_cloud: Cloud) -> None:
     def find_warnings() -> set[bool]:
-        results = [old.cli(*command.split()) for command in ("plan", "sync", "sync -f json", "override list")]
+        results = [old_cloud.cli(*command.split()) for command in ("plan", "sync", "sync -f json", "override list")]
         return {"earlier version" in result.out + result.err for result in results}
 
     assert find_warnings() == {True}
-    assert old.cli("override", "adopt", "--yes").code == 0
+    assert old_cloud.cli("override", "adopt", "--yes").code == 0
     assert find_warnings() == {False}
-    assert not read_records(old).keys() & {"notes", "orders"}
+    assert not read_records(old_cloud).keys() & {"notes", "orders"}
 
 
 @pytest.mark.parametrize("sync_first", [False, True])
-def test_adoption_keeps_the_intent_and_drops_stale_copies(old: Cloud, sync_first: bool) -> None:
+def test_adoption_keeps_the_intent_and_drops_stale_copies(old_cloud: Cloud, sync_first: bool) -> None:
     if sync_first:
-        old.sync()
-    change = old.env.overrides.adopt().rules.change
+        old_cloud.sync()
+    change = old_cloud.env.overrides.adopt().rules.change
     assert change is not None
-    assert (list_rules(old), list_raw(old)) == (RULES, [])
+    assert (list_rules(old_cloud), list_raw(old_cloud)) == (RULES, [])
     rules = {rule.key[0]: rule for rule in change.added}
     assert (rules["nova"].author, rules["nova"].reason) == ("olga", "ticket 4711")
     assert rules["verbose"].expires_at == datetime(2030, 1, 1, tzinfo=UTC)
     assert rules["workers"].manager == "tuning"
 
-    old.add_node(3, rabbit={"password": "new", "heartbeat": 60})
-    old.sync()
-    assert old.read(1)["nova"] == {"db_password": "new", "port": 2}
-    assert old.read_key("rabbit", (1, 2, 3)) == [{"password": "new", "heartbeat": 30}] * 3
-    assert old.read(2)["verbose"] is True
-    old.clock.advance(5 * 365 * 86400)
-    old.sync()
-    assert old.read(2)["verbose"] is False
+    old_cloud.add_node(3, rabbit={"password": "new", "heartbeat": 60})
+    old_cloud.sync()
+    assert old_cloud.read(1)["nova"] == {"db_password": "new", "port": 2}
+    assert old_cloud.read_key("rabbit", (1, 2, 3)) == [{"password": "new", "heartbeat": 30}] * 3
+    assert old_cloud.read(2)["verbose"] is True
+    old_cloud.clock.advance(5 * 365 * 86400)
+    old_cloud.sync()
+    assert old_cloud.read(2)["verbose"] is False
 
 
-def test_adoption_in_parts_gives_the_same_rules(old: Cloud) -> None:
-    assert [address.key for address in old.env.overrides.adopt(node=1).kept] == ["rabbit"]
-    old.env.overrides.adopt("workers")
-    assert [note["key"] for note in read_records(old)["notes"]] == [["verbose"]]
-    old.env.overrides.adopt()
-    assert list_rules(old) == RULES
+def test_adoption_in_parts_gives_the_same_rules(old_cloud: Cloud) -> None:
+    assert [address.key for address in old_cloud.env.overrides.adopt(node=1).skipped] == ["rabbit"]
+    old_cloud.env.overrides.adopt("workers")
+    assert [note["key"] for note in read_records(old_cloud)["notes"]] == [["verbose"]]
+    old_cloud.env.overrides.adopt()
+    assert list_rules(old_cloud) == RULES
 
 
 @pytest.mark.parametrize("step", ["rules-written", "render-announced", "render-written"])
-def test_interrupted_adoption_can_be_repeated(old: Cloud, step: str) -> None:
+def test_interrupted_adoption_can_be_repeated(old_cloud: Cloud, step: str) -> None:
     with crash_at(step):
-        old.env.overrides.adopt()
-    old.sync()
-    old.env.overrides.adopt()
-    assert (list_rules(old), list_raw(old), old.env.overrides.check_upgrade()) == (RULES, [], ())
+        old_cloud.env.overrides.adopt()
+    old_cloud.sync()
+    old_cloud.env.overrides.adopt()
+    assert (list_rules(old_cloud), list_raw(old_cloud), old_cloud.env.overrides.check_upgrade()) == (RULES, [], ())
 
 
-def test_note_does_not_apply_to_a_value_that_was_changed_since(old: Cloud) -> None:
-    old.put_overrides(2, "astute", {"verbose": "very"})
-    (status,) = old.env.overrides.adopt("verbose").rules.statuses
+def test_note_does_not_apply_to_a_value_that_was_changed_since(old_cloud: Cloud) -> None:
+    old_cloud.put_overrides(2, "astute", {"verbose": "very"})
+    (status,) = old_cloud.env.overrides.adopt("verbose").rules.statuses
     assert (status.value, status.to_record().expires_at) == ("very", None)
 
 
-def test_undone_adoption_can_be_repeated_without_the_notes(old: Cloud) -> None:
-    documents = [old.read_overrides(node_id) for node_id in (1, 2)]
-    first = old.env.overrides.adopt().rules.change
+def test_undone_adoption_can_be_repeated_without_the_notes(old_cloud: Cloud) -> None:
+    documents = [old_cloud.read_overrides(node_id) for node_id in (1, 2)]
+    first = old_cloud.env.overrides.adopt().rules.change
     assert first is not None
-    assert old.cli("history", "undo", first.revision).code == 0
-    assert [old.read_overrides(node_id) for node_id in (1, 2)] == documents
-    second = old.env.overrides.adopt().rules.change
+    assert old_cloud.cli("history", "undo", first.revision).code == 0
+    assert [old_cloud.read_overrides(node_id) for node_id in (1, 2)] == documents
+    second = old_cloud.env.overrides.adopt().rules.change
     assert second is not None
     assert second.added == first.added
 

@@ -1,4 +1,4 @@
-"""Bad rules are refused, and values take the type of those they replace (U25, U27)."""
+"""Bad rules are rejected, and values take the type of those they replace (U25, U27)."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ from tests.support.cloud import Cloud
 
 
 @pytest.mark.parametrize(
-    ("text", "replaced", "expected"),
+    ("text", "replaced_values", "expected"),
     [
         ("30", ["60"], "30"),
         ("30", [60, "60"], 30),
@@ -45,14 +45,16 @@ from tests.support.cloud import Cloud
         ("{port: 30, new: 1}", [{"port": "60"}], {"port": "30", "new": 1}),
     ],
 )
-def test_conversion(text: str, replaced: list[Any], expected: Any) -> None:
-    assert is_json_equal(convert_value(("key",), Untyped(text).parse(), replaced, Untyped(text).spelling), expected)
+def test_conversion(text: str, replaced_values: list[Any], expected: Any) -> None:
+    assert is_json_equal(
+        convert_value(("key",), Untyped(text).parse(), replaced_values, Untyped(text).spelling), expected
+    )
 
 
-@pytest.mark.parametrize(("value", "replaced"), [("many", [2]), (1, [True]), ("a", [["a"]]), (True, ["a", 1])])
-def test_no_conversion_is_guessed(value: Any, replaced: list[Any]) -> None:
+@pytest.mark.parametrize(("value", "replaced_values"), [("many", [2]), (1, [True]), ("a", [["a"]]), (True, ["a", 1])])
+def test_no_conversion_is_guessed(value: Any, replaced_values: list[Any]) -> None:
     with pytest.raises(TypeMismatchError):
-        convert_value(("key",), value, replaced)
+        convert_value(("key",), value, replaced_values)
 
 
 @pytest.mark.parametrize("text", ["2027-02-28", "2027-03-01T00:00", "2027-03-01T01:00+01:00"])
@@ -60,11 +62,11 @@ def test_expiry_is_in_utc_and_a_date_includes_its_day(text: str) -> None:
     assert parse_expiry(text) == datetime(2027, 3, 1, tzinfo=UTC)
 
 
-def test_a_conflict_that_an_expiry_would_uncover_is_refused() -> None:
-    added = build_rule("a", 2, CINDER)
-    rules = [build_rule("a", 1, CONTROLLER), build_rule("a", 2, CONTROLLER, expires_at=LATER), added]
+def test_conflict_that_an_expiry_would_uncover_is_rejected() -> None:
+    new_rule = build_rule("a", 2, CINDER)
+    rules = [build_rule("a", 1, CONTROLLER), build_rule("a", 2, CONTROLLER, expires_at=LATER), new_rule]
     with pytest.raises(RuleConflictError):
-        check_conflicts(rules, [added], [NODE], NOW)
+        check_conflicts(rules, [new_rule], [NODE], NOW)
 
 
 @pytest.mark.parametrize("server", ["sqlite"])
@@ -80,7 +82,7 @@ def test_bad_input_changes_nothing(cloud: Cloud) -> None:
         ("nova", {"db_password": "<masked 0123abcd>"}, {}, InvalidRuleError, "mask"),
         ("workers", 5, {}, InvalidRuleError, "twice"),
         ("nova.port", 2, {"data_source": "records"}, InvalidRuleError, "astute"),
-        ("nova.port", 2, {"node": 9}, UnknownNodeError, "--new-node"),
+        ("nova.port", 2, {"node": 9}, UnknownNodeError, "new_node"),
         ("nova.port", 2, {"node": []}, SettingsError, "empty"),
         ("nova.port", 2, {"node": None, "role": "comptue"}, UnknownNodeError, "compute"),
         ("nova.port", 2, {"role": "compute"}, SettingsError, "scope"),
@@ -89,9 +91,9 @@ def test_bad_input_changes_nothing(cloud: Cloud) -> None:
     ]
     cloud.product.pop_writes()
     for key, value, options, error_type, word in cases:
-        with pytest.raises(error_type, match=word) as raised:
+        with pytest.raises(error_type, match=word) as excinfo:
             cloud.env.overrides.set_many([("workers", 4), (key, value)], **({"node": 1} | options))
-        assert "CANARY" not in str(raised.value)
+        assert "CANARY" not in str(excinfo.value)
     assert cloud.product.pop_writes() == []
 
 

@@ -16,9 +16,9 @@ pytestmark = pytest.mark.parametrize("server", ["sqlite", "tuning-box"])
 
 def sync_and_list(cloud: Cloud, kind: WarningKind) -> set[str]:
     """Return the keys that a sync warns about. The plan before it must agree."""
-    planned = {warning for node in cloud.env.plan().nodes for warning in node.warnings}
-    assert planned == {warning for node in cloud.sync().nodes for warning in node.plan.warnings}
-    return {".".join(warning.key) for warning in planned if warning.kind is kind}
+    plan_warnings = {warning for node in cloud.env.plan().nodes for warning in node.warnings}
+    assert plan_warnings == {warning for node in cloud.sync().nodes for warning in node.plan.warnings}
+    return {".".join(warning.key) for warning in plan_warnings if warning.kind is kind}
 
 
 def run_globals(cloud: Cloud) -> None:
@@ -39,7 +39,7 @@ def test_a_value_that_globals_copied_is_reported_until_it_runs_again(cloud: Clou
     assert sync_and_list(cloud, WarningKind.GLOBALS_STALE) == set()
 
     result = cloud.env.overrides.unset("quantum_settings.mtu", "workers", node=1)
-    # If globals had the key before, its own value is known and comes back by itself.
+    # If globals had the key before, its original value is known and is restored automatically.
     also_stale = {"workers"} if is_first_deployment else set()
     assert {warning.key[0] for warning in result.warnings} == {"quantum_settings"} | also_stale
     shutil.rmtree(cloud.product.state)
@@ -59,7 +59,7 @@ def test_a_raw_block_that_holds_back_a_change_is_reported_until_it_is_fixed(clou
     assert sync_and_list(cloud, WarningKind.HELD_BACK) == {"nova.added"}
 
 
-def test_the_sync_that_removes_an_expired_value_says_so_once(cloud: Cloud) -> None:
+def test_sync_reports_an_expired_value_once(cloud: Cloud) -> None:
     cloud.write(1, "globals", {"region": "one"})
     cloud.env.overrides.set("nova.port", 2, node=1, duration="1m")
     cloud.sync()
@@ -70,7 +70,7 @@ def test_the_sync_that_removes_an_expired_value_says_so_once(cloud: Cloud) -> No
     assert sync_and_list(cloud, WarningKind.EXPIRED) == set()
 
 
-def test_only_the_own_overrides_of_a_removed_node_are_orphans(cloud: Cloud) -> None:
+def test_only_node_specific_overrides_of_a_removed_node_are_orphans(cloud: Cloud) -> None:
     cloud.put_overrides(2, "astute", {"extra": 1})
     cloud.env.overrides.set("workers", 4, all_nodes=True)
     cloud.env.overrides.set("nova.port", 2, node=2)
@@ -90,9 +90,9 @@ def test_plan_list_and_page_agree_on_the_rules_without_effect(cloud: Cloud) -> N
 
     warnings = [warning for node in cloud.env.plan().nodes for warning in node.warnings]
     assert [warning.key for warning in warnings if warning.kind is WarningKind.SHADOWED] == [("nova", "port")]
-    listed = cloud.cli("override", "list", "--format", "json").json["overrides"]
-    on_page = [build_override_item(status, {}, is_tenant=True) for status in cloud.env.overrides.list()]
-    for items in (listed, on_page):
+    list_items = cloud.cli("override", "list", "--format", "json").json["overrides"]
+    page_items = [build_override_item(status, {}, is_tenant=True) for status in cloud.env.overrides.list()]
+    for items in (list_items, page_items):
         assert [item["key"] for item in items if item["ineffective"]] == [["nova", "port"]]
 
 

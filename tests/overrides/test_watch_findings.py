@@ -19,7 +19,7 @@ def watch(cloud: Cloud, *arguments: str) -> Any:
         return cloud.cli("watch", "-f", "json", *(arguments or ("--from", cloud.root))).json["environments"][0]
 
 
-def find(cloud: Cloud, *arguments: str) -> list[tuple[str, str, str]]:
+def list_findings(cloud: Cloud, *arguments: str) -> list[tuple[str, str, str]]:
     findings = watch(cloud, *arguments)["findings"]
     return [(item["kind"], item["node"] or item["level"], item["key"]) for item in findings if item["key"]]
 
@@ -41,11 +41,11 @@ def test_expired_rule_stays_open_until_every_node_is_synced(cloud: Cloud) -> Non
     cloud.sync()
     cloud.clock.sleep(3600)
     expected = [("override-expired", "all nodes", "workers")]
-    assert find(cloud) == expected
+    assert list_findings(cloud) == expected
     cloud.sync(node="1")
-    assert find(cloud, "--last") == expected
+    assert list_findings(cloud, "--last") == expected
     cloud.sync()
-    assert find(cloud, "--last") == find(cloud) == []
+    assert list_findings(cloud, "--last") == list_findings(cloud) == []
 
 
 @sqlite_only
@@ -55,14 +55,14 @@ def test_blocked_rule_and_held_back_value_survive_a_sync_and_an_unreadable_node(
     cloud.sync()
     cloud.rewrite(2, nova={"db_password": "new", "port": 1})
     expected = [(WITHOUT_EFFECT, "all nodes", "nova.port"), ("value-held-back", "2", "nova.db_password")]
-    assert find(cloud) == expected
+    assert list_findings(cloud) == expected
     cloud.sync()
     cloud.sync()
-    assert find(cloud, "--last") == find(cloud) == expected
+    assert list_findings(cloud, "--last") == list_findings(cloud) == expected
     cloud.path(2).write_text("- broken\n")
-    assert find(cloud) == expected
+    assert list_findings(cloud) == expected
     cloud.env.overrides.unset("nova.port", all_nodes=True)
-    assert find(cloud) == expected[1:]
+    assert list_findings(cloud) == expected[1:]
 
 
 @sqlite_only
@@ -72,7 +72,7 @@ def test_environment_level_raw_override_is_reported_only_if_it_reaches_no_node(c
     cloud.put_overrides(None, "astute", {"extra": 1, "workers": 9})
     cloud.sync()
     cloud.path(3).write_text("- broken\n")
-    assert find(cloud) == [(WITHOUT_EFFECT, "/", "workers")]
+    assert list_findings(cloud) == [(WITHOUT_EFFECT, "/", "workers")]
 
 
 @sqlite_only
@@ -80,7 +80,7 @@ def test_overrides_of_a_removed_node(cloud: Cloud) -> None:
     cloud.put_overrides(2, "astute", {"extra": 1})
     cloud.env.overrides.set("workers", 4, node=2)
     cloud.remove_node(2)
-    assert find(cloud) == [(WITHOUT_EFFECT, "node 2", "workers"), (WITHOUT_EFFECT, "/nodes/2/", "extra")]
+    assert list_findings(cloud) == [(WITHOUT_EFFECT, "node 2", "workers"), (WITHOUT_EFFECT, "/nodes/2/", "extra")]
 
 
 @sqlite_only
