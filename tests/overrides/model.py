@@ -1,6 +1,6 @@
 """What the nodes' files should hold, computed naively from the specified behavior (U32).
 
-This is the oracle of ``test_machine.py``, so it must import nothing from ``configdb_sync``. A node has one role here, so
+This is the oracle of ``test_machine.py``, so it must import nothing from the package. A node has one role here, so
 rules never conflict.
 """
 

@@ -61,7 +61,7 @@ def check_nothing_is_lost(cloud: Cloud, names: tuple[str, str]) -> None:
 def interleave(
     paused_operation: Callable[[], object], other_operation: Callable[[], object], position: int, method: str
 ) -> bool:
-    """Run ``other_operation`` before the request of ``paused_operation`` at ``position`` among those with this method, if there is one."""
+    """Run the other operation before the paused one's request number ``position`` of this method, if any."""
     positions = count()
 
     def interrupt(request: HttpRequest) -> None:
