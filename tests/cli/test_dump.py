@@ -131,7 +131,7 @@ def test_what_can_not_be_loaded(run: Run, other: Run, dumped: Path, tmp_path: Pa
         run.bare("admin", "dump", "--env", "7", "--level", "nodes=46", str(tmp_path / "new"))
     with connect_embedded(other.configdb[-1]) as client:
         client.create_environment(7, [], ["role"])
-    with pytest.raises(EnvironmentMismatchError, match=r"levels \['role'\], the dump \['nodes'\]"):
+    with pytest.raises(EnvironmentMismatchError, match=r"levels \['role'\], but the dump has \['nodes'\]"):
         other.bare("admin", "load", str(dumped))
 
 

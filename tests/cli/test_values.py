@@ -160,7 +160,7 @@ def test_values_that_are_none(run: Run, tmp_path: Path) -> None:
         run("config set", "--key", "a", "--type", "int")
     with pytest.raises(SettingsError, match="exclude each other"):
         run("config set", "--key", "a", "--type", "int", "--value", "1", "--value-file", "-")
-    with pytest.raises(SettingsError, match=r"value file .* can't be read: No such file.*--value-file"):
+    with pytest.raises(SettingsError, match=r"cannot read the value file .*No such file.*--value-file"):
         run("config set", "--key", "a", "--type", "int", "--value-file", str(tmp_path / "none"))
     (tmp_path / "latin").write_bytes(b"\xe9")
     with pytest.raises(SettingsError, match="is not UTF-8"):
