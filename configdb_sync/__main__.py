@@ -1,20 +1,21 @@
-"""The command as a process: ``configdb-sync`` and ``python -m configdb_sync``."""
+"""The entry point of ``configdb-sync`` and ``python -m configdb_sync``."""
 
 import gc
 
+from configdb_sync.cli.main import main
+
 _GC_THRESHOLD = 20_000
-"""Objects between two searches for cycles. With Python's 700 it searches a hundred times while modules load."""
+"""Allocations between garbage collections. With the default of 700, importing a command triggers about a hundred."""
 
 
 def run() -> None:
-    """Run the command that the arguments name, and end the process with its exit code."""
+    """Run the command line and exit with its exit code."""
     gc.set_threshold(_GC_THRESHOLD)
-    from configdb_sync.cli.main import main
 
     try:
         main()
     finally:
-        # Else Python takes every class and table apart before it exits. What must be closed uses ``atexit``.
+        # Skip the slow final collection at exit. Anything that must be closed registers with ``atexit``.
         gc.freeze()
 
 

@@ -1,22 +1,49 @@
-"""Load a dump into an environment that may already have override rules (U32)."""
+"""Export an environment to files, and load it into a ConfigDB that may already have override rules (U32)."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 from itertools import chain
 from pathlib import Path
 
+from configdb_sync.api.config import Config
 from configdb_sync.api.session import Session
 from configdb_sync.common.names import RECORDS_DATA_SOURCE
 from configdb_sync.configdb import dump
 from configdb_sync.configdb.dump import DumpEntry, LoadResult
+from configdb_sync.errors import SettingsError
 from configdb_sync.inventory.nodes import Inventory
 from configdb_sync.overrides.storage import OverrideStorage
 
 
+def write_dump(
+    session: Session, directory: Path, environment_id: int, *, levels: Sequence[str] = (), encrypt: bool = False
+) -> int:
+    """Write an environment's documents to a new or empty directory, and return their number.
+
+    ``levels`` names the levels to read from a server that cannot list them. Raises ``SettingsError`` or
+    ``ConfigDBError``.
+    """
+    if encrypt and session.keyring is None:
+        raise SettingsError(
+            "`encrypt` needs a key file",
+            hint="create one with `configdb-sync admin encryption create-key FILE`, and set `key_file`",
+        )
+    with session.open_client() as client:
+        level_paths = [Config(environment_id, session).resolve_level(level) for level in levels]
+        export = dump.EnvironmentExport(client, environment_id, level_paths)
+        writer = dump.DumpWriter(directory, session.keyring if encrypt else None)
+        document_count = 0
+        for entry in export.iter_documents():
+            writer.write_entry(entry)
+            document_count += 1
+        writer.write_manifest(export.manifest)
+    return document_count
+
+
 def load_dump(
-    session: Session, directory: Path, environment_id: int | None, *, overwrite: bool, comment: str | None
+    session: Session, directory: Path, environment_id: int | None, *, overwrite: bool, reason: str | None
 ) -> tuple[int, LoadResult]:
     """Write a dump into ConfigDB, and return the environment's ID (by default the dump's) with the result.
 
@@ -26,7 +53,7 @@ def load_dump(
     manifest, documents = dump.read(directory, session.keyring)
     if environment_id is not None:
         manifest = dump.renumber(manifest, environment_id)
-    with session.open_client(comment=comment) as client:
+    with session.open_client(comment=reason) as client:
         if overwrite and client.get_environment(manifest.env) is not None:
             documents = chain(
                 _strip_rendered_blocks(

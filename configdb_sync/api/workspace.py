@@ -125,8 +125,6 @@ class Workspace:
     ) -> tuple[str, ...]:
         """Return the MCollective identities of the selected nodes. Node IDs and ``master`` need no environment."""
         names, roles = parse_selection(node, role)
-        if environment_id is not None and not names and not roles:
-            raise SettingsError("`env` has no effect without `node` or `role`", hint="add one of them, or omit `env`")
         identities = tuple(name for name in names if name == MASTER_UID or is_node_id(name))
         unresolved = Selection(tuple(name for name in names if name not in identities), roles)
         if not unresolved.is_all:

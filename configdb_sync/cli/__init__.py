@@ -1,1 +1,1 @@
-"""The command ``configdb-sync``: arguments in, one call, text out."""
+"""The ``configdb-sync`` command. Each subcommand parses its arguments, calls the API and prints the result."""

@@ -15,8 +15,9 @@ import click
 
 from configdb_sync.api.environment import Environment, Side
 from configdb_sync.api.runs import SyncJob
-from configdb_sync.cli.output import create_progress, format_json, show_lines, write_file_atomically
+from configdb_sync.cli.output import create_progress, format_json, show_lines
 from configdb_sync.common.exit_codes import ExitCode, get_exit_code
+from configdb_sync.common.private_files import write_file_atomically
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
 from configdb_sync.sync.deployment import (
     DEFAULT_POLICY,

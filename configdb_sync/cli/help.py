@@ -1,48 +1,53 @@
-"""How commands are declared and how their help is laid out."""
+"""The classes of commands, groups and options, and the layout of their help."""
 
 from __future__ import annotations
 
 import difflib
 import functools
+import importlib
 import logging
 import re
-from collections.abc import Callable
-from typing import Any
+from collections.abc import Callable, Mapping
+from typing import Any, TypeAlias
 
 import click
+from click.shell_completion import CompletionItem
 
 from configdb_sync.errors import ConfigDBSyncError
 
-TARGET_HEADING, _DEFAULT_HEADING, GENERAL_HEADING = "What", "Options", "General"
+CommandTable: TypeAlias = Mapping[str, Mapping[str, tuple[str, str]]]
+"""Commands by help heading and name, each with its dotted path below ``configdb_sync.cli`` and its short help."""
+
+TARGET_HEADING = "Target"
+GENERAL_HEADING = "General"
+_DEFAULT_HEADING = "Options"
 _LEADING_HEADINGS = (TARGET_HEADING, _DEFAULT_HEADING, "Run")
 _QUIET_META_KEY = "configdb_sync.quiet"
-VERBOSITY_FLAGS = ("--quiet", "-q", "--debug")
-"""The options that may stand before or after the name of a command."""
 
 
 class GroupedOption(click.Option):
-    """An option that stands under a heading of the help."""
+    """An option that is listed under a heading in the help."""
 
     def __init__(self, *args: Any, heading: str, **kwargs: Any) -> None:
         super().__init__(*args, **kwargs)
         self.heading = heading
 
     def get_help_extra(self, ctx: click.Context) -> Any:
-        """Return what the help shows in brackets: not the range of an environment's number."""
-        found: Any = super().get_help_extra(ctx)
-        found.pop("range", None)
-        return found
+        """Return the bracketed notes of the help, without the range of allowed numbers."""
+        extra: Any = super().get_help_extra(ctx)
+        extra.pop("range", None)
+        return extra
 
 
-def _set_quiet(context: click.Context, _parameter: click.Parameter, given: bool) -> None:
-    if given:
+def _set_quiet(context: click.Context, _parameter: click.Parameter, is_set: bool) -> None:
+    if is_set:
         context.meta[_QUIET_META_KEY] = True
         _set_level(context, logging.getLogger(), logging.ERROR)
 
 
-def _set_debug(context: click.Context, _parameter: click.Parameter, given: bool) -> None:
-    if given:
-        # Not those of libraries: they log headers and bodies, which hold secrets.
+def _set_debug(context: click.Context, _parameter: click.Parameter, is_set: bool) -> None:
+    if is_set:
+        # Only our own loggers: libraries log headers and bodies, which contain secrets.
         _set_level(context, logging.getLogger("configdb_sync"), logging.DEBUG)
 
 
@@ -53,20 +58,17 @@ def _set_level(context: click.Context, logger: logging.Logger, level: int) -> No
 
 
 def is_quiet() -> bool:
-    """Return whether ``--quiet`` was given to the command at work, or to a group that it is in."""
+    """Return whether ``--quiet`` was passed to the running command or to one of its groups."""
     context = click.get_current_context(silent=True)
     return context is not None and bool(context.meta.get(_QUIET_META_KEY))
 
 
 def _create_verbosity_options() -> list[click.Parameter]:
-    """Return the options that each command and group has: they may stand before or after a command's name."""
-    texts = {
-        VERBOSITY_FLAGS[:2]: ("Print only results and errors: no progress, no notes.", _set_quiet),
-        VERBOSITY_FLAGS[2:]: ("Log requests and bus calls to standard error, with times.", _set_debug),
-    }
+    """Return ``--quiet`` and ``--debug``. Groups have them too, so they may come before or after a command name."""
+    create_flag = functools.partial(GroupedOption, is_flag=True, expose_value=False, heading=GENERAL_HEADING)
     return [
-        GroupedOption(names, help=text, callback=call, is_flag=True, expose_value=False, heading=GENERAL_HEADING)
-        for names, (text, call) in texts.items()
+        create_flag(("--quiet", "-q"), callback=_set_quiet, help="Print only results and errors."),
+        create_flag(("--debug",), callback=_set_debug, help="Log requests and bus calls to standard error."),
     ]
 
 
@@ -107,7 +109,7 @@ def _get_spellings(command: click.Command) -> dict[str | None, str]:
 
 
 class DocumentedCommand(click.Command):
-    """A command whose help has its options under headings and ends with an example."""
+    """A command whose help groups the options under headings and ends with an example."""
 
     def __init__(self, *args: Any, example: str, **kwargs: Any) -> None:
         super().__init__(*args, **kwargs)
@@ -124,7 +126,7 @@ class DocumentedCommand(click.Command):
             raise
 
     def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
-        """Write the options: what the command works on, then its own, then the settings by subject."""
+        """Write the target options, then the command's own, then the settings by topic."""
         rows: dict[str, list[tuple[str, str]]] = {heading: [] for heading in _LEADING_HEADINGS}
         for parameter in self.get_params(ctx):
             record = parameter.get_help_record(ctx)
@@ -143,7 +145,7 @@ class DocumentedCommand(click.Command):
 
 
 class CommandGroup(click.Group):
-    """A group that lists its commands in the order of declaration and suggests the nearest name for a wrong one."""
+    """A group that lists its commands in declaration order and suggests a correction for a misspelled name."""
 
     command_class = DocumentedCommand
 
@@ -159,13 +161,56 @@ class CommandGroup(click.Group):
         self, ctx: click.Context, args: list[str]
     ) -> tuple[str | None, click.Command | None, list[str]]:
         """Return the command that the arguments name. Raises ``click.UsageError``."""
-        known = self.list_commands(ctx)
-        if args[0] not in known and not args[0].startswith("-"):
-            close = difflib.get_close_matches(args[0], known, n=1)
-            ctx.fail(f"No such command {args[0]!r}.{f' Did you mean {close[0]!r}?' if close else ''}")
+        names = self.list_commands(ctx)
+        if args[0] not in names and not args[0].startswith("-"):
+            matches = difflib.get_close_matches(args[0], names, n=1)
+            suggestion = f" Did you mean {matches[0]!r}?" if matches else ""
+            ctx.fail(f"No such command {args[0]!r}.{suggestion}")
         return super().resolve_command(ctx, args)
 
 
+class LazyGroup(CommandGroup):
+    """A group that imports a command only when it is used. Its help and completion come from ``table``."""
+
+    def __init__(self, *args: Any, table: CommandTable, **kwargs: Any) -> None:
+        super().__init__(*args, **kwargs)
+        self.table = table
+        self._entries = {name: entry for entries in table.values() for name, entry in entries.items()}
+
+    def list_commands(self, ctx: click.Context) -> list[str]:
+        """Return the names of all commands."""
+        return list(self._entries)
+
+    def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
+        """Import and return a command, or return None if the name is unknown."""
+        return self._load_command(cmd_name) if cmd_name in self._entries else None
+
+    def load_commands(self) -> dict[str, click.Command]:
+        """Import all commands and return them by name."""
+        return {name: self._load_command(name) for name in self._entries}
+
+    def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
+        """Write the commands under their headings."""
+        width = max(map(len, self._entries))
+        for heading, entries in self.table.items():
+            with formatter.section(heading):
+                formatter.write_dl([(name.ljust(width), short_help) for name, (_, short_help) in entries.items()])
+
+    def shell_complete(self, ctx: click.Context, incomplete: str) -> list[CompletionItem]:
+        """Complete the name of a command or of one of the group's options."""
+        commands = [
+            CompletionItem(name, help=short_help)
+            for name, (_, short_help) in self._entries.items()
+            if name.startswith(incomplete)
+        ]
+        return commands + click.Command.shell_complete(self, ctx, incomplete)
+
+    def _load_command(self, name: str) -> click.Command:
+        module_name, _, attribute = self._entries[name][0].rpartition(".")
+        loaded_command: click.Command = getattr(importlib.import_module(f"configdb_sync.cli.{module_name}"), attribute)
+        return loaded_command
+
+
 def command(name: str, *, example: str) -> Callable[[Callable[..., Any]], DocumentedCommand]:
-    """Make a command of a function. ``example``: a whole command line."""
+    """Declare a command. ``example`` is a complete command line for its help."""
     return click.command(name, cls=DocumentedCommand, example=example)

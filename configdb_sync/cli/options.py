@@ -1,4 +1,4 @@
-"""The options of commands, most of them made from the settings."""
+"""Options that several commands share. Most of them are generated from the settings."""
 
 from __future__ import annotations
 
@@ -7,19 +7,19 @@ import sys
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import Any, TypeVar
 
 import click
 
+from configdb_sync.api import Workspace
+from configdb_sync.api.session import Session, open_session
 from configdb_sync.cli import completion
 from configdb_sync.cli.help import GENERAL_HEADING, TARGET_HEADING, GroupedOption
 from configdb_sync.cli.output import set_log_run_id
 from configdb_sync.common.private_files import read_text_file
 from configdb_sync.errors import SettingsError
 from configdb_sync.settings.loader import FAILURE_POLICY_CHOICES, MAX_ENVIRONMENT_ID, Settings
-
-if TYPE_CHECKING:
-    from configdb_sync.api.session import Session
+from configdb_sync.settings.parsers import format_setting
 
 F = TypeVar("F", bound=Callable[..., Any])
 
@@ -29,24 +29,24 @@ _SETTING_HELP: Mapping[str, Mapping[str, tuple[str | None, str] | tuple[str, str
         "tenant": ("ID", "Tenant that owns new environments."),
         "levels": ("NAME=TEMPLATE,...", "Hierarchy levels, outermost first."),
         "data_sources": ("LIST", "Data sources to add to the default list; -NAME removes one."),
-        "writable": ("LIST", "Absolute paths on nodes that may be written, with everything below them."),
+        "writable": ("LIST", "Files and directories on the nodes that a sync may write to."),
         "parallel": ("N", "Number of nodes to process in parallel."),
-        "unsafe_share": ("SHARE", "Share of its keys (0 to 1) that a document may lose in one run."),
-        "wait": ("SECONDS", "How long to wait for another run to end."),
-        "time_limit": ("SECONDS", "End the run within this time.", "no limit; 280 with --stage"),
+        "unsafe_share": ("SHARE", "Fraction of its keys (0 to 1) that a document may lose without approval."),
+        "wait": ("SECONDS", "How long to wait for another run to finish."),
+        "time_limit": ("SECONDS", "Stop the run after this time.", "no limit; 280 with --stage"),
         "failure_policy": (
             "LIST",
-            f"With --stage: failures that stop the deployment: {', '.join(FAILURE_POLICY_CHOICES)}; or none.",
+            f"With --stage, the failures that stop the deployment: {', '.join(FAILURE_POLICY_CHOICES)}; or none.",
         ),
         "keep_runs": ("N", "Number of runs to keep for each environment."),
     },
     "ConfigDB": {
-        "configdb": ("embedded|URL|catalog", "The built-in ConfigDB, the one at URL, or that of Keystone's catalog."),
+        "configdb": ("embedded|URL|catalog", "Use the built-in ConfigDB, a URL, or Keystone's catalog."),
         "configdb_database": ("URL", "Database of the built-in ConfigDB.", _FILE_IN_STATE),
         "configdb_token_file": ("FILE", "File with the token for the ConfigDB at URL."),
         "configdb_ca": ("FILE", "CA certificates for ConfigDB.", "the system's"),
         "configdb_insecure": (None, "Do not verify ConfigDB's certificate."),
-        "keep_versions": ("N", "Number of versions to keep of each document if ConfigDB keeps none."),
+        "keep_versions": ("N", "Number of versions to keep of each document if ConfigDB has no history."),
     },
     "State and database": {
         "state": ("DIR", "State directory (mode 0700): databases, tokens, keys, locks."),
@@ -54,23 +54,23 @@ _SETTING_HELP: Mapping[str, Mapping[str, tuple[str | None, str] | tuple[str, str
         "key_file": ("FILE", "File with the keys that encrypt the databases.", "no encryption"),
     },
     "Nailgun": {
-        "nailgun": ("URL", "Nailgun's address. Nailgun knows the nodes and their state."),
+        "nailgun": ("URL", "URL of Nailgun, which lists the nodes and their status."),
         "nailgun_ca": ("FILE", "CA certificates for Nailgun.", "the master's own, if present"),
-        "page_url": ("URL", "Address of `serve tenants` for browsers. With --stage, the Fuel UI links to it."),
+        "page_url": ("URL", "URL of the status page. With --stage, the Fuel UI links to it."),
     },
     "MCollective": {
-        "mco_config": ("FILE", "MCollective's client settings."),
+        "mco_config": ("FILE", "MCollective's client configuration file."),
         "mco_timeout": ("SECONDS", "How long to wait for a node's reply."),
         "mco_connect_limit": ("SECONDS", "How long one attempt to connect to a broker may take."),
         "mco_attempts": ("N", "Number of attempts to connect to each broker."),
     },
 }
-"""Each setting's help by heading: what the option takes (None for a switch), its text, what applies without a value."""
+"""The help of each setting by heading: its metavar (None for a flag), its text, and what applies if it is unset."""
 
 
 @dataclass(frozen=True)
 class SettingOption:
-    """The option of a setting."""
+    """The command-line option of a setting."""
 
     name: str
     heading: str
@@ -85,17 +85,17 @@ class SettingOption:
 
     @property
     def default_text(self) -> str | None:
-        """The setting's default as the help shows it, None if there is nothing to show."""
+        """The default as shown in the help, or None."""
         default = getattr(Settings, self.name)
         if default is None or default == () or default is False:
             return self.unset
         return f"{default:g}" if isinstance(default, float) else format_setting(default).replace(",", ", ")
 
     def add_to(self, function: F) -> F:
-        """Return a function that becomes a command, with this option."""
+        """Add this option to a command's function."""
         text = f"{self.text}  [default: {self.default_text}]" if self.default_text else self.text
-        switch: dict[str, Any] = {"is_flag": True, "default": None} if self.metavar is None else {}
-        return _grouped_option(self.heading, self.flag, metavar=self.metavar, help=text, **switch)(function)
+        flag_attributes: dict[str, Any] = {"is_flag": True, "default": None} if self.metavar is None else {}
+        return _grouped_option(self.heading, self.flag, metavar=self.metavar, help=text, **flag_attributes)(function)
 
 
 SETTING_OPTIONS: Mapping[str, SettingOption] = {
@@ -127,19 +127,16 @@ SYNC_SETTINGS = (*PLAN_SETTINGS, "wait", "time_limit", "failure_policy", "keep_r
 
 
 def with_session(*names: str) -> Callable[[F], F]:
-    """Give a command the named settings' options and ``--settings``; it gets a ``Session`` as its first argument.
+    """Add ``--settings`` and the options of the named settings, and pass a ``Session`` as the first argument.
 
-    A command that opens a database gets the option for its keys, too.
+    A command that opens a database also gets ``--key-file``.
     """
     if not {"database", "configdb_database"}.isdisjoint(names):
         names = (*dict.fromkeys((*names, "key_file")),)
 
     def decorate(function: F) -> F:
         @functools.wraps(function)
-        def wrapped(*args: Any, settings_file: str | None, **kwargs: Any) -> Any:
-            # Late: help and a wrong option need none of what a session brings along.
-            from configdb_sync.api.session import open_session
-
+        def wrapper(*args: Any, settings_file: str | None, **kwargs: Any) -> Any:
             flags = {name: kwargs.pop(name) for name in names}
             environment = kwargs.get("environment")
             environment_id = environment if isinstance(environment, int) else None
@@ -149,7 +146,7 @@ def with_session(*names: str) -> Callable[[F], F]:
                 flags,
                 settings_file,
                 environment_id=environment_id,
-                staged=kwargs.get("deployment") is not None,
+                staged=click.get_current_context().params.get("stage") is not None,
                 ask_nailgun="nailgun" in names,
             )
             set_log_run_id(session.run_id)
@@ -157,7 +154,7 @@ def with_session(*names: str) -> Callable[[F], F]:
 
         text = "Settings file (mode 0600).  [default: /etc/configdb-sync/settings.yaml]"
         decorated: Any = _grouped_option(GENERAL_HEADING, "--settings", "settings_file", metavar="FILE", help=text)(
-            wrapped
+            wrapper
         )
         for option in reversed([*SETTING_OPTIONS.values()]):
             if option.name in names:
@@ -170,20 +167,18 @@ def with_session(*names: str) -> Callable[[F], F]:
 def with_environment(*setting_names: str, min_id: int = 1, source: bool = False) -> Callable[[F], F]:
     """Like ``with_session``, but add an optional ``--env`` and pass an ``api.Environment`` as the first argument.
 
-    ``lowest=0`` admits environment 0, which only ConfigDB has. ``source=True`` adds an optional ``--from``.
+    ``min_id=0`` allows environment 0, which exists only in ConfigDB. ``source=True`` adds an optional ``--from``.
     """
 
     def decorate(function: F) -> F:
         @functools.wraps(function)
-        def wrapped(session: Session, *args: Any, environment: int | None, **kwargs: Any) -> Any:
-            from configdb_sync.api import Workspace
-
+        def wrapper(session: Session, *args: Any, environment: int | None, **kwargs: Any) -> Any:
             node_source = kwargs.pop("source") if source else None
             with Workspace.from_session(session) as workspace:
                 return function(workspace.environment(environment, node_source), *args, **kwargs)
 
-        text = "The environment's number.  [default: the setting env, else the only environment]"
-        decorated: Any = _source_option(wrapped) if source else wrapped
+        text = "The environment's ID.  [default: the setting env, else the only environment]"
+        decorated: Any = _source_option(wrapper) if source else wrapper
         decorated = env_option(text, min_id=min_id, required=False)(decorated)
         return with_session(*setting_names)(decorated)  # type: ignore[no-any-return]
 
@@ -194,35 +189,26 @@ def _grouped_option(heading: str, *names: str, **attributes: Any) -> Callable[[F
     return click.option(*names, cls=GroupedOption, heading=heading, **attributes)
 
 
-def format_setting(value: Any) -> str:
-    """Return a setting's value as text, in the form that its option takes."""
-    if isinstance(value, tuple):
-        return ",".join("=".join(one) if isinstance(one, tuple) else str(one) for one in value)
-    return str(value)
-
-
 def target_option(*names: str, **attributes: Any) -> Callable[[F], F]:
-    """Return an option that says what the command works on; the shell completes values of names that it knows."""
+    """Return an option that selects what the command works on. Well-known options get shell completion."""
     return _grouped_option(
         TARGET_HEADING, *names, shell_complete=completion.OPTION_COMPLETERS.get(names[0]), **attributes
     )
 
 
 class _WholeNumber(click.IntRange):
-    """A whole number within limits, named so in errors."""
+    """An integer range with a friendlier name in error messages."""
 
     name = "whole number"
 
 
 def env_option(
-    text: str = "The environment's number.", *, min_id: int = 1, required: bool = True, multiple: bool = False
+    text: str = "The environment's ID.", *, min_id: int = 1, required: bool = True, multiple: bool = False
 ) -> Callable[[F], F]:
-    """Return the option of an environment of Fuel; with ``lowest=0``, of any that ConfigDB may hold.
-
-    ``several``: it may be repeated, and the command gets ``environments``.
-    """
-    kind, name = _WholeNumber(min_id, MAX_ENVIRONMENT_ID), "environments" if multiple else "environment"
-    return target_option("--env", name, type=kind, required=required, multiple=multiple, metavar="N", help=text)
+    """Return ``--env``, passed as ``environment``, or as ``environments`` if it may be repeated (``multiple``)."""
+    name = "environments" if multiple else "environment"
+    id_type = _WholeNumber(min_id, MAX_ENVIRONMENT_ID)
+    return target_option("--env", name, type=id_type, required=required, multiple=multiple, metavar="N", help=text)
 
 
 def format_option(*forms: str) -> Callable[[F], F]:
@@ -237,15 +223,16 @@ def data_source_option(text: str = "The data source.", *, required: bool = False
 
 
 def file_option(*names: str, text: str, stdin: bool = False, required: bool = False) -> Callable[[F], F]:
-    """Return an option that takes a file's path; with ``stdin`` also ``-`` for standard input."""
-    kind = click.Path(dir_okay=False, allow_dash=True, path_type=Path) if stdin else click.Path(path_type=Path)
-    return click.option(*names, type=kind, metavar="FILE", required=required, help=text)
+    """Return an option that takes a file path. With ``stdin``, ``-`` means standard input."""
+    path_type = click.Path(dir_okay=False, allow_dash=True, path_type=Path) if stdin else click.Path(path_type=Path)
+    return click.option(*names, type=path_type, metavar="FILE", required=required, help=text)
 
 
 def read_text(path: Path, description: str, hint: str, *, private: bool = False) -> str:
-    """Return the text of a file of such an option, ``-`` for standard input.
+    """Read the file that a ``file_option`` names, or standard input for ``-``.
 
-    ``closed``: it must be this user's or root's, of mode 0600. ``what`` names the file in a ``SettingsError``.
+    A ``private`` file must have mode 0600 and belong to this user or root. ``description`` and ``hint`` are used in the
+    ``SettingsError`` that is raised if it cannot be read.
     """
     return read_text_file(
         path, description, hint, private=private, stream=sys.stdin.buffer if str(path) == "-" else None
@@ -264,9 +251,9 @@ level_option = target_option(
     multiple=True,
     callback=lambda _context, _parameter, levels: ",".join(levels) if levels else None,
     metavar="NAME=VALUE",
-    help="Level in the hierarchy: nodes=46 or nodes=<FQDN>. Repeat it, or use commas.  [default: the root]",
+    help="Level in the hierarchy: nodes=46 or nodes=<FQDN>. May be repeated or comma-separated.  [default: the root]",
 )
-reason_option = click.option("--reason", metavar="TEXT", help="Reason for the change, for the history.")
+reason_option = click.option("--reason", metavar="TEXT", help="Reason for the change, recorded in the history.")
 
 
 def selection_options(function: F) -> F:
@@ -284,5 +271,5 @@ def _split_names(_context: click.Context, option: click.Parameter, lists: tuple[
     names = tuple(name.strip() for text in lists for name in text.split(",") if name.strip())
     if lists and not names:
         # An empty shell variable must never select all nodes.
-        raise SettingsError(f"{option.opts[0]} names no {option.name}", hint="give at least one name")
+        raise SettingsError(f"{option.opts[0]} names no {option.name}", hint="pass at least one name")
     return names or None

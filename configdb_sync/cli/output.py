@@ -11,9 +11,11 @@ import io
 import json
 import logging
 import os
-import secrets
+import re
 import select
+import shutil
 import sys
+import textwrap
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import AbstractContextManager
 from pathlib import Path
@@ -25,6 +27,7 @@ import msgspec
 from configdb_sync.cli.help import is_quiet
 from configdb_sync.common.jsonvalues import OUTPUT_VERSION
 from configdb_sync.common.names import sanitize_line
+from configdb_sync.common.private_files import write_file_atomically
 from configdb_sync.configdb import typed
 from configdb_sync.errors import SettingsError
 
@@ -35,6 +38,7 @@ F = TypeVar("F", bound=Callable[..., Any])
 
 DATA_FORMATS = ("json", "yaml")
 
+_NO_BREAK_SPACE = "\N{NO-BREAK SPACE}"
 _SIGN_COLORS = {"+": "green", "-": "red", "~": "yellow"}
 
 
@@ -75,27 +79,23 @@ def format_json(output: Any, output_format: str = "json") -> str:
     return typed.render(fields, "yaml") if output_format == "yaml" else json.dumps(fields, indent=2)
 
 
+def show_wrapped(text: str, *, indent: str = "") -> None:
+    """Print text wrapped to the terminal or to 80 columns. ``indent`` precedes the continuation lines.
+
+    Long words and backticked commands are never split, so that they can be copied.
+    """
+    protected = re.sub(r"`[^`]*`", lambda match: match[0].replace(" ", _NO_BREAK_SPACE), text)
+    width = shutil.get_terminal_size().columns
+    wrapped = textwrap.fill(protected, width, subsequent_indent=indent, break_long_words=False, break_on_hyphens=False)
+    click.echo(wrapped.replace(_NO_BREAK_SPACE, " "))
+
+
 def show_lines(lines: Iterable[str], *, color: bool = True) -> None:
     """Print lines. On a terminal, indented lines that start with ``+``, ``-`` or ``~`` are colored."""
     for line in lines:
         sign = line.lstrip()[:2]
         line_color = _SIGN_COLORS.get(sign[:1]) if color and sign[1:] == " " and line.startswith("    ") else None
         click.echo(click.style(line, fg=line_color) if line_color else line)
-
-
-def write_file_atomically(path: Path, text: str, mode: int = 0o600) -> None:
-    """Write a file atomically, by default readable only by its owner. Raises ``OSError``."""
-    temporary_path = path.with_name(f".{path.name}.{secrets.token_hex(6)}")
-    try:
-        descriptor = os.open(temporary_path, os.O_CREAT | os.O_EXCL | os.O_WRONLY, 0o600)
-        with os.fdopen(descriptor, "w", encoding="utf-8", errors="backslashreplace") as file:
-            os.fchmod(descriptor, mode)
-            file.write(text)
-        temporary_path.replace(path)
-    except OSError:
-        with contextlib.suppress(OSError):
-            temporary_path.unlink(missing_ok=True)
-        raise
 
 
 def write_output_file(path: Path, text: str, flag: str, *, mode: int = 0o600) -> None:

@@ -16,9 +16,9 @@ from configdb_sync.cli.options import (
     file_option,
     with_session,
 )
-from configdb_sync.cli.output import write_file_atomically
 from configdb_sync.common.clock import SystemClock
 from configdb_sync.common.exit_codes import ExitCode
+from configdb_sync.common.private_files import write_file_atomically
 from configdb_sync.errors import SettingsError
 
 if TYPE_CHECKING:

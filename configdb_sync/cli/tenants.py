@@ -3,20 +3,25 @@
 from __future__ import annotations
 
 import functools
+import re
+import sys
 from collections.abc import Callable
 from contextlib import closing
+from pathlib import Path
 from typing import TYPE_CHECKING, Any
 from urllib.parse import urlsplit
 
 import click
 
-from configdb_sync.cli import completion, serve
+from configdb_sync.cli import completion
 from configdb_sync.cli.help import CommandGroup, DocumentedCommand
 from configdb_sync.cli.listing import ListOutput, list_options
 from configdb_sync.cli.options import CONNECTION_SETTINGS, env_option, format_option, target_option, with_session
 from configdb_sync.cli.output import show_json
 from configdb_sync.common.clock import SystemClock
+from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.errors import ConfigDBSyncError, SettingsError, StateError
+from configdb_sync.tenant_service.metrics import UsageReport
 from configdb_sync.tenant_service.proxy_check import probe
 from configdb_sync.tenants import paths
 from configdb_sync.tenants.paths import ResourcePath
@@ -424,5 +429,60 @@ def token_command(session: Session, *, tenant: str) -> None:
     click.echo(TenantTokenAccess(session.state.read_tenants_key()).derive_token(paths.validate_tenant_id(tenant)))
 
 
-tenants.add_command(serve.usage)
-tenants.add_command(serve.policy)
+_TIME = re.compile(r"\d{4}(-\d\d(-\d\d(T\d\d(:\d\d(:\d\d(\.\d+)?)?)?)?)?)?")
+_HEADS = ("tenant", "requests", "changes", "refused", "bytes", "seconds")
+
+
+def _time(_context: click.Context, _parameter: click.Parameter, value: str | None) -> str | None:
+    text = None if value is None else value.removesuffix("Z")
+    if text is not None and not _TIME.fullmatch(text):
+        raise click.BadParameter("is no time; for example 2026-11, 2026-11-30 or 2026-11-30T12:00")
+    return text
+
+
+@tenants.command("usage", example="configdb-sync tenant usage usage.log usage.log.1 --since 2026-11")
+@click.argument("files", nargs=-1, required=True, type=click.Path(path_type=Path))
+@click.option("--since", metavar="TIME", callback=_time, help="First moment in UTC, or the beginning of it: 2026-11.")
+@click.option("--until", metavar="TIME", callback=_time, help="First moment that no longer counts.")
+@list_options("tenants", *_HEADS)
+def usage(*, files: tuple[Path, ...], since: str | None, until: str | None, output: ListOutput) -> None:
+    """Sum up usage records by tenant, for charge-back.
+
+    Reads FILES that `serve tenants --usage-log` wrote; name rotated files too. Lines that are no records are counted
+    and reported; the exit code is then 3.
+    """
+    found = UsageReport()
+    for path in files:
+        try:
+            with path.open("rb") as file:
+                found.add(file, since, until)
+        except OSError as error:
+            raise SettingsError(
+                f"the usage log {path} can't be read: {error.strerror}", hint="name the file of --usage-log"
+            ) from None
+    if not output.is_text:
+        rows = [{"tenant": tenant, **each.to_json()} for tenant, each in found.sort_by_requests()]
+        output.show(rows, {"unreadable": found.unreadable})
+    else:
+        click.echo("  ".join(_HEADS))
+        for tenant, each in found.sort_by_requests():
+            click.echo("  ".join(["-" if tenant is None else repr(tenant), *map(str, each.to_json().values())]))
+    if found.unreadable:
+        click.echo(f"configdb-sync: skipped {found.unreadable} lines that are no usage records", err=True)
+        sys.exit(ExitCode.PARTIAL)
+
+
+@tenants.command("policy", example="configdb-sync tenant policy /etc/configdb-sync/policy.yaml")
+@click.argument("file", required=False, type=click.Path(path_type=Path))
+def policy(*, file: Path | None) -> None:
+    """Print all policy rules with their defaults, or check FILE."""
+    from configdb_sync.tenant_service import policy
+
+    if file is not None:
+        found, _ = policy.read_policy_file(file, {one.name: one.check_str for one in policy.build_default_rules()})
+        click.echo(f"{file}: {len(found)} rules can be used")
+        return
+    from oslo_config import cfg
+    from oslo_policy import generator
+
+    generator.generate_sample(["--namespace", policy.NAMESPACE], cfg.ConfigOpts())

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import os
+import secrets
 import stat
 from collections.abc import Iterator
 from pathlib import Path
@@ -84,6 +85,21 @@ def read_text_file(
         return content.decode("utf-8-sig")
     except UnicodeDecodeError:
         raise SettingsError(f"{description} {path} is not UTF-8 text", hint="save it as UTF-8") from None
+
+
+def write_file_atomically(path: Path, text: str, mode: int = 0o600) -> None:
+    """Write a file atomically, by default readable only by its owner. Raises ``OSError``."""
+    temporary_path = path.with_name(f".{path.name}.{secrets.token_hex(6)}")
+    try:
+        descriptor = os.open(temporary_path, os.O_CREAT | os.O_EXCL | os.O_WRONLY, 0o600)
+        with os.fdopen(descriptor, "w", encoding="utf-8", errors="backslashreplace") as file:
+            os.fchmod(descriptor, mode)
+            file.write(text)
+        temporary_path.replace(path)
+    except OSError:
+        with contextlib.suppress(OSError):
+            temporary_path.unlink(missing_ok=True)
+        raise
 
 
 @contextlib.contextmanager

@@ -277,3 +277,10 @@ def _format_for_error(name: str, value: Any) -> str:
         return f"not valid ({type(value).__name__}, not shown)"
     text = repr(value)
     return text if len(text) <= 60 else f"{text[:57]}..."
+
+
+def format_setting(value: Any) -> str:
+    """Format a setting's value the way it is written on the command line."""
+    if isinstance(value, tuple):
+        return ",".join("=".join(element) if isinstance(element, tuple) else str(element) for element in value)
+    return str(value)

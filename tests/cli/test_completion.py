@@ -16,8 +16,8 @@ import pytest
 from click.shell_completion import ShellComplete
 
 from configdb_sync.cli import completion
-from configdb_sync.cli.completion import PortableBashComplete
-from configdb_sync.cli.main import COMPLETION_VARIABLE, cli
+from configdb_sync.cli.shell import COMPLETION_VARIABLE, PortableBashComplete
+from configdb_sync.cli.main import cli
 from configdb_sync.errors import ConnectionLostError
 from configdb_sync.http.transport import HttpRequest
 from tests.cli.test_help import LEAVES

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
-from configdb_sync.cli.serve import serve
+from configdb_sync.cli.serve.configdb import serve_configdb
 from configdb_sync.configdb_server import messages, routes
 
 DOCS = Path(__file__).resolve().parents[2] / "docs"
@@ -39,5 +39,5 @@ def test_every_header_is_documented() -> None:
 
 def test_every_option_is_documented() -> None:
     text = (DOCS / "operations.md").read_text("utf-8")
-    for option in serve.commands["configdb"].params:
+    for option in serve_configdb.commands["configdb"].params:
         assert any(f"`{name}" in text for name in option.opts), option.opts

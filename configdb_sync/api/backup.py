@@ -1,0 +1,32 @@
+"""Back up and restore the state of an installation (U18)."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from configdb_sync.api.session import Session
+from configdb_sync.backup import state_copy
+from configdb_sync.backup.archive import Manifest
+
+
+def create_backup(session: Session, path: Path) -> Manifest:
+    """Write the databases, tokens and keys to a new file, and return its manifest. Raises ``StateError``."""
+    return state_copy.create_backup(path.absolute(), _locate_files(session), session.clock.now())
+
+
+def restore_backup(session: Session, path: Path, *, replace: bool = False) -> Manifest:
+    """Restore the state from a backup, and return its manifest. Raises the errors of ``state_copy.restore_backup``."""
+    return state_copy.restore_backup(
+        path,
+        session.state.path,
+        _locate_files(session),
+        replace=replace,
+        wait=session.settings.wait,
+        clock=session.clock,
+    )
+
+
+def _locate_files(session: Session) -> state_copy.StateFiles:
+    return state_copy.locate_state_files(
+        session.state, session.database_url, session.configdb_database_url, session.settings.key_file
+    )

@@ -1,0 +1,297 @@
+"""List the settings with their origins, and check each system that they refer to (U3, U8)."""
+
+from __future__ import annotations
+
+import secrets
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import closing
+from typing import Any, Literal
+
+import msgspec
+
+from configdb_sync.api import sources
+from configdb_sync.api.arguments import Names
+from configdb_sync.api.workspace import Workspace
+from configdb_sync.api.session import Session
+from configdb_sync.common.exit_codes import ExitCode, get_exit_code
+from configdb_sync.common.masking import is_secret_name
+from configdb_sync.common.names import natural_sort_key
+from configdb_sync.configdb.connect import CATALOG
+from configdb_sync.errors import BusError, ConfigDBSyncError, NodeError, StateError
+from configdb_sync.http import urls
+from configdb_sync.http.transport import TransferLimits
+from configdb_sync.keystone.login import read_login
+from configdb_sync.mcollective.broker import check_broker
+from configdb_sync.nailgun.connect import get_keystone_trust, get_nailgun_trust
+from configdb_sync.nailgun.roster import get_skip_reason
+from configdb_sync.nodes.mcollective import MASTER_IDENTITY, NodeCheck, check_over_bus
+from configdb_sync.nodes.node_files import escape_name, is_printable_name
+from configdb_sync.nodes.selection import is_awaiting_deployment
+from configdb_sync.settings.loader import PARSERS
+from configdb_sync.settings.parsers import format_setting
+from configdb_sync.store.engine import parse_database_url
+
+DISCOVERY_TIMEOUT_SECONDS = 5.0
+_MAX_AGENT_TIMEOUT_SECONDS = 20.0
+_MAX_CLOCK_SKEW_SECONDS = 30.0
+_MAX_LISTED_NODES = 5
+_KEYSTONE_LIMITS = TransferLimits(connect=5.0, read=20.0, total=30.0)
+_NO_REPLY_HINT = "check that the node is powered on, and that mcollective runs on it with the master's psk"
+_UNVERIFIED_NOTE = " (certificate not verified)"
+
+
+class SettingInfo(msgspec.Struct, frozen=True):
+    """A setting's value, without secrets, and where it came from."""
+
+    name: str
+    value: str
+    origin: str
+
+
+class NodeHealth(msgspec.Struct, frozen=True):
+    """The result of contacting one node over MCollective.
+
+    ``not-checked`` means that the node replied to the ping but its agents were not tested, because it is the master or
+    was not selected. ``clock_offset`` is the number of seconds that its clock is ahead.
+    """
+
+    node: str
+    result: Literal["ok", "not-deployed", "failed", "no-reply", "not-checked"]
+    file_count: int = 0
+    clock_offset: float = 0.0
+    message: str | None = None
+    hint: str | None = None
+
+
+class HealthCheck(msgspec.Struct, frozen=True):
+    """The result of checking one system. Only the check named ``nodes`` has ``nodes``."""
+
+    name: str
+    result: Literal["ok", "failed", "skipped"]
+    message: str
+    hint: str | None = None
+    exit_code: ExitCode = ExitCode.OK
+    nodes: tuple[NodeHealth, ...] = ()
+
+
+def list_settings(session: Session) -> list[SettingInfo]:
+    """Return every setting, followed by the variables of the Keystone login."""
+    settings = session.settings
+    rows = [
+        SettingInfo(name, _redact_setting(name, getattr(settings, name)), settings.origins[name]) for name in PARSERS
+    ]
+    for name, value in sorted(settings.login.items()):
+        text = "(set, not shown)" if is_secret_name(name) else urls.redact_url(value)
+        rows.append(SettingInfo(name, text, settings.login_origins[name]))
+    return rows
+
+
+def run_checks(
+    session: Session,
+    environment_id: int | None = None,
+    *,
+    node: Names | None = None,
+    role: Names | None = None,
+    discovery_timeout: float = DISCOVERY_TIMEOUT_SECONDS,
+) -> Iterator[HealthCheck]:
+    """Check each system in turn and yield the results. A failed check does not stop the others.
+
+    With ``environment_id``, the environment is also looked up in ConfigDB and Nailgun. ``node`` and ``role`` select the
+    nodes that must reply within ``discovery_timeout`` seconds. The default is the environment's nodes if they are
+    known, else all that reply.
+    """
+    yield _run_check("state directory", lambda: str(session.state.path))
+    yield _run_check("database", lambda: _check_database(session))
+    yield _run_check("Keystone", lambda: _check_keystone(session))
+    yield _run_check("ConfigDB", lambda: _check_configdb(session, environment_id))
+    yield _run_check("Nailgun", lambda: _check_nailgun(session, environment_id))
+    uses_bus = node is not None or role is not None or _is_bus_configured(session)
+    broker_check = _run_check("broker", lambda: _check_brokers(session) if uses_bus else None)
+    yield broker_check
+    if broker_check.result != "ok":
+        yield HealthCheck("nodes", "skipped", "not checked, because the broker failed" if uses_bus else "not used")
+        return
+    try:
+        nodes = _probe_nodes(session, environment_id, node, role, discovery_timeout)
+    except ConfigDBSyncError as error:
+        yield _build_failed_check("nodes", error)
+    else:
+        yield msgspec.structs.replace(_run_check("nodes", lambda: _summarize_nodes(nodes)), nodes=tuple(nodes))
+
+
+def _redact_setting(name: str, value: Any) -> str:
+    if value is None or value == ():
+        return "-"
+    if name.endswith("database"):
+        try:
+            url = parse_database_url(str(value), name)
+        except StateError:
+            return "(invalid database URL)"
+        return url.set(drivername=url.get_backend_name()).render_as_string(hide_password=True)
+    text = format_setting(value)
+    return urls.redact_url(text) if "://" in text else text
+
+
+def _run_check(name: str, check: Callable[[], str | None]) -> HealthCheck:
+    """Run a function that returns a description on success, or None if the system is not used."""
+    try:
+        description = check()
+    except ConfigDBSyncError as error:
+        return _build_failed_check(name, error)
+    return HealthCheck(name, "skipped", "not used") if description is None else HealthCheck(name, "ok", description)
+
+
+def _build_failed_check(name: str, error: ConfigDBSyncError) -> HealthCheck:
+    message = str(error).removesuffix(f" ({error.hint})")
+    return HealthCheck(name, "failed", message, error.hint, get_exit_code(error))
+
+
+def _check_database(session: Session) -> str:
+    with closing(session.open_database()) as database:
+        note = " (encrypted)" if database.cipher.enabled else ""
+    return _redact_setting("database", session.settings.database or session.state.database_url) + note
+
+
+def _check_keystone(session: Session) -> str | None:
+    settings, environ = session.settings, session.environ
+    if not environ.get("OS_AUTH_URL") and not environ.get("OS_CLOUD"):
+        return None
+    if not settings.has_credentials and settings.configdb != CATALOG:
+        # On a master the plugin always sets Keystone's URL, even if nothing needs it.
+        return None
+    trust = session.get_default_trust(environ.get("OS_AUTH_URL", ""))
+    if settings.nailgun is not None:
+        trust = get_keystone_trust(get_nailgun_trust(settings.nailgun_ca), environ, settings.nailgun)
+    login = read_login(environ, default_ca=trust.file, ignore_hostname=trust.ignore_hostname, limits=_KEYSTONE_LIMITS)
+    login.get_token()
+    return f"logged in at {login.display_url}{_UNVERIFIED_NOTE if login.cloud.insecure else ''}"
+
+
+def _check_configdb(session: Session, environment_id: int | None) -> str:
+    with session.open_client() as client:
+        description = f"{client.get_capabilities().server_name} at {client.base_url.removesuffix(':')}"
+        if session.settings.configdb_insecure:
+            description += _UNVERIFIED_NOTE
+        if environment_id is None:
+            return description
+        environment = client.get_environment(environment_id)
+    if environment is None:
+        return f"{description}; no environment {environment_id} yet, the first sync creates it"
+    return f"{description}; environment {environment_id} has the levels {', '.join(environment.levels) or 'none'}"
+
+
+def _check_nailgun(session: Session, environment_id: int | None) -> str | None:
+    client = session.connect_nailgun()
+    if client is None:
+        return None
+    with client:
+        version = client.get_version()
+        note = "" if version.auth_required else " (without authentication)"
+        description = f"Fuel {version.release} at {client.url}{note}"
+        if environment_id is None:
+            return description
+        nodes = client.list_nodes(environment_id)
+    ready_count = sum(get_skip_reason(node) is None for node in nodes)
+    return f"{description}; environment {environment_id}: {ready_count} of {len(nodes)} nodes can be synced"
+
+
+def _is_bus_configured(session: Session) -> bool:
+    """Return whether ``mco_config`` is set, or Fuel's MCollective configuration is in the default location."""
+    settings = session.settings
+    if settings.origins["mco_config"] != "default":
+        return True
+    try:
+        # Ignore MCollective installations that are not Fuel's.
+        return b"rabbitmq" in settings.mco_config.read_bytes()
+    except OSError:
+        return settings.mco_config.exists()
+
+
+def _check_brokers(session: Session) -> str:
+    """Check every broker in the pool. Raises ``SettingsError`` or ``BusError``."""
+    bus_settings = sources.load_bus_settings(session.settings)
+    descriptions, errors = [], []
+    for host in bus_settings.hosts:
+        try:
+            descriptions.append(check_broker(host, bus_settings, session.clock, f"doctor-{secrets.token_hex(6)}"))
+        except BusError as error:
+            errors.append(error)
+    if errors:
+        raise BusError("; ".join(error.message for error in errors), hint=errors[0].hint)
+    return f"{', '.join(descriptions)} accepts user {bus_settings.hosts[0].user!r}, both exchanges work"
+
+
+def _probe_nodes(
+    session: Session, environment_id: int | None, node: Names | None, role: Names | None, discovery_timeout: float
+) -> list[NodeHealth]:
+    """Ping the nodes, and test the agents of the expected ones that reply. Raises ``BusError`` and selection errors."""
+    member_statuses = _list_members(session, environment_id)
+    selected_ids = Workspace.from_session(session).select_bus_identities(environment_id, node=node, role=role)
+    expected_ids = selected_ids or member_statuses
+    with sources.open_bus(session.settings) as bus:
+        replying_ids = bus.discover(timeout=discovery_timeout, expected=expected_ids or ())
+        tested_ids = [
+            node_id
+            for node_id in replying_ids
+            if node_id != MASTER_IDENTITY
+            and is_printable_name(node_id)
+            and (expected_ids is None or node_id in expected_ids)
+        ]
+        timeout = min(session.settings.mco_timeout, _MAX_AGENT_TIMEOUT_SECONDS)
+        checks = check_over_bus(bus, tested_ids, timeout=timeout, now=lambda: session.clock.now().timestamp())
+    nodes = {node_id: NodeHealth(escape_name(node_id), "not-checked") for node_id in replying_ids}
+    nodes |= {check.node_id: _build_node_health(check, member_statuses or {}) for check in checks}
+    for node_id in expected_ids or ():
+        if node_id not in nodes:
+            message = f"no reply within {discovery_timeout:g} s"
+            nodes[node_id] = NodeHealth(node_id, "no-reply", message=message, hint=_NO_REPLY_HINT)
+        elif node_id == MASTER_IDENTITY:
+            nodes[node_id] = NodeHealth(node_id, "ok")  # Nothing is synced to the master, so a reply is enough.
+    return [nodes[node_id] for node_id in sorted(nodes, key=natural_sort_key)]
+
+
+def _list_members(session: Session, environment_id: int | None) -> dict[str, str | None] | None:
+    """Return an environment's node IDs, each with its Nailgun status if available, or None if they are unknown."""
+    if environment_id is None:
+        return None
+    try:
+        client = session.connect_nailgun()
+        if client is None:
+            member_ids = session.list_member_ids(environment_id)
+            return None if member_ids is None else dict.fromkeys(member_ids)
+        with client:
+            nodes = client.list_nodes(environment_id)
+    except ConfigDBSyncError:
+        return None  # The Nailgun check has reported the error.
+    return {node.uid: node.status for node in nodes if get_skip_reason(node) is None}
+
+
+def _build_node_health(check: NodeCheck, member_statuses: Mapping[str, str | None]) -> NodeHealth:
+    if check.error is None:
+        return NodeHealth(check.node_id, "ok", check.file_count, check.clock_offset)
+    if is_awaiting_deployment(check.error, member_statuses.get(check.node_id)):
+        return NodeHealth(check.node_id, "not-deployed")
+    return NodeHealth(check.node_id, "failed", message=check.error.message, hint=check.error.hint)
+
+
+def _summarize_nodes(all_nodes: Sequence[NodeHealth]) -> str:
+    """Describe the nodes. Raises ``BusError`` if none replied, and ``NodeError`` if some cannot be synced."""
+    nodes = [node for node in all_nodes if node.result != "not-checked"]
+    unchecked_ids = {node.node for node in all_nodes if node.result == "not-checked"} - {MASTER_IDENTITY}
+    if not unchecked_ids and all(node.result == "no-reply" for node in nodes):
+        raise BusError(
+            "no node replied",
+            hint="check that the nodes are powered on, and that mcollective runs on them with the master's psk",
+        )
+    if failures := [node for node in nodes if node.result in {"failed", "no-reply"}]:
+        details = [f"node {node.node}: {node.message}" for node in failures[:_MAX_LISTED_NODES]]
+        if len(failures) > _MAX_LISTED_NODES:
+            details.append(f"and {len(failures) - _MAX_LISTED_NODES} more")
+        raise NodeError(f"{len(failures)} of {len(nodes)} can't be synced: {'; '.join(details)}", hint=failures[0].hint)
+    parts = [f"{len(nodes)} replied, both agents work, {sum(node.file_count for node in nodes)} settings files"]
+    if undeployed_count := sum(node.result == "not-deployed" for node in nodes):
+        parts.append(f"{undeployed_count} not deployed yet")
+    if skewed_nodes := [node for node in nodes if abs(node.clock_offset) > _MAX_CLOCK_SKEW_SECONDS]:
+        offsets = [f"node {node.node} by {node.clock_offset:+.0f} s" for node in skewed_nodes[:_MAX_LISTED_NODES]]
+        parts.append(f"clocks are off: {', '.join(offsets)}")
+    return "; ".join(parts)

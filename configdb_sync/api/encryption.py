@@ -1,0 +1,119 @@
+"""Manage the key file and the encryption of the databases (U30)."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import ExitStack, closing
+from dataclasses import dataclass
+from pathlib import Path
+
+from sqlalchemy.exc import DBAPIError
+
+from configdb_sync.api.session import Session
+from configdb_sync.configdb_server import schema as configdb_schema
+from configdb_sync.errors import SettingsError, StateError
+from configdb_sync.store import bootstrap, conversion, keyring
+from configdb_sync.store.database import Database
+from configdb_sync.store.engine import parse_database_url, split_key_file
+
+
+@dataclass(frozen=True)
+class KeyUsage:
+    """The keys in the key file, of which the first encrypts new data, and where each key is in use.
+
+    ``value_counts`` maps each database to its number of values per key ID. The ID None counts unencrypted values.
+    """
+
+    key_ids: tuple[str, ...]
+    value_counts: Mapping[str, Mapping[str | None, int]]
+
+
+@dataclass(frozen=True)
+class _EncryptableDatabase:
+    description: str
+    url: str
+    tables: bootstrap.TableSet
+    open: Callable[[str], Database]
+
+
+def create_key_file(path: Path) -> str:
+    """Create a key file with one key, and return the key's ID. Raises ``SettingsError``."""
+    return keyring.create_key_file(path.absolute()).id
+
+
+def add_key(session: Session) -> str:
+    """Add a key that encrypts all new data, and return its ID. Raises ``SettingsError``."""
+    return keyring.add_key(_require_key_file(session)).id
+
+
+def get_key_usage(session: Session) -> KeyUsage:
+    """Return the keys and the number of values that each one encrypts. This works even if a key is missing."""
+    keys = () if session.settings.key_file is None else keyring.read_key_file(_require_key_file(session))
+    value_counts = {}
+    for target in _find_databases(session):
+        url_without_keys, _ = split_key_file(parse_database_url(target.url, target.description))
+        database = Database(url_without_keys.render_as_string(hide_password=False), description=target.description)
+        with closing(database):
+            value_counts[target.description] = conversion.count_values_by_key(database, target.tables)
+    return KeyUsage(tuple(key.id for key in keys), value_counts)
+
+
+def convert_databases(session: Session, *, decrypt: bool = False) -> Iterator[tuple[str, int]]:
+    """Encrypt the databases with the first key, or decrypt them. Yield each description and converted row count.
+
+    Raises ``SettingsError`` or ``StateError``.
+    """
+    _require_key_file(session)
+    for target in _find_databases(session):
+        with closing(target.open(target.url)) as database:
+            row_count = conversion.convert(database, target.tables, decrypt=decrypt)
+        yield target.description, row_count
+
+
+def drop_key(session: Session, key_id: str) -> None:
+    """Remove a key from the key file. Raises ``StateError`` if a database still needs it, and ``SettingsError``."""
+    path = _require_key_file(session)
+    with ExitStack() as stack:
+
+        def check_unused() -> None:
+            key = next(key for key in keyring.read_key_file(path) if key.id == key_id)
+            for target in _find_databases(session):
+                database = stack.enter_context(closing(target.open(target.url)))
+                try:
+                    # The transaction stays open until the key is gone, so that nobody can write with it meanwhile.
+                    connection = stack.enter_context(database.transaction())
+                    is_unused = conversion.is_key_unused(connection, target.tables, key)
+                except DBAPIError as error:
+                    raise database.error_factory() from error
+                if not is_unused:
+                    raise StateError(
+                        f"{target.description} still has data encrypted with key {key_id}",
+                        hint="run `configdb-sync admin encryption convert` first",
+                    )
+
+        keyring.drop_key(path, key_id, check_unused)
+
+
+def _find_databases(session: Session) -> Iterator[_EncryptableDatabase]:
+    """Yield the databases that exist. An installation that uses an external ConfigDB has only one."""
+    for target in (
+        _EncryptableDatabase("the state database", session.database_url, bootstrap.STORE_TABLES, bootstrap.open_store),
+        _EncryptableDatabase(
+            "the ConfigDB database",
+            session.configdb_database_url,
+            configdb_schema.SCHEMA,
+            configdb_schema.open_configdb,
+        ),
+    ):
+        url = parse_database_url(target.url, target.description)
+        if url.get_backend_name() != "sqlite" or Path(url.database or "").is_file():
+            yield target
+
+
+def _require_key_file(session: Session) -> Path:
+    if session.settings.key_file is None:
+        raise SettingsError(
+            "no key file is set",
+            hint="create one with `configdb-sync admin encryption create-key FILE`, and set `key_file`",
+        )
+    return session.settings.key_file.absolute()

@@ -1,0 +1,93 @@
+"""Remove the Hiera backend from nodes without running a deployment (U15)."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+from typing import Literal
+
+import msgspec
+
+import configdb_sync
+from configdb_sync.api import sources
+from configdb_sync.api.arguments import Names, parse_selection
+from configdb_sync.api.node_selection import list_nailgun_nodes, select_node_ids
+from configdb_sync.api.session import Session
+from configdb_sync.common.names import natural_sort_key
+from configdb_sync.errors import NodeError
+from configdb_sync.nodes.directory import DirectoryNodes
+from configdb_sync.nodes.hiera_backend import (
+    RemovalRequest,
+    RemovalResult,
+    build_removal_program,
+    remove_in_trees,
+    remove_over_bus,
+)
+from configdb_sync.nodes.mcollective import MCollectiveNodes
+
+
+class BackendRemoval(msgspec.Struct, frozen=True):
+    """The outcome of removing the Hiera backend from one node.
+
+    ``installed`` is the result of a dry run that would remove ``paths``. A node is ``skipped`` if it belongs to
+    ``other_environment``. ``kept_config`` is a hand-written settings file, which is never removed.
+    """
+
+    node: str
+    result: Literal["removed", "installed", "not-installed", "skipped", "failed"]
+    paths: tuple[str, ...] = ()
+    kept_config: str | None = None
+    other_environment: int | None = None
+    message: str | None = None
+    hint: str | None = None
+
+
+def remove_hiera_backend(
+    session: Session,
+    environment_id: int,
+    source: str | Path = sources.MCOLLECTIVE,
+    *,
+    node: Names | None = None,
+    role: Names | None = None,
+    dry_run: bool = False,
+) -> Iterator[BackendRemoval]:
+    """Remove the backend from the selected nodes, or from all, and yield each outcome as it arrives.
+
+    ``source`` is ``"mcollective"`` or a directory of node trees. Raises ``SettingsError``, ``BusError`` or
+    ``NailgunError``.
+    """
+    program = build_removal_program(Path(configdb_sync.__file__).resolve().parents[1])
+    uses_bus = source == sources.MCOLLECTIVE
+    source = source if uses_bus else Path(source)
+    node_ids = select_node_ids(session, environment_id, source, parse_selection(node, role), prefer_stored=uses_bus)
+    request = RemovalRequest(environment_id, explicit_nodes=bool(node_ids), dry_run=dry_run)
+    if uses_bus:
+        outcomes = _remove_on_bus(session, program, node_ids, request)
+    else:
+        all_ids = DirectoryNodes(Path(source), env=environment_id).list_ids()
+        outcomes = remove_in_trees(Path(source), program, node_ids or all_ids, request)
+    for outcome in outcomes:
+        yield _build_removal(outcome, dry_run=dry_run)
+
+
+def _remove_on_bus(
+    session: Session, program: bytes, node_ids: Sequence[str], request: RemovalRequest
+) -> Iterator[RemovalResult | NodeError]:
+    expected_ids = [] if node_ids else [node.id for node in list_nailgun_nodes(session, request.environment) or ()]
+    with sources.open_bus(session.settings) as bus:
+        if not node_ids:
+            responding_ids = MCollectiveNodes(bus, env=request.environment, expected_ids=expected_ids).list_ids()
+            node_ids = sorted({*responding_ids, *expected_ids}, key=natural_sort_key)
+        yield from remove_over_bus(bus, program, node_ids, request, timeout=session.settings.mco_timeout)
+
+
+def _build_removal(outcome: RemovalResult | NodeError, *, dry_run: bool) -> BackendRemoval:
+    if isinstance(outcome, NodeError):
+        return BackendRemoval(outcome.node or "", "failed", message=outcome.message, hint=outcome.hint)
+    if outcome.other_environment is not None:
+        return BackendRemoval(outcome.node_id, "skipped", other_environment=outcome.other_environment)
+    if not outcome.paths:
+        return BackendRemoval(outcome.node_id, "not-installed", kept_config=outcome.operator_config)
+    return BackendRemoval(
+        outcome.node_id, "installed" if dry_run else "removed", outcome.paths, outcome.operator_config
+    )

@@ -1,0 +1,33 @@
+"""Register ConfigDB in Keystone's service catalog (U5)."""
+
+from __future__ import annotations
+
+import dataclasses
+from collections.abc import Iterator
+
+from configdb_sync.api.session import Session
+from configdb_sync.configdb.connect import CONFIGDB
+from configdb_sync.errors import SettingsError
+from configdb_sync.http.transport import TransferLimits
+from configdb_sync.keystone.login import read_login
+from configdb_sync.keystone.registration import INTERFACES, Registration, RegistrationStep, register
+
+__all__ = ["INTERFACES", "Registration", "RegistrationStep", "register_configdb"]
+
+_LIMITS = TransferLimits(connect=5.0, read=30.0, total=60.0)
+
+
+def register_configdb(session: Session, registration: Registration) -> Iterator[RegistrationStep]:
+    """Create or update ConfigDB's service, endpoints and user, yielding a step for each.
+
+    The session's login must be an administrator's. The region defaults to that of the login. Raises the errors of
+    ``keystone.registration.register``.
+    """
+    if registration.user is None and (registration.password is not None or registration.new_password):
+        raise SettingsError("a password was given without a user", hint="pass `user`")
+    trust = session.get_default_trust(session.environ.get("OS_AUTH_URL", ""))
+    login = read_login(session.environ, default_ca=trust.file, ignore_hostname=trust.ignore_hostname, limits=_LIMITS)
+    registration = dataclasses.replace(
+        registration, url=CONFIGDB.parse_base_url(registration.url), region=registration.region or login.cloud.region
+    )
+    return register(login, registration)

@@ -1,0 +1,111 @@
+"""Run the built-in ConfigDB as a network service."""
+
+from __future__ import annotations
+
+import functools
+from collections.abc import Callable
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Literal
+
+from configdb_sync.api.session import Session
+from configdb_sync.common.private_files import read_private_file
+from configdb_sync.configdb_server import app
+from configdb_sync.configdb_server.messages import ServerLimits
+from configdb_sync.errors import SettingsError
+from configdb_sync.keystone import clouds
+from configdb_sync.store.bootstrap import open_store
+from configdb_sync.store.gauges import render_gauges
+from configdb_sync.web.access import Access, KeystoneAccess, OpenAccess, TokenAccess, limit_failures
+from configdb_sync.web.service import GunicornOptions, parse_listen_address
+
+_MIN_TOKEN_LENGTH = 16
+
+
+@dataclass(frozen=True, kw_only=True)
+class ServiceOptions:
+    """The options that the ConfigDB server and the tenant service share.
+
+    ``refused_rate`` is the number of invalid tokens per second that one address may send, over all workers.
+    """
+
+    auth: Literal["token", "keystone", "none"] = "token"
+    token_file: Path | None = None
+    metrics_token_file: Path | None = None
+    refused_rate: float = 10
+    tls_cert: Path | None = None
+    tls_key: Path | None = None
+    behind_proxy: bool = False
+    workers: int = 2
+    threads: int = 4
+
+    @property
+    def transport(self) -> GunicornOptions:
+        """The options of the web server."""
+        return GunicornOptions(self.tls_cert, self.tls_key, self.behind_proxy, self.workers, self.threads)
+
+    def limit_failures(self, access: Access, session: Session) -> Access:
+        """Wrap one worker's authentication so that it enforces its share of ``refused_rate``."""
+        return limit_failures(access, session.clock, self.refused_rate / self.workers, keystone=self.auth == "keystone")
+
+
+@dataclass(frozen=True, kw_only=True)
+class ConfigDBServerOptions(ServiceOptions):
+    """The options of the ConfigDB server. ``body_limit`` is in MiB, and ``versions`` is per document."""
+
+    listen: str = "127.0.0.1:8082"
+    write_role: str = "admin"
+    read_role: str | None = None
+    body_limit: int = 64
+    versions: int = 30
+
+
+def run_configdb_server(
+    session: Session, options: ConfigDBServerOptions, on_ready: Callable[[str, Path | None], None]
+) -> None:
+    """Serve ConfigDB until SIGTERM or SIGINT, then raise ``SystemExit``.
+
+    ``on_ready`` receives the server's URL and, with token authentication, the path of the token file. Raises
+    ``SettingsError`` or ``StateError`` before it starts listening.
+    """
+    cloud = clouds.read(session.environ) if options.auth == "keystone" else None
+    token, token_path = "", None
+    if options.auth == "token":
+        token = session.state.read_token() if options.token_file is None else read_token(options.token_file)
+        token_path = options.token_file or session.state.token_file
+    metrics_token = None if options.metrics_token_file is None else read_token(options.metrics_token_file)
+
+    # Each worker calls these two after the fork.
+    def create_access() -> Access:
+        if options.auth == "none":
+            return OpenAccess()
+        if cloud is None:
+            return options.limit_failures(TokenAccess(token, realm="configdb"), session)
+        return options.limit_failures(
+            KeystoneAccess(cloud, None, session.clock, name="configdb-sync-configdb"), session
+        )
+
+    def create_metrics_source() -> app.MetricsSource:
+        get_database = functools.cache(lambda: open_store(session.database_url, connections=1))
+        return app.MetricsSource(lambda: render_gauges(get_database(), session.clock), metrics_token)
+
+    settings = app.ServerSettings(
+        listen=parse_listen_address(options.listen),
+        transport=options.transport,
+        access=create_access,
+        database_url=session.configdb_database_url,
+        roles=None if cloud is None else app.KeystoneRoles(options.write_role, options.read_role),
+        unauthenticated=options.auth == "none",
+        limits=ServerLimits(max_body_bytes=options.body_limit << 20, max_versions=options.versions),
+        gauges=create_metrics_source,
+    )
+    app.serve(settings, lambda url: on_ready(url, token_path))
+
+
+def read_token(path: Path) -> str:
+    """Read a service's token from a file with mode 0600. Raises ``SettingsError``."""
+    hint = f"use a file with a token of at least {_MIN_TOKEN_LENGTH} printable ASCII characters"
+    token = read_private_file(path, "the token file", hint=hint).decode("latin-1").strip()
+    if len(token) < _MIN_TOKEN_LENGTH or not token.isascii() or not token.isprintable():
+        raise SettingsError(f"the token file {path} does not contain a valid token", hint=hint)
+    return token

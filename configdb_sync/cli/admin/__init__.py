@@ -1,0 +1,26 @@
+"""``configdb-sync admin``: commands that set up and maintain an installation."""
+
+import click
+
+from configdb_sync.cli.help import CommandTable, LazyGroup
+
+COMMANDS: CommandTable = {
+    "Data": {
+        "backup": ("admin.backup.backup", "Save the state to a file."),
+        "restore": ("admin.backup.restore", "Restore the state from a file."),
+        "dump": ("admin.dump.dump", "Export an environment to files."),
+        "load": ("admin.dump.load", "Import an environment from a dump."),
+        "encryption": ("admin.encryption.encryption", "Manage the keys that encrypt the databases."),
+    },
+    "Setup": {
+        "services": ("admin.services.services", "Manage the systemd services on this machine."),
+        "keystone": ("admin.keystone.keystone", "Register ConfigDB in Keystone."),
+        "dashboard-link": ("admin.dashboard_link.dashboard_link", "Link the Fuel UI to the status page."),
+        "hiera-backend": ("admin.hiera_backend.hiera_backend", "Manage the Hiera backend on the nodes."),
+    },
+}
+
+
+@click.group(cls=LazyGroup, table=COMMANDS)
+def admin() -> None:
+    """Back up, encrypt and set up this installation."""

@@ -1,0 +1,52 @@
+"""``configdb-sync admin backup`` and ``admin restore``."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import click
+
+from configdb_sync.api.backup import create_backup, restore_backup
+from configdb_sync.api.session import Session
+from configdb_sync.backup.archive import STATE_DATABASE_NAME, Manifest
+from configdb_sync.cli.help import command
+from configdb_sync.cli.options import STATE_SETTINGS, with_session
+from configdb_sync.cli.output import show_wrapped
+
+_file_argument = click.argument("file", type=click.Path(dir_okay=False, path_type=Path))
+
+
+@command("backup", example="configdb-sync admin backup /var/backups/configdb-sync.tgz")
+@_file_argument
+@with_session(*STATE_SETTINGS)
+def backup(session: Session, *, file: Path) -> None:
+    """Save the state to a file.
+
+    Writes the databases, tokens and keys to FILE, which must not exist. This is safe while services and runs are
+    active. FILE contains passwords and is readable only by its owner. The settings file is not included.
+    """
+    manifest = create_backup(session, file)
+    show_wrapped(f"Created {file} with {', '.join(manifest.parts) or 'no files'}.")
+    _show_external_databases(manifest, "included", "pg_dump -Fc -f FILE")
+
+
+@command("restore", example="configdb-sync admin restore /var/backups/configdb-sync.tgz")
+@click.option("--replace", is_flag=True, help="Overwrite the existing state.")
+@_file_argument
+@with_session(*STATE_SETTINGS, "wait")
+def restore(session: Session, *, file: Path, replace: bool) -> None:
+    """Restore the state from a file.
+
+    The backup FILE is verified completely before anything is changed.
+    """
+    manifest = restore_backup(session, file, replace=replace)
+    parts = ", ".join(manifest.parts) or "no files"
+    show_wrapped(f"Restored {parts} to {session.state.path} from the backup of {manifest.created}.")
+    show_wrapped("To make running services use the restored tokens, run `configdb-sync admin services apply`.")
+    _show_external_databases(manifest, "restored", "pg_restore -d NAME FILE")
+
+
+def _show_external_databases(manifest: Manifest, outcome: str, suggested_command: str) -> None:
+    for name, url in manifest.external_databases.items():
+        database = "state database" if name == STATE_DATABASE_NAME else "ConfigDB database"
+        show_wrapped(f"The {database} at {url} was not {outcome}. Use `{suggested_command}` for it.")

@@ -1,0 +1,95 @@
+"""``configdb-sync admin encryption`` (U30)."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import click
+
+from configdb_sync.api import encryption as api
+from configdb_sync.api.session import Session
+from configdb_sync.cli.help import CommandGroup
+from configdb_sync.cli.options import STATE_SETTINGS, with_session
+from configdb_sync.cli.output import show_wrapped
+
+
+@click.group(cls=CommandGroup)
+def encryption() -> None:
+    """Manage the keys that encrypt the databases.
+
+    The keys are stored in a file outside the databases.
+    """
+
+
+@encryption.command("create-key", example="configdb-sync admin encryption create-key /etc/configdb-sync/keys")
+@click.argument("file", type=click.Path(dir_okay=False, path_type=Path))
+def create_key(file: Path) -> None:
+    """Create a key file with one key.
+
+    FILE gets mode 0600. Store a copy separately from your backups: encrypted data cannot be read without the key.
+    """
+    key_id = api.create_key_file(file)
+    show_wrapped(f"Created {file.absolute()} with key {key_id}.")
+    show_wrapped("Keep a copy in a safe place: backups do not include it, and it cannot be recovered.")
+    show_wrapped(
+        "Next, set key_file in the settings file, then run `configdb-sync admin services apply` and"
+        " `configdb-sync admin encryption convert`."
+    )
+
+
+@encryption.command("add-key", example="configdb-sync admin encryption add-key")
+@with_session(*STATE_SETTINGS)
+def add_key(session: Session) -> None:
+    """Add a key to the key file.
+
+    The new key encrypts everything that is written from now on. Services do not need a restart.
+    """
+    key_id = api.add_key(session)
+    show_wrapped(f"Added key {key_id} to {session.settings.key_file}.")
+    show_wrapped("To re-encrypt existing data, run `configdb-sync admin encryption convert`.")
+
+
+@encryption.command("list-keys", example="configdb-sync admin encryption list-keys")
+@with_session(*STATE_SETTINGS)
+def list_keys(session: Session) -> None:
+    """Show the keys and how many values each one encrypts."""
+    usage = api.get_key_usage(session)
+    if not usage.key_ids:
+        click.echo("No key file is set (key_file).")
+    for key_id in usage.key_ids:
+        click.echo(f"{key_id}  {'encrypts' if key_id == usage.key_ids[0] else 'only decrypts'}")
+    for database, counts in usage.value_counts.items():
+        click.echo(f"{database}:")
+        for used_id, count in sorted(counts.items(), key=lambda pair: pair[0] or ""):
+            if used_id is None:
+                click.echo(f"  {count} values in clear text")
+            else:
+                warning = "" if used_id in usage.key_ids else ", which is not in the key file"
+                click.echo(f"  {count} values with key {used_id}{warning}")
+        if not counts:
+            click.echo("  no values")
+
+
+@encryption.command("convert", example="configdb-sync admin encryption convert")
+@click.option("--to-clear", is_flag=True, help="Decrypt everything, and stop encrypting new data.")
+@with_session(*STATE_SETTINGS)
+def convert(session: Session, *, to_clear: bool) -> None:
+    """Encrypt the databases with the first key.
+
+    This is safe while services and runs are active. If it is interrupted, run it again to continue.
+    """
+    for database, row_count in api.convert_databases(session, decrypt=to_clear):
+        click.echo(f"{'Decrypted' if to_clear else 'Encrypted'} {database}: {row_count} rows converted.")
+
+
+@encryption.command("drop-key", example="configdb-sync admin encryption drop-key 3f9c2a71")
+@click.argument("key_id", metavar="ID")
+@with_session(*STATE_SETTINGS)
+def drop_key(session: Session, *, key_id: str) -> None:
+    """Remove a key from the key file.
+
+    Fails if a database still contains data that is encrypted with the key ID.
+    """
+    api.drop_key(session, key_id)
+    show_wrapped(f"Removed key {key_id} from {session.settings.key_file}.")
+    show_wrapped("Older backups and dumps may still need it, so keep your copy of the key.")

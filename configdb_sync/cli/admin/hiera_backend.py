@@ -1,0 +1,98 @@
+"""``configdb-sync admin hiera-backend`` (U15)."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Sequence
+from typing import Any
+
+import click
+import msgspec
+
+from configdb_sync.api import Environment
+from configdb_sync.api.hiera_backend import BackendRemoval, remove_hiera_backend
+from configdb_sync.cli.help import CommandGroup, replace_parameter_names
+from configdb_sync.cli.options import (
+    BUS_SETTINGS,
+    CONNECTION_SETTINGS,
+    NAILGUN_SETTINGS,
+    selection_options,
+    target_option,
+    with_environment,
+)
+from configdb_sync.cli.output import output_option, show_json, show_wrapped
+from configdb_sync.common.exit_codes import ExitCode
+from configdb_sync.common.names import natural_sort_key
+
+
+class BackendRemovalReport(msgspec.Struct):
+    """What was removed from each node, or what would be in a dry run."""
+
+    environment: int
+    dry_run: bool
+    nodes: list[BackendRemoval]
+
+
+@click.group("hiera-backend", cls=CommandGroup)
+def hiera_backend() -> None:
+    """Manage the Hiera backend on the nodes."""
+
+
+@hiera_backend.command("remove", example="configdb-sync admin hiera-backend remove --env 1 --dry-run")
+@with_environment(*CONNECTION_SETTINGS, *NAILGUN_SETTINGS, *BUS_SETTINGS)
+@target_option(
+    "--from",
+    "source",
+    default="mcollective",
+    show_default=True,
+    metavar="mcollective|DIR",
+    help="Reach the nodes over MCollective, or use a directory of node trees.",
+)
+@selection_options
+@click.option("--dry-run", is_flag=True, help="Only show what would be removed.")
+@output_option(BackendRemovalReport)
+def remove(env: Environment, *, source: str, dry_run: bool, output_format: str, **selection: Any) -> ExitCode:
+    """Remove the Hiera backend from nodes without a deployment.
+
+    Removes the backend's code, its settings and password, cached documents, and its entry in hiera.yaml. Hiera then
+    reads the node's own files. Disable the backend in the Fuel UI first, or the next deployment installs it again.
+
+    By default, this covers every node that responds or that Nailgun lists. Nodes of other environments are skipped.
+    """
+    removals = []
+    for removal in remove_hiera_backend(env.session, env.id, source, dry_run=dry_run, **selection):
+        removals.append(removal)
+        if output_format == "text":
+            _show_removal(removal)
+    if output_format == "text":
+        _show_summary(removals, dry_run=dry_run)
+    else:
+        removals.sort(key=lambda removal: natural_sort_key(removal.node))
+        show_json(BackendRemovalReport(env.id, dry_run, removals), output_format)
+    return ExitCode.PARTIAL if any(removal.result == "failed" for removal in removals) else ExitCode.OK
+
+
+def _show_removal(removal: BackendRemoval) -> None:
+    prefix = f"node {removal.node}:"
+    if removal.result == "failed":
+        hint = f" ({replace_parameter_names(removal.hint)})" if removal.hint else ""
+        show_wrapped(f"{prefix} failed: {removal.message}{hint}", indent="  ")
+    elif removal.result == "not-installed":
+        click.echo(f"{prefix} not installed")
+    elif removal.paths:
+        action = "removed" if removal.result == "removed" else "would remove"
+        show_wrapped(f"{prefix} {action} {', '.join(removal.paths)}", indent="  ")
+    if removal.kept_config is not None:
+        show_wrapped(f"{prefix} kept the hand-written {removal.kept_config}, which may contain a password", indent="  ")
+
+
+def _show_summary(removals: Sequence[BackendRemoval], *, dry_run: bool) -> None:
+    counts = Counter(removal.result for removal in removals)
+    parts = [
+        f"{counts['installed']} to remove" if dry_run else f"{counts['removed']} removed",
+        f"{counts['not-installed']} not installed",
+        f"{counts['failed']} failed",
+    ]
+    if environment_ids := sorted({removal.other_environment for removal in removals if removal.other_environment}):
+        parts.append(f"{counts['skipped']} skipped (environment {', '.join(map(str, environment_ids))})")
+    show_wrapped(f"Summary: {', '.join(parts)}")

@@ -1,0 +1,56 @@
+"""``configdb-sync serve tenants``."""
+
+from __future__ import annotations
+
+import functools
+from pathlib import Path
+from typing import Any
+
+import click
+
+from configdb_sync.api.session import Session
+from configdb_sync.cli.help import command
+from configdb_sync.cli.options import CONNECTION_SETTINGS, file_option, with_session
+from configdb_sync.cli.serve.options import NON_NEGATIVE, field_option, shared_options
+from configdb_sync.cli.service_options import with_service_options
+from configdb_sync.tenant_service.startup import TenantServiceOptions, run_tenant_service
+
+_option = functools.partial(field_option, TenantServiceOptions)
+
+
+@command("tenants", example="configdb-sync serve tenants --admin 127.0.0.1:8083 --public 10.20.0.2:8084")
+@with_session(*CONNECTION_SETTINGS, "levels")
+@with_service_options("tenants")
+@_option("--admin", "HOST:PORT", "Address of the admin endpoint.")
+@_option("--public", "HOST:PORT", "Address of the public endpoint, where users read their own tenant.")
+@click.option("--public-page", is_flag=True, help="Also serve the status page on the public endpoint.")
+@shared_options
+@_option("--admin-role", "ROLE", "With --auth keystone, the role of operators.")
+@_option("--public-cloud", "NAME", "The entry in clouds.yaml that validates tokens on the public endpoint.")
+@_option("--retention", "DAYS", "How long a deleted tenant can be recovered.", NON_NEGATIVE)
+@_option("--listed", "N", "Maximum number of resources listed in the response to a move.", click.IntRange(0))
+@_option("--drivers", "LIST", "The status drivers to query, in order; or none.")
+@_option("--max-age", "SECONDS", "How long to cache a status.", NON_NEGATIVE)
+@file_option("--usage-log", text="Append one JSON line per request to this file, for chargeback.")
+@file_option("--policy-file", text="oslo.policy overrides in YAML. `configdb-sync tenant policy` prints the defaults.")
+@_option("--rate", "N", "Requests per second for each tenant and process; 0 for no limit.", NON_NEGATIVE)
+@_option("--admin-rate", "N", "Like --rate, for each user of the admin endpoint.", NON_NEGATIVE)
+@_option("--metrics-tenants", "N", "Number of tenants with their own metrics; the rest are pooled.", click.IntRange(0))
+@_option("--log-format", "text|json", "Format of log lines.", click.Choice(["text", "json"]))
+def serve_tenants(session: Session, **options: Any) -> None:
+    """Serve the tenant API and the status page.
+
+    Runs until SIGTERM or Ctrl-C. Omitted options are read from services.tenants in the settings file. With --auth
+    keystone, the service validates tokens with the credentials in OS_* variables or the settings file.
+    """
+    run_tenant_service(session, TenantServiceOptions(**options), _announce)
+
+
+def _announce(urls: list[str], token_path: Path | None) -> None:
+    admin_url, *public_urls = urls
+    click.echo(f"the tenant admin API listens on {admin_url}")
+    if token_path is not None:
+        click.echo(f"its token is in {token_path}")
+    for url in public_urls:
+        click.echo(f"the public endpoint listens on {url}")
+    click.echo(f"the status page is at {admin_url}/status")

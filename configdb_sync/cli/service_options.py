@@ -1,0 +1,87 @@
+"""Read the options of a service's command from its section in the settings file (U3)."""
+
+from __future__ import annotations
+
+import functools
+from collections.abc import Callable, Mapping
+from typing import Any
+
+import click
+from click.core import ParameterSource
+
+from configdb_sync.api.session import Session
+from configdb_sync.api.systemd import ENABLED_KEY, ServiceDefinition
+from configdb_sync.cli.options import F
+from configdb_sync.errors import SettingsError
+from configdb_sync.settings import parsers
+from configdb_sync.settings.loader import PARSERS
+
+_EXCLUDED_PARAMETERS = frozenset(
+    {*PARSERS, "settings_file", "help", "service", "environments", "last", "output_format", "columns"}
+)
+"""Parameters that a service's section cannot set: top-level settings, and options for interactive use."""
+
+
+def with_service_options(service: str, *, only_with: str | None = None, exclude: str | None = None) -> Callable[[F], F]:
+    """Fill in a command's omitted options from the settings file. Apply it directly below ``with_session``.
+
+    With ``only_with``, this happens only if that flag is given. The option named by ``exclude`` is never filled in,
+    because it configures the systemd unit rather than the command.
+    """
+
+    def decorate(function: F) -> F:
+        @functools.wraps(function)
+        def wrapper(session: Session, **options: Any) -> Any:
+            if only_with is None or options[only_with]:
+                context = click.get_current_context()
+                section = session.settings.services.get(service, {})
+                for name, value in parse_service_options(context.command, service, section).items():
+                    if name != exclude and context.get_parameter_source(name) is ParameterSource.DEFAULT:
+                        options[name] = value
+            return function(session, **options)
+
+        return wrapper  # type: ignore[return-value]
+
+    return decorate
+
+
+def build_service_definition(service: str, command: click.Command) -> ServiceDefinition:
+    """Describe the settings and options of a service, given the command that runs it."""
+    setting_names = [name for name in PARSERS if any(parameter.name == name for parameter in command.params)]
+    return ServiceDefinition(setting_names, functools.partial(parse_service_options, command, service))
+
+
+def parse_service_options(command: click.Command, service: str, section: Mapping[str, Any]) -> dict[str, Any]:
+    """Convert a section of the settings file to a command's keyword arguments.
+
+    Raises ``SettingsError`` for an unknown option or an invalid value.
+    """
+    context = click.Context(command)
+    parameters = {
+        parameter.name: parameter for parameter in command.params if parameter.name not in _EXCLUDED_PARAMETERS
+    }
+    options: dict[str, Any] = {}
+    for name, raw_value in section.items():
+        if name == ENABLED_KEY or raw_value is None:
+            continue
+        if name not in parameters:
+            valid_names = ", ".join(sorted({ENABLED_KEY, *map(str, parameters)}))
+            raise SettingsError(
+                f"services.{service} has an unknown option {str(name)[:60]!r}", hint=f"use one of {valid_names}"
+            )
+        parameter, field = parameters[name], f"services.{service}.{name}"
+        check_type = functools.partial(_check_type, parameter.type)
+        checked_value = parsers.parse_setting("the settings file", field, raw_value, check_type)
+        try:
+            options[name] = parameter.type_cast_value(context, checked_value)
+        except click.BadParameter as error:
+            raise SettingsError(f"{field} is not valid", hint=error.message) from None
+    return options
+
+
+def _check_type(parameter_type: click.ParamType[Any], value: Any) -> Any:
+    """Reject YAML values of the wrong type, which click would silently convert to a string or a number."""
+    if isinstance(parameter_type, click.types.BoolParamType):
+        return parsers.parse_bool(value)
+    is_numeric = isinstance(parameter_type, (click.types.IntParamType, click.types.FloatParamType))
+    return value if is_numeric and type(value) in {int, float} else parsers.parse_string(value)

@@ -1,0 +1,176 @@
+"""Assemble the tenant service from a session and its options, and run it."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+from pathlib import Path
+
+from configdb_sync.api.serve import ServiceOptions, read_token
+from configdb_sync.api.service import ServiceApi
+from configdb_sync.api.session import Session
+from configdb_sync.http.session import RetryPolicy
+from configdb_sync.keystone import clouds
+from configdb_sync.tenant_service import service
+from configdb_sync.tenant_service.context import MICROSECONDS_PER_DAY, ApiLimits
+from configdb_sync.tenant_service.policy import MetricsAccess, Policy, TenantTokenAccess
+from configdb_sync.tenant_service.status_page.pages import StatusPage
+from configdb_sync.tenant_service.status_page.queries import StatusHistory
+from configdb_sync.tenant_service.status_page.sessions import KeystoneSessions, Sessions, TokenSessions, log_in, revoke
+from configdb_sync.tenants.outbox_worker import LazyClient
+from configdb_sync.tenants.registry import Registry
+from configdb_sync.tenants.status_chain import DriverChain
+from configdb_sync.tenants.status_drivers import DEFAULT_DRIVERS, DriverServices, load_drivers
+from configdb_sync.web.access import Access, KeystoneAccess, OpenAccess, TokenAccess
+from configdb_sync.web.service import JsonFormatter, TextFormatter, install_formatter, parse_listen_address
+
+_REQUEST_RETRY_POLICY = RetryPolicy(attempts=2, max_elapsed=5.0)
+"""A client is waiting for the response, so give up on ConfigDB quickly. Pending work is retried later."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class TenantServiceOptions(ServiceOptions):
+    """The options of the tenant service; see ``configdb-sync serve tenants --help``.
+
+    ``retention`` is in days, ``max_age`` in seconds, and the rates are requests per second for each worker.
+    """
+
+    admin: str = "127.0.0.1:8083"
+    public: str | None = None
+    public_page: bool = False
+    admin_role: str = "admin"
+    public_cloud: str | None = None
+    retention: float = 30
+    listed: int = 100
+    drivers: str = ",".join(DEFAULT_DRIVERS)
+    max_age: float = 10
+    usage_log: Path | None = None
+    policy_file: Path | None = None
+    rate: float = 100
+    admin_rate: float = 0
+    metrics_tenants: int = 100
+    log_format: str = "text"
+
+
+def run_tenant_service(
+    session: Session, options: TenantServiceOptions, on_ready: Callable[[list[str], Path | None], None]
+) -> None:
+    """Serve the tenant API until SIGTERM or SIGINT, then raise ``SystemExit``.
+
+    ``on_ready`` receives the URLs, the admin endpoint's first, and with token authentication the path of the token
+    file. Raises ``SettingsError`` or ``StateError`` before it starts listening.
+    """
+    formatter = (
+        JsonFormatter(run=session.service_id) if options.log_format == "json" else TextFormatter(session.service_id)
+    )
+    install_formatter(formatter)
+    authentication = _Authentication(session, options)
+
+    def create_policy() -> Policy:
+        return Policy(session.clock, options.policy_file, options.admin_role)
+
+    def create_driver_chain(registry: Registry, client: LazyClient) -> DriverChain | None:
+        if options.drivers == "none":
+            return None
+        names = [name.strip() for name in options.drivers.split(",")]
+        drivers = load_drivers(names, DriverServices(registry.database, client, session.clock))
+        return DriverChain(registry, drivers, session.clock, options.max_age)
+
+    def create_status_page(registry: Registry) -> StatusPage:
+        return StatusPage(
+            history=StatusHistory(session, registry.database),
+            sessions=authentication.create_admin_sessions,
+            public_sessions=authentication.create_public_sessions if options.public_page else None,
+            secure=options.tls_cert is not None or options.behind_proxy,
+        )
+
+    # Each worker creates its own. Creating them once here reports invalid logins and policies before the fork.
+    authentication.create_admin_access()
+    authentication.create_public_access()
+    create_policy()
+    session.open_database().close()  # Creates the run tables, which the status drivers read.
+    config = service.TenantsService(
+        admin=parse_listen_address(options.admin, "--admin"),
+        access=authentication.create_admin_access,
+        database_url=session.database_url,
+        unguarded=options.auth == "none",
+        public=None if options.public is None else parse_listen_address(options.public, "--public"),
+        public_access=authentication.create_public_access,
+        transport=options.transport,
+        limits=ApiLimits(retention=int(options.retention * MICROSECONDS_PER_DAY)),
+        connect=lambda: session.open_client(policy=_REQUEST_RETRY_POLICY),
+        drivers=create_driver_chain,
+        documents=lambda client: ServiceApi(session, client),
+        site=create_status_page,
+        policy=create_policy,
+        log_formatter=formatter,
+        listed=options.listed,
+        usage_log=options.usage_log,
+        rate=options.rate,
+        admin_rate=options.admin_rate,
+        metrics_tenants=options.metrics_tenants,
+    )
+    token_path = (options.token_file or session.state.tenants_token_file) if options.auth == "token" else None
+    service.serve(config, lambda urls: on_ready(urls, token_path))
+
+
+@dataclass(frozen=True)
+class _Authentication:
+    """Creates the authentication of the two endpoints and of their status pages."""
+
+    session: Session
+    options: TenantServiceOptions
+
+    def create_admin_access(self) -> Access:
+        access = self._create_operator_access()
+        if self.options.metrics_token_file is not None:
+            access = MetricsAccess(access, read_token(self.options.metrics_token_file))
+        return access if self.options.auth == "none" else self.options.limit_failures(access, self.session)
+
+    def create_public_access(self) -> Access:
+        access: Access
+        if self.options.auth == "keystone":
+            cloud = clouds.read(self._get_public_environ())
+            access = KeystoneAccess(cloud, None, self.session.clock, name="configdb-sync-tenants-public")
+        else:
+            access = TenantTokenAccess(self.session.state.read_tenants_key())
+        return self.options.limit_failures(access, self.session)
+
+    def create_admin_sessions(self, access: Access) -> Sessions | None:
+        """Return the sign-in for operators, or None if the pages need none."""
+        if self.options.auth == "keystone":
+            return _create_keystone_sessions(self.session.environ, access, tenants=False)
+        operators = self._create_operator_access()
+        return TokenSessions(operators, lambda _: operators.token) if isinstance(operators, TokenAccess) else None
+
+    def create_public_sessions(self, access: Access) -> Sessions:
+        """Return the sign-in for the users of tenants."""
+        if self.options.auth == "keystone":
+            return _create_keystone_sessions(self._get_public_environ(), access, tenants=True)
+        users = TenantTokenAccess(self.session.state.read_tenants_key())
+        return TokenSessions(users, lambda tenant: users.derive_token(tenant or ""), tenants=True)
+
+    def _create_operator_access(self) -> Access:
+        options, session = self.options, self.session
+        if options.auth == "keystone":
+            cloud = clouds.read(session.environ)
+            return KeystoneAccess(cloud, options.admin_role, session.clock, name="configdb-sync-tenants-admin")
+        if options.auth == "none":
+            return OpenAccess(options.admin_role)
+        token = read_token(options.token_file) if options.token_file else session.state.read_tenants_token()
+        return TokenAccess(token, options.admin_role)
+
+    def _get_public_environ(self) -> Mapping[str, str]:
+        """Return the variables of the public endpoint's login. ``public_cloud`` replaces the service's own login."""
+        if self.options.public_cloud is None:
+            return self.session.environ
+        unrelated_variables = {
+            name: value
+            for name, value in self.session.environ.items()
+            if name == "OS_CLIENT_CONFIG_FILE" or not name.startswith("OS_")
+        }
+        return unrelated_variables | {"OS_CLOUD": self.options.public_cloud}
+
+
+def _create_keystone_sessions(environ: Mapping[str, str], access: Access, *, tenants: bool) -> Sessions:
+    return KeystoneSessions(clouds.read(environ), access, log_in, tenants, lambda token: revoke(environ, token))
