@@ -11,7 +11,6 @@ _GC_THRESHOLD = 20_000
 def run() -> None:
     """Run the command line and exit with its exit code."""
     gc.set_threshold(_GC_THRESHOLD)
-
     try:
         main()
     finally:

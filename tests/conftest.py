@@ -75,3 +75,9 @@ def environment(tmp_path: Path) -> Callable[[int], Path]:
 def product(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Product:
     """The command line, with an empty state directory."""
     return create_product(tmp_path / "state", monkeypatch)
+
+
+@pytest.fixture
+def wide_terminal(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Keep commands from wrapping their output."""
+    monkeypatch.setenv("COLUMNS", "1000")

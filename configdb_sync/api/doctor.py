@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import secrets
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import closing
 from typing import Any, Literal
@@ -213,7 +212,7 @@ def _check_brokers(session: Session) -> str:
     descriptions, errors = [], []
     for host in bus_settings.hosts:
         try:
-            descriptions.append(check_broker(host, bus_settings, session.clock, f"doctor-{secrets.token_hex(6)}"))
+            descriptions.append(check_broker(host, bus_settings, session.clock, f"doctor-{session.run_id}"))
         except BusError as error:
             errors.append(error)
     if errors:

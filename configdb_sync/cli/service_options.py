@@ -35,9 +35,11 @@ def with_service_options(service: str, *, only_with: str | None = None, exclude:
             if only_with is None or options[only_with]:
                 context = click.get_current_context()
                 section = session.settings.services.get(service, {})
-                for name, value in parse_service_options(context.command, service, section).items():
-                    if name != exclude and context.get_parameter_source(name) is ParameterSource.DEFAULT:
-                        options[name] = value
+                options |= {
+                    name: value
+                    for name, value in parse_service_options(context.command, service, section).items()
+                    if name != exclude and context.get_parameter_source(name) is ParameterSource.DEFAULT
+                }
             return function(session, **options)
 
         return wrapper  # type: ignore[return-value]

@@ -17,7 +17,7 @@ COMPLETION_VARIABLE = "_CONFIGDB_SYNC_COMPLETE"
 
 
 class PortableBashComplete(BashComplete):
-    """Completion for bash 4.2, which Fuel masters run. click's own needs 4.4 and mishandles words that contain ``=``."""
+    """Completion for bash 4.2, which Fuel masters run. click's own needs 4.4 and mishandles ``=`` in words."""
 
     source_template: ClassVar[str] = """\
 %(complete_func)s() {

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import contextlib
 import os
-import secrets
 import stat
+import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 from typing import IO
@@ -89,9 +89,9 @@ def read_text_file(
 
 def write_file_atomically(path: Path, text: str, mode: int = 0o600) -> None:
     """Write a file atomically, by default readable only by its owner. Raises ``OSError``."""
-    temporary_path = path.with_name(f".{path.name}.{secrets.token_hex(6)}")
+    descriptor, temporary_name = tempfile.mkstemp(prefix=f".{path.name}.", dir=path.parent)
+    temporary_path = Path(temporary_name)
     try:
-        descriptor = os.open(temporary_path, os.O_CREAT | os.O_EXCL | os.O_WRONLY, 0o600)
         with os.fdopen(descriptor, "w", encoding="utf-8", errors="backslashreplace") as file:
             os.fchmod(descriptor, mode)
             file.write(text)

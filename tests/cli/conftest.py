@@ -1,4 +1,4 @@
-"""A ConfigDB with an environment in it, for the commands."""
+"""A ConfigDB with one environment, for the tests of the command line."""
 
 from __future__ import annotations
 
@@ -15,16 +15,16 @@ __all__ = ["legacy_url"]
 
 @pytest.fixture
 def database(tmp_path: Path) -> str:
-    """A ConfigDB with environment 7, its node 46 uploaded."""
+    """The URL of a ConfigDB database that has environment 7 with node 46."""
     url = f"sqlite:///{tmp_path}/configdb.sqlite"
     with connect_embedded(url) as client:
         component = client.create_component("admin/7", ["globals", "override/plugins"])
         environment = client.create_environment(ENV, [component.id], ["nodes"])
-        number = client.get_definitions(environment)["globals"].id
+        definition_id = client.get_definitions(environment)["globals"].id
         client.put_values(
-            ENV, NODE, number, {"debug": False, "block": {"x": 1, "y": [1, 2]}, "admin": {"password": "p"}}
+            ENV, NODE, definition_id, {"debug": False, "block": {"x": 1, "y": [1, 2]}, "admin": {"password": "p"}}
         )
-        client.put_values(ENV, (), number, {"debug": True, "region": "é"})
+        client.put_values(ENV, (), definition_id, {"debug": True, "region": "é"})
     return url
 
 

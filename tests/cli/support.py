@@ -1,10 +1,14 @@
-"""How the commands about data sources are run in tests."""
+"""Helpers for the tests of the command line."""
 
 from __future__ import annotations
 
+import json
+from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Any
 
+import click
 from click.testing import CliRunner, Result
 
 from configdb_sync.cli.main import cli
@@ -16,7 +20,7 @@ NODE = (("nodes", "46"),)
 
 @dataclass(frozen=True)
 class Run:
-    """Runs a command on one ConfigDB; what the command raises is raised."""
+    """Runs commands against one ConfigDB, and re-raises their errors instead of printing them."""
 
     state: Path
     configdb: tuple[str, ...]
@@ -24,15 +28,43 @@ class Run:
     def __call__(
         self, command: str, *arguments: str, node: str | None = "46", source: str = "globals", stdin: str = ""
     ) -> Result:
-        """Run a command about a data source, of node 46 unless told otherwise; None is the root."""
+        """Run a command on a node's document, or on the environment's if ``node`` is None."""
         level = ["--level", f"nodes={node}"] if node else []
         return self.bare(command, "--env", str(ENV), "--data-source", source, *level, *arguments, stdin=stdin)
 
     def bare(self, command: str, *arguments: str, stdin: str = "") -> Result:
-        """Run any command."""
+        """Run a command without selecting a document."""
         line = [*command.split(), *self.configdb, "--state", str(self.state), *arguments]
         result = CliRunner().invoke(cli, line, input=stdin)
         if isinstance(result.exception, ConfigDBSyncError):
             raise result.exception
         assert result.exception is None or isinstance(result.exception, SystemExit), result.exception
         return result
+
+
+def walk_commands(
+    group: click.Group = cli, path: tuple[str, ...] = ()
+) -> Iterator[tuple[tuple[str, ...], click.Command]]:
+    """Yield the path and the object of every command and group below ``group``."""
+    context = click.Context(group)
+    for name in group.list_commands(context):
+        command = group.get_command(context, name)
+        assert command is not None
+        yield (*path, name), command
+        if isinstance(command, click.Group):
+            yield from walk_commands(command, (*path, name))
+
+
+def get_node_results(doctor_output: Any) -> dict[str, str]:
+    """Return the result of each node in the JSON output of ``doctor``."""
+    return {node["node"]: node["result"] for check in doctor_output["checks"] for node in check["nodes"]}
+
+
+def list_silent_nodes(doctor_json: str) -> list[str]:
+    """Return the IDs of the nodes that did not reply to ``doctor``."""
+    return [node_id for node_id, result in get_node_results(json.loads(doctor_json)).items() if result == "no-reply"]
+
+
+def unwrap(text: str) -> str:
+    """Join wrapped lines and collapse all whitespace, so that a phrase can be found wherever the lines break."""
+    return " ".join(text.split())

@@ -1,4 +1,4 @@
-"""Completion in the shell: values by click's protocol, quick and silent whatever is missing or away."""
+"""Shell completion offers existing values, and stays quick and silent when something is missing or unavailable."""
 
 from __future__ import annotations
 
@@ -16,8 +16,8 @@ import pytest
 from click.shell_completion import ShellComplete
 
 from configdb_sync.cli import completion
-from configdb_sync.cli.shell import COMPLETION_VARIABLE, PortableBashComplete
 from configdb_sync.cli.main import cli
+from configdb_sync.cli.shell import COMPLETION_VARIABLE, PortableBashComplete
 from configdb_sync.errors import ConnectionLostError
 from configdb_sync.http.transport import HttpRequest
 from tests.cli.test_help import LEAVES
@@ -35,17 +35,17 @@ def cloud(tmp_path_factory: pytest.TempPathFactory) -> Any:
         product = create_product(directory / "state", patch)
         assert product("sync", "--env", 5, "--from", create_node_trees(directory / "trees", "2", "10")).code == 0
         assert product("tenant", "create", "acme").code == 0
-        # How long it takes says something of the machine.
+        # A slow machine must not fail these tests.
         patch.setattr(completion, "_TIMEOUT_SECONDS", 60)
         yield product
 
 
-def completed(product: Product, *words: str) -> list[str]:
+def get_completions(product: Product, *words: str) -> list[str]:
     *args, incomplete = words
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("CONFIGDB_SYNC_STATE", str(product.state))
-        found = ShellComplete(cli, {}, "configdb-sync", COMPLETION_VARIABLE).get_completions(args, incomplete)
-    return [item.value for item in found]
+        items = ShellComplete(cli, {}, "configdb-sync", COMPLETION_VARIABLE).get_completions(args, incomplete)
+    return [item.value for item in items]
 
 
 @pytest.mark.parametrize(
@@ -76,28 +76,27 @@ def completed(product: Product, *words: str) -> list[str]:
     ],
 )
 def test_values_are_completed(cloud: Product, words: tuple[str, ...], expected: list[str]) -> None:
-    assert sorted(completed(cloud, *words)) == sorted(expected)
+    assert sorted(get_completions(cloud, *words)) == sorted(expected)
 
 
 def test_runs_are_completed(cloud: Product) -> None:
-    assert completed(cloud, "history", "show", "req-") == [
+    assert get_completions(cloud, "history", "show", "req-") == [
         cloud("status", "--format", "json").json["environments"][0]["last_run"]["run"]
     ]
 
 
-def test_every_option_that_names_a_thing_completes_it() -> None:
-    """One way for each thing, in all commands."""
-    lacking = [
+def test_every_target_option_has_completion() -> None:
+    missing = [
         (" ".join(path), name)
         for path, command in LEAVES.items()
-        for one in command.params
+        for parameter in command.params
         for name in ("--env", "--node", "--role", "--level", "--data-source", "--key")
-        if name in one.opts and one._custom_shell_complete is None
+        if name in parameter.opts and parameter._custom_shell_complete is None
     ]
-    assert lacking == []
+    assert missing == []
 
 
-def test_what_is_not_there_is_neither_made_nor_said(
+def test_missing_state_is_neither_created_nor_reported(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setenv("CONFIGDB_SYNC_STATE", str(tmp_path / "state"))
@@ -115,63 +114,63 @@ def test_what_is_not_there_is_neither_made_nor_said(
     assert capfd.readouterr() == ("", "")
 
 
-def test_nothing_changes(cloud: Product) -> None:
+def test_completion_does_not_modify_the_state(cloud: Product) -> None:
     before = snapshot(cloud.state)
-    completed(cloud, *DOCUMENT, "--level", "nodes=2", "--key", "")
+    get_completions(cloud, *DOCUMENT, "--level", "nodes=2", "--key", "")
     assert {path: facts for path, facts in snapshot(cloud.state).items() if "-shm" not in path} == {
         path: facts for path, facts in before.items() if "-shm" not in path
     }
 
 
-def test_a_database_without_todays_tables_stays_as_it_is(cloud: Product, tmp_path: Path) -> None:
+def test_outdated_database_is_not_upgraded(cloud: Product, tmp_path: Path) -> None:
     old = tmp_path / "configdb.sqlite"
     with contextlib.closing(sqlite3.connect(old)) as database:
         database.execute("CREATE TABLE older (x)")
     before = old.read_bytes()
-    assert completed(cloud, *DOCUMENT[:4], "--configdb-database", f"sqlite:///{old}", "-r", "") == []
+    assert get_completions(cloud, *DOCUMENT[:4], "--configdb-database", f"sqlite:///{old}", "-r", "") == []
     assert old.read_bytes() == before
 
 
-def test_a_peer_that_hangs_or_is_away_is_not_waited_for(cloud: Product, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_hanging_or_unavailable_configdb_yields_nothing(cloud: Product, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(completion, "_TIMEOUT_SECONDS", 0.05)
-    ended = threading.Event()
+    released = threading.Event()
 
     def hang(_: HttpRequest) -> None:
-        ended.wait(30)
+        released.wait(30)
 
     cloud.interceptor = hang
-    assert completed(cloud, *DOCUMENT, "--key", "") == []
-    ended.set()
+    assert get_completions(cloud, *DOCUMENT, "--key", "") == []
+    released.set()
 
-    def away(_: HttpRequest) -> None:
+    def fail(_: HttpRequest) -> None:
         raise ConnectionLostError("x")
 
-    cloud.interceptor = away
+    cloud.interceptor = fail
     monkeypatch.setattr(completion, "_TIMEOUT_SECONDS", 60)
-    assert completed(cloud, *DOCUMENT, "--key", "") == []
+    assert get_completions(cloud, *DOCUMENT, "--key", "") == []
     cloud.interceptor = None
 
 
 @pytest.mark.parametrize(
-    ("line", "words", "incomplete", "shown"),
+    ("line", "words", "incomplete", "candidate"),
     [
         ("configdb-sync config get --level nodes=1", ["config", "get", "--level"], "nodes=1", "10"),
         ("configdb-sync config get --level ", ["config", "get", "--level"], "", "nodes=10"),
         ("configdb-sync 'a b", [], "a b", "nodes=10"),
     ],
 )
-def test_bash_4_2_gets_what_follows_its_word_break(
-    monkeypatch: pytest.MonkeyPatch, line: str, words: list[str], incomplete: str, shown: str
+def test_bash_gets_only_the_text_after_its_word_break(
+    monkeypatch: pytest.MonkeyPatch, line: str, words: list[str], incomplete: str, candidate: str
 ) -> None:
     monkeypatch.setenv("COMP_LINE", line)
     bash = PortableBashComplete(cli, {}, "configdb-sync", COMPLETION_VARIABLE)
     assert bash.get_completion_args() == (words, incomplete)
-    assert bash.format_completion(click.shell_completion.CompletionItem("nodes=10")) == f"plain,{shown}"
+    assert bash.format_completion(click.shell_completion.CompletionItem("nodes=10")) == f"plain,{candidate}"
 
 
 @pytest.mark.skipif(shutil.which("bash") is None, reason="needs bash")
 def test_bash_completes_with_the_script(cloud: Product, tmp_path: Path) -> None:
-    """As a user has it: the documented line, then a word completed by the function that it defines."""
+    """Load the script as documented, then call the function that it defines."""
     tool = tmp_path / "configdb-sync"
     tool.write_text(f'#!/bin/sh\nexec {" ".join(processes.build_command())} "$@"\n')
     tool.chmod(0o755)
@@ -182,7 +181,7 @@ COMP_POINT=${{#COMP_LINE}}; _configdb_sync_completion configdb-sync
 echo "${{COMPREPLY[@]}}"
 """
     environ = processes.build_environ(cloud.state) | {"PATH": f"{tmp_path}{os.pathsep}{os.environ['PATH']}"}
-    done = subprocess.run(
+    process = subprocess.run(
         ["bash", "--norc", "-eu", "-c", script], env=environ, capture_output=True, text=True, check=True, timeout=60
     )
-    assert (done.stdout, done.stderr) == ("last\n", "")
+    assert (process.stdout, process.stderr) == ("last\n", "")

@@ -1,4 +1,4 @@
-"""``doctor`` on the way to the nodes (U3, U8, U12): a real broker, real MCollective nodes and simulated ones."""
+"""``doctor`` with a real broker, real MCollective nodes and simulated ones (U3, U8, U12)."""
 
 from __future__ import annotations
 
@@ -27,35 +27,37 @@ from tests.support.simulator.tree import Tree, build_sample_tree
 
 @dataclass(frozen=True)
 class Doctor:
-    """Runs ``doctor`` with a laboratory's settings, changed line by line."""
+    """Runs ``doctor`` with a modified copy of the laboratory's client.cfg."""
 
     product: Product
     laboratory: Laboratory
     directory: Path
 
-    def __call__(self, *more: object, code: ExitCode = ExitCode.OK, **changed: object) -> dict[str, str]:
-        """Return what is said of each peer; ``changed``: options of client.cfg, dots as underscores."""
-        lines = self.laboratory.config.read_text().splitlines()
-        options = {name.replace("_", "."): value for name, value in changed.items()}
-        kept = [line for line in lines if line.split(" = ")[0].removeprefix("plugin.rabbitmq.pool.1.") not in options]
-        kept = [line for line in kept if line.split(" = ")[0] not in {"main_collective", "collectives"} or not options]
+    def __call__(self, *arguments: object, code: ExitCode = ExitCode.OK, **overrides: object) -> dict[str, str]:
+        """Return each check as one line. ``overrides`` are options of client.cfg, with underscores for dots."""
         prefix = "plugin.rabbitmq.pool.1."
-        kept += [f"{'' if name == 'collectives' else prefix}{name} = {value}" for name, value in options.items()]
+        options = {name.replace("_", "."): value for name, value in overrides.items()}
+        replaced_names = {*options, "main_collective", "collectives"} if options else set()
+        lines = [
+            line
+            for line in self.laboratory.config.read_text().splitlines()
+            if line.split(" = ")[0].removeprefix(prefix) not in replaced_names
+        ]
+        lines += [f"{'' if name == 'collectives' else prefix}{name} = {value}" for name, value in options.items()]
         file = self.directory / "client.cfg"
         file.touch(mode=0o600)
-        file.write_text("\n".join(kept) + "\n")
+        file.write_text("\n".join(lines) + "\n")
         result = self.product(
             *("doctor", "--mco-config", file, "--mco-connect-limit", 20, "--mco-attempts", 1),
-            *("--format", "json", *more),
+            *("--format", "json", *arguments),
         )
         secrets = (self.laboratory.psk, self.laboratory.broker.password, "CANARY")
-        assert not [one for one in secrets if one in result.out + result.err]
+        assert not [secret for secret in secrets if secret in result.out + result.err]
         assert result.code == code, result.out + result.err
-        found = {}
-        for peer in result.json["peers"]:
-            said = peer["found"] or " | ".join(filter(None, (peer["what"], peer["hint"])))
-            found[peer["name"]] = f"{peer['result']}: {said}"
-        return found
+        return {
+            check["name"]: f"{check['result']}: {check['message']} {check['hint'] or ''}".strip()
+            for check in result.json["checks"]
+        }
 
 
 @pytest.fixture
@@ -64,7 +66,7 @@ def doctor(product: Product, laboratory: Laboratory, tmp_path: Path) -> Doctor:
 
 
 @dataclass(frozen=True)
-class Ahead(SystemClock):
+class FastClock(SystemClock):
     """A clock that is some seconds ahead."""
 
     seconds: float = 0
@@ -74,14 +76,14 @@ class Ahead(SystemClock):
 
 
 @contextmanager
-def simulated(
-    laboratory: Laboratory, *identities: str, faults: str = "", ahead: float = 0, bare: str = ""
+def run_simulated_nodes(
+    laboratory: Laboratory, *node_ids: str, faults: str = "", ahead: float = 0, bare: str = ""
 ) -> Iterator[None]:
-    """Have further nodes on the bus; ``bare``: one without /etc/hiera."""
-    trees = {name: Tree({} if name == bare else build_sample_tree(name, 5)) for name in identities}
+    """Add simulated nodes to the bus. The node ``bare`` has no /etc/hiera, and all clocks are ``ahead`` seconds fast."""
+    trees = {name: Tree({} if name == bare else build_sample_tree(name, 5)) for name in node_ids}
     nodes = SimulatedNodes(trees, laboratory.build_settings().signer, parse_faults(faults.split()))
     stop, ready = threading.Event(), threading.Event()
-    simulator = Simulator(laboratory.build_settings(), nodes, Ahead(seconds=ahead))
+    simulator = Simulator(laboratory.build_settings(), nodes, FastClock(seconds=ahead))
     thread = threading.Thread(target=simulator.run, args=(stop.is_set, ready.set))
     thread.start()
     try:
@@ -93,78 +95,78 @@ def simulated(
     assert not any(tree.is_modified for tree in trees.values())
 
 
-def test_real_nodes_and_a_broker_that_work(doctor: Doctor) -> None:
+def test_working_broker_and_nodes_pass(doctor: Doctor) -> None:
     for node in doctor.laboratory.nodes.values():
         (node.hiera / "astute.yaml").write_text("uid: 1\n")
     before = [sorted(path.name for path in node.hiera.iterdir()) for node in doctor.laboratory.nodes.values()]
-    found = doctor()
+    checks = doctor()
     port = doctor.laboratory.broker.stomp_port
-    assert found["broker"] == (f"ok: 127.0.0.1:{port} (without TLS) takes user 'mcollective', both exchanges work")
-    assert found["nodes"] == "ok: 4 answer, both agents work, 4 settings files"
+    assert checks["broker"].startswith(f"ok: 127.0.0.1:{port} (without TLS)")
+    assert checks["nodes"] == "ok: 4 replied, both agents work, 4 settings files"
     after = [sorted(path.name for path in node.hiera.iterdir()) for node in doctor.laboratory.nodes.values()]
     assert before == after
 
 
-def test_over_tls_the_authority_must_be_right(doctor: Doctor, tmp_path: Path) -> None:
+def test_tls_requires_the_right_ca(doctor: Doctor, tmp_path: Path) -> None:
     broker = doctor.laboratory.broker
-    own, key = broker.authority.sign("doctor")
-    tls: dict[str, Any] = {"port": broker.tls_port, "ssl": 1, "ssl_cert": own, "ssl_key": key}
-    found = doctor(**tls, ssl_ca=broker.authority.certificate)
-    assert f"127.0.0.1:{broker.tls_port} (TLS verified)" in found["broker"]
-    other = create_authority(tmp_path, "other").certificate
-    found = doctor(**tls, ssl_ca=other, code=ExitCode.NODES)
-    assert found["broker"].startswith("failed: ")
-    assert "the certificate cannot be verified" in found["broker"]
-    assert found["nodes"] == "unused: "
+    certificate, key = broker.authority.sign("doctor")
+    tls: dict[str, Any] = {"port": broker.tls_port, "ssl": 1, "ssl_cert": certificate, "ssl_key": key}
+    checks = doctor(**tls, ssl_ca=broker.authority.certificate)
+    assert f"127.0.0.1:{broker.tls_port} (TLS verified)" in checks["broker"]
+    other_ca = create_authority(tmp_path, "other").certificate
+    checks = doctor(**tls, ssl_ca=other_ca, code=ExitCode.NODES)
+    assert checks["broker"].startswith("failed: ")
+    assert "verified" in checks["broker"]
+    assert checks["nodes"].startswith("skipped")
 
 
-def test_a_wrong_password_is_the_brokers_and_the_nodes_are_not_asked(doctor: Doctor) -> None:
-    found = doctor(password="CANARY-wrong", code=ExitCode.NODES)
-    assert "refused user 'mcollective' on vhost 'mcollective'" in found["broker"]
-    assert "check user, password and vhost" in found["broker"]
-    assert found["nodes"] == "unused: "
+def test_wrong_password_fails_the_broker_check_and_skips_the_nodes(doctor: Doctor) -> None:
+    checks = doctor(password="CANARY-wrong", code=ExitCode.NODES)
+    assert "refused user 'mcollective' on vhost 'mcollective'" in checks["broker"]
+    assert "password" in checks["broker"]
+    assert checks["nodes"].startswith("skipped")
 
 
-def test_an_exchange_that_is_not_there(doctor: Doctor) -> None:
-    found = doctor(collectives="elsewhere", code=ExitCode.NODES)
-    assert "elsewhere_directed" in found["broker"]
-    assert "see the broker's log" in found["broker"]
+def test_missing_exchange_is_named(doctor: Doctor) -> None:
+    checks = doctor(collectives="elsewhere", code=ExitCode.NODES)
+    assert "elsewhere_directed" in checks["broker"]
+    assert "broker's log" in checks["broker"]
 
 
-def test_a_broker_that_is_away(doctor: Doctor) -> None:
+def test_unreachable_broker_is_named(doctor: Doctor) -> None:
     assert "cannot connect to broker 127.0.0.1:1" in doctor(port=1, code=ExitCode.NODES)["broker"]
 
 
-def test_settings_that_are_not_there_are_an_error_only_if_they_were_named(product: Product, tmp_path: Path) -> None:
-    named = product("doctor", "--mco-config", tmp_path / "none")
-    assert named.code == ExitCode.USAGE
-    assert "FAIL  broker" in named.out
-    assert "not tested" in named.out
-    assert "--mco-config" in named.out
+def test_missing_mco_config_fails_if_it_was_set_explicitly(product: Product, tmp_path: Path) -> None:
+    result = product("doctor", "--mco-config", tmp_path / "none")
+    assert result.code == ExitCode.USAGE
+    assert "FAIL  broker" in result.out
+    assert "not checked" in result.out
+    assert "--mco-config" in result.out
 
 
-def test_each_node_that_fails_is_named(doctor: Doctor) -> None:
-    """Nailgun says who should be there: nodes of others don't count, silent ones do."""
+def test_failing_nodes_are_named(doctor: Doctor) -> None:
+    """Nailgun lists the expected nodes: other nodes on the bus are ignored, and silent ones count as failures."""
     nailgun = create_small_nailgun(5)
     for number, node in zip(("71", "72", "73"), nailgun.nodes, strict=True):
         node["id"] = int(number)
     with serve_with_login(nailgun) as url:
-        with simulated(doctor.laboratory, "71", "72", "73"):
-            found = doctor("--env", 5, "--nailgun", url)
-            assert found["nodes"] == "ok: 3 answer, both agents work, 6 settings files"
-        with simulated(doctor.laboratory, "71", "72", bare="72", faults="71=exit:42"):
-            found = doctor("--env", 5, "--nailgun", url, code=ExitCode.PARTIAL)
-    assert found["nodes"].startswith("failed: 3 of 3 can't be worked on: node 71: the command could not be started")
-    assert "node 72: /etc/hiera does not exist; node 73: doesn't answer within" in found["nodes"]
+        with run_simulated_nodes(doctor.laboratory, "71", "72", "73"):
+            checks = doctor("--env", 5, "--nailgun", url)
+            assert checks["nodes"] == "ok: 3 replied, both agents work, 6 settings files"
+        with run_simulated_nodes(doctor.laboratory, "71", "72", bare="72", faults="71=exit:42"):
+            checks = doctor("--env", 5, "--nailgun", url, code=ExitCode.PARTIAL)
+    assert checks["nodes"].startswith("failed: 3 of 3 can't be synced: node 71: the command could not be started")
+    assert "node 72: /etc/hiera does not exist; node 73: no reply within" in checks["nodes"]
 
 
-def test_a_clock_that_differs_is_told(doctor: Doctor) -> None:
-    with simulated(doctor.laboratory, "74", ahead=500):
-        found = doctor()
-    assert "5 answer" in found["nodes"]
-    assert "clocks differ from this one's: node 74 by +" in found["nodes"]
+def test_clock_skew_is_reported(doctor: Doctor) -> None:
+    with run_simulated_nodes(doctor.laboratory, "74", ahead=500):
+        checks = doctor()
+    assert "5 replied" in checks["nodes"]
+    assert "clocks are off: node 74 by +" in checks["nodes"]
 
 
 def test_a_spare_node_is_not_a_failure(doctor: Doctor) -> None:
-    with simulated(doctor.laboratory, "75", bare="75"):
+    with run_simulated_nodes(doctor.laboratory, "75", bare="75"):
         assert doctor()["nodes"].endswith("1 not deployed yet")

@@ -1,4 +1,4 @@
-"""F5: the same kind of mistake has the same exit code in all commands, and is named on standard error."""
+"""F5: each kind of mistake has the same exit code in every command, and is named on standard error."""
 
 from __future__ import annotations
 
@@ -21,7 +21,6 @@ COMMANDS: dict[str, tuple[str, ...]] = {
     "plan": ("--from", TREES),
     "sync": ("--from", TREES),
     "node forget": ("--from", TREES),
-    "ping": ("--role", "compute"),
     "admin hiera-backend remove": ("--role", "compute", "--from", TREES),
     "lookup": ("use_syslog", "--node", "1"),
     "find": ("use_syslog",),
@@ -46,17 +45,16 @@ COMMANDS: dict[str, tuple[str, ...]] = {
     "admin dump": ("DIRECTORY",),
     "tenant adopt": ("admin",),
 }
-"""Commands on an environment of ConfigDB, with what else they need."""
-OTHERS = {
-    *("admin load", "tenant move"),  # they need a dump, and a second tenant
-    *("status", "doctor", "tenant show", "watch"),  # they show what is wrong, or what they know without ConfigDB
+"""The commands that work on an environment in ConfigDB, with their other required arguments."""
+EXEMPT_COMMANDS = {
+    *("admin load", "tenant move", "admin dashboard-link"),  # They need a dump, a second tenant, or Nailgun.
+    *("status", "doctor", "tenant show", "watch"),  # They report problems, or work without ConfigDB.
 }
-OF_RUNS = {"plan", "sync", "ping", "admin hiera-backend remove"}
-"""Commands for which an environment may be new."""
+ACCEPT_NEW_ENVIRONMENT = {"plan", "sync", "admin hiera-backend remove"}
 
 
-def options(path: tuple[str, ...]) -> set[str]:
-    return {name for one in LEAVES[path].params for name in one.opts}
+def get_flags(path: tuple[str, ...]) -> set[str]:
+    return {name for parameter in LEAVES[path].params for name in parameter.opts}
 
 
 @pytest.fixture(scope="module")
@@ -71,42 +69,42 @@ def cloud(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Product]:
         yield product
 
 
-def call(cloud: Product, name: str, *more: object) -> tuple[int, str]:
+def call(cloud: Product, name: str, *arguments: object) -> tuple[int, str]:
     directory = cloud.state.parent
     words = [str(directory / word) if word in {TREES, "FILE", "DIRECTORY"} else word for word in COMMANDS[name]]
-    done = cloud(*name.split(), *words, *more)
-    return done.code, done.err.splitlines()[-1] if done.err else ""
+    result = cloud(*name.split(), *words, *arguments)
+    return result.code, result.err.splitlines()[-1] if result.err else ""
 
 
-def away(_: HttpRequest) -> HttpResponse | None:
+def refuse_connection(_: HttpRequest) -> HttpResponse | None:
     raise ConnectionLostError("embedded: Connection refused")
 
 
 def test_every_command_on_configdb_is_in_the_table() -> None:
-    found = {" ".join(path) for path in LEAVES if {"--env", "--configdb"} <= options(path)}
-    assert found == COMMANDS.keys() | OTHERS
+    names = {" ".join(path) for path in LEAVES if {"--env", "--configdb"} <= get_flags(path)}
+    assert names == COMMANDS.keys() | EXEMPT_COMMANDS
 
 
 @pytest.mark.parametrize("name", COMMANDS)
-def test_a_mistake_has_its_code(cloud: Product, name: str) -> None:
-    here = ("--env", 5)
+def test_common_mistakes_have_consistent_exit_codes(cloud: Product, name: str) -> None:
+    env = ("--env", 5)
     missing = cloud.state.parent / "none"
-    assert call(cloud, name, *here, "--xyzzy")[0] == ExitCode.USAGE
+    assert call(cloud, name, *env, "--xyzzy")[0] == ExitCode.USAGE
     assert call(cloud, name, "--env", "five")[0] == ExitCode.USAGE
-    code, said = call(cloud, name, *here, "--settings", missing)
-    assert (code, str(missing) in said) == (ExitCode.USAGE, True)
-    code, said = call(cloud, name, *here, "--configdb", "ftp://x")
-    assert (code, "--configdb" in said) == (ExitCode.USAGE, True)
-    if name not in OF_RUNS:
-        code, said = call(cloud, name, "--env", 99)
-        assert (code, "environment 99" in said) == (ExitCode.USAGE, True)
-    cloud.interceptor = away
-    code, said = call(cloud, name, *here)
+    code, message = call(cloud, name, *env, "--settings", missing)
+    assert (code, str(missing) in message) == (ExitCode.USAGE, True)
+    code, message = call(cloud, name, *env, "--configdb", "ftp://x")
+    assert (code, "--configdb" in message) == (ExitCode.USAGE, True)
+    if name not in ACCEPT_NEW_ENVIRONMENT:
+        code, message = call(cloud, name, "--env", 99)
+        assert (code, "environment 99" in message) == (ExitCode.USAGE, True)
+    cloud.interceptor = refuse_connection
+    code, message = call(cloud, name, *env)
     cloud.interceptor = None
-    assert (code, "Connection refused" in said) == (ExitCode.CONFIGDB, True), said
+    assert (code, "Connection refused" in message) == (ExitCode.CONFIGDB, True), message
 
 
-NOT_THERE = [
+UNKNOWN_NAME_COMMANDS = [
     ("override", "set", "none=1", "--env", "5", "--all"),
     ("override", "set", "debug=true", "--env", "5", "--node", "none"),
     ("override", "set", "debug=true", "--env", "5", "--role", "none"),
@@ -135,11 +133,11 @@ NOT_THERE = [
 ]
 
 
-@pytest.mark.parametrize("words", NOT_THERE, ids=" ".join)
-def test_what_is_named_and_not_there_is_2_and_named(cloud: Product, words: tuple[str, ...]) -> None:
-    done = cloud(*words)
-    assert done.code == ExitCode.USAGE
-    assert "none" in done.err.splitlines()[-1] or "77" in done.err.splitlines()[-1]
+@pytest.mark.parametrize("words", UNKNOWN_NAME_COMMANDS, ids=" ".join)
+def test_unknown_name_is_a_usage_error_that_quotes_it(cloud: Product, words: tuple[str, ...]) -> None:
+    result = cloud(*words)
+    assert result.code == ExitCode.USAGE
+    assert "none" in result.err.splitlines()[-1] or "77" in result.err.splitlines()[-1]
 
 
 @pytest.mark.parametrize("command", ["plan", "sync"])

@@ -1,88 +1,109 @@
-"""The help of commands: complete, in one order, with an example that can be typed."""
+"""Every command has complete, consistently ordered help with a valid example."""
 
 from __future__ import annotations
 
 import shlex
-from collections.abc import Iterator
 
 import click
 import pytest
 from click.testing import CliRunner
 
-from configdb_sync.cli.help import DocumentedCommand
-from configdb_sync.cli.main import COMMANDS, cli
+from configdb_sync.cli.help import DocumentedCommand, LazyGroup, replace_parameter_names
+from configdb_sync.cli.main import cli
 from configdb_sync.cli.options import SETTING_OPTIONS
 from configdb_sync.settings.loader import PARSERS
 from configdb_sync.sync.run_options import Stage
-from configdb_sync.tenants.status_drivers import DEFAULT_DRIVERS
+from tests.cli.support import walk_commands
 
-HEADINGS = ["What", "Options", "Run", "ConfigDB", "State and database", "Nailgun", "MCollective", "General", "Example"]
-LONGEST_SHORT_HELP = 60
+HEADINGS = [
+    "Target",
+    "Options",
+    "Run",
+    "ConfigDB",
+    "State and database",
+    "Nailgun",
+    "MCollective",
+    "General",
+    "Example",
+]
+MAX_SHORT_HELP_LENGTH = 60
 
 
-def each(group: click.Group = cli, path: tuple[str, ...] = ()) -> Iterator[tuple[tuple[str, ...], click.Command]]:
-    """Yield every command and group with its path."""
-    context = click.Context(group)
-    for name in group.list_commands(context):
-        command = group.get_command(context, name)
-        assert command is not None
-        yield (*path, name), command
-        if isinstance(command, click.Group):
-            yield from each(command, (*path, name))
-
-
-ALL = dict(each())
+ALL = dict(walk_commands())
 LEAVES = {path: command for path, command in ALL.items() if not isinstance(command, click.Group)}
 
 
-def help_of(*path: str) -> str:
+def get_help(*path: str) -> str:
     result = CliRunner().invoke(cli, [*path, "--help"], prog_name="configdb-sync")
     assert result.exit_code == 0
     return result.output
 
 
-def first_line(command: click.Command) -> str:
+def get_short_help(command: click.Command) -> str:
     return (command.help or "").splitlines()[0]
 
 
-def test_the_main_help_says_what_each_commands_own_help_says() -> None:
-    texts = {name: text for commands in COMMANDS.values() for name, (_, text) in commands.items()}
-    assert texts == {path[0]: first_line(command) for path, command in ALL.items() if len(path) == 1}
+def test_command_tables_match_the_commands() -> None:
+    for group in (cli, *ALL.values()):
+        if isinstance(group, LazyGroup):
+            short_helps = {name: text for entries in group.table.values() for name, (_, text) in entries.items()}
+            assert short_helps == {command.name: get_short_help(command) for command in group.load_commands().values()}
+
+
+def test_there_are_at_most_18_top_level_commands() -> None:
+    assert len(cli.load_commands()) <= 18
+
+
+@pytest.mark.parametrize(
+    ("hint", "expected"),
+    [
+        ("pass `replace=True`", "pass --replace"),
+        ("set `key_file`", "set --key-file"),
+        ("check `environment` or `env`", "check --env or --env"),
+        ('pass `reason="typo"`', "pass --reason typo"),
+        ("choose another `directory`", "choose another DIRECTORY"),
+        ("set `page_url`, then run `configdb-sync sync`", "set `page_url`, then run `configdb-sync sync`"),
+    ],
+)
+def test_parameter_names_become_the_running_commands_options(hint: str, expected: str) -> None:
+    assert replace_parameter_names(hint) == hint
+    with click.Context(LEAVES["admin", "load"]):
+        assert replace_parameter_names(hint) == expected
 
 
 @pytest.mark.parametrize("path", ALL, ids=" ".join)
-def test_short_help_is_a_whole_sentence(path: tuple[str, ...]) -> None:
-    text = first_line(ALL[path])
-    assert len(text) <= LONGEST_SHORT_HELP
+def test_short_help_is_a_sentence(path: tuple[str, ...]) -> None:
+    text = get_short_help(ALL[path])
+    assert len(text) <= MAX_SHORT_HELP_LENGTH
     assert text.endswith(".")
     assert text[0].isupper()
-    assert text in help_of(*path[:-1])
+    assert text in get_help(*path[:-1])
 
 
 @pytest.mark.parametrize("path", LEAVES, ids=" ".join)
 def test_headings_are_in_order(path: tuple[str, ...]) -> None:
-    found = [line.rstrip(":") for line in help_of(*path).splitlines() if line.endswith(":") and line[0].isalpha()]
-    assert found == [heading for heading in HEADINGS if heading in found]
-    assert found[-1] == "Example"
-    assert "General" in found
+    headings = [line.rstrip(":") for line in get_help(*path).splitlines() if line.endswith(":") and line[0].isalpha()]
+    assert headings == [heading for heading in HEADINGS if heading in headings]
+    assert headings[-1] == "Example"
+    assert "General" in headings
 
 
 @pytest.mark.parametrize("path", LEAVES, ids=" ".join)
-def test_every_example_is_a_command_line(path: tuple[str, ...]) -> None:
+def test_example_is_a_valid_command_line(path: tuple[str, ...]) -> None:
     command = LEAVES[path]
     assert isinstance(command, DocumentedCommand)
     name, *words = shlex.split(command.example)
     assert name == "configdb-sync"
     assert tuple(words[: len(path)]) == path
-    # Parsed as from a shell: unknown options, missing ones and wrong values are errors.
+    # Raises a usage error for unknown or missing options and for invalid values.
     command.make_context(path[-1], words[len(path) :])
-    assert command.example in help_of(*path)
+    assert command.example in get_help(*path)
 
 
 @pytest.mark.parametrize("path", LEAVES, ids=" ".join)
-def test_every_option_has_a_text(path: tuple[str, ...]) -> None:
-    options = [one for one in LEAVES[path].params if isinstance(one, click.Option)]
-    assert [one.opts for one in options if not one.help] == []
+def test_every_option_has_help(path: tuple[str, ...]) -> None:
+    options = [option for option in LEAVES[path].params if isinstance(option, click.Option)]
+    assert [option.opts for option in options if not option.help] == []
 
 
 def test_every_setting_has_an_option() -> None:
@@ -92,12 +113,10 @@ def test_every_setting_has_an_option() -> None:
     assert SETTING_OPTIONS["configdb_insecure"].default_text is None
 
 
-def test_values_that_stand_in_the_help_are_the_real_ones() -> None:
-    (stage,) = [one for one in LEAVES["sync",].params if one.name == "stage"]
-    assert isinstance(stage.type, click.Choice)
-    assert list(stage.type.choices) == [one.value for one in Stage]
-    (drivers,) = [one for one in LEAVES["serve", "tenants"].params if one.name == "drivers"]
-    assert drivers.default == ",".join(DEFAULT_DRIVERS)
+def test_stage_choices_match_the_stages() -> None:
+    (option,) = [parameter for parameter in LEAVES["sync",].params if parameter.name == "stage"]
+    assert isinstance(option.type, click.Choice)
+    assert list(option.type.choices) == [stage.value for stage in Stage]
 
 
 @pytest.mark.parametrize(
@@ -110,7 +129,7 @@ def test_values_that_stand_in_the_help_are_the_real_ones() -> None:
         (["xyzzy"], "No such command 'xyzzy'."),
     ],
 )
-def test_a_misspelt_word_gets_a_suggestion(words: list[str], suggested: str) -> None:
+def test_misspelled_name_gets_a_suggestion(words: list[str], suggested: str) -> None:
     result = CliRunner().invoke(cli, words)
     assert result.exit_code == 2
     assert suggested in result.output

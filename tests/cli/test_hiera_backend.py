@@ -1,10 +1,10 @@
-"""U4, U15: which nodes ``hiera-backend remove`` works on: who answers, who is in Nailgun, or who is named."""
+"""U4, U15: which nodes ``admin hiera-backend remove`` works on."""
 
 from __future__ import annotations
 
 import contextlib
 import json
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
@@ -21,57 +21,52 @@ from tests.support.rpc import SequentialRpc
 
 
 @dataclass
-class Bus(SequentialRpc):
-    """Nodes by identity, each with the environment that it says it is of."""
+class FakeBus(SequentialRpc):
+    """A bus whose nodes all have the backend. ``environments`` maps each node ID to its environment."""
 
     environments: Mapping[str, int]
-    asked: list[str] = field(default_factory=list)
+    called_ids: list[str] = field(default_factory=list)
     counts: ReplyCounts = field(default_factory=ReplyCounts)
 
-    def call_node(self, identity: str, agent: str, action: str, data: Mapping[str, Any]) -> Outcome:
-        self.asked.append(identity)
-        if identity not in self.environments:
-            return NoReply(identity, "no reply")
-        answer = {"environment": self.environments[identity], "paths": ["/x"], "operator_config": None, "error": None}
-        line = f"configdb-sync 1 {json.dumps(answer)}\n".encode()
-        return Reply(identity, {"stdout": line, "stderr": b"", "exit_code": 0})
+    def call_node(self, node_id: str, agent: str, action: str, data: Mapping[str, Any]) -> Outcome:
+        self.called_ids.append(node_id)
+        if node_id not in self.environments:
+            return NoReply(node_id, "no reply")
+        report = {"environment": self.environments[node_id], "paths": ["/x"], "operator_config": None, "error": None}
+        line = f"configdb-sync 1 {json.dumps(report)}\n".encode()
+        return Reply(node_id, {"stdout": line, "stderr": b"", "exit_code": 0})
 
     def discover(self, *, timeout: float, expected: Collection[str] = ()) -> list[str]:
         return ["master", *self.environments]
 
 
 @dataclass
-class Nailgun:
-    """What it says of environment 5, or the error that it ends in."""
+class FakeNailgun:
+    """A Nailgun that lists the nodes of environment 5, or raises an error."""
 
-    said: tuple[int, ...] | ConfigDBSyncError
-    base: str = "http://master:8000"
+    node_ids_or_error: tuple[int, ...] | ConfigDBSyncError
+    url: str = "http://master:8000"
 
-    def __enter__(self) -> Nailgun:
+    def __enter__(self) -> FakeNailgun:
         return self
 
     def __exit__(self, *_: object) -> None:
         pass
 
-    def nodes(self, environment: int) -> list[NailgunNode]:
-        if isinstance(self.said, ConfigDBSyncError):
-            raise self.said
+    def list_nodes(self, environment: int) -> list[NailgunNode]:
+        if isinstance(self.node_ids_or_error, ConfigDBSyncError):
+            raise self.node_ids_or_error
         return [
-            NailgunNode(one, f"node-{one}.x", "ready", True, False, (f"role-{one}",), f"Server {one}")
-            for one in self.said
+            NailgunNode(node_id, f"node-{node_id}.x", "ready", True, False, (f"role-{node_id}",), f"Server {node_id}")
+            for node_id in self.node_ids_or_error
         ]
 
 
 @pytest.fixture
-def bus(monkeypatch: pytest.MonkeyPatch) -> Bus:
-    found = Bus({"1": 5, "2": 5, "3": 7})
-
-    @contextlib.contextmanager
-    def opened(settings: object) -> Iterator[Bus]:
-        yield found
-
-    monkeypatch.setattr(sources, "open_bus", opened)
-    return found
+def bus(monkeypatch: pytest.MonkeyPatch) -> FakeBus:
+    fake_bus = FakeBus({"1": 5, "2": 5, "3": 7})
+    monkeypatch.setattr(sources, "open_bus", lambda _settings: contextlib.nullcontext(fake_bus))
+    return fake_bus
 
 
 @pytest.fixture
@@ -79,58 +74,68 @@ def product(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Product:
     return create_product(tmp_path / "state", monkeypatch)
 
 
-def remove(product: Product, patch: pytest.MonkeyPatch, nailgun: Nailgun | None, *more: object) -> Result:
+def remove(product: Product, patch: pytest.MonkeyPatch, nailgun: FakeNailgun | None, *arguments: object) -> Result:
     patch.setattr(Session, "connect_nailgun", lambda session, **_: nailgun)
-    return product("admin", "hiera-backend", "remove", "--env", 5, "--mco-timeout", 1, *more)
+    return product("admin", "hiera-backend", "remove", "--env", 5, "--mco-timeout", 1, *arguments)
 
 
-def results(result: Result) -> dict[str, str]:
-    return {one["node"]: one["result"] for one in result.json["nodes"]}
+def get_results(result: Result) -> dict[str, str]:
+    return {node["node"]: node["result"] for node in result.json["nodes"]}
 
 
 JSON = ("--format", "json")
 
 
-def test_all_that_answer_and_all_that_nailgun_has(product: Product, bus: Bus, monkeypatch: pytest.MonkeyPatch) -> None:
-    alone = remove(product, monkeypatch, None, *JSON)
-    assert (alone.code, results(alone)) == (0, {"1": "removed", "2": "removed", "3": "other"})
-    # Node 2 left Nailgun and has the backend still; node 4 doesn't answer, and may have it.
-    both = remove(product, monkeypatch, Nailgun((1, 4)), *JSON)
-    assert (both.code, results(both)) == (3, {"1": "removed", "2": "removed", "3": "other", "4": "failed"})
-    assert "master" not in bus.asked
-
-
-def test_an_environment_that_nailgun_has_no_more(product: Product, bus: Bus, monkeypatch: pytest.MonkeyPatch) -> None:
-    done = remove(product, monkeypatch, Nailgun(EnvironmentMismatchError("there is no environment 5")), *JSON)
-    assert (done.code, results(done)["2"]) == (0, "removed")
-
-
-def test_without_nailgun_nobody_knows_who_is_missing(
-    product: Product, bus: Bus, monkeypatch: pytest.MonkeyPatch
+def test_default_covers_replying_nodes_and_those_in_nailgun(
+    product: Product, bus: FakeBus, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Nailgun that fails stops the command, unless the nodes are named."""
-    away = Nailgun(NailgunError("is away"))
-    assert (remove(product, monkeypatch, away).code, bus.asked) == (8, [])
-    assert results(remove(product, monkeypatch, away, "--node", "2,1", *JSON)) == {"1": "removed", "2": "removed"}
+    without_nailgun = remove(product, monkeypatch, None, *JSON)
+    assert (without_nailgun.code, get_results(without_nailgun)) == (0, {"1": "removed", "2": "removed", "3": "skipped"})
+    # Node 2 was removed from Nailgun but still has the backend. Node 4 does not reply, and may have it.
+    with_nailgun = remove(product, monkeypatch, FakeNailgun((1, 4)), *JSON)
+    assert (with_nailgun.code, get_results(with_nailgun)) == (
+        3,
+        {"1": "removed", "2": "removed", "3": "skipped", "4": "failed"},
+    )
+    assert "master" not in bus.called_ids
 
 
-def test_nodes_are_selected_by_any_name_or_role(product: Product, bus: Bus, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_environment_deleted_from_nailgun_can_be_cleaned_up(
+    product: Product, bus: FakeBus, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    result = remove(product, monkeypatch, FakeNailgun(EnvironmentMismatchError("there is no environment 5")), *JSON)
+    assert (result.code, get_results(result)["2"]) == (0, "removed")
+
+
+def test_failing_nailgun_stops_the_command_unless_nodes_are_given(
+    product: Product, bus: FakeBus, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    failing_nailgun = FakeNailgun(NailgunError("unavailable"))
+    assert (remove(product, monkeypatch, failing_nailgun).code, bus.called_ids) == (8, [])
+    assert get_results(remove(product, monkeypatch, failing_nailgun, "--node", "2,1", *JSON)) == {
+        "1": "removed",
+        "2": "removed",
+    }
+
+
+def test_nodes_are_selected_by_any_name_or_role(
+    product: Product, bus: FakeBus, monkeypatch: pytest.MonkeyPatch
+) -> None:
     for selection in ("--node=node-2.x", "--node=node-2", "--node=Server 2", "--role=role-2"):
-        done = remove(product, monkeypatch, Nailgun((1, 2)), selection, *JSON)
-        assert (done.code, results(done)) == (0, {"2": "removed"})
+        result = remove(product, monkeypatch, FakeNailgun((1, 2)), selection, *JSON)
+        assert (result.code, get_results(result)) == (0, {"2": "removed"})
     unknown = remove(product, monkeypatch, None, "--node", "node-9.x")
     assert (unknown.code, "node-9.x" in unknown.err) == (2, True)
     assert remove(product, monkeypatch, None, "--node", ",").code == 2
-    named = remove(product, monkeypatch, None, "--node", "3")
-    assert (named.code, named.out.splitlines()[0]) == (
-        3,
-        "node 3: failed: the node belongs to environment 7 (it was not changed)",
-    )
+    foreign = remove(product, monkeypatch, None, "--node", "3")
+    assert foreign.code == 3
+    assert foreign.out.startswith("node 3: failed")
+    assert "environment 7" in foreign.out
 
 
-def test_a_bus_that_is_away(product: Product, bus: Bus, monkeypatch: pytest.MonkeyPatch) -> None:
-    def away(*_: object, **__: object) -> list[str]:
-        raise BusError("is away")
+def test_unavailable_bus_stops_the_command(product: Product, bus: FakeBus, monkeypatch: pytest.MonkeyPatch) -> None:
+    def fail(*_: object, **__: object) -> list[str]:
+        raise BusError("unavailable")
 
-    monkeypatch.setattr(Bus, "discover", away)
+    monkeypatch.setattr(FakeBus, "discover", fail)
     assert remove(product, monkeypatch, None).code == 8

@@ -1,4 +1,4 @@
-"""One name for one thing: an option means the same in all commands, and the same thing has the same option."""
+"""An option means the same in every command, and each kind of value always has the same option."""
 
 from __future__ import annotations
 
@@ -9,16 +9,19 @@ import click
 from tests.cli.test_help import LEAVES
 
 OPTIONS = [
-    (" ".join(path), one) for path, command in LEAVES.items() for one in command.params if isinstance(one, click.Option)
+    (" ".join(path), parameter)
+    for path, command in LEAVES.items()
+    for parameter in command.params
+    if isinstance(parameter, click.Option)
 ]
-KINDS = {
+OPTIONS_WITH_SEVERAL_METAVARS = {
     "--env": {"N", "N[,M]"},  # compare takes two
     "--remove": {"KEY", "flag"},  # a key for override set; node forget only previews without it
-    "--from": {"mcollective|DIR|nailgun", "mcollective|DIR", "DIR"},  # where nodes are read, as far as the command can
-    "--since": {"DURATION", "TIME"},  # of runs how long ago, of the audit from when
+    "--from": {"mcollective|DIR|nailgun", "mcollective|DIR", "DIR"},  # the sources that each command supports
+    "--since": {"DURATION", "TIME"},  # an age for runs, a point in time for the audit log
 }
-"""Options that take different things, with why."""
-THINGS = {
+"""The exceptions, each with its reason."""
+OPTIONS_BY_METAVAR = {
     "KEY": {"--key", "--remove"},
     "NAME=VALUE": {"--level"},
     "VERSION": {"--old", "--new", "--to"},
@@ -27,37 +30,38 @@ THINGS = {
     "N[,M]": {"--env"},
     "LIST": {"--node", "--role", "--data-sources", "--writable", "--failure-policy", "--drivers"},
 }
-"""What an option takes, and the options that may take it."""
 
 
-def kind(one: click.Option) -> str:
-    return "flag" if one.is_flag else str(one.metavar or one.type.name)
+def get_metavar(option: click.Option) -> str:
+    return "flag" if option.is_flag else str(option.metavar or option.type.name)
 
 
-def test_an_option_takes_the_same_in_all_commands() -> None:
-    found = defaultdict(set)
-    for _, one in OPTIONS:
-        for name in one.opts:
-            found[name].add(kind(one))
-    assert {name: kinds for name, kinds in found.items() if len(kinds) > 1} == KINDS
+def test_option_takes_the_same_kind_of_value_everywhere() -> None:
+    metavars_by_flag = defaultdict(set)
+    for _, option in OPTIONS:
+        for name in option.opts:
+            metavars_by_flag[name].add(get_metavar(option))
+    assert {
+        name: metavars for name, metavars in metavars_by_flag.items() if len(metavars) > 1
+    } == OPTIONS_WITH_SEVERAL_METAVARS
 
 
-def test_the_same_thing_has_the_same_option() -> None:
-    found = defaultdict(set)
-    for _, one in OPTIONS:
-        found[kind(one)].add(one.opts[0])
-    assert {thing: found[thing] for thing in THINGS} == THINGS
+def test_each_kind_of_value_has_its_usual_options() -> None:
+    flags_by_metavar = defaultdict(set)
+    for _, option in OPTIONS:
+        flags_by_metavar[get_metavar(option)].add(option.opts[0])
+    assert {metavar: flags_by_metavar[metavar] for metavar in OPTIONS_BY_METAVAR} == OPTIONS_BY_METAVAR
 
 
-def test_a_short_name_stands_for_one_long_name() -> None:
-    found = defaultdict(set)
-    for _, one in OPTIONS:
-        for name in one.opts:
+def test_short_flag_has_one_long_flag() -> None:
+    long_flags_by_short = defaultdict(set)
+    for _, option in OPTIONS:
+        for name in option.opts:
             if not name.startswith("--"):
-                found[name].add(one.opts[0] if one.opts[0].startswith("--") else one.opts[1])
-    assert {name: long for name, long in found.items() if len(long) > 1} == {}
+                long_flags_by_short[name].add(option.opts[0] if option.opts[0].startswith("--") else option.opts[1])
+    assert {name: long_flags for name, long_flags in long_flags_by_short.items() if len(long_flags) > 1} == {}
 
 
-def test_every_format_has_its_short_name() -> None:
-    lacking = [path for path, one in OPTIONS if "--format" in one.opts and "-f" not in one.opts]
-    assert lacking == []
+def test_format_always_has_its_short_flag() -> None:
+    commands_without_flag = [path for path, option in OPTIONS if "--format" in option.opts and "-f" not in option.opts]
+    assert commands_without_flag == []

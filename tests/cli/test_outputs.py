@@ -76,7 +76,7 @@ def commands(directory: Path) -> dict[str, tuple[object, ...]]:
     }
 
 
-ELSEWHERE = {"ping", "tenant usage"}
+ELSEWHERE = {"tenant usage"}
 """Commands that need more than this: their own tests check what they print."""
 
 

@@ -1,4 +1,4 @@
-"""U3: on a Fuel Master the commands go by the plugin's settings, each with its origin; elsewhere nothing changes."""
+"""U3: on a Fuel master, commands use the plugin's settings and show where each came from."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ FILE = "etc/fuel/cluster/5/astute.yaml"
 
 @pytest.fixture
 def master(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """The root of a master with the plugin, at which the commands look."""
+    """The root directory of a master that has the plugin installed."""
     directory = tmp_path / "master/var/www/nailgun/plugins/configdb-sync-0.1"
     directory.mkdir(parents=True)
     shutil.copy(ROOT / "environment_config.yaml", directory)
@@ -30,77 +30,77 @@ def master(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return tmp_path / "master"
 
 
-def write(master: Path, **section: Any) -> None:
-    whole = {"configdb-sync": {"configdb": "embedded", **section, "metadata": {"enabled": True}}}
+def write_plugin_settings(master: Path, **section: Any) -> None:
+    data = {"configdb-sync": {"configdb": "embedded", **section, "metadata": {"enabled": True}}}
     (master / FILE).parent.mkdir(parents=True, exist_ok=True)
-    (master / FILE).write_text(yaml.safe_dump(whole))
+    (master / FILE).write_text(yaml.safe_dump(data))
 
 
-def settings(product: Product, *more: object) -> dict[str, tuple[str, str]]:
-    found = product("doctor", "--env", 5, "--format", "json", *more)
-    return {row["name"]: (row["value"], row["origin"]) for row in found.json["settings"]}
+def get_settings(product: Product, *arguments: object) -> dict[str, tuple[str, str]]:
+    result = product("doctor", "--env", 5, "--format", "json", *arguments)
+    return {row["name"]: (row["value"], row["origin"]) for row in result.json["settings"]}
 
 
-def test_each_value_of_the_plugin_has_its_place(
+def test_plugin_settings_are_shown_with_their_origin(
     product: Product, master: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    write(master, tenant="from-ui", parallel="7", username="lcm", password="CANARY")
+    write_plugin_settings(master, tenant="from-ui", parallel="7", username="lcm", password="CANARY")
     monkeypatch.setenv("CONFIGDB_SYNC_TENANT", "from-variable")
-    found = settings(product)
-    place = f"{master / FILE} (configdb-sync)"
-    assert found["tenant"] == ("from-variable", "CONFIGDB_SYNC_TENANT")
-    assert found["parallel"] == ("7", place)
-    assert found["OS_USERNAME"] == ("lcm", place)
-    assert found["OS_PASSWORD"] == ("(set, not shown)", place)
-    assert found["unsafe_share"][1].endswith("configdb-sync-0.1/environment_config.yaml")
+    settings = get_settings(product)
+    origin = f"{master / FILE} (configdb-sync)"
+    assert settings["tenant"] == ("from-variable", "CONFIGDB_SYNC_TENANT")
+    assert settings["parallel"] == ("7", origin)
+    assert settings["OS_USERNAME"] == ("lcm", origin)
+    assert settings["OS_PASSWORD"] == ("(set, not shown)", origin)
+    assert settings["unsafe_share"][1].endswith("configdb-sync-0.1/environment_config.yaml")
 
 
-def test_what_was_changed_in_the_ui_since_holds_in_a_shell_and_not_in_a_deployment(
+def test_newer_ui_settings_apply_in_a_shell_but_not_during_a_deployment(
     product: Product, master: Path, tmp_path: Path
 ) -> None:
-    write(master, tenant="deployed")
+    write_plugin_settings(master, tenant="deployed")
     trees = create_node_trees(tmp_path / "trees", "1")
     nailgun = create_small_nailgun()
     nailgun.nodes = nailgun.nodes[:1]
-    nailgun.attributes = changed(tenant="since", configdb="embedded")
+    nailgun.attributes = build_attributes(tenant="since", configdb="embedded")
     with serve_with_login(nailgun) as url:
-        over = ("--nailgun", url, "--env", 5, "--from", trees)
-        assert settings(product, "--nailgun", url)["tenant"] == ("since", f"Nailgun {url} (configdb-sync)")
-        assert product("sync", *over, "--stage", "main").code == 0
-    components = product("admin", "dump", "--env", 5, tmp_path / "dump")
-    assert components.code == 0, components.err
+        options = ("--nailgun", url, "--env", 5, "--from", trees)
+        assert get_settings(product, "--nailgun", url)["tenant"] == ("since", f"Nailgun {url} (configdb-sync)")
+        assert product("sync", *options, "--stage", "main").code == 0
+    dump = product("admin", "dump", "--env", 5, tmp_path / "dump")
+    assert dump.code == 0, dump.err
     text = "".join(path.read_text() for path in (tmp_path / "dump").rglob("*") if path.is_file())
     assert "deployed/5" in text
     assert "since/5" not in text
 
 
-def changed(**values: str) -> dict[str, Any]:
+def build_attributes(**values: str) -> dict[str, Any]:
     fields = {name: {"type": "text", "label": name, "value": value, "weight": 1} for name, value in values.items()}
     version = fields | {"metadata": {"plugin_id": 1, "plugin_version": "0.1.0"}}
     metadata = {"class": "plugin", "enabled": True, "chosen_id": 1, "versions": [version]}
     return {"editable": {"configdb-sync": {"metadata": metadata}}}
 
 
-def test_nailgun_away_leaves_the_environments_file(product: Product, master: Path) -> None:
-    write(master, tenant="deployed")
-    assert settings(product, "--nailgun", "http://127.0.0.1:9")["tenant"][0] == "deployed"
+def test_environment_file_applies_if_nailgun_is_unavailable(product: Product, master: Path) -> None:
+    write_plugin_settings(master, tenant="deployed")
+    assert get_settings(product, "--nailgun", "http://127.0.0.1:9")["tenant"][0] == "deployed"
 
 
-def test_a_nailgun_that_does_not_offer_the_plugin(product: Product, master: Path) -> None:
-    write(master, tenant="deployed")
-    small: Nailgun = create_small_nailgun()
-    with serve_with_login(small) as url:
-        assert settings(product, "--nailgun", url)["tenant"][0] == "deployed"
+def test_environment_file_applies_if_nailgun_lacks_the_plugin(product: Product, master: Path) -> None:
+    write_plugin_settings(master, tenant="deployed")
+    nailgun: Nailgun = create_small_nailgun()
+    with serve_with_login(nailgun) as url:
+        assert get_settings(product, "--nailgun", url)["tenant"][0] == "deployed"
 
 
-def test_without_the_plugin_in_the_environment_nothing_changes(product: Product, master: Path) -> None:
-    found = settings(product)
-    assert found["configdb"] == ("embedded", "default")
+def test_defaults_apply_if_the_plugin_is_not_enabled(product: Product, master: Path) -> None:
+    settings = get_settings(product)
+    assert settings["configdb"] == ("embedded", "default")
 
 
-def test_a_deployment_without_the_environments_file_goes_by_the_defaults(
+def test_deployment_without_an_environment_file_uses_the_plugins_defaults(
     product: Product, master: Path, tmp_path: Path
 ) -> None:
-    found = product("sync", "--env", 5, "--from", create_node_trees(tmp_path / "trees", "1"), "--stage", "main")
-    assert found.code == 2
-    assert "Keystone URL is not set" in found.out
+    result = product("sync", "--env", 5, "--from", create_node_trees(tmp_path / "trees", "1"), "--stage", "main")
+    assert result.code == 2
+    assert "Keystone URL is not set" in result.out

@@ -1,4 +1,4 @@
-"""What goes to standard error, when, and in which colours: --quiet, --debug, NO_COLOR, PYTHONUNBUFFERED."""
+"""What is printed to standard error, and in which colors: --quiet, --debug, NO_COLOR and PYTHONUNBUFFERED."""
 
 from __future__ import annotations
 
@@ -22,19 +22,21 @@ from tests.support.trees import create_node_trees
 
 
 @pytest.fixture
-def run(product: Product, tmp_path: Path) -> tuple[object, ...]:
+def source_options(product: Product, tmp_path: Path) -> tuple[object, ...]:
     return ("--env", 5, "--from", create_node_trees(tmp_path / "trees", *map(str, range(1, 12))))
 
 
 @pytest.mark.parametrize("flag", ["-q", "--quiet"])
-def test_quiet_leaves_results_and_errors(product: Product, run: tuple[object, ...], tmp_path: Path, flag: str) -> None:
-    loud = product("sync", *run)
+def test_quiet_keeps_results_and_errors(
+    product: Product, source_options: tuple[object, ...], tmp_path: Path, flag: str
+) -> None:
+    loud = product("sync", *source_options)
     assert "11 of 11 nodes done" in loud.err
-    for words in ((flag, "plan", *run), ("plan", *run, flag), ("plan", flag, *run)):
-        done = product(*words)
-        assert (done.code, done.err, "Digest of this plan" in done.out) == (ExitCode.OK, "", True)
+    for words in ((flag, "plan", *source_options), ("plan", *source_options, flag), ("plan", flag, *source_options)):
+        result = product(*words)
+        assert (result.code, result.err, "Digest of this plan" in result.out) == (ExitCode.OK, "", True)
     (tmp_path / "trees/node-7/etc/hiera/globals.yaml").write_text("[")
-    failed = product("plan", flag, *run)
+    failed = product("plan", flag, *source_options)
     assert (failed.code, failed.err) == (ExitCode.PARTIAL, "")
     assert "globals.yaml" in failed.out
     assert "No key in environment 5" in product("find", "none", "--env", 5).err
@@ -42,8 +44,8 @@ def test_quiet_leaves_results_and_errors(product: Product, run: tuple[object, ..
     assert "there is no node" in product(flag, "find", "none", "--env", 5, "--node", "x").err
 
 
-def test_it_may_stand_before_and_after_each_name(product: Product, run: tuple[object, ...]) -> None:
-    assert product("sync", "-q", *run).code == ExitCode.OK
+def test_quiet_may_come_before_or_after_any_command_name(product: Product, source_options: tuple[object, ...]) -> None:
+    assert product("sync", "-q", *source_options).code == ExitCode.OK
     for words in (("-q", "tenant", "list"), ("tenant", "-q", "list"), ("tenant", "list", "-q")):
         assert product(*words).out.startswith("'admin'")
     for command in ("export", "list"):
@@ -52,33 +54,35 @@ def test_it_may_stand_before_and_after_each_name(product: Product, run: tuple[ob
 
 
 def test_debug_shows_requests_and_times_and_no_secret(
-    product: Product, run: tuple[object, ...], caplog: pytest.LogCaptureFixture
+    product: Product, source_options: tuple[object, ...], caplog: pytest.LogCaptureFixture
 ) -> None:
-    place = ("--env", 5, "-r", "globals", "--level", "nodes=1", "-k", "glance.user_password")
-    assert product("sync", *run).code == ExitCode.OK
+    key_options = ("--env", 5, "-r", "globals", "--level", "nodes=1", "-k", "glance.user_password")
+    assert product("sync", *source_options).code == ExitCode.OK
     assert not caplog.records
-    done = product("config", "override", "--debug", *place, "-t", "str", "--value-file", "-", stdin="CANARY-mine")
-    assert done.code == ExitCode.OK, done.err
-    assert product("--debug", "config", "get", *place).out == "CANARY-mine\n"
+    result = product(
+        "config", "override", "--debug", *key_options, "-t", "str", "--value-file", "-", stdin="CANARY-mine"
+    )
+    assert result.code == ExitCode.OK, result.err
+    assert product("--debug", "config", "get", *key_options).out == "CANARY-mine\n"
     lines = [record.getMessage() for record in caplog.records]
     assert any(
-        re.fullmatch(r"PUT embedded:/environments/5/.*/overrides: 204, 0 bytes, \d+\.\d{3} s", one) for one in lines
+        re.fullmatch(r"PUT embedded:/environments/5/.*/overrides: 204, 0 bytes, \d+\.\d{3} s", line) for line in lines
     )
     assert "CANARY" not in caplog.text
     assert logging.getLogger("configdb_sync").level == logging.NOTSET
 
 
-def test_a_line_has_time_and_run(tmp_path: Path) -> None:
-    done = processes.run(tmp_path / "state", "find", "none", "--env", 5, "--debug")
-    assert done.returncode == ExitCode.USAGE
-    first = done.stderr.splitlines()[0]
+def test_debug_log_lines_have_a_time_and_run_id(tmp_path: Path) -> None:
+    result = processes.run(tmp_path / "state", "find", "none", "--env", 5, "--debug")
+    assert result.returncode == ExitCode.USAGE
+    first = result.stderr.splitlines()[0]
     assert re.match(
         r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d,\d{3} DEBUG req-[0-9a-f-]{36} configdb_sync\.http\.session: GET ", first
     )
 
 
 @pytest.mark.parametrize(
-    ("variables", "coloured"),
+    ("variables", "has_color"),
     [
         ({"TERM": "xterm"}, True),
         ({"TERM": "xterm", "NO_COLOR": ""}, True),
@@ -86,8 +90,8 @@ def test_a_line_has_time_and_run(tmp_path: Path) -> None:
         ({"TERM": "dumb"}, False),
     ],
 )
-def test_colours_are_the_environments_choice(
-    product: Product, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, variables: dict[str, str], *, coloured: bool
+def test_environment_controls_color(
+    product: Product, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, variables: dict[str, str], *, has_color: bool
 ) -> None:
     monkeypatch.delenv("NO_COLOR", raising=False)
     for name, value in variables.items():
@@ -102,26 +106,26 @@ def test_colours_are_the_environments_choice(
         with pytest.raises(SystemExit):
             main(["override", "apply", "--new-key", "--dry-run", str(file), "--state", str(product.state)])
         terminal.flush()
-        shown = b""
-        while b"Dry run" not in shown:
+        printed = b""
+        while b"Dry run" not in printed:
             assert select.select([reader], [], [], 5)[0]
-            shown += os.read(reader, 1 << 16)
+            printed += os.read(reader, 1 << 16)
     os.close(reader)
-    assert re.search(rb"\+ more: .* -> 1", shown)
-    assert (b"\x1b[" in shown) is coloured
+    assert re.search(rb"\+ more: .* -> 1", printed)
+    assert (b"\x1b[" in printed) is has_color
 
 
 @pytest.mark.parametrize("unbuffered", [True, False])
-def test_a_line_of_progress_comes_at_once(*, unbuffered: bool) -> None:
-    """As Python makes standard error: with PYTHONUNBUFFERED nothing is buffered by lines, and so not flushed either."""
+def test_progress_is_flushed_line_by_line(*, unbuffered: bool) -> None:
+    """With PYTHONUNBUFFERED, Python's standard error is write-through instead of line-buffered."""
     reader, writer = os.pipe()
-    kept = os.dup(writer)
+    duplicate = os.dup(writer)
     stream = io.TextIOWrapper(
         os.fdopen(writer, "wb", 0 if unbuffered else -1), write_through=unbuffered, line_buffering=not unbuffered
     )
-    with stream, output._guard_stream(stream, kept, raise_errors=False) as guarded:
+    with stream, output._guard_stream(stream, duplicate, raise_errors=False) as guarded:
         print("1 of 2 nodes done", file=guarded)
         assert select.select([reader], [], [], 5)[0]
         assert os.read(reader, 100) == b"1 of 2 nodes done\n"
     os.close(reader)
-    os.close(kept)
+    os.close(duplicate)

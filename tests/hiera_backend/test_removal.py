@@ -19,6 +19,8 @@ from tests.hiera_backend.fuel_node import FUEL_HIERA_YAML, FuelNode, find_change
 from tests.nodes.shell import ShellRpc
 from tests.support.product import Product, create_product, snapshot_contents
 
+pytestmark = pytest.mark.usefixtures("wide_terminal")
+
 REMOVE = ("admin", "hiera-backend", "remove", "--env", 5)
 SETTINGS, CACHE = "/etc/configdb-sync/hiera.yaml", "/var/cache/configdb-sync-hiera"
 
@@ -38,13 +40,13 @@ def test_removal_leaves_nothing(node: FuelNode, product: Product) -> None:
     installed_state = snapshot_contents(node.root)
     dry_run = product(*REMOVE, "--from", trees, "--dry-run")
     assert (dry_run.code, snapshot_contents(node.root)) == (0, installed_state)
-    assert f"node 1: would be removed: /etc/hiera.yaml, {SETTINGS}, {CACHE}, " in dry_run.out
+    assert f"node 1: would remove /etc/hiera.yaml, {SETTINGS}, {CACHE}, " in dry_run.out
     result = product(*REMOVE, "--from", trees)
-    assert (result.code, result.out) == (0, dry_run.out.replace("would be removed", "removed"))
+    assert (result.code, result.out) == (0, dry_run.out.replace("would remove", "removed").replace("to remove", "removed"))
     assert (find_changed_paths(node.root, before), find_secret_files(node.root)) == ([], [])
     assert not (node.root / "etc/configdb-sync").exists()
     second_run = product(*REMOVE, "--from", trees, "--format", "json")
-    assert second_run.json["nodes"] == [{"node": "1", "result": "nothing", "found": [], "kept": None}]
+    assert [(row["node"], row["result"]) for row in second_run.json["nodes"]] == [("1", "not-installed")]
     assert find_changed_paths(node.root, before) == []
 
 
@@ -87,7 +89,7 @@ def test_other_environments_are_skipped(node: FuelNode, product: Product) -> Non
     command = ("admin", "hiera-backend", "remove", "--env", 6, "--from", node.root.parent)
     result = product(*command)
     assert result.code == 0
-    assert "skipped 1" in result.out
+    assert "1 skipped" in result.out
     result = product(*command, "--node", "1")
     assert result.code == 3
     assert "belongs to environment 5" in result.out
@@ -126,7 +128,7 @@ def test_operator_settings_are_kept_and_reported(node: FuelNode, product: Produc
     node.run("on")
     result = product(*REMOVE, "--from", node.root.parent)
     assert result.code == 0
-    assert any(SETTINGS in line and "by hand" in line for line in result.out.splitlines())
+    assert any(SETTINGS in line and "hand-written" in line for line in result.out.splitlines())
     assert yaml.safe_load(node.settings.read_text()) == operator_settings
     assert not (node.root / CACHE[1:]).exists()
 
@@ -137,7 +139,7 @@ def test_invalid_node_directories_are_reported(product: Product, tmp_path: Path)
     (tmp_path / "trees/node-2").symlink_to(tmp_path)
     result = product(*REMOVE, "--from", tmp_path / "trees", "--node", "1,2,3")
     assert result.code == 3
-    assert result.out.splitlines()[0] == "node 1: has nothing of the backend"
+    assert result.out.splitlines()[0] == "node 1: not installed"
     assert [line.endswith("is not a node directory") for line in result.out.splitlines()] == [False, True, True, False]
     assert product(*REMOVE, "--from", tmp_path).code == 2
 

@@ -71,7 +71,7 @@ def lab(
         return
     _check_available()
     with laboratory.run_laboratory([]) as running_lab:
-        click.echo(f"configdb-sync ping --mco-config {running_lab.config}")
+        click.echo(f"configdb-sync doctor --mco-config {running_lab.config}")
         run_simulator(running_lab.build_settings(), trees, faults)
 
 
@@ -85,7 +85,7 @@ def _run_daemons(count: int, *, debug: bool) -> None:
     _check_available()
     node_ids = [str(number) for number in range(1, count + 1)]
     with laboratory.run_laboratory(node_ids, level="debug" if debug else "info") as running_lab:
-        click.echo(f"configdb-sync ping --mco-config {running_lab.config}")
+        click.echo(f"configdb-sync doctor --mco-config {running_lab.config}")
         for node in running_lab.nodes.values():
             click.echo(f"node {node.node_id}: /etc is {node.etc}, its log is {node.directory}/mcollective.log")
         click.echo("Press Ctrl-C to stop.")

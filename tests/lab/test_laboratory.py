@@ -23,12 +23,13 @@ from configdb_sync.mcollective.bus_settings import BrokerTLS
 from configdb_sync.mcollective.client import BusRpc
 from configdb_sync.mcollective.outcomes import ErrorReply, NoReply, Outcome, Reply
 from configdb_sync.mcollective.transport import BrokerLostError
+from tests.cli.support import get_node_results, list_silent_nodes
 from tests.lab.certificates import create_authority
 from tests.lab.laboratory import Laboratory
 
 NODE_IDS = ("1", "2", "3", "4")
 SHELL = ("execute_shell_command", "execute")
-PING = (sys.executable, "-m", "configdb_sync", "ping", "--mco-config")
+DOCTOR = (sys.executable, "-m", "configdb_sync", "doctor", "--format", "json", "--mco-config")
 UPLOAD = ("uploadfile", "upload")
 
 
@@ -259,7 +260,7 @@ def test_missing_ca_file_is_reported(laboratory: Laboratory) -> None:
 
 def test_broker_restart_during_calls(laboratory: Laboratory) -> None:
     """B04, B17: a call with a long timeout recovers, and one with a short timeout reports the broker."""
-    command = "test -e /etc/hiera/begun && exec echo done; touch /etc/hiera/begun; sleep 30"
+    command = "test -e /etc/hiera/begun && exec echo process; touch /etc/hiera/begun; sleep 30"
     outcomes: list[Outcome] = []
     errors: list[BusError] = []
 
@@ -294,7 +295,7 @@ def test_broker_restart_during_calls(laboratory: Laboratory) -> None:
     long_call.join(240)
     assert not long_call.is_alive()
     assert sorted(outcome.identity for outcome in outcomes) == list(NODE_IDS)
-    assert all(isinstance(outcome, Reply) and outcome.data["stdout"] == b"done\n" for outcome in outcomes), outcomes
+    assert all(isinstance(outcome, Reply) and outcome.data["stdout"] == b"process\n" for outcome in outcomes), outcomes
 
 
 def test_request_just_below_the_size_limit_is_delivered(laboratory: Laboratory, rpc: BusRpc) -> None:
@@ -310,30 +311,30 @@ def test_secrets_stay_out_of_logs_errors_and_the_process_list(
     caplog.set_level(logging.DEBUG)
     secrets = (laboratory.psk, laboratory.broker.password)
     with subprocess.Popen(
-        [*PING, str(laboratory.config), "--mco-timeout", "5"], stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True
+        [*DOCTOR, str(laboratory.config), "--mco-timeout", "5"], stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True
     ) as process:
         command_line = "".join(
             path.read_bytes().decode(errors="replace") for path in Path(f"/proc/{process.pid}").glob("cmdline")
         )
         out, err = process.communicate(timeout=60)
     assert process.returncode == 0, err
-    assert out.splitlines() == list(NODE_IDS)
+    assert tuple(get_node_results(json.loads(out))) == NODE_IDS
     with BusRpc(laboratory.build_settings()) as rpc:
         list(rpc.call(*SHELL, {"cmd": "true"}, ["1", "99"], timeout=1))
     visible_text = command_line + out + err + caplog.text + repr(laboratory.build_settings())
     assert not any(secret in visible_text for secret in secrets)
 
 
-def test_ping_names_who_is_missing(laboratory: Laboratory) -> None:
-    done = subprocess.run(
-        [*PING, str(laboratory.config), "--node", "1,2,3,4,99", "--mco-timeout", "5", "--format", "json"],
+def test_doctor_names_the_missing_node(laboratory: Laboratory) -> None:
+    process = subprocess.run(
+        [*DOCTOR, str(laboratory.config), "--node", "1,2,3,4,99", "--mco-timeout", "5"],
         capture_output=True,
         text=True,
         check=False,
         timeout=120,
     )
-    assert done.returncode == 3, done.stderr
-    assert json.loads(done.stdout) == {"version": 1, "answered": ["1", "2", "3", "4"], "missing": ["99"]}
+    assert process.returncode == 3, process.stderr
+    assert list_silent_nodes(process.stdout) == ["99"]
 
 
 def test_tls_settings_come_from_client_cfg(laboratory: Laboratory, tmp_path: Path) -> None:
@@ -342,7 +343,7 @@ def test_tls_settings_come_from_client_cfg(laboratory: Laboratory, tmp_path: Pat
     secure = plain.replace(f".port = {laboratory.broker.stomp_port}", f".port = {laboratory.broker.tls_port}")
     secure += "\nplugin.rabbitmq.pool.1.ssl = 1\n"
     cases = {
-        "ca": (f"plugin.rabbitmq.pool.1.ssl.ca = {laboratory.broker.authority.certificate}\n", 0, "4 nodes answered"),
+        "ca": (f"plugin.rabbitmq.pool.1.ssl.ca = {laboratory.broker.authority.certificate}\n", 0, "4 replied"),
         "none": ("", 8, "cannot be verified"),
         "fallback": ("plugin.rabbitmq.pool.1.ssl.fallback = 1\n", 0, "TLS without verification"),
     }
@@ -350,7 +351,7 @@ def test_tls_settings_come_from_client_cfg(laboratory: Laboratory, tmp_path: Pat
         file = tmp_path / f"{name}.cfg"
         file.write_text(secure + lines)
         process = subprocess.run(
-            [*PING, str(file), "--node", ",".join(NODE_IDS)], capture_output=True, text=True, check=False, timeout=60
+            [*DOCTOR, str(file), "--node", ",".join(NODE_IDS)], capture_output=True, text=True, check=False, timeout=60
         )
-        assert (process.returncode, expected_text in process.stderr) == (code, True), process.stderr
+        assert (process.returncode, expected_text in process.stdout + process.stderr) == (code, True), process.stderr
         assert laboratory.psk not in process.stderr

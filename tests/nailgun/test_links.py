@@ -82,9 +82,9 @@ def test_dashboard_link_command(tmp_path: Path) -> None:
     with serve_with_login(small_nailgun) as url:
         command = ("admin", "dashboard-link", "--env", 5, "--nailgun", url)
         result = product(*command, "--page-url", PAGE_URL)
-        assert (result.code, result.out) == (0, f"the dashboard leads to {build_page_url(PAGE_URL, 5)}\n")
-        assert product(*command, "--remove").out == "the link is gone\n"
-        assert product(*command, "--remove").out == "there was no link\n"
+        assert (result.code, result.out.split()[-1]) == (0, build_page_url(PAGE_URL, 5))
+        assert product(*command, "--remove").out == "Removed the dashboard link.\n"
+        assert product(*command, "--remove").out == "There is no dashboard link to remove.\n"
         assert (product(*command).code, "--page-url" in product(*command).err) == (2, True)
     assert (product("admin", "dashboard-link", "--env", 5, "--remove").code, small_nailgun.links) == (2, [])
 

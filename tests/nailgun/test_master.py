@@ -74,11 +74,11 @@ def master(
 def test_doctor(product: Product, master: Master) -> None:
     result = product("doctor", *master.build_options("--format", "json"))
     assert result.code == ExitCode.OK, result.out
-    details = {row["name"]: row["found"] for row in result.json["peers"]}
+    details = {row["name"]: row["message"] for row in result.json["checks"]}
     assert f"Fuel {master.nailgun.version['release']} at {master.http_url}" in details["Nailgun"]
     count = len(master.nailgun.nodes)
-    assert f"{count} of {count} nodes can be worked on" in details["Nailgun"]
-    assert "gives a token" in details["Keystone"]
+    assert f"{count} of {count} nodes can be synced" in details["Nailgun"]
+    assert "logged in" in details["Keystone"]
 
 
 def test_deployment_stages_check_nodes_and_create_the_link(
@@ -102,7 +102,7 @@ def test_deployment_stages_check_nodes_and_create_the_link(
         assert result.out.count("has no node") == 1
     assert [link["url"] for link in nailgun.links] == [build_page_url(PAGE_URL, nailgun.env)]
     removal = product("admin", "dashboard-link", *master.build_options("--remove"))
-    assert (removal.code, removal.out, nailgun.links) == (ExitCode.OK, "the link is gone\n", [])
+    assert (removal.code, removal.out, nailgun.links) == (ExitCode.OK, "Removed the dashboard link.\n", [])
 
 
 def test_sync_from_nailgun(product: Product, master: Master) -> None:
@@ -163,7 +163,7 @@ def test_keystones_advertised_url_is_ignored(product: Product, master: Master, m
         assert product("admin", "dashboard-link", *master.build_options("--page-url", PAGE_URL)).code == ExitCode.OK
     monkeypatch.delenv("OS_AUTH_URL")
     removal = product("admin", "dashboard-link", *master.build_options("--remove"))
-    assert removal.out == "the link is gone\n"
+    assert removal.out == "Removed the dashboard link.\n"
 
 
 def test_master_certificate_also_verifies_keystone(needs_nginx: None, keystone: peer.Keystone, tmp_path: Path) -> None:

@@ -44,11 +44,11 @@ def test_removal_leaves_nothing_on_the_nodes(laboratory: Laboratory, server: Ser
         bus_options = ("--mco-config", laboratory.config)
         dry_run = product(*REMOVE, *bus_options, "--dry-run", "--format", "json")
         results = [entry["result"] for entry in dry_run.json["nodes"]]
-        assert (dry_run.code, results) == (0, ["found", "found", "other", "nothing"])
+        assert (dry_run.code, results) == (0, ["installed", "installed", "skipped", "not-installed"])
         assert find_secret_files(complete_node.root)
         removal = product(*REMOVE, *bus_options, "--format", "json")
         results = [entry["result"] for entry in removal.json["nodes"]]
-        assert (removal.code, results) == (0, ["removed", "removed", "other", "nothing"])
+        assert (removal.code, results) == (0, ["removed", "removed", "skipped", "not-installed"])
         assert "CANARY" not in removal.out + removal.err
         for node, original_contents in zip((complete_node, partial_node), before, strict=True):
             assert (find_changed_paths(node.root, original_contents), find_secret_files(node.root)) == ([], [])
@@ -56,7 +56,7 @@ def test_removal_leaves_nothing_on_the_nodes(laboratory: Laboratory, server: Ser
         second_removal = product(*REMOVE, *bus_options, "--node", "1,2,9", "--mco-timeout", 2)
         assert second_removal.code == 3
         assert sorted(second_removal.out.splitlines())[:2] == [
-            f"node {name}: has nothing of the backend" for name in (1, 2)
+            f"node {name}: not installed" for name in (1, 2)
         ]
         assert "node 9: failed: the node did not respond" in second_removal.out
         log = "".join(node.log for node in laboratory.nodes.values())

@@ -49,7 +49,7 @@ def test_running_services_follow_the_settings(master: Jail, machine: Machine) ->
     assert apply() == ["configdb: off", "tenants: off", "watch: off"]
     configure(master)
     assert all("started" in line for line in apply()[:2])
-    assert apply() == ["configdb: runs as it should", "tenants: runs as it should", "watch: off"]
+    assert apply() == ["configdb: up to date", "tenants: up to date", "watch: off"]
     first_pids = {unit: machine.get_property(unit, "MainPID") for unit in (CONFIGDB, TENANTS)}
     for unit, pid in first_pids.items():
         status = machine.run(f"cat /proc/{pid}/status").stdout
@@ -62,7 +62,7 @@ def test_running_services_follow_the_settings(master: Jail, machine: Machine) ->
             assert (process.returncode == 0) is is_writable, process.stderr
     # Only the service whose settings changed is restarted.
     configure(master, extra_settings=", workers: 3")
-    assert apply() == ["configdb: restarted, because its settings changed", "tenants: runs as it should", "watch: off"]
+    assert apply() == ["configdb: restarted with new settings", "tenants: up to date", "watch: off"]
     assert machine.get_property(TENANTS, "MainPID") == first_pids[TENANTS]
     # A killed service is restarted, but one with an invalid setting is not.
     machine.run(f"kill -9 {machine.get_property(TENANTS, 'MainPID')}")

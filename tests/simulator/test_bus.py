@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import dataclasses
-import json
 import os
 import signal
 import subprocess
@@ -22,6 +21,7 @@ from configdb_sync.errors import NodeError, NodeFileError, SettingsError
 from configdb_sync.mcollective.client import BusRpc
 from configdb_sync.nodes.mcollective import MCollectiveNodes
 from configdb_sync.nodes.node_files import NodeSnapshot
+from tests.cli.support import list_silent_nodes
 from tests.lab import laboratory
 from tests.lab.laboratory import Laboratory
 from tests.nailgun.conftest import create_small_nailgun
@@ -220,7 +220,7 @@ def test_watch_reports_and_resolves_findings_over_the_bus(lab: Laboratory, produ
         assert [entry["status"] for entry in nailgun.notifications] == ["read", "read"]
 
 
-PING = ("--node", "1,50,51", "--mco-timeout", "3", "--format", "json")
+DOCTOR_OPTIONS = ("--node", "1,50,51", "--mco-timeout", "3", "--format", "json")
 
 
 def build_simulator_command(lab: Laboratory, *arguments: str) -> list[str]:
@@ -238,8 +238,10 @@ def test_simulator_stops_on_sigterm_and_rejects_used_node_ids(lab: Laboratory) -
         try:
             assert process.stdout is not None
             assert "50 nodes are running on 127.0.0.1:" in process.stdout.readline()
-            found = run_command([sys.executable, "-m", "configdb_sync", "ping", *PING, "--mco-config", str(lab.config)])
-            assert json.loads(found.stdout)["missing"] == ["51"], found.stderr
+            found = run_command(
+                [sys.executable, "-m", "configdb_sync", "doctor", *DOCTOR_OPTIONS, "--mco-config", str(lab.config)]
+            )
+            assert list_silent_nodes(found.stdout) == ["51"], found.stderr
             refused = run_command(build_simulator_command(lab, "--simulate", "3"))
             assert refused.returncode == 2
             assert "IDs are already in use on this bus: 1, 2, 3" in refused.stderr
@@ -256,8 +258,8 @@ def test_simulator_starts_its_own_broker_by_default(lab: Laboratory) -> None:
             config = process.stdout.readline().split("--mco-config ")[1].strip()
             assert "3 nodes are running on 127.0.0.1:" in process.stdout.readline()
             asked = ("--node", "1,2,3", "--mco-timeout", "3", "--format", "json", "--mco-config", config)
-            found = run_command([sys.executable, "-m", "configdb_sync", "ping", *asked])
-            assert json.loads(found.stdout)["missing"] == ["2"], found.stderr
+            found = run_command([sys.executable, "-m", "configdb_sync", "doctor", *asked])
+            assert list_silent_nodes(found.stdout) == ["2"], found.stderr
         finally:
             os.kill(process.pid, signal.SIGTERM)
         assert process.wait(60) == 0

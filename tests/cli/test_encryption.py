@@ -1,0 +1,300 @@
+"""U30: ``admin encryption``, and the other commands with encrypted databases."""
+
+from __future__ import annotations
+
+import signal
+import sqlite3
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+import requests
+
+from configdb_sync.common.exit_codes import ExitCode
+from configdb_sync.common.failpoints import VARIABLE
+from configdb_sync.store import keyring
+from tests.support import processes
+from tests.support.product import SKIP_TYPO_CHECKS, Product, create_product, snapshot_contents
+from tests.support.service import run_configdb_server
+from tests.support.trees import create_node_trees
+
+OVERRIDE = ("--env", 5, "-r", "astute", "--level", "nodes=2", "--key", "nova.user_password")
+CANARY = "canary-Passw0rd-in-no-file"
+TEXT_PREFIX = "sealed:"  # retired-name: ok
+SET_SECRET = ("config", "override", *SKIP_TYPO_CHECKS, *OVERRIDE, "--type", "str", "--value-file", "-")
+ENCRYPTED_COLUMNS: dict[str, dict[str, tuple[str, ...]]] = {
+    "configdb-sync.sqlite": {
+        "records": ("body",),
+        "fingerprints": ("body",),
+        "run_reports": ("body",),
+        "withheld": ("changes",),
+        "finding_changes": ("body",),
+        "document_blobs": ("body",),
+        "document_versions": ("digest",),
+        "override_notes": ("body",),
+    },
+    "configdb.sqlite": {
+        "contents": ("body", "key_digests", "digest"),
+        "documents": ("values_digest", "overrides_digest"),
+    },
+}
+
+
+@pytest.fixture
+def trees(tmp_path: Path) -> Path:
+    return create_node_trees(tmp_path / "trees", "1", "2")
+
+
+@pytest.fixture
+def key_file(tmp_path: Path) -> Path:
+    return tmp_path / "keys"
+
+
+@pytest.fixture
+def encrypted(product: Product, key_file: Path, monkeypatch: pytest.MonkeyPatch) -> Product:
+    """An installation whose settings name a new key file."""
+    keyring.create_key_file(key_file)
+    monkeypatch.setenv("CONFIGDB_SYNC_KEY_FILE", str(key_file))
+    return product
+
+
+def run_ok(product: Product, *arguments: object, stdin: str = "") -> str:
+    result = product(*arguments, stdin=stdin)
+    assert result.code == ExitCode.OK, result.out + result.err
+    return result.out
+
+
+def find_unencrypted_columns(state: Path) -> list[str]:
+    """Return the table and column of each stored value that is not encrypted."""
+    unencrypted = []
+    for name, tables in ENCRYPTED_COLUMNS.items():
+        with closing(sqlite3.connect(state / name)) as connection:
+            for table, columns in tables.items():
+                for column in columns:
+                    for (value,) in connection.execute(f"SELECT {column} FROM {table} WHERE {column} IS NOT NULL"):
+                        is_encrypted = (
+                            value.startswith(TEXT_PREFIX) if isinstance(value, str) else keyring.is_encrypted(value)
+                        )
+                        if not is_encrypted:
+                            unencrypted.append(f"{table}.{column}")
+    return unencrypted
+
+
+def run_override_lifecycle(product: Product, trees: Path) -> None:
+    """Upload the nodes, override a secret, sync it to a node, and remove it again."""
+    sync = ("sync", "--env", 5, "--from", trees)
+    original = snapshot_contents(trees)
+    run_ok(product, *sync)
+    run_ok(product, *SET_SECRET, stdin=CANARY)
+    assert product("watch", "--env", 5, "--from", trees).code == ExitCode.DRIFT
+    run_ok(product, *sync)
+    assert CANARY.encode() in b"".join(path.read_bytes() for path in trees.rglob("*.yaml"))
+    assert run_ok(product, "config", "get", *OVERRIDE).strip() == CANARY
+    run_ok(product, "config", "rm-override", *OVERRIDE)
+    run_ok(product, *sync)
+    assert snapshot_contents(trees) == original
+    assert "0 documents uploaded, 0 files written" in run_ok(product, *sync, "--stage", "main")
+    run_ok(product, "history", "list", *OVERRIDE[:-2])
+    run_ok(product, "history", "list", "--env", 5)
+
+
+def test_override_lifecycle_stores_nothing_in_clear_text(encrypted: Product, trees: Path) -> None:
+    run_override_lifecycle(encrypted, trees)
+    assert find_unencrypted_columns(encrypted.state) == []
+    with closing(sqlite3.connect(encrypted.state / "configdb-sync.sqlite")) as connection:
+        assert connection.execute("SELECT count(*) FROM finding_changes").fetchone() == (1,)
+    for path in encrypted.state.rglob("*"):
+        assert not path.is_file() or CANARY.encode() not in path.read_bytes()
+    assert "encrypts" in run_ok(encrypted, "admin", "encryption", "list-keys")
+    assert "in clear" not in run_ok(encrypted, "admin", "encryption", "list-keys")
+    assert "(encrypted)" in run_ok(encrypted, "doctor")
+
+
+@pytest.mark.parametrize("plain", [False, True], ids=["embedded", "without-versions"])
+@pytest.mark.parametrize("convert", [False, True], ids=["encrypted-from-the-start", "converted"])
+def test_rules_and_their_history_are_encrypted(
+    product: Product, key_file: Path, trees: Path, monkeypatch: pytest.MonkeyPatch, *, plain: bool, convert: bool
+) -> None:
+    product.mimics_tuning_box = plain
+    keyring.create_key_file(key_file)
+    if not convert:
+        monkeypatch.setenv("CONFIGDB_SYNC_KEY_FILE", str(key_file))
+    sync = ("sync", "--env", 5, "--from", trees)
+    run_ok(product, *sync)
+    run_ok(product, "override", "set", "--from-file", "motd=-", "--new-key", "--env", 5, "--all", stdin=CANARY)
+    run_ok(product, *sync)
+    run_ok(product, "override", "unset", "motd", "--env", 5, "--all")
+    if convert:
+        assert find_unencrypted_columns(product.state)
+        monkeypatch.setenv("CONFIGDB_SYNC_KEY_FILE", str(key_file))
+        run_ok(product, "admin", "encryption", "convert")
+
+    run_ok(product, "history", "undo", "last", "--env", 5)
+    run_ok(product, *sync)
+    assert CANARY.encode() in b"".join(path.read_bytes() for path in trees.rglob("*.yaml"))
+    assert find_unencrypted_columns(product.state) == []
+    assert [path for path in product.state.rglob("*") if path.is_file() and CANARY.encode() in path.read_bytes()] == []
+
+
+def test_local_version_history_is_encrypted(encrypted: Product, trees: Path) -> None:
+    encrypted.mimics_tuning_box = True
+    run_ok(encrypted, "sync", "--env", 5, "--from", trees)
+    for value in ("a", "b", "a"):
+        run_ok(encrypted, *SET_SECRET, stdin=value)
+    assert find_unencrypted_columns(encrypted.state) == []
+    with closing(sqlite3.connect(encrypted.state / "configdb-sync.sqlite")) as connection:
+        assert connection.execute("SELECT count(*) FROM document_versions").fetchone()[0] > 3
+        addresses = [address for (address,) in connection.execute("SELECT address FROM document_blobs")]
+    assert addresses
+    assert all(address.startswith("k") for address in addresses)
+    assert "3" in run_ok(encrypted, "history", "list", *OVERRIDE[:-2])
+
+
+@pytest.mark.parametrize("point", ["database-marked:1", "rows-converted:1", "rows-converted:4", "database-converted:1"])
+def test_interrupted_conversion_can_be_resumed(
+    product: Product, key_file: Path, trees: Path, point: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    run_ok(product, "sync", "--env", 5, "--from", trees)
+    run_ok(product, *SET_SECRET, stdin=CANARY)
+    overrides = run_ok(product, "override", "list", "--env", 5)
+    keyring.create_key_file(key_file)
+    monkeypatch.setenv("CONFIGDB_SYNC_KEY_FILE", str(key_file))
+    killed = processes.run(
+        product.state, "admin", "encryption", "convert", **{VARIABLE: point, "CONFIGDB_SYNC_KEY_FILE": str(key_file)}
+    )
+    assert killed.returncode == -signal.SIGKILL, killed.stderr
+    # A partly converted database is fully usable.
+    assert run_ok(product, "override", "list", "--env", 5) == overrides
+    run_ok(product, "sync", "--env", 5, "--from", trees)
+    run_ok(product, "admin", "encryption", "convert")
+    assert find_unencrypted_columns(product.state) == []
+    run_ok(product, "config", "rm-override", *OVERRIDE)
+    assert "in clear" not in run_ok(product, "admin", "encryption", "list-keys")
+
+
+def test_key_rotation_while_the_server_runs(encrypted: Product, key_file: Path, trees: Path) -> None:
+    run_ok(encrypted, "sync", "--env", 5, "--from", trees)
+    old_key_id = keyring.read_key_file(key_file)[0].id
+    environ = processes.build_environ(encrypted.state, CONFIGDB_SYNC_KEY_FILE=str(key_file))
+    with run_configdb_server(environ=environ) as (url, _process):
+        headers = {"Authorization": f"Bearer {(encrypted.state / 'configdb.token').read_text()}"}
+
+        def send(method: str, **body: object) -> requests.Response:
+            path = "/environments/5/nodes/2/resources/globals/overrides"
+            return requests.request(method, url + path, headers=headers, timeout=20, **body)  # type: ignore[arg-type]
+
+        assert send("PUT", json={"a": 1}).status_code == 204
+        run_ok(encrypted, "admin", "encryption", "add-key")
+        assert send("PUT", json={"a": 2}).status_code == 204
+        result = encrypted("admin", "encryption", "drop-key", old_key_id)
+        assert (result.code, "encryption convert" in result.err) == (ExitCode.USAGE, True)
+        run_ok(encrypted, "admin", "encryption", "convert")
+        assert send("GET").json() == {"a": 2}
+        run_ok(encrypted, "admin", "encryption", "drop-key", old_key_id)
+        assert send("PUT", json={"a": 3}).status_code == 204
+        assert send("GET").json() == {"a": 3}
+    assert old_key_id not in run_ok(encrypted, "admin", "encryption", "list-keys")
+    assert find_unencrypted_columns(encrypted.state) == []
+
+
+def test_commands_name_the_missing_key(
+    encrypted: Product, key_file: Path, trees: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    run_ok(encrypted, "sync", "--env", 5, "--from", trees)
+    key_id = keyring.read_key_file(key_file)[0].id
+    keyring.create_key_file(tmp_path / "other")
+    monkeypatch.setenv("CONFIGDB_SYNC_KEY_FILE", str(tmp_path / "other"))
+    commands: list[tuple[object, ...]] = [("sync", "--env", 5, "--from", trees), ("history", "list", "--env", 5)]
+    commands += [("config", "get", *OVERRIDE[:-2]), ("status", "--env", 5), ("admin", "encryption", "convert")]
+    for command in commands:
+        result = encrypted(*command)
+        assert result.code == ExitCode.USAGE
+        assert key_id in result.err
+        assert f"{tmp_path}/other" in result.err
+    assert f"with key {key_id}, which is not in the key file" in run_ok(encrypted, "admin", "encryption", "list-keys")
+    monkeypatch.setenv("CONFIGDB_SYNC_KEY_FILE", str(tmp_path / "lost"))
+    assert "encryption create-key" in encrypted("history", "list", "--env", 5).err
+    monkeypatch.delenv("CONFIGDB_SYNC_KEY_FILE")
+    assert key_id in encrypted("history", "list", "--env", 5).err
+
+
+def test_backup_stays_encrypted_and_contains_no_key(
+    encrypted: Product, key_file: Path, trees: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    run_override_lifecycle(encrypted, trees)
+    run_ok(encrypted, "admin", "backup", tmp_path / "a.tgz")
+    other = create_product(tmp_path / "other", monkeypatch)
+    result = other("admin", "restore", tmp_path / "a.tgz")
+    assert result.code == ExitCode.USAGE
+    assert keyring.read_key_file(key_file)[0].id in result.err
+    monkeypatch.setenv("CONFIGDB_SYNC_KEY_FILE", str(key_file))
+    run_ok(other, "admin", "restore", tmp_path / "a.tgz")
+    assert find_unencrypted_columns(other.state) == []
+    assert "0 documents uploaded, 0 files written" in run_ok(
+        other, "sync", "--env", 5, "--from", trees, "--stage", "main"
+    )
+
+
+def test_restore_encrypts_a_clear_text_backup(
+    product: Product, key_file: Path, trees: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    run_ok(product, "sync", "--env", 5, "--from", trees)
+    run_ok(product, "admin", "backup", tmp_path / "a.tgz")
+    keyring.create_key_file(key_file)
+    monkeypatch.setenv("CONFIGDB_SYNC_KEY_FILE", str(key_file))
+    run_ok(product, "admin", "restore", "--replace", tmp_path / "a.tgz")
+    assert find_unencrypted_columns(product.state) == []
+    run_ok(product, "admin", "encryption", "convert", "--to-clear")
+    monkeypatch.delenv("CONFIGDB_SYNC_KEY_FILE")
+    run_ok(product, "sync", "--env", 5, "--from", trees)
+
+
+def test_a_dump_is_encrypted_on_request(
+    encrypted: Product, key_file: Path, trees: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    run_ok(encrypted, "sync", "--env", 5, "--from", trees)
+    run_ok(encrypted, "admin", "dump", "--env", 5, "--encrypt", tmp_path / "dump")
+    assert all(keyring.is_encrypted(path.read_bytes()) for path in (tmp_path / "dump").iterdir())
+    other = create_product(tmp_path / "other", monkeypatch)
+    result = other("admin", "load", tmp_path / "dump")
+    assert keyring.read_key_file(key_file)[0].id in result.err
+    assert "--encrypt needs a key file" in other("admin", "dump", "--env", 5, "--encrypt", tmp_path / "no").err
+    run_ok(other, "admin", "load", "--key-file", key_file, tmp_path / "dump")
+    monkeypatch.setenv("CONFIGDB_SYNC_KEY_FILE", str(key_file))
+    assert run_ok(other, "config", "get", "--env", 5, "-r", "globals", "--level", "nodes=2") == run_ok(
+        encrypted, "config", "get", "--env", 5, "-r", "globals", "--level", "nodes=2"
+    )
+
+
+def test_commands_require_a_key_file(product: Product) -> None:
+    for command in (("add-key",), ("convert",), ("drop-key", "ab12cd34")):
+        result = product("admin", "encryption", *command)
+        assert (result.code, "create-key FILE" in result.err) == (ExitCode.USAGE, True)
+    assert "No key file is set" in run_ok(product, "admin", "encryption", "list-keys")
+
+
+def test_create_key_prints_the_id_and_next_steps(tmp_path: Path) -> None:
+    process = processes.run(tmp_path / "state", "admin", "encryption", "create-key", tmp_path / "keys")
+    assert process.returncode == 0, process.stderr
+    (key,) = keyring.read_key_file(tmp_path / "keys")
+    assert key.id in process.stdout
+    assert "encryption convert" in process.stdout
+    assert key.text.decode() not in process.stdout
+    again = processes.run(tmp_path / "state", "admin", "encryption", "create-key", tmp_path / "keys")
+    assert (again.returncode, "exists" in again.stderr) == (ExitCode.USAGE, True)
+
+
+def test_key_is_not_dropped_while_a_database_is_locked(
+    encrypted: Product, key_file: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    old_key = keyring.read_key_file(key_file)[0]
+    run_ok(encrypted, "history", "list")
+    run_ok(encrypted, "admin", "encryption", "add-key")
+    run_ok(encrypted, "admin", "encryption", "convert")
+    monkeypatch.setattr("configdb_sync.store.engine._BUSY_SECONDS", 0.1)
+    with closing(sqlite3.connect(encrypted.state / "configdb-sync.sqlite", isolation_level=None)) as connection:
+        connection.execute("BEGIN IMMEDIATE")
+        result = encrypted("admin", "encryption", "drop-key", old_key.id)
+    assert (result.code, "database" in result.err) == (ExitCode.USAGE, True)
+    assert len(keyring.read_key_file(key_file)) == 2
+    run_ok(encrypted, "admin", "encryption", "drop-key", old_key.id)
