@@ -81,3 +81,9 @@ def product(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Product:
 def wide_terminal(monkeypatch: pytest.MonkeyPatch) -> None:
     """Keep commands from wrapping their output."""
     monkeypatch.setenv("COLUMNS", "1000")
+
+
+@pytest.fixture
+def temporary_state(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+    """Give the commands that a test starts as processes a temporary state directory."""
+    monkeypatch.setenv("CONFIGDB_SYNC_STATE", str(tmp_path / "state"))

@@ -10,8 +10,8 @@ import msgspec
 
 from configdb_sync.api import sources
 from configdb_sync.api.arguments import Names
-from configdb_sync.api.workspace import Workspace
 from configdb_sync.api.session import Session
+from configdb_sync.api.workspace import Workspace
 from configdb_sync.common.exit_codes import ExitCode, get_exit_code
 from configdb_sync.common.masking import is_secret_name
 from configdb_sync.common.names import natural_sort_key

@@ -58,7 +58,8 @@ def doctor(session: Session, *, environment: int | None, output_format: str, **s
 def _show_settings(settings: Iterable[SettingInfo]) -> None:
     click.echo("Settings:")
     for setting in settings:
-        show_wrapped(f"  {setting.name:<21} {setting.value}  ({setting.origin})", indent=_VALUE_INDENT)
+        value = setting.value if "//" in setting.value else setting.value.replace(",", ", ")  # Let long lists wrap.
+        show_wrapped(f"  {setting.name:<21} {value}  ({setting.origin})", indent=_VALUE_INDENT)
 
 
 def _show_checks(results: Iterable[HealthCheck]) -> list[HealthCheck]:

@@ -18,16 +18,14 @@ from configdb_sync.cli.help import command, replace_parameter_names
 from configdb_sync.cli.history_output import SHORT_RUN_ID_LENGTH
 from configdb_sync.cli.options import PLAN_SETTINGS, env_option, file_option, target_option, with_session
 from configdb_sync.cli.output import create_progress, set_log_run_id, write_output_file
+from configdb_sync.cli.service_options import with_service_options
 from configdb_sync.cli.tables import Table, TableOutput, table_options
 from configdb_sync.common.exit_codes import ExitCode
-from configdb_sync.cli.output import create_progress, set_log_run_id
-from configdb_sync.cli.service_options import with_service_options
 from configdb_sync.common.names import sanitize_line
 from configdb_sync.overrides.expiry import format_time, parse_duration
 from configdb_sync.store.findings import SKIPPED, FindingKind, StoredFinding
 from configdb_sync.sync.render.wording import format_count
 from configdb_sync.watch.round import WatchLimits
-from configdb_sync.common.private_files import write_file_atomically
 
 
 class FindingRow(msgspec.Struct):

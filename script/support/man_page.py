@@ -9,9 +9,9 @@ from pathlib import Path
 import click
 
 from configdb_sync import __version__
-from configdb_sync.cli.shell import COMPLETION_VARIABLE, PortableBashComplete
 from configdb_sync.cli.help import GENERAL_HEADING, DocumentedCommand, GroupedOption
 from configdb_sync.cli.main import COMMANDS, cli
+from configdb_sync.cli.shell import COMPLETION_VARIABLE, PortableBashComplete
 from configdb_sync.common.exit_codes import ExitCode
 
 ROOT = Path(__file__).resolve().parents[2]

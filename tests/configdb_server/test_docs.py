@@ -39,5 +39,5 @@ def test_every_header_is_documented() -> None:
 
 def test_every_option_is_documented() -> None:
     text = (DOCS / "operations.md").read_text("utf-8")
-    for option in serve_configdb.commands["configdb"].params:
+    for option in serve_configdb.params:
         assert any(f"`{name}" in text for name in option.opts), option.opts

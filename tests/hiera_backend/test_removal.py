@@ -42,7 +42,10 @@ def test_removal_leaves_nothing(node: FuelNode, product: Product) -> None:
     assert (dry_run.code, snapshot_contents(node.root)) == (0, installed_state)
     assert f"node 1: would remove /etc/hiera.yaml, {SETTINGS}, {CACHE}, " in dry_run.out
     result = product(*REMOVE, "--from", trees)
-    assert (result.code, result.out) == (0, dry_run.out.replace("would remove", "removed").replace("to remove", "removed"))
+    assert (result.code, result.out) == (
+        0,
+        dry_run.out.replace("would remove", "removed").replace("to remove", "removed"),
+    )
     assert (find_changed_paths(node.root, before), find_secret_files(node.root)) == ([], [])
     assert not (node.root / "etc/configdb-sync").exists()
     second_run = product(*REMOVE, "--from", trees, "--format", "json")

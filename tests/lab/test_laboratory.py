@@ -29,6 +29,7 @@ from tests.lab.laboratory import Laboratory
 
 NODE_IDS = ("1", "2", "3", "4")
 SHELL = ("execute_shell_command", "execute")
+pytestmark = pytest.mark.usefixtures("temporary_state")
 DOCTOR = (sys.executable, "-m", "configdb_sync", "doctor", "--format", "json", "--mco-config")
 UPLOAD = ("uploadfile", "upload")
 
@@ -260,7 +261,7 @@ def test_missing_ca_file_is_reported(laboratory: Laboratory) -> None:
 
 def test_broker_restart_during_calls(laboratory: Laboratory) -> None:
     """B04, B17: a call with a long timeout recovers, and one with a short timeout reports the broker."""
-    command = "test -e /etc/hiera/begun && exec echo process; touch /etc/hiera/begun; sleep 30"
+    command = "test -e /etc/hiera/begun && exec echo done; touch /etc/hiera/begun; sleep 30"
     outcomes: list[Outcome] = []
     errors: list[BusError] = []
 
@@ -295,7 +296,7 @@ def test_broker_restart_during_calls(laboratory: Laboratory) -> None:
     long_call.join(240)
     assert not long_call.is_alive()
     assert sorted(outcome.identity for outcome in outcomes) == list(NODE_IDS)
-    assert all(isinstance(outcome, Reply) and outcome.data["stdout"] == b"process\n" for outcome in outcomes), outcomes
+    assert all(isinstance(outcome, Reply) and outcome.data["stdout"] == b"done\n" for outcome in outcomes), outcomes
 
 
 def test_request_just_below_the_size_limit_is_delivered(laboratory: Laboratory, rpc: BusRpc) -> None:
@@ -311,7 +312,10 @@ def test_secrets_stay_out_of_logs_errors_and_the_process_list(
     caplog.set_level(logging.DEBUG)
     secrets = (laboratory.psk, laboratory.broker.password)
     with subprocess.Popen(
-        [*DOCTOR, str(laboratory.config), "--mco-timeout", "5"], stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True
+        [*DOCTOR, str(laboratory.config), "--mco-timeout", "5"],
+        stdout=subprocess.PIPE,
+        stderr=subprocess.PIPE,
+        text=True,
     ) as process:
         command_line = "".join(
             path.read_bytes().decode(errors="replace") for path in Path(f"/proc/{process.pid}").glob("cmdline")

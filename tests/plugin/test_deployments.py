@@ -88,7 +88,7 @@ def test_embedded_configdb(master: Jail, bus: Bus, nailgun_server: NailgunServer
         process = master.run(f"configdb-sync doctor --env {ENVIRONMENT}")
         for name in ("Keystone", "Nailgun", "broker", "nodes"):
             assert f"ok    {name}" in process.stdout
-        assert f"/{FILE} (configdb-sync)" in process.stdout
+        assert f"/{FILE} (configdb-sync)" in " ".join(process.stdout.split())
         assert "CANARY" not in process.stdout + process.stderr
         # uninstall.sh runs this.
         assert master.run(f"configdb-sync admin dashboard-link --remove --env {ENVIRONMENT}").returncode == 0

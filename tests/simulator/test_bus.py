@@ -220,6 +220,7 @@ def test_watch_reports_and_resolves_findings_over_the_bus(lab: Laboratory, produ
         assert [entry["status"] for entry in nailgun.notifications] == ["read", "read"]
 
 
+pytestmark = pytest.mark.usefixtures("temporary_state")
 DOCTOR_OPTIONS = ("--node", "1,50,51", "--mco-timeout", "3", "--format", "json")
 
 
