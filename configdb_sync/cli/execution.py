@@ -15,6 +15,7 @@ import click
 
 from configdb_sync.api.environment import Environment, Side
 from configdb_sync.api.runs import SyncJob
+from configdb_sync.cli.help import adapt_error
 from configdb_sync.cli.output import create_progress, format_json, show_lines
 from configdb_sync.common.exit_codes import ExitCode, get_exit_code
 from configdb_sync.common.private_files import write_file_atomically
@@ -112,6 +113,7 @@ class DeploymentTask:
         return result.exit_code
 
     def _log_error(self, error: ConfigDBSyncError, exit_code: ExitCode) -> ExitCode:
+        adapt_error(error)
         result = evaluate_error(error, exit_code, self.stage, self.policy)
         click.echo("\n".join(format_stage_error(error, result)))
         return result.exit_code
@@ -145,6 +147,8 @@ def sync(
     current_job: SyncJob | None = None
 
     def print_report(report: Report) -> ExitCode:
+        if report.fatal_error is not None:
+            adapt_error(report.fatal_error)
         writer.save(report)
         if task is not None:
             return task.log_report(report, None if current_job is None else current_job.statuses)

@@ -96,6 +96,12 @@ def replace_parameter_names(text: str) -> str:
     return _PARAMETER_REFERENCE.sub(replace, text)
 
 
+def adapt_error(error: ConfigDBSyncError) -> None:
+    """Apply ``replace_parameter_names`` to an error's message and hint, in place."""
+    error.message = replace_parameter_names(error.message)
+    error.hint = error.hint and replace_parameter_names(error.hint)
+
+
 def _get_spellings(command: click.Command) -> dict[str | None, str]:
     """Map the Python names of a command's parameters to their spelling on the command line."""
     spellings: dict[str | None, str] = {}
@@ -121,8 +127,7 @@ class DocumentedCommand(click.Command):
         try:
             return super().invoke(ctx)
         except ConfigDBSyncError as error:
-            error.message = replace_parameter_names(error.message)
-            error.hint = error.hint and replace_parameter_names(error.hint)
+            adapt_error(error)
             raise
 
     def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:

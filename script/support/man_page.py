@@ -1,4 +1,4 @@
-"""Writes the man page configdb-sync(1) and the completion for bash, both made from the commands themselves."""
+"""Generate the man page configdb-sync(1) and the bash completion script from the commands."""
 
 from __future__ import annotations
 
@@ -18,26 +18,29 @@ ROOT = Path(__file__).resolve().parents[2]
 PROGRAM_NAME = "configdb-sync"
 MAN_PAGE_PATH = Path("man/man1/configdb-sync.1")
 COMPLETION_PATH = Path("bash-completion/completions/configdb-sync")
-"""Where they lie below /usr/share."""
+"""Both paths are relative to /usr/share."""
 _SETTING_HEADINGS = ("Run", "ConfigDB", "State and database", "Nailgun", "MCollective", GENERAL_HEADING)
 _FILES = {
-    "/etc/configdb-sync/settings.yaml": "the settings, mode 0600; --settings or CONFIGDB_SYNC_SETTINGS name another",
-    "/var/lib/configdb-sync": "root's state directory: databases, tokens, keys, locks; mode 0700",
-    "~/.local/state/configdb-sync": "that of other users",
+    "/etc/configdb-sync/settings.yaml": "The default settings file, mode 0600.",
+    "/var/lib/configdb-sync": "The state directory of root, mode 0700: databases, tokens, keys and locks.",
+    "~/.local/state/configdb-sync": "The state directory of other users.",
 }
 _VARIABLES = {
-    "CONFIGDB_SYNC_<NAME>": "the setting of that name, such as CONFIGDB_SYNC_STATE",
-    "OS_*": "the login to Keystone, as OpenStack's clients have it",
-    "NO_COLOR": "any value: no colours",
+    "CONFIGDB_SYNC_<NAME>": "Sets the setting of that name, for example CONFIGDB_SYNC_STATE.",
+    "CONFIGDB_SYNC_SETTINGS": "The path of the settings file, like --settings.",
+    "OS_*": "Keystone credentials, as for the OpenStack clients.",
+    "NO_COLOR": "Disables colors if it is not empty.",
 }
 
 
 def escape_troff(text: str) -> str:
-    """Return a text as troff shows it: each line by itself, nothing in it a request."""
-    shown = (
+    """Escape text so that troff prints it literally and treats no line as a request."""
+    escaped = (
         text.replace("\\", "\\e").replace("-", "\\-").replace("'", "\\(aq").replace("`", "\\(ga").replace("^", "\\(ha")
     )
-    return "\n".join(f"\\&{line}" if line.startswith(".") else line for line in shown.replace("~", "\\(ti").split("\n"))
+    return "\n".join(
+        f"\\&{line}" if line.startswith(".") else line for line in escaped.replace("~", "\\(ti").split("\n")
+    )
 
 
 def render_page() -> str:
@@ -47,8 +50,8 @@ def render_page() -> str:
 
 def _render_lines() -> Iterator[str]:
     yield f'.TH {PROGRAM_NAME.upper()} 1 "" "{PROGRAM_NAME} {__version__}" "User Commands"'
-    about = _get_summary(cli).rstrip(".")
-    yield from (".SH NAME", f"{PROGRAM_NAME} \\- {escape_troff(about[0].lower() + about[1:])}")
+    summary = _get_summary(cli).rstrip(".")
+    yield from (".SH NAME", f"{PROGRAM_NAME} \\- {escape_troff(summary[0].lower() + summary[1:])}")
     yield from (
         ".SH SYNOPSIS",
         f".B {escape_troff(PROGRAM_NAME)}",
@@ -61,14 +64,14 @@ def _render_lines() -> Iterator[str]:
             yield from _render_item(name, text)
     yield ".SH OPTIONS OF ALL COMMANDS"
     yield from _render_options(
-        cli, [one for one in cli.get_params(click.Context(cli)) if isinstance(one, click.Option)]
+        cli, [parameter for parameter in cli.get_params(click.Context(cli)) if isinstance(parameter, click.Option)]
     )
     settings: dict[str, dict[str, click.Option]] = {heading: {} for heading in _SETTING_HEADINGS}
     yield ".SH COMMANDS"
     for name, command in cli.load_commands().items():
         yield from _render_command((name,), command, settings)
     yield ".SH SETTINGS"
-    yield escape_troff("Each is also a line of the settings file and a variable. Not every command has each of them.")
+    yield escape_troff("Each can also be set in the settings file or a variable. Commands only take those they use.")
     for heading, options in settings.items():
         yield f".SS {escape_troff(heading)}"
         yield from _render_options(cli, [*options.values()])
@@ -76,7 +79,7 @@ def _render_lines() -> Iterator[str]:
         yield f".SH {heading}"
         for name, text in items.items():
             yield from _render_item(name, text)
-    yield from (".SH EXIT STATUS", escape_troff("docs/operations.md says what to do for each."))
+    yield from (".SH EXIT STATUS", escape_troff("The documentation explains how to handle each code."))
     for code in ExitCode:
         yield from _render_item(str(int(code)), code.name)
 
@@ -87,34 +90,34 @@ def _render_command(
     context = click.Context(command, info_name=" ".join((PROGRAM_NAME, *path)))
     if isinstance(command, click.Group):
         for name in command.list_commands(context):
-            found = command.get_command(context, name)
-            assert found is not None
-            yield from _render_command((*path, name), found, settings)
+            subcommand = command.get_command(context, name)
+            assert subcommand is not None
+            yield from _render_command((*path, name), subcommand, settings)
         return
     yield f".SS {escape_troff(' '.join(path))}"
     yield from (
         f".B {escape_troff(' '.join((PROGRAM_NAME, *path)))}",
         escape_troff(" ".join(command.collect_usage_pieces(context))),
     )
-    for part in (command.help or "").split("\n\n"):
-        yield from (".PP", escape_troff(" ".join(part.split())))
-    own = []
-    for one in command.params:
-        if not isinstance(one, click.Option) or not one.expose_value:
-            continue  # those of all commands
-        if isinstance(one, GroupedOption) and one.heading in settings:
-            settings[one.heading].setdefault(one.opts[0], one)
+    for paragraph in (command.help or "").split("\n\n"):
+        yield from (".PP", escape_troff(" ".join(paragraph.split())))
+    command_options = []
+    for parameter in command.params:
+        if not isinstance(parameter, click.Option) or not parameter.expose_value:
+            continue  # --quiet and --debug are listed once, for all commands.
+        if isinstance(parameter, GroupedOption) and parameter.heading in settings:
+            settings[parameter.heading].setdefault(parameter.opts[0], parameter)
         else:
-            own.append(one)
-    yield from _render_options(command, own)
+            command_options.append(parameter)
+    yield from _render_options(command, command_options)
     if isinstance(command, DocumentedCommand):
         yield from (".PP", "Example:", ".PP", ".nf", escape_troff(command.example), ".fi")
 
 
 def _render_options(command: click.Command, options: Sequence[click.Option]) -> Iterator[str]:
     context = click.Context(command)
-    for one in options:
-        record = one.get_help_record(context)
+    for parameter in options:
+        record = parameter.get_help_record(context)
         if record is not None:
             yield from _render_item(*record)
 
@@ -128,7 +131,7 @@ def _get_summary(command: click.Command) -> str:
 
 
 def write(directory: Path) -> None:
-    """Write both files below ``directory``, which stands for /usr/share."""
+    """Write both files below ``directory``, laid out as in /usr/share."""
     completion = PortableBashComplete(cli, {}, PROGRAM_NAME, COMPLETION_VARIABLE).source()
     for path, text in ((MAN_PAGE_PATH, render_page()), (COMPLETION_PATH, completion)):
         (directory / path).parent.mkdir(parents=True, exist_ok=True)

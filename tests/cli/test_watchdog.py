@@ -1,55 +1,62 @@
-"""The watchdog ends a process that hangs, after the report and with its exit code; it never ends one that is done."""
+"""The watchdog ends a hung process after printing the report, and leaves a process that finishes in time alone."""
 
 from __future__ import annotations
 
 import subprocess
 import sys
 
-LIMIT_S = 60
-HANGS = """
-import sys, threading
 from configdb_sync.cli.execution import Watchdog
 
-def act():
+SCRIPT = """
+import threading
+from configdb_sync.cli.execution import Watchdog
+
+reporting = threading.Event()
+
+def on_timeout():
     print("report")
-    {act}
+    reporting.set()
+    {on_timeout}
 
-with Watchdog({seconds}, act, lambda: {then}):
-    {work}
-print("came back")
+with Watchdog(0.01, on_timeout, lambda: {cleanup}):
+    {body}
+print("finished")
 """
+HANG = "threading.Event().wait()"
 
 
-def run(*, seconds: float | None, act: str = "return 11", then: str = "None", work: str) -> tuple[int, str]:
-    code = HANGS.format(seconds=seconds, act=act, then=then, work=work)
-    command = [sys.executable, "-c", code]
-    told = subprocess.run(command, capture_output=True, text=True, check=False, timeout=LIMIT_S)
-    return told.returncode, told.stdout
+def run_script(*, body: str = HANG, on_timeout: str = "return 11", cleanup: str = "None") -> tuple[int, str]:
+    script = SCRIPT.format(body=body, on_timeout=on_timeout, cleanup=cleanup)
+    process = subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, check=False, timeout=60)
+    return process.returncode, process.stdout
 
 
-FOREVER = "threading.Event().wait()"
+def test_hung_process_reports_cleans_up_and_exits() -> None:
+    assert run_script(cleanup="print('cleanup', flush=True)") == (11, "report\ncleanup\n")
 
 
-def test_what_hangs_is_ended_after_the_report_and_with_its_code() -> None:
-    assert run(seconds=0.01, work=FOREVER) == (11, "report\n")
+def test_hanging_cleanup_does_not_prevent_the_exit() -> None:
+    assert run_script(cleanup=HANG) == (11, "report\n")
 
 
-def test_the_rest_is_done_and_may_hang_itself() -> None:
-    assert run(seconds=0.01, then="print('rest', flush=True)", work=FOREVER) == (11, "report\nrest\n")
-    assert run(seconds=0.01, then=FOREVER, work=FOREVER) == (11, "report\n")
+def test_failing_report_does_not_prevent_the_exit() -> None:
+    exit_code, _ = run_script(on_timeout="raise ValueError")
+    assert exit_code == 1
 
 
-def test_a_report_that_fails_ends_the_process_too() -> None:
-    assert run(seconds=0.01, act="raise ValueError", work=FOREVER)[0] == 1
+def test_block_that_finishes_during_the_report_does_not_continue() -> None:
+    """Otherwise a second report would be printed, with the exit code of a successful run."""
+    assert run_script(body="reporting.wait()") == (11, "report\n")
 
 
-def test_what_is_done_in_time_comes_back() -> None:
-    assert run(seconds=3600, work="pass") == (0, "came back\n")
-    assert run(seconds=None, work="pass") == (0, "came back\n")
+def test_block_that_finishes_in_time_is_not_interrupted() -> None:
+    calls: list[str] = []
 
+    def on_timeout() -> int:
+        calls.append("on_timeout")
+        return 11
 
-def test_what_is_done_while_the_report_is_made_does_not_come_back() -> None:
-    """Else two reports would be printed, and the exit code were that of a run in time."""
-    act = "acting.set(); return 11"
-    work = "acting = threading.Event(); globals().update(acting=acting); acting.wait()"
-    assert run(seconds=0.01, act=act, work=work) == (11, "report\n")
+    for seconds in (3600, None):
+        with Watchdog(seconds, on_timeout, lambda: calls.append("cleanup")):
+            calls.append("body")
+    assert calls == ["body", "body"]

@@ -1,7 +1,7 @@
 rule_files: [configdb-sync.rules.yml]
 evaluation_interval: 5m
 tests:
-  - name: all is well
+  - name: no alerts when healthy
     interval: 5m
     input_series:
       - {series: 'configdb_sync_watch_timestamp_seconds{environment="1"}', values: "0+300x100"}
@@ -18,7 +18,7 @@ tests:
       - {eval_time: 8h, alertname: ConfigDBSyncRunFailed}
       - {eval_time: 8h, alertname: ConfigDBSyncDrift}
       - {eval_time: 8h, alertname: ConfigDBSyncNodesFailed}
-      - {eval_time: 8h, alertname: ConfigDBSyncOverridesEnded}
+      - {eval_time: 8h, alertname: ConfigDBSyncOverridesExpired}
       - {eval_time: 8h, alertname: ConfigDBSyncChangesWithheld}
   - name: drift from both services is one alert, after an hour
     interval: 5m
@@ -33,8 +33,8 @@ tests:
           - exp_labels: {severity: warning, environment: "1", tenant: a}
             exp_annotations:
               summary: 4 keys of environment 1 differ from ConfigDB
-              description: "`configdb-sync plan` shows them, `configdb-sync sync` settles them."
-  - name: a watch that stopped, and one that never was
+              description: Review them with `configdb-sync plan`, and apply them with `configdb-sync sync`.
+  - name: the watch has stopped
     interval: 5m
     input_series:
       - {series: 'configdb_sync_watch_timestamp_seconds{environment="1"}', values: "0x40"}
@@ -45,9 +45,9 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, environment: "1"}
             exp_annotations:
-              summary: Nobody has watched environment 1 for 1h 20m 0s
-              description: "`systemctl status configdb-sync-watch.timer` on the Fuel master, and `configdb-sync watch`."
-  - name: what fails
+              summary: Environment 1 has not been checked for 1h 20m 0s
+              description: On the master, run `systemctl status configdb-sync-watch.timer` and `configdb-sync watch`.
+  - name: failures
     interval: 5m
     input_series:
       - {series: 'configdb_sync_watch_success{environment="1"}', values: "0x40"}
@@ -60,36 +60,36 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning}
             exp_annotations:
-              summary: There are no numbers of the watch
-              description: Is the watch switched on, and are its metrics scraped?
+              summary: The drift check reports no metrics
+              description: Check that the watch service is enabled and that its metrics are scraped.
       - eval_time: 2h
         alertname: ConfigDBSyncNotWatched
         exp_alerts:
           - exp_labels: {severity: critical, environment: "1"}
             exp_annotations:
-              summary: Environment 1 cannot be looked at
-              description: ConfigDB, the message bus or Nailgun does not answer; `configdb-sync watch --last` says which.
+              summary: Environment 1 cannot be checked
+              description: ConfigDB, the message bus or Nailgun is unavailable. See `configdb-sync watch --last`.
       - eval_time: 2h
         alertname: ConfigDBSyncRunFailed
         exp_alerts:
           - exp_labels: {severity: critical, environment: "1"}
             exp_annotations:
               summary: The last run on environment 1 failed
-              description: "`configdb-sync history list` names the run, and `history show ID` shows why."
+              description: Find the run with `configdb-sync history list`, then see `configdb-sync history show ID`.
       - eval_time: 2h
         alertname: ConfigDBSyncNodesFailed
         exp_alerts:
           - exp_labels: {severity: warning, environment: "1"}
             exp_annotations:
-              summary: 2 nodes of environment 1 cannot be worked on
-              description: "`configdb-sync watch --last` says which and why."
+              summary: 2 nodes of environment 1 cannot be synced
+              description: Run `configdb-sync watch --last` to see the nodes and their errors.
       - eval_time: 2h
         alertname: ConfigDBSyncWithoutRun
         exp_alerts:
           - exp_labels: {severity: warning, environment: "1", kind: node-without-run}
             exp_annotations:
-              summary: No run has been made on environment 1, or on nodes of it, for a long time
-              description: "`configdb-sync watch --last` says since when."
+              summary: Environment 1 or some of its nodes have not been synced for a long time
+              description: Run `configdb-sync watch --last` to see when they were last synced.
   - name: a raw override holds back a value
     interval: 5m
     input_series:
