@@ -22,6 +22,7 @@ from benchmarks.measurement import Measurement, Summary, main, require
 from benchmarks.processes import time_call
 from benchmarks.servers import Server, run_tenant_service
 from configdb_sync.store import tenant_schema
+from configdb_sync.tenant_service.urls import build_move_url
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.registry import Registry, open_registry
 from configdb_sync.tenants.rows import ChangeInfo
@@ -137,7 +138,7 @@ def _measure_scaling(directory: Path, create_database: Callable[[str], str], cou
             "GET": f"/v1.0/{tenant}",
             "PUT": f"/v1.0/new-{number}",
             "list": f"/v1.0?marker={tenant}",
-            "move action": ResourcePath(tenant).build_move_url(other_tenant),
+            "move action": build_move_url(ResourcePath(tenant), other_tenant),
         }
         server.request("PUT" if name == "PUT" else "GET", targets[name])
 
@@ -156,7 +157,7 @@ def _measure_moves(directory: Path, database_url: str) -> Iterator[Measurement]:
     with closing(Registry(open_registry(database_url))) as registry:
 
         def time_move(source: str, destination: str) -> float:
-            return time_call(partial(registry.move, _create_change(), ResourcePath(source), destination))
+            return time_call(partial(registry.move, _create_change(), [ResourcePath(source)], destination))
 
         for round_number, count in itertools.product(range(5), DATA_SOURCE_COUNTS):
             source, destination = f"source-{count}-{round_number}", f"destination-{count}-{round_number}"
@@ -176,7 +177,7 @@ def _measure_moves(directory: Path, database_url: str) -> Iterator[Measurement]:
     with _serve(directory, database_url) as server:
 
         def get_move_action(count: int, _number: int) -> None:
-            server.request("GET", ResourcePath(f"destination-{count}-0").build_move_url(f"source-{count}-0"))
+            server.request("GET", build_move_url(ResourcePath(f"destination-{count}-0"), f"source-{count}-0"))
 
         (small, _), (large, _) = _time_alternately(
             [partial(get_move_action, count) for count in DATA_SOURCE_COUNTS], 100

@@ -3,6 +3,7 @@
 from configdb_sync.api.environment import Environment
 from configdb_sync.api.nodes import NodeDetails, Replacement
 from configdb_sync.api.overrides import REMOVE
+from configdb_sync.api.tenants import Tenants
 from configdb_sync.api.workspace import Workspace
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.common.jsonvalues import ABSENT
@@ -45,6 +46,7 @@ from configdb_sync.overrides.warnings import OverrideWarning, WarningKind
 from configdb_sync.queries.results import Comparison, LookupResult, MissingKeyError, SearchResult
 from configdb_sync.sync.plan import Plan
 from configdb_sync.sync.report import Report
+from configdb_sync.tenants.errors import TenantError
 
 __all__ = [
     "ABSENT",
@@ -93,6 +95,8 @@ __all__ = [
     "SettingsError",
     "State",
     "TakeoverError",
+    "TenantError",
+    "Tenants",
     "TypeMismatchError",
     "UndoConflictError",
     "UnknownKeyError",

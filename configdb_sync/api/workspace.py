@@ -13,6 +13,7 @@ from configdb_sync.api.history import History
 from configdb_sync.api.node_selection import select_node_ids
 from configdb_sync.api.session import Session, open_session
 from configdb_sync.api.sources import MCOLLECTIVE
+from configdb_sync.api.tenants import Tenants
 from configdb_sync.common.clock import Clock
 from configdb_sync.errors import SettingsError
 from configdb_sync.inventory.nodes import is_node_id
@@ -67,6 +68,11 @@ class Workspace:
     def history(self) -> History:
         """The runs and changes of the ``env`` setting's environment, else of all. Any run can be shown by its ID."""
         return History(None, self.session, lambda: self.environment().id)
+
+    @property
+    def tenants(self) -> Tenants:
+        """The tenants, and the environments and data sources that they own."""
+        return Tenants(self.session, lambda: self.environment().id)
 
     def __enter__(self) -> Self:
         return self

@@ -40,7 +40,7 @@ COMMANDS: CommandTable = {
         "history": ("history.history", "List runs and changes, and undo a change."),
     },
     "Administration": {
-        "tenant": ("tenants.tenants", "Manage tenants."),
+        "tenant": ("tenants.tenant_group", "Manage tenants."),
         "serve": ("serve.serve", "Run the ConfigDB server or the tenant service."),
         "admin": ("admin.admin", "Back up, encrypt and set up this installation."),
     },

@@ -117,13 +117,15 @@ def _write(what: str, file: Path, text: str, option: str) -> None:
 
 def _listed(api: StatusApi, environment: int | None) -> list[dict[str, Any]]:
     found: list[dict[str, Any]] = []
-    query = {"limit": str(api.context.limits.max_page_size)}
+    from configdb_sync.tenant_service.parameters import NumberedPageQuery
+
+    query = NumberedPageQuery(limit=_ALL)
     while True:
         page = api.list_environments(query).view
         found += page["environments"]
         if page["environments_next"] is None:
             break
-        query["marker"] = str(found[-1]["environment"])
+        query = NumberedPageQuery(limit=_ALL, marker=found[-1]["environment"])
     if environment is None:
         return found
     found = [one for one in found if one["environment"] == environment]

@@ -1,488 +1,450 @@
-"""``configdb-sync tenant``: the calls of the tenant admin API for people."""
+"""The ``tenant`` commands."""
 
 from __future__ import annotations
 
 import functools
 import re
-import sys
-from collections.abc import Callable
-from contextlib import closing
+import shlex
+import textwrap
+from collections.abc import Callable, Sequence
+from datetime import datetime, timedelta
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
-from urllib.parse import urlsplit
 
 import click
+import msgspec
 
 from configdb_sync.cli import completion
-from configdb_sync.cli.help import CommandGroup, DocumentedCommand
-from configdb_sync.cli.listing import ListOutput, list_options
-from configdb_sync.cli.options import CONNECTION_SETTINGS, env_option, format_option, target_option, with_session
-from configdb_sync.cli.output import show_json
-from configdb_sync.common.clock import SystemClock
+from configdb_sync.cli.help import CommandGroup
+from configdb_sync.cli.options import CONNECTION_SETTINGS, target_option, with_session
+from configdb_sync.cli.output import F, output_option, show_json
+from configdb_sync.cli.tables import Table, TableOutput, table_options
 from configdb_sync.common.exit_codes import ExitCode
-from configdb_sync.errors import ConfigDBSyncError, SettingsError, StateError
-from configdb_sync.tenant_service.metrics import UsageReport
-from configdb_sync.tenant_service.proxy_check import probe
-from configdb_sync.tenants import paths
-from configdb_sync.tenants.paths import ResourcePath
-from configdb_sync.tenants.status import format_status
-from configdb_sync.web.errors import HTTPError
+from configdb_sync.common.names import sanitize_line
+from configdb_sync.errors import SettingsError
+from configdb_sync.settings.loader import MAX_ENVIRONMENT_ID
+from configdb_sync.sync.render.wording import format_count
+from configdb_sync.tenant_service.proxy_check import check_service_url
+from configdb_sync.tenant_service.usage import TenantUsage, UsageReport, summarize_usage
+from configdb_sync.tenants.results import (
+    DEFAULT_RETENTION_DAYS,
+    OutboxResult,
+    TenantAuditEntry,
+    TenantDataSource,
+    TenantDetails,
+    TenantEnvironment,
+    TenantEnvironmentDetails,
+    TenantInfo,
+    TenantTransfer,
+)
 
 if TYPE_CHECKING:
     from configdb_sync.api.session import Session
-    from configdb_sync.configdb.client import ConfigDBClient
-    from configdb_sync.tenants.outbox_worker import Outbox, OutboxResult
-    from configdb_sync.tenants.queries import Page
-    from configdb_sync.tenants.registry import Registry
-    from configdb_sync.tenants.rows import ChangeInfo, Tenant
+    from configdb_sync.api.tenants import Tenants
 
-_ALL = 10**6
+_MAX_RETENTION_DAYS = 36500
+_TIME_PREFIX = re.compile(r"\d{4}(-\d\d(-\d\d(T\d\d(:\d\d(:\d\d(\.\d+)?)?)?)?)?)?")
+
+_TENANTS = Table(
+    "tenants",
+    TenantInfo,
+    default_columns=("id", "status", "data_source_count", "status_details"),
+    truncate=("status_details",),
+    headings={"data_source_count": "data sources", "status_details": "details"},
+)
+_DELETED_TENANTS = Table(
+    "tenants",
+    TenantInfo,
+    default_columns=("id", "data_source_count", "recoverable_until"),
+    headings={"data_source_count": "data sources", "recoverable_until": "recoverable until (UTC)"},
+)
+_ENVIRONMENTS = Table(
+    "environments",
+    TenantEnvironment,
+    default_columns=("environment", "home", "status", "data_source_count"),
+    headings={"data_source_count": "data sources"},
+)
+_DATA_SOURCES = Table(
+    "data_sources",
+    TenantDataSource,
+    default_columns=("name", "status", "status_details"),
+    truncate=("status_details",),
+    headings={"name": "data source", "status_details": "details"},
+)
+_AUDIT_ENTRIES = Table(
+    "entries",
+    TenantAuditEntry,
+    default_columns=("time", "actor", "action", "tenant", "path"),
+    truncate=("actor", "path"),
+)
+_USAGE = Table("tenants", TenantUsage, default_columns=TenantUsage.__struct_fields__)
+
+
+class TenantList(msgspec.Struct):
+    """The output of ``tenant list``."""
+
+    tenants: Sequence[TenantInfo]
+
+
+class TenantAuditTrail(msgspec.Struct):
+    """The output of ``tenant audit``."""
+
+    entries: list[TenantAuditEntry]
 
 
 @click.group("tenant", cls=CommandGroup)
-def tenants() -> None:
+def tenant_group() -> None:
     """Manage tenants.
 
     A tenant owns environments and data sources.
     """
 
 
-def _command(name: str, *, example: str) -> Callable[[Callable[..., Any]], DocumentedCommand]:
-    """Make a command that gets a ``Session``; a refusal of the registry is an error with an exit code."""
+def _with_tenants(function: F) -> F:
+    """Add the connection options, and pass ``Workspace.tenants`` as the first argument."""
 
-    def decorate(function: Callable[..., Any]) -> DocumentedCommand:
-        @functools.wraps(function)
-        def run(*args: Any, **kwargs: Any) -> Any:
-            try:
-                return function(*args, **kwargs)
-            except HTTPError as refusal:
-                if refusal.status >= 500:
-                    raise StateError(refusal.message, hint="try again later") from refusal
-                raise SettingsError(refusal.message, hint="`configdb-sync tenant list` shows all tenants") from refusal
-
-        made = tenants.command(name, example=f"configdb-sync tenant {example}")(with_session(*CONNECTION_SETTINGS)(run))
-        assert isinstance(made, DocumentedCommand)
-        return made
-
-    return decorate
-
-
-def _with_place(function: Callable[..., Any]) -> Callable[..., Any]:
-    """Give a command the options that name an environment or a data source; it gets their ``ResourcePath``."""
-
-    @env_option("Only this environment of the tenant.", min_id=0, required=False)
-    @target_option("--data-source", "-r", "source", metavar="NAME", help="Only this data source of the environment.")
+    @with_session(*CONNECTION_SETTINGS)
     @functools.wraps(function)
-    def wrapped(session: Session, *, tenant: str, environment: int | None, source: str | None, **options: Any) -> Any:
-        if source is not None and environment is None:
-            raise SettingsError("--data-source needs --env", hint="name the environment too")
-        place = ResourcePath(
-            paths.validate_tenant_id(tenant),
-            environment,
-            None if source is None else paths.validate_data_source(source),
-        )
-        return function(session, place, **options)
+    def wrapper(session: Session, **options: Any) -> Any:
+        # Deferred: --help must not load SQLAlchemy.
+        from configdb_sync.api import Workspace
 
-    return wrapped
+        with Workspace.from_session(session) as workspace:
+            return function(workspace.tenants, **options)
+
+    return wrapper  # type: ignore[return-value]
 
 
-def _change(session: Session) -> ChangeInfo:
-    from configdb_sync.tenants.rows import build_change_info
-
-    return build_change_info(SystemClock(), session.author, "command line")
-
-
-def _outbox(registry: Registry, client: ConfigDBClient) -> Outbox:
-    from configdb_sync.tenants.outbox_worker import Outbox
-
-    return Outbox(registry, lambda: client, SystemClock())
+def _reject_repetition(_context: click.Context, _option: click.Parameter, values: tuple[Any, ...]) -> Any:
+    """Return an option's only value. Click would silently use the last of several."""
+    if len(set(values)) > 1:
+        raise click.BadParameter("this command takes only one value")
+    return values[0] if values else None
 
 
-@_command("list", example="list")
-@click.option("--recoverable", is_flag=True, help="List the tenants marked for deletion.")
-@list_options(
-    "tenants",
-    *("id", "status", "status_details", "resource_count", "created_at", "updated_at", "recoverable_until", "metadata"),
-)
-def list_command(session: Session, *, recoverable: bool, output: ListOutput) -> None:
-    """List all tenants.
-
-    Shows their ID, status and number of data sources.
-    """
-    from configdb_sync.tenant_service import representations
-    from configdb_sync.tenants import queries
-
-    found: list[Tenant] = []
-    with closing(session.open_registry()) as registry:
-        page: Page[Tenant] | None = None
-        while page is None or page.marker is not None:
-            marker = None if page is None else page.marker
-            page = registry.read(
-                functools.partial(queries.list_tenants, marker=marker, limit=1000, recoverable=recoverable)
-            )
-            found += page.items
-    if not output.is_text:
-        output.show(map(representations.build_tenant_item, found))
-        return
-    for tenant in found:
-        until = (
-            []
-            if tenant.purge_after is None
-            else [f"recoverable until {representations.format_microseconds(tenant.purge_after)}"]
-        )
-        status = format_status(tenant.status) or "-"
-        click.echo("  ".join([repr(tenant.id), status, f"{tenant.counts.size} data sources", *until]))
+def _env_option(text: str) -> Callable[[F], F]:
+    id_type = click.IntRange(0, MAX_ENVIRONMENT_ID)
+    return target_option(
+        "--env", "environment", type=id_type, multiple=True, callback=_reject_repetition, metavar="N", help=text
+    )
 
 
-@_command("show", example="show acme --env 1")
-@click.argument("tenant", shell_complete=completion.complete_tenants)
-@_with_place
-@format_option("text", "json", "yaml")
-def show_command(session: Session, place: ResourcePath, *, form: str) -> None:
-    """Show a tenant, an environment or a data source."""
-    with closing(session.open_registry()) as registry:
-        view = _view(registry, place)
-    if form != "text":
-        show_json(view, form)
-        return
-    for key in ("id", "status", "status_details", "metadata", "home", "created_at", "updated_at"):
-        if view.get(key) not in (None, {}):
-            click.echo(f"{key}: {view[key]}")
-    for item in view.get("resources", []):
-        click.echo(f"  {item['id']}  {item['status'] or '-'}")
+def _data_sources_option(text: str) -> Callable[[F], F]:
+    return target_option("--data-source", "-r", "data_sources", multiple=True, metavar="NAME", help=text)
 
 
-def _view(registry: Registry, place: ResourcePath) -> dict[str, Any]:
-    from configdb_sync.tenant_service import representations
-    from configdb_sync.tenants import queries
-    from configdb_sync.tenants.queries import Moved, ResourceLocation
-
-    if place.environment is None:
-        tenant = registry.get_tenant(place.tenant)
-        held = registry.read(lambda one: queries.list_holdings(one, tenant.number, None, _ALL))
-        return representations.build_tenant_view(tenant, held, _ALL)
-    _, found = registry.locate(place)
-    if isinstance(found, Moved):
-        raise SettingsError(f"it has been moved to tenant {found.owner.id!r}", hint="show it there")
-    assert isinstance(found, ResourceLocation)
-    if found.resource is not None:
-        return representations.build_data_source_view(place.tenant, found.resource)
-    number = found.holding.number
-    page = registry.read(lambda one: queries.list_resources(one, number, None, _ALL))
-    return representations.build_environment_view(place.tenant, found.holding, page, _ALL)
-
-
-@_command("create", example="create acme --metadata contact=ops@example.com")
-@click.argument("tenant")
-@click.option(
-    "--metadata", "pairs", multiple=True, metavar="KEY=VALUE", help="Text to keep with the tenant. Repeat it."
-)
-@click.option("--fixed", is_flag=True, help="Forbid later changes of the metadata.")
-def create_command(session: Session, *, tenant: str, pairs: tuple[str, ...], fixed: bool) -> None:
-    """Create a tenant.
-
-    With --metadata, an existing tenant is modified.
-    """
-    from configdb_sync.tenant_service.representations import read_body
-
+def _parse_metadata(_context: click.Context, _option: click.Parameter, pairs: tuple[str, ...]) -> dict[str, str]:
     metadata: dict[str, str] = {}
     for pair in pairs:
-        key, equals, value = pair.partition("=")
-        if not equals:
-            raise SettingsError(f"--metadata {pair!r} is no KEY=VALUE", hint="give the key and the value")
-        metadata[key] = value
-    name = paths.validate_tenant_id(tenant)
-    body = read_body({"metadata": metadata}, name) if pairs else None
-    with closing(session.open_registry()) as registry:
-        _, made = registry.put(_change(session), name, body, updatable=not fixed)
-    click.echo(f"tenant {name!r} was {'created' if made else 'modified'}")
+        key, separator, value = pair.partition("=")
+        if not separator:
+            raise click.BadParameter(f"{pair!r} is not KEY=VALUE")
+        if metadata.setdefault(key, value) != value:
+            raise click.BadParameter(f"the key {key!r} has two different values")
+    return metadata
 
 
-@_command("delete", example="delete acme --retention 7")
-@click.argument("tenant", shell_complete=completion.complete_tenants)
+def _parse_time_prefix(_context: click.Context, _option: click.Parameter, value: str | None) -> str | None:
+    prefix = None if value is None else value.removesuffix("Z")
+    if prefix is not None and not _TIME_PREFIX.fullmatch(prefix):
+        raise click.BadParameter(f"{value!r} is not a time such as 2026-11, 2026-11-30 or 2026-11-30T12:00")
+    return prefix
+
+
+_tenant_argument = click.argument("tenant", shell_complete=completion.complete_tenants)
+_metadata_option = click.option(
+    "--metadata",
+    multiple=True,
+    callback=_parse_metadata,
+    metavar="KEY=VALUE",
+    help="Metadata to store with the tenant; may be repeated.",
+)
+
+
+@tenant_group.command("list", example="configdb-sync tenant list")
+@_with_tenants
+@click.option("--recoverable", is_flag=True, help="List the tenants that are marked for deletion instead.")
+@table_options(TenantList, _TENANTS)
+def list_tenants(tenants: Tenants, *, recoverable: bool, output: TableOutput) -> None:
+    """List the tenants with their status."""
+    if recoverable:
+        output = TableOutput(_DELETED_TENANTS, output.format, output.columns)
+    empty_message = "No tenant is marked for deletion." if recoverable else "There are no tenants."
+    output.show(TenantList(tenants.list(recoverable=recoverable)), empty_message=empty_message)
+
+
+@tenant_group.command("show", example="configdb-sync tenant show acme --env 1")
+@_with_tenants
+@_tenant_argument
+@_env_option("Show only this environment of the tenant.")
+@target_option(
+    "--data-source",
+    "-r",
+    multiple=True,
+    callback=_reject_repetition,
+    metavar="NAME",
+    help="Show only this data source.",
+)
+@output_option(TenantDetails | TenantEnvironmentDetails | TenantDataSource)
+def show_tenant(
+    tenants: Tenants, *, tenant: str, environment: int | None, data_source: str | None, output_format: str
+) -> None:
+    """Show a tenant, or one of its environments or data sources."""
+    details = tenants.show(tenant, environment=environment, data_source=data_source)
+    if output_format != "text":
+        show_json(details, output_format)
+        return
+    table: list[str] = []
+    fields: dict[str, object] = {"Tenant": tenant}
+    if isinstance(details, TenantDetails):
+        metadata = ", ".join(f"{key}={value}" for key, value in details.metadata.items())
+        fields["Metadata"] = (metadata or "none") + ("" if details.updatable else " (read-only)")
+        table = _ENVIRONMENTS.format(details.environments) if details.environments else []
+    elif isinstance(details, TenantEnvironmentDetails):
+        fields["Environment"] = f"{details.environment} (home)" if details.home else details.environment
+        table = _DATA_SOURCES.format(details.data_sources) if details.data_sources else []
+    else:
+        fields |= {"Environment": details.environment, "Data source": details.name}
+    fields["Status"] = (details.status or "unknown") + (
+        f" ({details.status_details})" if details.status_details else ""
+    )
+    fields |= {"Created": _format_time(details.created_at), "Updated": _format_time(details.updated_at)}
+    for label, value in fields.items():
+        click.echo(sanitize_line(f"{label + ':':13}{value}"))
+    if table:
+        click.echo("\n".join(["", *table]))
+
+
+@tenant_group.command("create", example="configdb-sync tenant create acme --metadata contact=ops@example.com")
+@_with_tenants
+@click.argument("tenant")
+@_metadata_option
+@click.option("--fixed", is_flag=True, help="Make the metadata read-only.")
+def create_tenant(tenants: Tenants, *, tenant: str, metadata: dict[str, str], fixed: bool) -> None:
+    """Create a tenant."""
+    tenants.create(tenant, metadata, updatable=not fixed)
+    click.echo(f"Created tenant {tenant!r}.")
+
+
+@tenant_group.command("set", example="configdb-sync tenant set acme --metadata tier=gold --unset contact")
+@_with_tenants
+@_tenant_argument
+@_metadata_option
+@click.option("--unset", multiple=True, metavar="KEY", help="Metadata key to remove; may be repeated.")
+def set_metadata(tenants: Tenants, *, tenant: str, metadata: dict[str, str], unset: tuple[str, ...]) -> None:
+    """Change a tenant's metadata.
+
+    Keys that you do not name keep their values.
+    """
+    changes = tenants.set(tenant, metadata, unset=unset)
+    click.echo(f"Changed the metadata of tenant {tenant!r}:" if changes else f"Tenant {tenant!r} is unchanged.")
+    for change in changes:
+        before, after = ("(unset)" if value is None else repr(value) for value in (change.before, change.after))
+        click.echo(sanitize_line(f"  {change.key}: {before} -> {after}"))
+
+
+@tenant_group.command("delete", example="configdb-sync tenant delete acme --retention 7")
+@_with_tenants
+@_tenant_argument
 @click.option(
     "--retention",
-    type=click.FloatRange(0),
-    default=30,
+    type=click.FloatRange(0, _MAX_RETENTION_DAYS),
+    default=DEFAULT_RETENTION_DAYS,
     show_default=True,
     metavar="DAYS",
     help="How long the tenant can be recovered.",
 )
-def delete_command(session: Session, *, tenant: str, retention: float) -> None:
+def delete_tenant(tenants: Tenants, *, tenant: str, retention: float) -> None:
     """Mark a tenant for deletion.
 
-    The tenant can be recovered until the retention time is over.
+    Its data sources stop syncing at once. It can be recovered until the retention period is over.
     """
-    from configdb_sync.tenant_service.context import MICROSECONDS_PER_DAY
+    deletion = tenants.delete(tenant, retention=timedelta(days=retention))
+    click.echo(f"Marked tenant {tenant!r} for deletion.")
+    _show_environments(deletion.environments, "will stop syncing")
+    click.echo(f"To undo this, run `configdb-sync tenant recover {shlex.quote(tenant)}`")
+    click.echo(f"before {_format_time(deletion.recoverable_until)}.")
 
-    name = paths.validate_tenant_id(tenant)
-    with closing(session.open_registry()) as registry:
-        registry.mark_deleted(_change(session), name, int(retention * MICROSECONDS_PER_DAY))
-    click.echo(f"tenant {name!r} is marked for deletion; `configdb-sync tenant recover` brings it back")
 
-
-@_command("recover", example="recover acme")
-@click.argument("tenant", shell_complete=completion.complete_tenants)
-def recover_command(session: Session, *, tenant: str) -> None:
+@tenant_group.command("recover", example="configdb-sync tenant recover acme")
+@_with_tenants
+@_tenant_argument
+def recover_tenant(tenants: Tenants, *, tenant: str) -> None:
     """Recover a tenant that is marked for deletion."""
-    name = paths.validate_tenant_id(tenant)
-    with closing(session.open_registry()) as registry:
-        registry.recover(_change(session), name)
-    click.echo(f"tenant {name!r} was recovered")
+    environments = tenants.recover(tenant)
+    click.echo(f"Recovered tenant {tenant!r}.")
+    _show_environments(environments, "will sync again")
 
 
-@_command("move", example="move acme umbrella --env 1 --data-source globals")
-@click.argument("tenant", shell_complete=completion.complete_tenants)
+@tenant_group.command("move", example="configdb-sync tenant move acme umbrella --env 1 -r globals -r astute")
+@_with_tenants
+@_tenant_argument
 @click.argument("destination", shell_complete=completion.complete_tenants)
-@_with_place
+@_env_option("Move only this environment.")
+@_data_sources_option("Move only this data source; may be repeated.")
 @click.option("--dry-run", is_flag=True, help="Only show what would be moved.")
-def move_command(session: Session, place: ResourcePath, *, destination: str, dry_run: bool) -> None:
-    """Move resources to another tenant.
+def move(
+    tenants: Tenants,
+    *,
+    tenant: str,
+    destination: str,
+    environment: int | None,
+    data_sources: tuple[str, ...],
+    dry_run: bool,
+) -> None:
+    """Move environments or data sources to another tenant.
 
-    Moves a data source, an environment, or everything of TENANT to the tenant DESTINATION.
+    By default, everything that TENANT owns moves to DESTINATION. If any part cannot be moved, nothing is.
     """
-    from configdb_sync.tenants.outbox_worker import check_movable
-
-    target = paths.validate_tenant_id(destination)
-    with closing(session.open_registry()) as registry, session.open_client() as client:
-        try:
-            action = registry.preview_move(place, target)
-            if dry_run:
-                _show_action(action.resources)
-                return
-            check_movable(lambda: client)
-            new = registry.move(_change(session), place, target)
-        except HTTPError as refusal:
-            if refusal.status == 301:
-                raise SettingsError("it has been moved already", hint=f"it is at {refusal.headers[0][1]}") from None
-            raise
-        click.echo(f"moved: it is at {new.url}")
-        _report(_outbox(registry, client).process())
+    transfer = tenants.move(tenant, destination, environment=environment, data_sources=data_sources, dry_run=dry_run)
+    if transfer.data_sources:
+        click.echo(f"{'Would move' if dry_run else 'Moved'} from tenant {tenant!r} to tenant {destination!r}:")
+    else:
+        click.echo(f"Tenant {tenant!r} has nothing to move.")
+    _show_transfer(transfer)
 
 
-def _show_action(resources: Any) -> None:
-    from configdb_sync.tenants.moves import MoveSummary
+@tenant_group.command("adopt", example="configdb-sync tenant adopt acme --env 1")
+@_with_tenants
+@_tenant_argument
+@_env_option("The environment's number.  [default: the setting env, else the only environment]")
+@_data_sources_option("Adopt only this data source; may be repeated.")
+def adopt(tenants: Tenants, *, tenant: str, environment: int | None, data_sources: tuple[str, ...]) -> None:
+    """Give a tenant the data sources that have no owner.
 
-    if isinstance(resources, MoveSummary):
-        click.echo(f"{resources.counts.size} data sources")
-        return
-    for item in resources:
-        click.echo(f"{item.path}  {format_status(item.status) or '-'}")
-
-
-@_command("adopt", example="adopt acme --env 1")
-@click.argument("tenant", shell_complete=completion.complete_tenants)
-@env_option(min_id=0)
-@target_option(
-    "--data-source", "-r", "sources", multiple=True, metavar="NAME", help="Data source. Repeat it.  [default: all]"
-)
-def adopt_command(session: Session, *, tenant: str, environment: int, sources: tuple[str, ...]) -> None:
-    """Give a tenant the data sources without an owner.
-
-    An environment may have such data sources from an older plugin.
+    An older plugin may have left such data sources. The tenant is created if it does not exist.
     """
-    from configdb_sync.tenants.ownership import list_owned
-    from configdb_sync.tenants.reconcile import find_adoptable
-
-    name = paths.validate_tenant_id(tenant)
-    with closing(session.open_registry()) as registry, session.open_client() as client:
-        known = {source for source, _ in registry.read(lambda one: list_owned(one, environment))}
-        free = {one.name: one.definition for one in find_adoptable(client, environment, known)}
-        missing = sorted(set(sources) - set(free))
-        if missing:
-            raise SettingsError(
-                f"environment {environment} has no data source {missing[0]!r} without an owner",
-                hint=f"without an owner: {', '.join(sorted(free)) or 'none'}",
-            )
-        wanted = {source: free[source] for source in (sources or free)}
-        given = registry.adopt(_change(session), name, environment, wanted)
-        click.echo(f"tenant {name!r} got {len(given)} data sources: {', '.join(given) or 'none'}")
-        _report(_outbox(registry, client).process())
+    transfer = tenants.adopt(tenant, environment=environment, data_sources=data_sources)
+    click.echo(f"Tenant {tenant!r} adopted:" if transfer.data_sources else "All data sources already have an owner.")
+    _show_transfer(transfer)
 
 
-@_command("audit", example="audit acme --limit 20")
+@tenant_group.command("audit", example="configdb-sync tenant audit acme --limit 20")
+@_with_tenants
 @click.argument("tenant", required=False, shell_complete=completion.complete_tenants)
-@click.option("--limit", type=click.IntRange(1), default=50, show_default=True, metavar="N", help="Length of the list.")
-@list_options("entries", "number", "time", "tenant", "path", "action", "actor", "origin", "request_id", "details")
-def audit_command(session: Session, *, tenant: str | None, limit: int, output: ListOutput) -> None:
-    """Show who changed what, the newest change first.
+@click.option("--limit", type=click.IntRange(1), default=50, show_default=True, metavar="N", help="Number of entries.")
+@table_options(TenantAuditTrail, _AUDIT_ENTRIES)
+def show_audit_trail(tenants: Tenants, *, tenant: str | None, limit: int, output: TableOutput) -> None:
+    """Show who changed one tenant or all tenants, newest first."""
+    output.show(TenantAuditTrail(tenants.audit(tenant, limit=limit)), empty_message="The audit trail is empty.")
 
-    Shows the changes of one tenant or of all.
+
+@tenant_group.command("purge", example="configdb-sync tenant purge")
+@_with_tenants
+@click.option("--clock-is-right", is_flag=True, help="Purge even if no tenant has changed for a day.")
+def purge(tenants: Tenants, *, clock_is_right: bool) -> None:
+    """Permanently delete the tenants whose retention period is over.
+
+    Their data sources are deleted from ConfigDB too. This cannot be undone, and depends on this machine's clock. If the
+    clock is a day or more ahead of the newest audit entry, confirm it with --clock-is-right.
     """
-    from configdb_sync.tenant_service import representations
-    from configdb_sync.tenants import queries
-
-    with closing(session.open_registry()) as registry:
-        page = registry.read(lambda one: queries.list_audit_entries(one, tenant, None, limit))
-    if not output.is_text:
-        output.show(map(representations.build_audit_item, page.items))
-        return
-    for entry in page.items:
-        what = f"{entry.action} {entry.tenant!r} {entry.path}".rstrip()
-        click.echo(f"{representations.format_microseconds(entry.time)}  {entry.actor} ({entry.origin})  {what}")
+    result = tenants.purge(clock_is_right=clock_is_right)
+    for tenant_id in result.tenant_ids:
+        click.echo(f"Permanently deleted tenant {tenant_id!r}.")
+    if not result.tenant_ids:
+        click.echo("No tenant is due to be purged.")
+    _show_configdb_changes(result.configdb_changes)
 
 
-@_command("purge", example="purge")
-@click.option("--clock-is-right", is_flag=True, help="Purge even if there was no change for a day.")
-def purge_command(session: Session, *, clock_is_right: bool) -> None:
-    """Delete the tenants whose retention time is over.
+@tenant_group.command("repair", example="configdb-sync tenant repair")
+@_with_tenants
+def repair(tenants: Tenants) -> None:
+    """Finish interrupted moves and purges in ConfigDB.
 
-    Deletes them in ConfigDB too. This cannot be undone, and depends on this machine's clock. The clock may be wrong if
-    it is a day or more after the newest entry of the audit trail: then the command needs --clock-is-right.
+    Makes the components in ConfigDB match the owners in the tenant registry.
     """
-    from configdb_sync.tenants.outbox_worker import purge_expired
-
-    with closing(session.open_registry()) as registry, session.open_client() as client:
-        if not clock_is_right:
-            _check_clock(registry)
-        for tenant in purge_expired(registry, SystemClock(), session.author, "command line"):
-            click.echo(f"tenant {tenant!r} was deleted for good")
-        _report(_outbox(registry, client).process())
+    results = tenants.repair()
+    _show_configdb_changes(results)
+    if not any(result.actions for result in results):
+        click.echo("ConfigDB is in sync with the tenant registry.")
 
 
-def _check_clock(registry: Registry) -> None:
-    from configdb_sync.tenant_service import representations
-    from configdb_sync.tenant_service.context import MICROSECONDS_PER_DAY
-    from configdb_sync.tenants import queries
-    from configdb_sync.tenants.rows import build_change_info
-
-    now = build_change_info(SystemClock(), "", "").time
-    late = sorted(name for name, held in registry.find_expired(now).items() if held)
-    newest = next(
-        (entry.time for entry in registry.read(lambda one: queries.list_audit_entries(one, None, None, 1)).items), now
-    )
-    if late and now - newest >= MICROSECONDS_PER_DAY:
-        raise SettingsError(
-            f"{', '.join(map(repr, late))} would be deleted for good, because this machine's clock says"
-            f" {representations.format_microseconds(now)}; the last change of any tenant was at {representations.format_microseconds(newest)}",
-            hint="check the clock; if it is right, give --clock-is-right",
-        )
-
-
-@_command("repair", example="repair")
-def repair_command(session: Session) -> None:
-    """Finish interrupted changes and correct ConfigDB.
-
-    Makes ConfigDB agree with the registry everywhere, and says what was done.
-    """
-    from configdb_sync.tenants.outbox_worker import OutboxResult
-
-    with closing(session.open_registry()) as registry, session.open_client() as client:
-        outbox = _outbox(registry, client)
-        done = outbox.process()
-        failed = {one.environment for one in done if one.failure is not None}
-        for environment in outbox.list_environments():
-            if environment in failed:
-                continue
-            try:
-                done.append(OutboxResult(environment, tuple(outbox.reconcile(environment))))
-            except ConfigDBSyncError as error:
-                done.append(OutboxResult(environment, (), str(error)))
-    _report(done)
-    if not any(one.actions or one.failure for one in done):
-        click.echo("all is in sync")
-
-
-def _report(done: list[OutboxResult]) -> None:
-    """Print what was done in ConfigDB. Raises ``SettingsError`` if an environment doesn't agree with the registry."""
-    for one in done:
-        for action in one.actions:
-            click.echo(f"environment {one.environment}: {action}")
-    failed = [one for one in done if one.failure is not None]
-    if failed:
-        raise SettingsError(
-            f"environment {failed[0].environment} in ConfigDB is not in sync yet: {failed[0].failure}",
-            hint="the registry is right; run `configdb-sync tenant repair` when ConfigDB can be reached",
-        )
-
-
-@_command("check", example="check https://tenants.example.com")
-@click.argument("url")
-def check_command(session: Session, *, url: str) -> None:
-    """Test the way to the service at URL.
-
-    A proxy on the way must leave request targets as they are, long ones too, and must not compress answers.
-    """
-    del session
-    parts = urlsplit(url)
-    if parts.scheme not in {"http", "https"} or not parts.hostname or parts.path.strip("/"):
-        raise SettingsError(f"{url!r} is no http(s)://HOST[:PORT]", hint="give the address of the service")
-    tls = parts.scheme == "https"
-    try:
-        fault = probe(parts.hostname, parts.port or (443 if tls else 80), tls=tls)
-    except OSError as error:
-        raise SettingsError(f"{url} can't be reached: {error}", hint="check the address") from None
-    if fault is not None:
-        raise SettingsError(fault, hint="see docs/tenants.md for a proxy's settings")
-    click.echo(f"{url}: request targets arrive as they are sent")
-
-
-@_command("token", example="token acme")
-@click.argument("tenant", shell_complete=completion.complete_tenants)
-def token_command(session: Session, *, tenant: str) -> None:
+@tenant_group.command("token", example="configdb-sync tenant token acme")
+@_with_tenants
+@_tenant_argument
+def show_token(tenants: Tenants, *, tenant: str) -> None:
     """Print a tenant's token for the public endpoint.
 
-    A tenant's user reads the tenant with it, where the service does not use Keystone.
+    The tenant's users need it if the service does not use Keystone.
     """
-    from configdb_sync.tenant_service.policy import TenantTokenAccess
-
-    click.echo(TenantTokenAccess(session.state.read_tenants_key()).derive_token(paths.validate_tenant_id(tenant)))
+    click.echo(tenants.get_token(tenant))
 
 
-_TIME = re.compile(r"\d{4}(-\d\d(-\d\d(T\d\d(:\d\d(:\d\d(\.\d+)?)?)?)?)?)?")
-_HEADS = ("tenant", "requests", "changes", "refused", "bytes", "seconds")
+@tenant_group.command("check", example="configdb-sync tenant check https://tenants.example.com")
+@click.argument("url")
+def check_proxy(*, url: str) -> None:
+    """Test a proxy in front of the tenant service.
+
+    The proxy at URL must pass request targets through unchanged, even long ones, and must not compress responses.
+    """
+    check_service_url(url)
+    click.echo(f"{url} passes requests and responses through unchanged.")
 
 
-def _time(_context: click.Context, _parameter: click.Parameter, value: str | None) -> str | None:
-    text = None if value is None else value.removesuffix("Z")
-    if text is not None and not _TIME.fullmatch(text):
-        raise click.BadParameter("is no time; for example 2026-11, 2026-11-30 or 2026-11-30T12:00")
-    return text
-
-
-@tenants.command("usage", example="configdb-sync tenant usage usage.log usage.log.1 --since 2026-11")
+@tenant_group.command("usage", example="configdb-sync tenant usage usage.log usage.log.1 --since 2026-11")
 @click.argument("files", nargs=-1, required=True, type=click.Path(path_type=Path))
-@click.option("--since", metavar="TIME", callback=_time, help="First moment in UTC, or the beginning of it: 2026-11.")
-@click.option("--until", metavar="TIME", callback=_time, help="First moment that no longer counts.")
-@list_options("tenants", *_HEADS)
-def usage(*, files: tuple[Path, ...], since: str | None, until: str | None, output: ListOutput) -> None:
-    """Sum up usage records by tenant, for charge-back.
+@click.option("--since", metavar="TIME", callback=_parse_time_prefix, help="Start in UTC, such as 2026-11.")
+@click.option("--until", metavar="TIME", callback=_parse_time_prefix, help="End in UTC, which is not included.")
+@table_options(UsageReport, _USAGE)
+def show_usage(*, files: tuple[Path, ...], since: str | None, until: str | None, output: TableOutput) -> ExitCode:
+    """Sum the usage log by tenant, for charge-back.
 
-    Reads FILES that `serve tenants --usage-log` wrote; name rotated files too. Lines that are no records are counted
-    and reported; the exit code is then 3.
+    FILES are written by `serve tenants --usage-log`; include the rotated ones. If they contain lines that are not usage
+    records, those are skipped and the exit code is 3.
     """
-    found = UsageReport()
-    for path in files:
-        try:
-            with path.open("rb") as file:
-                found.add(file, since, until)
-        except OSError as error:
-            raise SettingsError(
-                f"the usage log {path} can't be read: {error.strerror}", hint="name the file of --usage-log"
-            ) from None
-    if not output.is_text:
-        rows = [{"tenant": tenant, **each.to_json()} for tenant, each in found.sort_by_requests()]
-        output.show(rows, {"unreadable": found.unreadable})
-    else:
-        click.echo("  ".join(_HEADS))
-        for tenant, each in found.sort_by_requests():
-            click.echo("  ".join(["-" if tenant is None else repr(tenant), *map(str, each.to_json().values())]))
-    if found.unreadable:
-        click.echo(f"configdb-sync: skipped {found.unreadable} lines that are no usage records", err=True)
-        sys.exit(ExitCode.PARTIAL)
+    report = summarize_usage(files, since, until)
+    output.show(report, empty_message="There were no requests in this period.")
+    if report.invalid_lines:
+        click.echo(f"configdb-sync: skipped {format_count(report.invalid_lines, 'invalid line')}", err=True)
+        return ExitCode.PARTIAL
+    return ExitCode.OK
 
 
-@tenants.command("policy", example="configdb-sync tenant policy /etc/configdb-sync/policy.yaml")
+@tenant_group.command("policy", example="configdb-sync tenant policy /etc/configdb-sync/policy.yaml")
 @click.argument("file", required=False, type=click.Path(path_type=Path))
-def policy(*, file: Path | None) -> None:
-    """Print all policy rules with their defaults, or check FILE."""
+def show_policy(*, file: Path | None) -> None:
+    """Print the default policy rules, or validate FILE."""
+    # Deferred: this loads oslo.policy and the whole service.
     from configdb_sync.tenant_service import policy
 
-    if file is not None:
-        found, _ = policy.read_policy_file(file, {one.name: one.check_str for one in policy.build_default_rules()})
-        click.echo(f"{file}: {len(found)} rules can be used")
-        return
-    from oslo_config import cfg
-    from oslo_policy import generator
+    if file is None:
+        click.echo(policy.render_sample(), nl=False)
+    else:
+        click.echo(f"{file} is valid and has {format_count(len(policy.validate_policy_file(file)), 'rule')}.")
 
-    generator.generate_sample(["--namespace", policy.NAMESPACE], cfg.ConfigOpts())
+
+def _format_time(time: datetime) -> str:
+    return f"{time:%Y-%m-%d %H:%M} UTC"
+
+
+def _show_environments(environments: Sequence[TenantEnvironment], consequence: str) -> None:
+    for environment in environments:
+        data_sources = format_count(environment.data_source_count, "data source")
+        click.echo(f"Environment {environment.environment} {consequence} this tenant's {data_sources}.")
+
+
+def _show_transfer(transfer: TenantTransfer) -> None:
+    for environment, names in transfer.data_sources.items():
+        home_note = " (home)" if environment in transfer.home_environments else ""
+        line = sanitize_line(f"environment {environment}{home_note}: {', '.join(names) or 'no data sources'}")
+        lines = textwrap.wrap(
+            line, 80, initial_indent="  ", subsequent_indent="    ", break_long_words=False, break_on_hyphens=False
+        )
+        click.echo("\n".join(lines))
+    for environment in transfer.busy_environments:
+        click.echo(f"A run is in progress in environment {environment}; the move would fail now.")
+    _show_configdb_changes(transfer.configdb_changes, verbose=False)
+
+
+def _show_configdb_changes(results: Sequence[OutboxResult], *, verbose: bool = True) -> None:
+    """Print the actions taken in ConfigDB if ``verbose``. Raises ``SettingsError`` if any of them failed."""
+    for result in results if verbose else ():
+        for action in result.actions:
+            click.echo(sanitize_line(f"Environment {result.environment}: {action}"))
+    for result in results:
+        if result.failure is not None:
+            raise SettingsError(
+                f"the change is saved, but environment {result.environment} in ConfigDB was not updated:"
+                f" {result.failure}",
+                hint="run `configdb-sync tenant repair` when ConfigDB is available",
+            )

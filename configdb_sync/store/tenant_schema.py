@@ -1,9 +1,9 @@
-"""The tenants' tables in the product's own database, apart from ``schema``: few commands need them.
+"""The tenant tables. They are kept apart from ``schema`` because few commands need them.
 
-A *holding* is what one tenant has in one environment; data sources hang on it, so that moving an environment is one
-row where the destination had nothing there. Counters of data sources by status stand at the holding and the tenant.
-``version`` grows with any change of what a representation shows, ``tag`` with a change of what a move action shows.
-Times are microseconds since 1970, UTC.
+A *holding* is one tenant's share of one environment. Data sources belong to a holding, so moving an environment usually
+updates a single row. Holdings and tenants store counters of their data sources by status. ``version`` increases
+whenever a row's representation changes, and ``tag`` whenever its move preview does. Times are microseconds since 1970,
+UTC.
 """
 
 from __future__ import annotations
@@ -19,12 +19,12 @@ def _build_id_type() -> TypeEngine[int]:
 
 
 def build_code_point_text_type() -> TypeEngine[str]:
-    """Text that is compared and sorted by code point in either database (T1)."""
+    """Return a text type that compares and sorts by code point in both databases (T1)."""
     return sa.Text().with_variant(sa.Text(collation="C"), "postgresql")
 
 
 def build_status_type() -> TypeEngine[str]:
-    """The nullable enum of S5."""
+    """Return the enum type of status columns (S5)."""
     return sa.Enum("active", "build", "error", name="resource_status", native_enum=True)
 
 
@@ -76,7 +76,8 @@ HOLDINGS = sa.Table(
     *_build_state_columns(),
     sa.UniqueConstraint("tenant", "environment"),
     sa.Index("ix_tenant_holdings_environment", "environment"),
-    # Of homes alone, as the migration says: a dialect's option here would load that dialect into every run.
+    # The migration limits this index to rows with home set. Declaring that here would import both dialects in every
+    # run.
     sa.Index("uq_tenant_holdings_home", "environment", unique=True),
     sqlite_autoincrement=True,
 )
@@ -100,11 +101,12 @@ RESOURCES = sa.Table(
 FORMER_HOMES = sa.Table(
     "tenant_former_homes",
     metadata,
-    # No foreign keys: PostgreSQL looks each row's up by itself, which was half of a large move. Numbers are never
-    # given twice, and a purge takes the rows away.
+    # No foreign keys: PostgreSQL checks them row by row, which took half the time of a large move. Numbers are never
+    # reused, and a purge deletes these rows explicitly.
     sa.Column("tenant", _build_id_type(), primary_key=True),
     sa.Column("resource", _build_id_type(), primary_key=True, index=True),
 )
+"""The tenants that used to own a data source. Their paths redirect to the current owner."""
 
 FORMER_HOLDERS = sa.Table(
     "tenant_former_holders",
@@ -114,6 +116,11 @@ FORMER_HOLDERS = sa.Table(
     sa.Column("cut", sa.BigInteger, nullable=False),
     sa.Column("moved", sa.BigInteger, nullable=False),
 )
+"""The tenants that used to own a holding.
+
+Their paths redirect for the data sources that entered the holding before version ``cut``. ``moved`` is the time of the
+move, or 0 if the path of the environment itself no longer redirects.
+"""
 
 OUTBOX = sa.Table(
     "tenant_outbox",
@@ -127,6 +134,7 @@ OUTBOX = sa.Table(
     sa.Column("failure", sa.Text, nullable=True),
     sqlite_autoincrement=True,
 )
+"""Changes that still have to be applied to ConfigDB."""
 
 REVOKED_SESSIONS = sa.Table(
     "tenant_ended_sessions",
@@ -134,7 +142,7 @@ REVOKED_SESSIONS = sa.Table(
     sa.Column("digest", sa.String(64), primary_key=True),
     sa.Column("until", sa.BigInteger, nullable=False, index=True),
 )
-"""Cookies that were signed out with (their SHA-256), kept for as long as they would have held (seconds since 1970)."""
+"""The SHA-256 digests of signed-out cookies, kept until the cookies expire (seconds since 1970)."""
 
 STATUS_POLLS = sa.Table(
     "tenant_status_turns",
@@ -143,6 +151,7 @@ STATUS_POLLS = sa.Table(
     sa.Column("asked", sa.BigInteger, nullable=False, index=True),
     sa.Column("fresh", sa.Boolean, nullable=False, server_default=sa.true()),
 )
+"""When the status drivers were last polled for each path, by the SHA-256 digest of the path."""
 
 AUDIT = sa.Table(
     "tenant_audit",

@@ -1,6 +1,6 @@
-"""Checks the way to a service (T1): raw request targets must arrive, long ones too, and answers unchanged.
+"""Check that servers and proxies pass raw request targets and responses through unchanged (T1).
 
-The requests need no token and change nothing, whatever a proxy turns them into.
+The probes need no token and change nothing, however a proxy rewrites them.
 """
 
 from __future__ import annotations
@@ -9,20 +9,21 @@ import contextlib
 import socket
 import ssl
 from dataclasses import dataclass
+from urllib.parse import quote, urlsplit
 
-from configdb_sync.tenants.paths import ResourcePath
+from configdb_sync.errors import SettingsError
+from configdb_sync.tenants.paths import MAX_TENANT_ID_LENGTH
 
 _MAX_RESPONSE_BYTES = 65536
 _TIMEOUT_SECONDS = 10.0
-_LONGEST_TARGET = ResourcePath("\U0001f600" * 255).build_move_url("\U0001f601" * 255)
-
-
-_COMPRESSION_PROBLEM = "a proxy compresses answers: their ETags change, and a conditional move never matches"
+_LONGEST_TENANT_ID = quote("\U0001f600" * MAX_TENANT_ID_LENGTH)
+_LONGEST_TARGET = f"/v1.0/{_LONGEST_TENANT_ID}/action/move?dest={_LONGEST_TENANT_ID}"
+_COMPRESSION_PROBLEM = "a proxy compresses responses, which changes their ETags and breaks conditional moves"
 
 
 @dataclass(frozen=True)
 class Probe:
-    """A target, the statuses of the service's own answer, and what another status means."""
+    """A request target, the statuses that the service returns for it, and what any other response means."""
 
     target: str
     statuses: frozenset[int]
@@ -31,57 +32,75 @@ class Probe:
 
 _PROBES = (
     Probe("/v1.0/%2F", frozenset({400}), "a server or proxy decodes it"),
-    Probe("/v1.0/a%2Fb", frozenset({400}), "a server or proxy decodes it: another tenant would be asked"),
+    Probe("/v1.0/a%2Fb", frozenset({400}), "a server or proxy decodes it: the request would reach another tenant"),
     Probe("/v1.0/%2E%2E/healthz", frozenset({404}), "a server or proxy resolves dots"),
     Probe("/v1.0/../healthz", frozenset({404}), "a server or proxy resolves dots"),
     Probe("//healthz", frozenset({404}), "a server or proxy merges slashes"),
     Probe("/v1.0//healthz", frozenset({400}), "a server or proxy merges slashes"),
-    Probe(_LONGEST_TARGET, frozenset({401, 404}), "a server or proxy takes no request line of two long tenant IDs"),
+    Probe(_LONGEST_TARGET, frozenset({401, 404}), "a server or proxy rejects a request line with two long tenant IDs"),
 )
 
 
-def probe(host: str, port: int, *, tls: bool, check_proxy: bool = True) -> str | None:
-    """Return what is wrong with the way to a service, None if nothing.
+def check_service_url(url: str) -> None:
+    """Raise ``SettingsError`` if the service at ``url`` is unreachable, or behind a proxy that changes messages."""
+    try:
+        parts = urlsplit(url)
+        port = parts.port
+    except ValueError:
+        parts, port = urlsplit(""), None
+    if parts.scheme not in {"http", "https"} or not parts.hostname or parts.path.strip("/"):
+        raise SettingsError(f"{url!r} is not the URL of a service", hint="use the form http(s)://HOST[:PORT]")
+    tls = parts.scheme == "https"
+    try:
+        problem = probe(parts.hostname, port or (443 if tls else 80), tls=tls)
+    except OSError as error:
+        raise SettingsError(f"cannot connect to {url}: {error}", hint="check the address") from None
+    if problem is not None:
+        raise SettingsError(problem, hint="see docs/tenants.md for working proxy settings")
 
-    Without ``whole`` only the server is checked: does it pass raw targets? Raises ``OSError`` if it can't be reached.
+
+def probe(host: str, port: int, *, tls: bool, check_proxy: bool = True) -> str | None:
+    """Return the first problem found, or None. Raises ``OSError`` if the service is unreachable.
+
+    Without ``check_proxy``, only check that the server itself passes raw targets through.
     """
-    for one in _PROBES if check_proxy else _PROBES[:1]:
-        line, head, body = _send_request(host, port, one.target, tls=tls)
+    for check in _PROBES if check_proxy else _PROBES[:1]:
+        line, head, body = _send_request(host, port, check.target, tls=tls)
         if b"content-encoding:" in head:
             return _COMPRESSION_PROBLEM
         status = int(line[9:12]) if line.startswith("HTTP/1.1 ") and line[9:12].isdigit() else 0
-        if status in one.statuses and b'"request_id"' in body and b"x-openstack-request-id:" in head:
+        if status in check.statuses and b'"request_id"' in body and b"x-openstack-request-id:" in head:
             continue
-        wanted = "/".join(map(str, sorted(one.statuses)))
-        target = one.target if len(one.target) < 80 else f"{one.target[:40]}... ({len(one.target)} characters)"
-        return f"GET {target} was answered with {line!r}, not with the service's own {wanted}: {one.diagnosis}"
-    compressed = check_proxy and b"content-encoding:" in _send_request(host, port, "/openapi.json", tls=tls)[1]
-    return _COMPRESSION_PROBLEM if compressed else None
+        expected_statuses = "/".join(map(str, sorted(check.statuses)))
+        target = check.target if len(check.target) < 80 else f"{check.target[:40]}... ({len(check.target)} characters)"
+        return f"GET {target} returned {line!r} instead of the service's {expected_statuses}: {check.diagnosis}"
+    is_compressed = check_proxy and b"content-encoding:" in _send_request(host, port, "/openapi.json", tls=tls)[1]
+    return _COMPRESSION_PROBLEM if is_compressed else None
 
 
 def _send_request(host: str, port: int, target: str, *, tls: bool) -> tuple[str, bytes, bytes]:
-    """Return the status line, the header lines in lower case and the body of an answer."""
+    """Send a GET, and return the response's status line, its headers in lowercase, and its body."""
     lines = [f"GET {target} HTTP/1.1", f"Host: {host}", "Accept-Encoding: gzip", "Connection: close", "", ""]
     request = "\r\n".join(lines).encode("ascii")
-    with socket.create_connection((host, port), _TIMEOUT_SECONDS) as plain:
+    with socket.create_connection((host, port), _TIMEOUT_SECONDS) as plain_socket:
         if not tls:
-            answer = _exchange(plain, request)
+            response = _exchange(plain_socket, request)
         else:
             context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
             context.check_hostname = False
-            context.verify_mode = ssl.CERT_NONE  # nothing secret is sent
-            with context.wrap_socket(plain, server_hostname=host) as connection:
-                answer = _exchange(connection, request)
-    head, _, body = answer.partition(b"\r\n\r\n")
-    line, _, rest = head.partition(b"\r\n")
-    return line.decode("latin-1")[:80], rest.lower(), body
+            context.verify_mode = ssl.CERT_NONE  # No secrets are sent.
+            with context.wrap_socket(plain_socket, server_hostname=host) as connection:
+                response = _exchange(connection, request)
+    head, _, body = response.partition(b"\r\n\r\n")
+    status_line, _, headers = head.partition(b"\r\n")
+    return status_line.decode("latin-1")[:80], headers.lower(), body
 
 
 def _exchange(connection: socket.socket, request: bytes) -> bytes:
     connection.sendall(request)
-    answer = b""
-    # Not all peers end TLS correctly; the data received until then are used.
+    response = b""
+    # Some peers close TLS without a notification; use what has arrived.
     with contextlib.suppress(ssl.SSLEOFError):
-        while len(answer) < _MAX_RESPONSE_BYTES and (part := connection.recv(_MAX_RESPONSE_BYTES)):
-            answer += part
-    return answer
+        while len(response) < _MAX_RESPONSE_BYTES and (chunk := connection.recv(_MAX_RESPONSE_BYTES)):
+            response += chunk
+    return response

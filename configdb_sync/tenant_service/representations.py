@@ -1,258 +1,354 @@
-"""Representations of tenants, environments, data sources and audit entries (T2, S1), and the body of a PUT (T4). Pure.
-
-The answers for the most recently requested small tenants are cached by their rows, which are read for each request.
-"""
+"""The request and response bodies of the tenant API, and their ETags (T2-T4, T10, S1)."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from dataclasses import dataclass
-from datetime import datetime, timedelta
-from functools import lru_cache
-from typing import Any
+from typing import Annotated, Any, Literal
 from wsgiref.handlers import format_date_time
 
-from configdb_sync.tenants.paths import VERSION, ResourcePath
-from configdb_sync.tenants.queries import AuditEntry, Page, Values, metadata_of, tenant_and_environments
-from configdb_sync.tenants.rows import Holding, Resource, StatusRow, Tenant, require_tenant
-from configdb_sync.tenants.status import format_status
-from configdb_sync.web.errors import http_error, quote_value
-from configdb_sync.web.requests import percent_encode
-from configdb_sync.web.responses import HeaderLines, encode_json_body
+import msgspec
+from msgspec import UNSET, Meta, UnsetType
 
-_EPOCH = datetime(1970, 1, 1)  # noqa: DTZ001  # all times here are UTC; a zone would be cut off again
-STATUS_FIELDS = frozenset({"status", "status_details"})
+from configdb_sync.tenant_service.parameters import TenantId
+from configdb_sync.tenant_service.urls import API_ROOT, build_next_url, build_url
+from configdb_sync.tenants import lifecycle
+from configdb_sync.tenants.moves import MovePreview, MoveSummary
+from configdb_sync.tenants.paths import ResourcePath
+from configdb_sync.tenants.queries import AuditEntry, Page
+from configdb_sync.tenants.rows import MICROSECONDS_PER_SECOND, Holding, Resource, StatusRow, Tenant, to_datetime
+from configdb_sync.tenants.status import MAX_DETAILS_LENGTH, StatusName, format_status
+from configdb_sync.web.requests import compute_etag, percent_encode
+from configdb_sync.web.responses import HeaderLines
+
+_WITHOUT_NUL = r"^[^\u0000]*$"
+
+Count = Annotated[int, Meta(ge=0)]
+Timestamp = Annotated[str, Meta(extra_json_schema={"format": "date-time"})]
+StatusDetails = Annotated[str, Meta(max_length=MAX_DETAILS_LENGTH)]
+Metadata = Annotated[
+    dict[
+        Annotated[str, Meta(min_length=1, max_length=lifecycle.MAX_METADATA_KEY_LENGTH, pattern=_WITHOUT_NUL)],
+        Annotated[str, Meta(max_length=lifecycle.MAX_METADATA_VALUE_LENGTH, pattern=_WITHOUT_NUL)],
+    ],
+    Meta(max_length=lifecycle.MAX_METADATA_KEYS),
+]
+_READ_ONLY = Meta(extra_json_schema={"readOnly": True})
+_Ignored = Annotated[Any, _READ_ONLY]
 
 
-def format_microseconds(time: int) -> str:
-    """Return microseconds since 1970 as ISO 8601 in UTC."""
-    return (_EPOCH + timedelta(microseconds=time)).isoformat(timespec="microseconds") + "Z"
+class Body(msgspec.Struct, kw_only=True, forbid_unknown_fields=True):
+    """The base class of JSON bodies."""
 
 
-def _state(state: StatusRow) -> dict[str, Any]:
+class TenantBody(Body, kw_only=True):
+    """The body of a PUT. A representation from GET may be sent back; only its metadata can be changed."""
+
+    metadata: Metadata = {}
+    id: Annotated[TenantId, _READ_ONLY] | UnsetType = UNSET
+    status: Annotated[StatusName | None, _READ_ONLY] | UnsetType = UNSET
+    status_details: Annotated[StatusDetails | None, _READ_ONLY] | UnsetType = UNSET
+    created_at: _Ignored = UNSET
+    updated_at: _Ignored = UNSET
+    links: _Ignored = UNSET
+    project_id: _Ignored = UNSET
+    resource_count: _Ignored = UNSET
+    resources: _Ignored = UNSET
+    resources_next: _Ignored = UNSET
+    updatable: _Ignored = UNSET
+
+
+class SelfLink(Body, kw_only=True):
+    """The URL of a resource."""
+
+    self: str
+
+
+class _ResourceBody(Body, kw_only=True):
+    id: str
+    status: StatusName | None
+    status_details: StatusDetails | None
+    created_at: Timestamp
+    updated_at: Timestamp
+    links: SelfLink
+
+
+class DataSourceView(_ResourceBody, kw_only=True):
+    """A data source."""
+
+    tenant: TenantId
+    environment: Count
+    name: str
+
+
+class EffectiveView(DataSourceView, kw_only=True):
+    """A data source with its effective data at a level. The data is omitted while ConfigDB is unavailable."""
+
+    level: dict[str, str]
+    effective: dict[str, Any] | UnsetType = UNSET
+
+
+class DataSourceList(Body, kw_only=True):
+    """A page of data sources."""
+
+    resources: list[DataSourceView]
+    resources_next: str | None
+
+
+class EnvironmentItem(_ResourceBody, kw_only=True):
+    """A tenant's share of an environment. New data sources go to the tenant that is the home."""
+
+    environment: Count
+    home: bool
+    resource_count: Count
+
+
+class EnvironmentView(EnvironmentItem, kw_only=True):
+    """A tenant's share of an environment, with the first page of its data sources."""
+
+    tenant: TenantId
+    resources: list[DataSourceView]
+    resources_next: str | None
+
+
+class TenantEnvironmentList(Body, kw_only=True):
+    """A page of a tenant's environments."""
+
+    resources: list[EnvironmentItem]
+    resources_next: str | None
+
+
+class TenantItem(_ResourceBody, kw_only=True):
+    """A tenant. Only a tenant that is marked for deletion has deleted_at and recoverable_until."""
+
+    metadata: Metadata
+    updatable: bool
+    resource_count: Count
+    deleted_at: Timestamp | UnsetType = UNSET
+    recoverable_until: Timestamp | UnsetType = UNSET
+
+
+class TenantView(TenantItem, kw_only=True):
+    """A tenant with the first page of its environments."""
+
+    resources: list[EnvironmentItem]
+    resources_next: str | None
+
+
+class TenantPage(Body, kw_only=True):
+    """A page of tenants."""
+
+    tenants: list[TenantItem]
+    tenants_next: str | None
+
+
+class AuditItem(Body, kw_only=True):
+    """An entry of the audit trail."""
+
+    number: Count
+    time: Timestamp
+    tenant: str
+    path: str
+    action: str
+    actor: str
+    origin: str
+    request_id: str
+    details: dict[str, Any]
+
+
+class AuditPage(Body, kw_only=True):
+    """A page of the audit trail, newest first."""
+
+    entries: list[AuditItem]
+    entries_next: str | None
+
+
+class MoveTenant(Body, kw_only=True):
+    """The source or the destination of a move."""
+
+    id: TenantId
+    status: StatusName | None
+    size: Count
+    metadata: Metadata
+
+
+class MoveResource(Body, kw_only=True):
+    """An environment or a data source that a move affects. Only environments have home."""
+
+    id: str
+    status: StatusName | None
+    home: bool | UnsetType = UNSET
+
+
+class MoveCounts(Body, kw_only=True):
+    """Replaces a long list of resources. The tag changes whenever that list would."""
+
+    tag: str
+    size: Count
+    active: Count
+    build: Count
+    error: Count
+
+
+class Move(Body, kw_only=True):
+    """The stored state that a move would affect."""
+
+    dest: TenantId
+    tenants: Annotated[list[MoveTenant], Meta(min_length=2, max_length=2)]
+    resources: list[MoveResource] | MoveCounts
+
+
+class MoveAction(Body, kw_only=True):
+    """The representation of a move action."""
+
+    move: Move
+
+
+class Health(Body, kw_only=True):
+    """The result of a health check."""
+
+    status: Literal["ok"]
+
+
+class ErrorDetails(Body, kw_only=True):
+    """Why a request failed."""
+
+    code: int
+    title: str
+    message: str
+    request_id: str
+
+
+class ErrorBody(Body, kw_only=True):
+    """The body of every error response."""
+
+    error: ErrorDetails
+
+
+def format_microseconds(microseconds: int) -> str:
+    """Format microseconds since 1970 as ISO 8601 in UTC, always with six decimals so that the texts sort by time."""
+    return to_datetime(microseconds).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
+
+
+def _build_common_fields(path: ResourcePath, row: StatusRow) -> dict[str, Any]:
     return {
-        "status": format_status(state.status),
-        "status_details": state.details,
-        "created_at": format_microseconds(state.created),
-        "updated_at": format_microseconds(state.updated),
+        "id": path.relative or path.tenant,
+        "status": format_status(row.status),
+        "status_details": row.details,
+        "created_at": format_microseconds(row.created_at),
+        "updated_at": format_microseconds(row.updated_at),
+        "links": SelfLink(self=build_url(path)),
     }
 
 
-def build_tenant_item(tenant: Tenant) -> dict[str, Any]:
-    """Return a tenant as a list shows it."""
-    found = {
-        "id": tenant.id,
-        "metadata": tenant.metadata,
-        "updatable": tenant.updatable,
-        "resource_count": tenant.counts.size,
-        **_state(tenant),
-        "links": {"self": ResourcePath(tenant.id).url},
-    }
-    if tenant.deleted is not None and tenant.purge_after is not None:
-        found |= {
-            "deleted_at": format_microseconds(tenant.deleted),
-            "recoverable_until": format_microseconds(tenant.purge_after),
-        }
-    return found
+def build_data_source_view(tenant_id: str, resource: Resource) -> DataSourceView:
+    """Return the representation of a data source."""
+    return DataSourceView(
+        **_build_common_fields(ResourcePath(tenant_id, resource.environment, resource.name), resource),
+        tenant=tenant_id,
+        environment=resource.environment,
+        name=resource.name,
+    )
 
 
-def build_tenant_view(tenant: Tenant, page: Page[Holding], limit: int) -> dict[str, Any]:
-    """Return a tenant's representation, with a page of its environments."""
-    return {**build_tenant_item(tenant), **environments_view(tenant.id, page, limit)}
+def build_data_source_list(parent: ResourcePath, page: Page[Resource], limit: int) -> DataSourceList:
+    """Return a page of the data sources of a tenant or of one of its environments."""
+    return DataSourceList(
+        resources=[build_data_source_view(parent.tenant, resource) for resource in page.items],
+        resources_next=build_next_url(f"{build_url(parent)}/resources", page.marker, limit=limit),
+    )
 
 
-def environments_view(tenant: str, page: Page[Holding], limit: int) -> dict[str, Any]:
-    """Return a page of a tenant's top-level resources."""
-    return {
-        "resources": [environment_item(tenant, holding) for holding in page.items],
-        "resources_next": page.marker and _next(f"{ResourcePath(tenant).url}/environments", page.marker, limit),
-    }
+def _build_environment_item(tenant_id: str, holding: Holding) -> EnvironmentItem:
+    return EnvironmentItem(
+        **_build_common_fields(ResourcePath(tenant_id, holding.environment), holding),
+        environment=holding.environment,
+        home=holding.home,
+        resource_count=holding.counts.size,
+    )
 
 
-def environment_item(tenant: str, holding: Holding) -> dict[str, Any]:
-    """Return an environment of a tenant as a list shows it."""
-    place = ResourcePath(tenant, holding.environment)
-    return {
-        "id": place.relative,
-        "environment": holding.environment,
-        "home": holding.home,
-        "resource_count": holding.counts.size,
-        **_state(holding),
-        "links": {"self": place.url},
-    }
+def build_environment_view(tenant_id: str, holding: Holding, page: Page[Resource], limit: int) -> EnvironmentView:
+    """Return the representation of a tenant's share of an environment."""
+    data_sources = build_data_source_list(ResourcePath(tenant_id, holding.environment), page, limit)
+    return EnvironmentView(
+        **msgspec.structs.asdict(_build_environment_item(tenant_id, holding)),
+        **msgspec.structs.asdict(data_sources),
+        tenant=tenant_id,
+    )
 
 
-def build_environment_view(tenant: str, holding: Holding, page: Page[Resource], limit: int) -> dict[str, Any]:
-    """Return the representation of what a tenant has in an environment, with a page of its data sources."""
-    base = f"{ResourcePath(tenant, holding.environment).url}/resources"
-    return {
-        **environment_item(tenant, holding),
-        "tenant": tenant,
-        "resources": [build_data_source_view(tenant, resource) for resource in page.items],
-        "resources_next": _next(base, page.marker, limit),
-    }
+def build_environment_list(tenant_id: str, page: Page[Holding], limit: int) -> TenantEnvironmentList:
+    """Return a page of a tenant's environments."""
+    return TenantEnvironmentList(
+        resources=[_build_environment_item(tenant_id, holding) for holding in page.items],
+        resources_next=build_next_url(f"{build_url(ResourcePath(tenant_id))}/environments", page.marker, limit=limit),
+    )
 
 
-def build_data_source_view(tenant: str, resource: Resource) -> dict[str, Any]:
-    """Return a data source."""
-    place = ResourcePath(tenant, resource.environment, resource.name)
-    return {
-        "id": place.relative,
-        "tenant": tenant,
-        "environment": resource.environment,
-        "name": resource.name,
-        **_state(resource),
-        "links": {"self": place.url},
-    }
+def _build_tenant_item(tenant: Tenant) -> TenantItem:
+    return TenantItem(
+        **_build_common_fields(ResourcePath(tenant.id), tenant),
+        metadata=tenant.metadata,
+        updatable=tenant.updatable,
+        resource_count=tenant.counts.size,
+        deleted_at=UNSET if tenant.deleted_at is None else format_microseconds(tenant.deleted_at),
+        recoverable_until=UNSET if tenant.purge_after is None else format_microseconds(tenant.purge_after),
+    )
 
 
-def resources_view(base: str, tenant: str, page: Page[Resource], limit: int) -> dict[str, Any]:
-    """Return a page of data sources."""
-    return {
-        "resources": [build_data_source_view(tenant, resource) for resource in page.items],
-        "resources_next": _next(base, page.marker, limit),
-    }
+def build_tenant_view(tenant: Tenant, page: Page[Holding], limit: int) -> TenantView:
+    """Return the representation of a tenant."""
+    return TenantView(
+        **msgspec.structs.asdict(_build_tenant_item(tenant)),
+        **msgspec.structs.asdict(build_environment_list(tenant.id, page, limit)),
+    )
 
 
-def tenants_view(page: Page[Tenant], limit: int, *, recoverable: bool) -> dict[str, Any]:
+def build_tenant_page(page: Page[Tenant], limit: int, *, recoverable: bool) -> TenantPage:
     """Return a page of tenants."""
-    base = f"/{VERSION}?recoverable=true" if recoverable else f"/{VERSION}"
-    return {
-        "tenants": [build_tenant_item(tenant) for tenant in page.items],
-        "tenants_next": _next(base, page.marker, limit),
-    }
+    return TenantPage(
+        tenants=[_build_tenant_item(tenant) for tenant in page.items],
+        tenants_next=build_next_url(API_ROOT, page.marker, recoverable="true" if recoverable else None, limit=limit),
+    )
 
 
-def audit_view(base: str, page: Page[AuditEntry], limit: int) -> dict[str, Any]:
-    """Return a page of the audit trail."""
-    return {
-        "entries": [build_audit_item(entry) for entry in page.items],
-        "entries_next": _next(base, page.marker, limit),
-    }
+def build_audit_page(tenant_id: str | None, page: Page[AuditEntry], limit: int) -> AuditPage:
+    """Return a page of the audit trail of one tenant or of all."""
+    url = "/audit" if tenant_id is None else f"{build_url(ResourcePath(tenant_id))}/audit"
+    entries = [AuditItem(**{**vars(entry), "time": format_microseconds(entry.time)}) for entry in page.items]
+    return AuditPage(entries=entries, entries_next=build_next_url(url, page.marker, limit=limit))
 
 
-def build_audit_item(entry: AuditEntry) -> dict[str, Any]:
-    """Return an entry of the audit trail: who, when, from where, what."""
-    return {
-        "number": entry.number,
-        "time": format_microseconds(entry.time),
-        "tenant": entry.tenant,
-        "path": entry.path,
-        "action": entry.action,
-        "actor": entry.actor,
-        "origin": entry.origin,
-        "request_id": entry.request,
-        "details": entry.details,
-    }
-
-
-def _next(base: str, marker: str | None, limit: int) -> str | None:
-    if marker is None:
-        return None
-    return f"{base}{'&' if '?' in base else '?'}limit={limit}&marker={percent_encode(marker)}"
-
-
-def state_headers(tenant: str, state: StatusRow, etag: str, count: int | None = None) -> HeaderLines:
-    """Return the metadata headers of GET and HEAD (T3)."""
-    headers = [
-        ("ETag", f'"{etag}"'),
-        ("Last-Modified", format_date_time(state.updated // 1_000_000)),
-        ("X-Tenant-Id", percent_encode(tenant)),
-        ("X-Resource-Status", format_status(state.status) or "null"),
-        ("Cache-Control", "no-cache"),
+def build_move_action(preview: MovePreview) -> MoveAction:
+    """Return the representation of a move action (T10)."""
+    tenants = [
+        MoveTenant(id=tenant.id, status=format_status(tenant.status), size=tenant.counts.size, metadata=tenant.metadata)
+        for tenant in (preview.source, preview.destination)
     ]
-    if count is not None:
-        headers.append(("X-Resource-Count", str(count)))
-    return tuple(headers)
+    resources: list[MoveResource] | MoveCounts
+    if isinstance(preview.resources, MoveSummary):
+        resources = MoveCounts(tag=preview.resources.tag, **vars(preview.resources.counts))
+    else:
+        resources = [
+            MoveResource(
+                id=item.path.relative, status=format_status(item.status), home=UNSET if item.home is None else item.home
+            )
+            for item in preview.resources
+        ]
+    return MoveAction(move=Move(dest=preview.destination.id, tenants=tenants, resources=resources))
 
 
-def chosen(view: Mapping[str, Any], fields: frozenset[str] | None) -> Mapping[str, Any]:
-    """Return the requested fields; None: all."""
-    return view if fields is None else {name: value for name, value in view.items() if name in fields}
+def compute_row_etag(tenant_id: str, row: Tenant | Holding | Resource) -> str:
+    """Return the ETag of a tenant, an environment or a data source. The row's version covers all that is shown."""
+    return compute_etag(type(row).__name__, tenant_id, row.number, row.created_at, row.version)
 
 
-LONGEST_KEY = 255
-LONGEST_VALUE = 1024
-MOST = 64
-
-IGNORED = frozenset(
-    {"created_at", "updated_at", "resources", "resources_next", "resource_count", "links", "updatable", "project_id"}
-)
-"""Fields of a representation that a PUT may contain and that have no effect."""
-
-_KNOWN = IGNORED | {"id", "metadata", "status", "status_details"}
-
-
-@dataclass(frozen=True)
-class TenantUpdate:
-    """The body of a PUT: the metadata, and the status fields that it repeats."""
-
-    metadata: dict[str, str]
-    status: dict[str, Any]
-
-
-def read_body(body: Any, tenant: str) -> TenantUpdate:
-    """Return the content of the JSON body of a PUT. Raises ``RefusalError`` 400 that names the field."""
-    fields = body.get("tenant", body) if isinstance(body, dict) else body
-    if not isinstance(fields, dict) or (fields is not body and len(body) != 1):
-        raise http_error(400, "the body must be an object: a tenant's representation")
-    unknown = sorted(str(name) for name in fields if name not in _KNOWN)
-    if unknown:
-        raise http_error(400, f"a tenant has no field {quote_value(unknown[0])}")
-    if "id" in fields and fields["id"] != tenant:
-        raise http_error(400, f"the body's id is not that of the URL: {quote_value(fields['id'])}")
-    status = {name: fields[name] for name in ("status", "status_details") if name in fields}
-    return TenantUpdate(_metadata(fields.get("metadata", {})), status)
-
-
-def _metadata(value: Any) -> dict[str, str]:
-    if not isinstance(value, dict):
-        raise http_error(400, "metadata must be an object of texts")
-    if len(value) > MOST:
-        raise http_error(400, f"metadata has {len(value)} keys, {MOST} are allowed")
-    for key, text in value.items():
-        if not isinstance(text, str):
-            raise http_error(400, f"metadata {quote_value(key)} must be a text")
-        for what, each, longest in (("key", key, LONGEST_KEY), ("value", text, LONGEST_VALUE)):
-            if len(each) > longest:
-                raise http_error(400, f"a metadata {what} has {len(each)} characters, {longest} are allowed")
-            if "\0" in each or any("\ud800" <= one <= "\udfff" for one in each):
-                raise http_error(400, f"the metadata {what} {quote_value(each)} holds NUL or half a surrogate pair")
-        if not key:
-            raise http_error(400, "a metadata key is empty")
-    return dict(sorted(value.items()))
-
-
-_MOST_ROWS = 10
-_LONGEST_METADATA = 8192
-
-
-@dataclass(frozen=True)
-class TenantAnswer:
-    """A tenant with a page of its environments, and its whole representation: entity tag, headers, body."""
-
-    tenant: Tenant
-    page: Page[Holding]
-    etag: str
-    headers: HeaderLines
-    body: bytes
-
-
-def tenant_answer(rows: Values, tenant: str, limit: int) -> TenantAnswer:
-    """Return the answer for the rows of a tenant (``queries.tenant_rows``). Raises ``RefusalError`` 404, 410."""
-    if not rows:
-        require_tenant(None, tenant)
-    small = len(rows) <= _MOST_ROWS and len(metadata_of(rows)) <= _LONGEST_METADATA
-    found = _cached(rows, limit) if small else _new_answer(rows, limit)
-    require_tenant(found.tenant, tenant)
-    return found
-
-
-def _new_answer(rows: Values, limit: int) -> TenantAnswer:
-    tenant, page = tenant_and_environments(rows, limit)
-    etag = tenant.etag
-    headers = state_headers(tenant.id, tenant, etag, tenant.counts.size)
-    return TenantAnswer(tenant, page, etag, headers, encode_json_body(build_tenant_view(tenant, page, limit)))
-
-
-_cached = lru_cache(maxsize=256)(_new_answer)
+def build_state_headers(tenant_id: str, row: Tenant | Holding | Resource, etag: str) -> HeaderLines:
+    """Return the metadata headers of GET and HEAD (T3)."""
+    headers = (
+        ("ETag", f'"{etag}"'),
+        ("Last-Modified", format_date_time(row.updated_at // MICROSECONDS_PER_SECOND)),
+        ("X-Tenant-Id", percent_encode(tenant_id)),
+        ("X-Resource-Status", format_status(row.status) or "null"),
+        ("Cache-Control", "no-cache"),
+    )
+    return headers if isinstance(row, Resource) else (*headers, ("X-Resource-Count", str(row.counts.size)))

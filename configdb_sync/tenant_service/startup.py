@@ -12,13 +12,15 @@ from configdb_sync.api.session import Session
 from configdb_sync.http.session import RetryPolicy
 from configdb_sync.keystone import clouds
 from configdb_sync.tenant_service import service
-from configdb_sync.tenant_service.context import MICROSECONDS_PER_DAY, ApiLimits
+from configdb_sync.tenant_service.context import ApiLimits
 from configdb_sync.tenant_service.policy import MetricsAccess, Policy, TenantTokenAccess
 from configdb_sync.tenant_service.status_page.pages import StatusPage
 from configdb_sync.tenant_service.status_page.queries import StatusHistory
 from configdb_sync.tenant_service.status_page.sessions import KeystoneSessions, Sessions, TokenSessions, log_in, revoke
 from configdb_sync.tenants.outbox_worker import LazyClient
 from configdb_sync.tenants.registry import Registry
+from configdb_sync.tenants.results import DEFAULT_RETENTION_DAYS
+from configdb_sync.tenants.rows import MICROSECONDS_PER_DAY
 from configdb_sync.tenants.status_chain import DriverChain
 from configdb_sync.tenants.status_drivers import DEFAULT_DRIVERS, DriverServices, load_drivers
 from configdb_sync.web.access import Access, KeystoneAccess, OpenAccess, TokenAccess
@@ -40,7 +42,7 @@ class TenantServiceOptions(ServiceOptions):
     public_page: bool = False
     admin_role: str = "admin"
     public_cloud: str | None = None
-    retention: float = 30
+    retention: float = DEFAULT_RETENTION_DAYS
     listed: int = 100
     drivers: str = ",".join(DEFAULT_DRIVERS)
     max_age: float = 10
@@ -69,12 +71,14 @@ def run_tenant_service(
     def create_policy() -> Policy:
         return Policy(session.clock, options.policy_file, options.admin_role)
 
-    def create_driver_chain(registry: Registry, client: LazyClient) -> DriverChain | None:
+    def create_driver_chain(
+        registry: Registry, client: LazyClient, on_failure: Callable[[str], None]
+    ) -> DriverChain | None:
         if options.drivers == "none":
             return None
         names = [name.strip() for name in options.drivers.split(",")]
         drivers = load_drivers(names, DriverServices(registry.database, client, session.clock))
-        return DriverChain(registry, drivers, session.clock, options.max_age)
+        return DriverChain(registry, drivers, session.clock, options.max_age, on_failure)
 
     def create_status_page(registry: Registry) -> StatusPage:
         return StatusPage(
@@ -93,7 +97,7 @@ def run_tenant_service(
         admin=parse_listen_address(options.admin, "--admin"),
         access=authentication.create_admin_access,
         database_url=session.database_url,
-        unguarded=options.auth == "none",
+        unauthenticated=options.auth == "none",
         public=None if options.public is None else parse_listen_address(options.public, "--public"),
         public_access=authentication.create_public_access,
         transport=options.transport,
@@ -104,7 +108,7 @@ def run_tenant_service(
         site=create_status_page,
         policy=create_policy,
         log_formatter=formatter,
-        listed=options.listed,
+        max_listed=options.listed,
         usage_log=options.usage_log,
         rate=options.rate,
         admin_rate=options.admin_rate,

@@ -1,1 +1,1 @@
-"""Tenants: who owns which data source, in a registry of the product's own (T1-T15, S1-S8); ConfigDB follows it."""
+"""The registry of which tenant owns which data source (T1-T15, S1-S8). ConfigDB is kept in sync with it."""

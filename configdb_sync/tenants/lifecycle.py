@@ -1,161 +1,263 @@
-"""The life of a tenant (T4-T6): created, changed, marked for deletion, recovered, purged.
+"""Create, update, delete, recover and purge tenants (T4-T6).
 
-Each function does the work of one transaction.
+Functions that take a ``RegistryTransaction`` run inside it; ``Registry`` wraps each in a transaction.
 """
 
 from __future__ import annotations
 
 import json
 from collections import defaultdict
-from typing import Any
+from collections.abc import Callable, Collection, Mapping
+from dataclasses import dataclass
 
 import sqlalchemy as sa
 from sqlalchemy import Connection
 
-from configdb_sync.store import tenant_schema
-from configdb_sync.tenant_service.representations import TenantUpdate
-from configdb_sync.tenants.rows import PURGE, RegistryTransaction, Tenant, parse_tenant, require_tenant
-from configdb_sync.tenants.status import format_status
-from configdb_sync.web.errors import http_error, quote_value
-from configdb_sync.web.requests import Preconditions
+from configdb_sync.store.tenant_schema import AUDIT, FORMER_HOMES, HOLDINGS, RESOURCES, TENANTS
+from configdb_sync.tenants.errors import (
+    ConcurrentPurgeError,
+    InvalidMetadataError,
+    TenantExistsError,
+    TenantNotDeletedError,
+    TenantNotUpdatableError,
+)
+from configdb_sync.tenants.paths import find_text_problem
+from configdb_sync.tenants.rows import (
+    PURGE,
+    Holding,
+    RegistryTransaction,
+    Tenant,
+    find_live_holdings,
+    find_tenant,
+    parse_tenant,
+    require_existing_tenant,
+    require_tenant,
+)
 
-TENANTS, RESOURCES = tenant_schema.TENANTS, tenant_schema.RESOURCES
+MAX_METADATA_KEYS = 64
+MAX_METADATA_KEY_LENGTH = 255
+MAX_METADATA_VALUE_LENGTH = 1024
+_PURGE_BATCH_SIZE = 100
+
+TenantCheck = Callable[[Tenant | None], None]
+"""Called under the lock with the current tenant, or None if there is none. It raises to cancel the change."""
 
 
-NO_CONDITIONS = Preconditions()
+@dataclass(frozen=True)
+class Deletion:
+    """What a deleted tenant owns, and the time in microseconds after which it will be purged."""
+
+    holdings: list[Holding]
+    purge_after: int
+
+
+def validate_metadata(metadata: Mapping[str, str]) -> dict[str, str]:
+    """Return the metadata sorted by key, or raise ``InvalidMetadataError``."""
+    if len(metadata) > MAX_METADATA_KEYS:
+        raise InvalidMetadataError(
+            f"the metadata has {len(metadata)} keys, but the limit is {MAX_METADATA_KEYS}", hint="remove some keys"
+        )
+    for key, value in metadata.items():
+        if problem := find_text_problem(key, MAX_METADATA_KEY_LENGTH):
+            raise InvalidMetadataError(f"the metadata key {key[:80]!r} {problem}", hint="use another key")
+        if value and (problem := find_text_problem(value, MAX_METADATA_VALUE_LENGTH)):
+            raise InvalidMetadataError(f"the value of metadata key {key!r} {problem}", hint="use another value")
+    return dict(sorted(metadata.items()))
+
+
+def create_tenant(
+    transaction: RegistryTransaction,
+    tenant_id: str,
+    metadata: Mapping[str, str] | None = None,
+    *,
+    updatable: bool = True,
+) -> Tenant:
+    """Create a tenant. Raises ``TenantExistsError`` or ``InvalidMetadataError``."""
+    tenant = _insert_tenant(transaction, tenant_id, metadata or {}, updatable=updatable)
+    if tenant is None:
+        raise _build_exists_error(_lock_existing(transaction, tenant_id))
+    return tenant
+
+
+def ensure_tenant(transaction: RegistryTransaction, tenant_id: str) -> Tenant:
+    """Lock and return a tenant, creating it if it does not exist."""
+    return (
+        transaction.lock_one(tenant_id)
+        or _insert_tenant(transaction, tenant_id, {})
+        or _lock_existing(transaction, tenant_id)
+    )
 
 
 def put_tenant(
-    work: RegistryTransaction,
-    tenant: str,
-    body: TenantUpdate | None,
-    conditions: Preconditions = NO_CONDITIONS,
-    *,
-    updatable: bool = True,
+    transaction: RegistryTransaction,
+    tenant_id: str,
+    metadata: Mapping[str, str] | None,
+    check: TenantCheck = lambda _: None,
 ) -> tuple[Tenant, bool]:
-    """Create a tenant, or change its metadata; return it and whether it was created (T4).
+    """Create a tenant or replace its metadata. Return the tenant and whether it was created (T4).
 
-    ``body`` None: the request had none. Raises ``RefusalError``: 400 for a status other than the stored one, 409 for
-    what can't be changed, 412.
+    Raises ``TenantExistsError`` if the tenant is marked for deletion, or if it exists and ``metadata`` is None. Also
+    raises ``TenantNotUpdatableError`` and ``InvalidMetadataError``.
     """
-    made = _insert_tenant(work, tenant, body, conditions, updatable=updatable)
-    if made is not None:
-        return made, True
-    found = work.lock([tenant]).get(tenant)
-    if found is None:
-        raise http_error(409, f"tenant {quote_value(tenant)} was purged this moment; try again", ("Retry-After", "1"))
-    if found.deleted is not None:
-        raise http_error(
-            409, f"tenant {quote_value(tenant)} is marked for deletion; recover it, or wait until it is purged"
-        )
-    conditions.check(found.etag)
-    if body is None:
-        raise http_error(409, f"there is a tenant {quote_value(tenant)} already; a body would modify it")
-    if not found.updatable:
-        raise http_error(409, f"tenant {quote_value(tenant)} can't be modified")
-    _check_status_unchanged(body.status, format_status(found.status), found.details)
-    if body.metadata == found.metadata:
-        return found, False
-    work.connection.execute(
-        sa.update(TENANTS)
-        .where(TENANTS.c.number == found.number)
-        .values(
-            metadata=json.dumps(body.metadata), version=TENANTS.c.version + 1, tag=TENANTS.c.tag + 1, updated=work.time
-        )
-    )
-    work.audit(tenant, "", "modify", before=found.metadata, after=body.metadata)
-    return work.lock([tenant])[tenant], False
+    if find_tenant(transaction.connection, tenant_id) is None:
+        check(None)
+        if tenant := _insert_tenant(transaction, tenant_id, metadata or {}):
+            return tenant, True
+    tenant = _lock_existing(transaction, tenant_id)
+    if tenant.is_deleted:
+        raise _build_exists_error(tenant)
+    check(tenant)
+    if metadata is None:
+        raise _build_exists_error(tenant)
+    return _replace_metadata(transaction, tenant, metadata), False
+
+
+def update_metadata(
+    transaction: RegistryTransaction, tenant_id: str, updates: Mapping[str, str], removed_keys: Collection[str] = ()
+) -> tuple[Tenant, Tenant]:
+    """Set and remove metadata keys, keeping the others. Return the tenant before and after.
+
+    Raises ``TenantNotFoundError``, ``TenantDeletedError``, ``TenantNotUpdatableError`` or ``InvalidMetadataError``.
+    """
+    tenant = require_tenant(transaction.lock_one(tenant_id), tenant_id)
+    metadata = {key: value for key, value in tenant.metadata.items() if key not in removed_keys} | dict(updates)
+    return tenant, _replace_metadata(transaction, tenant, metadata)
 
 
 def _insert_tenant(
-    work: RegistryTransaction, tenant: str, body: TenantUpdate | None, conditions: Preconditions, *, updatable: bool
+    transaction: RegistryTransaction, tenant_id: str, metadata: Mapping[str, str], *, updatable: bool = True
 ) -> Tenant | None:
-    """Create the tenant and return it; None if it exists."""
-    if work.connection.execute(sa.select(TENANTS.c.number).where(TENANTS.c.id == tenant)).first() is not None:
-        return None
-    conditions.check()
-    if body is not None:
-        _check_status_unchanged(body.status, None, None)
-    metadata = {} if body is None else body.metadata
-    values = {"id": tenant, "metadata": json.dumps(metadata), "updatable": updatable}
-    values |= {"created": work.time, "updated": work.time}
-    statement = work.database.insert(TENANTS).values(values).on_conflict_do_nothing().returning(TENANTS)
-    row = work.connection.execute(statement).first()
+    """Insert a tenant and return it, or return None if the ID is taken."""
+    metadata = validate_metadata(metadata)
+    statement = transaction.database.insert(TENANTS).values(
+        id=tenant_id,
+        metadata=json.dumps(metadata),
+        updatable=updatable,
+        created=transaction.time,
+        updated=transaction.time,
+    )
+    row = transaction.connection.execute(statement.on_conflict_do_nothing().returning(TENANTS)).first()
     if row is None:
         return None
-    work.audit(tenant, "", "create", metadata=metadata)
+    transaction.audit(tenant_id, "", "create", metadata=metadata)
     return parse_tenant(row)
 
 
-def _check_status_unchanged(given: dict[str, Any], status: str | None, details: str | None) -> None:
-    stored = {"status": status, "status_details": details}
-    for name, value in given.items():
-        if value != stored[name]:
-            raise http_error(400, f"{name} is read-only; leave it out, or give it as it is")
+def _lock_existing(transaction: RegistryTransaction, tenant_id: str) -> Tenant:
+    """Lock a tenant that existed a moment ago."""
+    tenant = transaction.lock_one(tenant_id)
+    if tenant is None:
+        raise ConcurrentPurgeError(f"tenant {tenant_id!r} has just been purged", hint="try again")
+    return tenant
+
+
+def _build_exists_error(tenant: Tenant) -> TenantExistsError:
+    if tenant.is_deleted:
+        return TenantExistsError(
+            f"tenant {tenant.id!r} is marked for deletion, so its ID is still in use",
+            hint="recover the tenant, or wait until it is purged",
+        )
+    return TenantExistsError(
+        f"tenant {tenant.id!r} already exists",
+        hint="choose another ID, or change its metadata with `configdb-sync tenant set TENANT --metadata KEY=VALUE`",
+    )
+
+
+def _replace_metadata(transaction: RegistryTransaction, tenant: Tenant, metadata: Mapping[str, str]) -> Tenant:
+    metadata = validate_metadata(metadata)
+    if not tenant.updatable:
+        raise TenantNotUpdatableError(
+            f"the metadata of tenant {tenant.id!r} is read-only",
+            hint="create a new tenant and move the environments to it",
+        )
+    if metadata == tenant.metadata:
+        return tenant
+    _update_tenant(
+        transaction,
+        tenant,
+        metadata=json.dumps(metadata),
+        version=TENANTS.c.version + 1,
+        tag=TENANTS.c.tag + 1,
+        updated=transaction.time,
+    )
+    transaction.audit(tenant.id, "", "modify", before=tenant.metadata, after=metadata)
+    return _lock_existing(transaction, tenant.id)
+
+
+def _update_tenant(transaction: RegistryTransaction, tenant: Tenant, **columns: object) -> None:
+    transaction.connection.execute(sa.update(TENANTS).where(TENANTS.c.number == tenant.number).values(columns))
 
 
 def mark_deleted(
-    work: RegistryTransaction, tenant: str, retention: int, conditions: Preconditions = NO_CONDITIONS
-) -> None:
-    """Mark a tenant for deletion; it can be recovered for ``retention`` microseconds (T5).
+    transaction: RegistryTransaction, tenant_id: str, retention: int, check: TenantCheck = lambda _: None
+) -> Deletion:
+    """Mark a tenant for deletion. It can be recovered for ``retention`` microseconds (T5).
 
-    Raises ``RefusalError`` 404, 410, 412.
+    Raises ``TenantNotFoundError`` or ``TenantDeletedError``.
     """
-    found = require_tenant(work.lock([tenant]).get(tenant), tenant)
-    conditions.check(found.etag)
-    # A clock that is behind must not shorten the time to recover: the audit trail shows that it is later.
-    newest = work.connection.execute(sa.select(sa.func.max(tenant_schema.AUDIT.c.time))).scalar() or 0
-    until = max(work.time, newest) + retention
-    work.connection.execute(
-        sa.update(TENANTS).where(TENANTS.c.number == found.number).values(deleted=work.time, purge_after=until)
-    )
-    work.audit(tenant, "", "delete", data_sources=found.counts.size)
+    tenant = require_tenant(transaction.lock_one(tenant_id), tenant_id)
+    check(tenant)
+    # Count from the newest audit entry if that is later, so that a slow clock cannot shorten the retention period.
+    last_change = transaction.connection.execute(sa.select(sa.func.max(AUDIT.c.time))).scalar() or 0
+    purge_after = max(transaction.time, last_change) + retention
+    _update_tenant(transaction, tenant, deleted=transaction.time, purge_after=purge_after)
+    transaction.audit(tenant_id, "", "delete", data_sources=tenant.counts.size)
+    return Deletion(find_live_holdings(transaction.connection, tenant.number), purge_after)
 
 
-def recover_tenant(work: RegistryTransaction, tenant: str) -> None:
-    """Remove the mark; everything is as before (T6). Raises ``RefusalError`` 404, 409."""
-    found = work.lock([tenant]).get(tenant)
-    if found is None:
-        raise http_error(404, f"there is no tenant {quote_value(tenant)}")
-    if found.deleted is None:
-        raise http_error(409, f"tenant {quote_value(tenant)} isn't marked for deletion: there is nothing to recover")
-    work.connection.execute(
-        sa.update(TENANTS).where(TENANTS.c.number == found.number).values(deleted=None, purge_after=None)
-    )
-    work.audit(tenant, "", "recover")
+def recover_tenant(transaction: RegistryTransaction, tenant_id: str) -> list[Holding]:
+    """Undo a deletion and return what the tenant owns (T6).
+
+    Raises ``TenantNotFoundError`` or ``TenantNotDeletedError``.
+    """
+    tenant = require_existing_tenant(transaction.lock_one(tenant_id), tenant_id)
+    if not tenant.is_deleted:
+        raise TenantNotDeletedError(
+            f"tenant {tenant_id!r} is not marked for deletion",
+            hint="run `configdb-sync tenant list --recoverable` to see the deleted tenants",
+        )
+    _update_tenant(transaction, tenant, deleted=None, purge_after=None)
+    transaction.audit(tenant_id, "", "recover")
+    return find_live_holdings(transaction.connection, tenant.number)
 
 
 def find_expired(connection: Connection, time: int) -> dict[str, int]:
-    """Return tenants that can't be recovered any more, with how long they could (microseconds)."""
-    query = sa.select(TENANTS.c.id, TENANTS.c.purge_after - TENANTS.c.deleted).where(TENANTS.c.purge_after <= time)
-    rows = connection.execute(query.order_by(TENANTS.c.purge_after).limit(100))
-    return {row[0]: row[1] for row in rows}
+    """Return the tenants whose retention period is over at ``time``, with that period in microseconds."""
+    statement = (
+        sa.select(TENANTS.c.id, (TENANTS.c.purge_after - TENANTS.c.deleted).label("retention"))
+        .where(TENANTS.c.purge_after <= time)
+        .order_by(TENANTS.c.purge_after)
+        .limit(_PURGE_BATCH_SIZE)
+    )
+    return {row.id: row.retention for row in connection.execute(statement)}
 
 
-def purge_tenant(work: RegistryTransaction, tenant: str) -> bool:
-    """Delete a marked tenant whose time is over, with all it owns; ConfigDB follows by definition IDs (T5).
+def purge_tenant(transaction: RegistryTransaction, tenant_id: str) -> bool:
+    """Permanently delete an expired tenant, and queue the deletion of its definitions in ConfigDB (T5).
 
-    Returns whether there was such a tenant: it may have been recovered since.
+    Return False if the tenant is gone or has been recovered in the meantime.
     """
-    found = work.lock([tenant]).get(tenant)
-    if found is None or found.purge_after is None or found.purge_after > work.time:
+    tenant = transaction.lock_one(tenant_id)
+    if tenant is None or tenant.purge_after is None or tenant.purge_after > transaction.time:
         return False
-    held = sa.select(tenant_schema.HOLDINGS.c.number).where(tenant_schema.HOLDINGS.c.tenant == found.number)
-    rows = work.connection.execute(
+    connection = transaction.connection
+    is_owned = RESOURCES.c.holding.in_(sa.select(HOLDINGS.c.number).where(HOLDINGS.c.tenant == tenant.number))
+    rows = connection.execute(
         sa.select(RESOURCES.c.environment, RESOURCES.c.name, RESOURCES.c.definition)
-        .where(RESOURCES.c.holding.in_(held))
+        .where(is_owned, RESOURCES.c.definition.is_not(None))
         .order_by(RESOURCES.c.environment, RESOURCES.c.definition)
     )
-    gone: dict[int, list[list[Any]]] = defaultdict(list)
-    for environment, name, definition in rows:
-        if definition is not None:
-            gone[environment].append([definition, name])
-    for environment, definitions in gone.items():
-        work.enqueue(environment, PURGE, {"tenant": tenant, "definitions": definitions})
-    homes = tenant_schema.FORMER_HOMES
-    lost = sa.select(RESOURCES.c.number).where(RESOURCES.c.holding.in_(held))
-    gone_homes = sa.or_(homes.c.tenant == found.number, homes.c.resource.in_(lost))
-    work.connection.execute(sa.delete(homes).where(gone_homes))
-    work.connection.execute(sa.delete(TENANTS).where(TENANTS.c.number == found.number))
-    work.audit(tenant, "", "purge", data_sources=found.counts.size)
+    definitions_by_environment: dict[int, list[tuple[int, str]]] = defaultdict(list)
+    for row in rows:
+        definitions_by_environment[row.environment].append((row.definition, row.name))
+    for environment, definitions in definitions_by_environment.items():
+        transaction.enqueue(environment, PURGE, {"tenant": tenant_id, "definitions": definitions})
+    owned_resources = sa.select(RESOURCES.c.number).where(is_owned)
+    connection.execute(
+        sa.delete(FORMER_HOMES).where(
+            sa.or_(FORMER_HOMES.c.tenant == tenant.number, FORMER_HOMES.c.resource.in_(owned_resources))
+        )
+    )
+    connection.execute(sa.delete(TENANTS).where(TENANTS.c.number == tenant.number))
+    transaction.audit(tenant_id, "", "purge", data_sources=tenant.counts.size)
     return True

@@ -1,23 +1,17 @@
-"""Moves (T7, T8, T11): a data source, an environment, or all that a tenant has; completely or not at all.
-
-A move action (T10) is the stored state that a move would affect, as JSON and XML, each with its digest.
-"""
+"""Move a data source, an environment, or everything a tenant owns to another tenant (T7, T8, T10, T11)."""
 
 from __future__ import annotations
 
-import json
-import re
-from collections.abc import Sequence
-from dataclasses import dataclass, replace
-from xml.etree import ElementTree as ET
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
 
 import sqlalchemy as sa
 from sqlalchemy import Connection
 
-from configdb_sync.store import tenant_schema
+from configdb_sync.store.tenant_schema import FORMER_HOLDERS, FORMER_HOMES, HOLDINGS, RESOURCES
 from configdb_sync.tenants import queries
+from configdb_sync.tenants.errors import InvalidMoveError, ResourceBusyError, ResourceMovedError
 from configdb_sync.tenants.paths import ResourcePath
-from configdb_sync.tenants.queries import ResourceLocation
 from configdb_sync.tenants.rows import (
     Holding,
     RegistryTransaction,
@@ -25,203 +19,22 @@ from configdb_sync.tenants.rows import (
     Tenant,
     find_holding,
     find_live_holdings,
-    find_tenant,
-    require_tenant,
 )
-from configdb_sync.tenants.status import Status, StatusCounts, count_status, format_status
-from configdb_sync.web.errors import http_error, quote_value
-from configdb_sync.web.requests import Preconditions, compute_body_etag, percent_encode
-
-RESOURCES, HOLDINGS = tenant_schema.RESOURCES, tenant_schema.HOLDINGS
-
-
-def move(
-    work: RegistryTransaction, place: ResourcePath, destination: str, conditions: Preconditions, listed: int
-) -> None:
-    """Move what a path names to another tenant.
-
-    Raises ``RefusalError``: 301 if it was already moved, 400, 404, 409 for BUILD, 410, 412.
-    """
-    _check_different_tenants(place, destination)
-    found = work.lock([place.tenant, destination])
-    tenant = require_tenant(found.get(place.tenant), place.tenant)
-    holding, resource = _locate_source(work.connection, tenant, place, destination)
-    target = require_tenant(found.get(destination), destination)
-    if conditions.match is not None or conditions.none_match is not None:
-        items = _list_affected(work.connection, tenant, holding, resource, listed)
-        conditions.check(*MovePreview(place, destination, (tenant, target), items).etags)
-    if resource is not None:
-        counts = count_status(resource.status)
-    else:
-        counts = tenant.counts if holding is None else holding.counts
-    if counts.build:
-        what = quote_value(place.relative) if place.relative else f"tenant {quote_value(place.tenant)}"
-        raise http_error(409, f"a run is at work on {what} (status BUILD): it can't be moved until that is over")
-    if holding is not None and resource is not None:
-        _move_resource(work, tenant, holding, resource, target)
-    else:
-        held = find_live_holdings(work.connection, tenant.number) if holding is None else [holding]
-        _move_holdings(work, tenant, held, target)
-    details = {"from": tenant.id, "to": target.id, "data_sources": counts.size}
-    work.audit(tenant.id, place.relative, "move", **details)
-    work.audit(target.id, replace(place, tenant=target.id).relative, "arrive", **details)
-
-
-def _check_different_tenants(place: ResourcePath, destination: str) -> None:
-    if place.tenant == destination:
-        raise http_error(400, "dest is the tenant that has it")
-
-
-def _locate_source(
-    connection: Connection, tenant: Tenant, place: ResourcePath, destination: str
-) -> tuple[Holding | None, Resource | None]:
-    """Return what is to be moved; both None for all of a tenant. Raises ``RefusalError`` 301, 404, 410."""
-    if place.environment is None:
-        return None, None
-    found = queries.locate(connection, tenant, place)
-    if isinstance(found, ResourceLocation):
-        return found.holding, found.resource
-    owner = require_tenant(found.owner, found.owner.id)
-    raise http_error(
-        301, "it has been moved already", ("Location", place.with_tenant(owner.id).build_move_url(destination))
-    )
-
-
-def _move_resource(
-    work: RegistryTransaction, tenant: Tenant, holding: Holding, resource: Resource, destination: Tenant
-) -> None:
-    counts = count_status(resource.status)
-    target = work.ensure_holding(destination, resource.environment)
-    chosen = RESOURCES.c.number == resource.number
-    _record_former_owners(work, holding, target, chosen)
-    _assign_resources(work, chosen, target)
-    work.add_counts(holding, -counts)
-    work.add_counts(target, counts)
-    work.add_counts(tenant, -counts)
-    work.add_counts(destination, counts)
-    work.enqueue(resource.environment)
-
-
-def _assign_resources(work: RegistryTransaction, chosen: sa.ColumnElement[bool], target: Holding) -> None:
-    values = {"holding": target.number, "entered": target.version + 1, "version": RESOURCES.c.version + 1}
-    work.connection.execute(sa.update(RESOURCES).where(chosen).values(**values, updated=work.time))
-
-
-def _move_holdings(work: RegistryTransaction, tenant: Tenant, holdings: list[Holding], destination: Tenant) -> None:
-    total = StatusCounts()
-    for holding in holdings:
-        total += holding.counts
-        target = find_holding(work.connection, destination.number, holding.environment)
-        if target is None:
-            _transfer_holding(work, tenant, holding, destination)
-        else:
-            _merge_holding(work, tenant, holding, target)
-        work.enqueue(holding.environment)
-    if holdings:
-        work.add_counts(tenant, -total)
-        work.add_counts(destination, total)
-
-
-def _transfer_holding(work: RegistryTransaction, tenant: Tenant, holding: Holding, destination: Tenant) -> None:
-    """Hand over a holding as it is: the destination has none in the environment."""
-    version = holding.version + 1
-    _clear_redirects(work, holding.environment, tenant.number, destination.number)
-    holders = tenant_schema.FORMER_HOLDERS
-    back = sa.and_(holders.c.tenant == destination.number, holders.c.holding == holding.number)
-    work.connection.execute(sa.delete(holders).where(back))
-    _record_former_holder(work, tenant.number, holding.number, cut=version, moved=work.time)
-    work.connection.execute(
-        sa.update(HOLDINGS)
-        .where(HOLDINGS.c.number == holding.number)
-        .values(tenant=destination.number, version=version, tag=HOLDINGS.c.tag + 1, updated=work.time)
-    )
-
-
-def _merge_holding(work: RegistryTransaction, tenant: Tenant, holding: Holding, target: Holding) -> None:
-    """Move the data sources of a holding into the destination's holding of the same environment."""
-    holders = tenant_schema.FORMER_HOLDERS
-    _clear_redirects(work, holding.environment, tenant.number, target.tenant)
-    _record_former_owners(work, holding, target, sa.true())
-    _assign_resources(work, RESOURCES.c.holding == holding.number, target)
-    earlier = work.connection.execute(
-        sa.select(holders.c.tenant, holders.c.moved).where(holders.c.holding == holding.number)
-    ).all()
-    work.connection.execute(sa.delete(holders).where(holders.c.holding == holding.number))
-    for former, moved in [*earlier, (tenant.number, work.time)]:
-        if former != target.tenant and moved:
-            # Cut 0: only the environment's path redirects; its data sources have their own entries.
-            _record_former_holder(work, former, target.number, cut=0, moved=moved)
-    work.add_counts(holding, -holding.counts, home=False)
-    work.add_counts(target, holding.counts, home=target.home or holding.home)
-
-
-def _record_former_owners(
-    work: RegistryTransaction, holding: Holding, target: Holding, which: sa.ColumnElement[bool]
-) -> None:
-    """Record that data sources which leave a holding were its tenant's, and its earlier owners'.
-
-    The tenant that gets them back needs no record until it gives them away again.
-    """
-    homes, holders = tenant_schema.FORMER_HOMES, tenant_schema.FORMER_HOLDERS
-    leaving = RESOURCES.c.holding == holding.number, which
-    own = sa.select(sa.literal(holding.tenant, sa.BigInteger), RESOURCES.c.number).where(*leaving)
-    earlier = (
-        sa.select(holders.c.tenant, RESOURCES.c.number)
-        .join(RESOURCES, RESOURCES.c.holding == holders.c.holding)
-        .where(*leaving, holders.c.cut > RESOURCES.c.entered, holders.c.tenant != target.tenant)
-    )
-    for former in (own, earlier):
-        statement = work.database.insert(homes).from_select(["tenant", "resource"], former)
-        work.connection.execute(statement.on_conflict_do_nothing())
-
-
-def _clear_redirects(work: RegistryTransaction, environment: int, *tenants: int) -> None:
-    """End redirects from these tenants' paths of an environment: they have it again, or move it again."""
-    holders = tenant_schema.FORMER_HOLDERS
-    here = holders.c.holding.in_(sa.select(HOLDINGS.c.number).where(HOLDINGS.c.environment == environment))
-    work.connection.execute(sa.update(holders).where(holders.c.tenant.in_(tenants), here).values(moved=0))
-
-
-def _record_former_holder(work: RegistryTransaction, tenant: int, holding: int, *, cut: int, moved: int) -> None:
-    holders = tenant_schema.FORMER_HOLDERS
-    statement = work.database.insert(holders).values(tenant=tenant, holding=holding, cut=cut, moved=moved)
-    work.connection.execute(
-        statement.on_conflict_do_update(
-            index_elements=["tenant", "holding"],
-            set_={
-                "cut": sa.case((holders.c.cut > cut, holders.c.cut), else_=cut),
-                "moved": sa.case((holders.c.moved > moved, holders.c.moved), else_=moved),
-            },
-        )
-    )
-
-
-NAMESPACE = "http://service.openstack.com/actions"
-_NOT_XML = re.compile("[\x00-\x08\x0b\x0c\x0e-\x1f\ufffe\uffff]")
-
-
-def preview_move(connection: Connection, place: ResourcePath, destination: str, listed: int) -> MovePreview:
-    """Return what a move would affect. Raises ``RefusalError`` 301 (already moved), 400, 404, 410."""
-    _check_different_tenants(place, destination)
-    found, target = find_tenant(connection, place.tenant), find_tenant(connection, destination)
-    tenant = require_tenant(found, place.tenant)
-    holding, resource = _locate_source(connection, tenant, place, destination)
-    tenants = (tenant, require_tenant(target, destination))
-    return MovePreview(place, destination, tenants, _list_affected(connection, tenant, holding, resource, listed))
+from configdb_sync.tenants.status import Status, StatusCounts, count_status
 
 
 @dataclass(frozen=True)
 class MoveItem:
-    """An environment or a data source that a move affects; only environments have ``home``."""
+    """An environment or a data source that a move affects. Only environments have ``home``."""
 
-    path: str
+    path: ResourcePath
     status: Status | None
     home: bool | None = None
 
 
 @dataclass(frozen=True)
 class MoveSummary:
-    """Replaces a list that would be long: ``tag`` changes with anything that the list would show."""
+    """Replaces a long list of ``MoveItem``. ``tag`` changes whenever that list would."""
 
     tag: str
     counts: StatusCounts
@@ -229,100 +42,231 @@ class MoveSummary:
 
 @dataclass(frozen=True)
 class MovePreview:
-    """What a move from one tenant to another would affect."""
+    """What a move would affect (T10)."""
 
-    path: ResourcePath
-    destination: str
-    tenants: tuple[Tenant, Tenant]
+    source: Tenant
+    destination: Tenant
     resources: Sequence[MoveItem] | MoveSummary
 
-    def json(self) -> bytes:
-        """Return the JSON form."""
-        if isinstance(self.resources, MoveSummary):
-            resources: object = {"tag": self.resources.tag, **vars(self.resources.counts)}
-        else:
-            resources = [_item(item) for item in self.resources]
-        tenants = [
-            {"id": one.id, "status": format_status(one.status), "size": one.counts.size, "metadata": one.metadata}
-            for one in self.tenants
-        ]
-        move = {"dest": self.destination, "tenants": tenants, "resources": resources}
-        return json.dumps({"move": move}, sort_keys=True).encode("ascii") + b"\n"
 
-    def xml(self) -> bytes:
-        """Return the XML form. Text that XML can't contain is percent-encoded and marked by ``encoding``."""
-        root = ET.Element("move", {"xmlns": NAMESPACE})
-        _set(root, "dest", self.destination)
-        tenants = ET.SubElement(root, "tenants")
-        for party in self.tenants:
-            element = ET.SubElement(tenants, "tenant")
-            _set(element, "id", party.id)
-            element.set("href", ResourcePath(party.id).url)
-            element.set("size", str(party.counts.size))
-            _status(element, party.status)
-            for key, value in party.metadata.items():
-                meta = ET.SubElement(element, "meta")
-                _set(meta, "key", key)
-                _set(meta, "value", value)
-        self._xml_resources(root)
-        text: bytes = ET.tostring(root, encoding="UTF-8", xml_declaration=True)
-        return text + b"\n"
+@dataclass(frozen=True)
+class _MoveScope:
+    """The rows of a move. Without ``resource`` the holding moves; without ``holding``, all that ``source`` owns."""
 
-    def _xml_resources(self, root: ET.Element) -> None:
-        resources = ET.SubElement(root, "resources")
-        if isinstance(self.resources, MoveSummary):
-            resources.set("tag", self.resources.tag)
-            for name, value in vars(self.resources.counts).items():
-                resources.set(name, str(value))
-            return
-        for item in self.resources:
-            element = ET.SubElement(resources, "resource")
-            _set(element, "id", item.path)
-            _status(element, item.status)
-            if item.home is not None:
-                element.set("home", "true" if item.home else "false")
+    source: Tenant
+    destination: Tenant
+    holding: Holding | None = None
+    resource: Resource | None = None
 
     @property
-    def etags(self) -> tuple[str, str]:
-        """The entity tags of both forms."""
-        return compute_body_etag(self.json()), compute_body_etag(self.xml())
+    def counts(self) -> StatusCounts:
+        if self.resource is not None:
+            return count_status(self.resource.status)
+        return (self.holding or self.source).counts
 
 
-def _item(item: MoveItem) -> dict[str, object]:
-    found: dict[str, object] = {"id": item.path, "status": format_status(item.status)}
-    return found if item.home is None else {**found, "home": item.home}
+def preview_move(connection: Connection, path: ResourcePath, destination: str, max_listed: int) -> MovePreview:
+    """Return what a move would affect.
+
+    Raises ``InvalidMoveError``, and the errors of ``queries.locate`` for the path and the destination.
+    """
+    return _build_preview(connection, _resolve_move(connection, path, destination), max_listed)
 
 
-def _status(element: ET.Element, status: Status | None) -> None:
-    if status is not None:
-        element.set("status", status.name)
+def move(
+    transaction: RegistryTransaction,
+    path: ResourcePath,
+    destination: str,
+    check: Callable[[MovePreview], None] | None,
+    max_listed: int,
+) -> int:
+    """Move a path to another tenant and return the number of data sources moved.
 
-
-def _set(element: ET.Element, name: str, text: str) -> None:
-    if _NOT_XML.search(text):
-        element.set(name, percent_encode(text))
-        element.set(f"{name}-encoding", "percent")
+    ``check`` is called under the lock, and raises to cancel the move. Raises ``ResourceBusyError`` and the errors of
+    ``preview_move``.
+    """
+    connection = transaction.connection
+    transaction.lock([path.tenant, destination])
+    scope = _resolve_move(connection, path, destination)
+    if check is not None:
+        check(_build_preview(connection, scope, max_listed))
+    if scope.counts.build:
+        raise ResourceBusyError(
+            f"{path.describe()} cannot be moved while a run is in progress (status BUILD)",
+            hint="try again when the run has finished",
+        )
+    if scope.holding is None:
+        _move_holdings(
+            transaction, scope.source, find_live_holdings(connection, scope.source.number), scope.destination
+        )
+    elif scope.resource is None:
+        _move_holdings(transaction, scope.source, [scope.holding], scope.destination)
     else:
-        element.set(name, text)
+        _move_resource(transaction, scope.source, scope.holding, scope.resource, scope.destination)
+    details = {"from": path.tenant, "to": destination, "data_sources": scope.counts.size}
+    transaction.audit(path.tenant, path.relative, "move", **details)
+    transaction.audit(destination, path.relative, "arrive", **details)
+    return scope.counts.size
 
 
-def _list_affected(
-    connection: Connection, tenant: Tenant, holding: Holding | None, resource: Resource | None, listed: int
-) -> list[MoveItem] | MoveSummary:
-    def item(source: Resource) -> MoveItem:
-        return MoveItem(ResourcePath(tenant.id, source.environment, source.name).relative, source.status)
+def _resolve_move(connection: Connection, path: ResourcePath, destination: str) -> _MoveScope:
+    if path.tenant == destination:
+        raise InvalidMoveError(
+            f"the source and the destination are both tenant {destination!r}", hint="choose another destination"
+        )
+    source = queries.get_tenant(connection, path.tenant)
+    if path.environment is None:
+        return _MoveScope(source, queries.get_tenant(connection, destination))
+    try:
+        location = queries.locate(connection, path)
+    except ResourceMovedError as error:
+        # If the new owner is marked for deletion, report that rather than point to it.
+        queries.get_tenant(connection, error.owner)
+        raise
+    return _MoveScope(source, queries.get_tenant(connection, destination), location.holding, location.resource)
 
-    if resource is not None:
-        return [item(resource)]
-    whole: Tenant | Holding = tenant if holding is None else holding
-    summary = MoveSummary(f"{whole.number}.{whole.created}.{whole.tag}", whole.counts)
-    if whole.counts.size > listed:
+
+def _build_preview(connection: Connection, scope: _MoveScope, max_listed: int) -> MovePreview:
+    return MovePreview(scope.source, scope.destination, _list_affected(connection, scope, max_listed))
+
+
+def _list_affected(connection: Connection, scope: _MoveScope, max_listed: int) -> list[MoveItem] | MoveSummary:
+    tenant = scope.source
+
+    def build_item(resource: Resource) -> MoveItem:
+        return MoveItem(ResourcePath(tenant.id, resource.environment, resource.name), resource.status)
+
+    if scope.resource is not None:
+        return [build_item(scope.resource)]
+    parent = scope.holding or tenant
+    summary = MoveSummary(f"{parent.number}.{parent.created_at}.{parent.tag}", parent.counts)
+    if parent.counts.size > max_listed:
         return summary
-    held = [holding] if holding else queries.list_holdings(connection, tenant.number, None, listed).items
-    found: list[MoveItem] = []
-    for one in held:
-        found.append(MoveItem(ResourcePath(tenant.id, one.environment).relative, one.status, one.home))
-        found += [item(source) for source in queries.list_resources(connection, one.number, None, listed + 1).items]
-        if len(found) > listed:
+    if scope.holding is None:
+        holdings = queries.list_holdings(connection, tenant.number, None, max_listed + 1).items
+    else:
+        holdings = [scope.holding]
+    items: list[MoveItem] = []
+    for holding in holdings:
+        items.append(MoveItem(ResourcePath(tenant.id, holding.environment), holding.status, holding.home))
+        items += map(build_item, queries.list_resources(connection, holding.number, None, max_listed + 1).items)
+        if len(items) > max_listed:
             return summary
-    return found
+    return items
+
+
+def _move_resource(
+    transaction: RegistryTransaction, tenant: Tenant, holding: Holding, resource: Resource, destination: Tenant
+) -> None:
+    counts = count_status(resource.status)
+    target = transaction.ensure_holding(destination, resource.environment)
+    is_moving = RESOURCES.c.number == resource.number
+    _record_former_owners(transaction, holding, target, is_moving)
+    _assign_resources(transaction, is_moving, target)
+    transaction.add_counts(holding, -counts)
+    transaction.add_counts(target, counts)
+    transaction.add_counts(tenant, -counts)
+    transaction.add_counts(destination, counts)
+    transaction.enqueue(resource.environment)
+
+
+def _assign_resources(transaction: RegistryTransaction, condition: sa.ColumnElement[bool], target: Holding) -> None:
+    values = {"holding": target.number, "entered": target.version + 1, "version": RESOURCES.c.version + 1}
+    transaction.connection.execute(sa.update(RESOURCES).where(condition).values(**values, updated=transaction.time))
+
+
+def _move_holdings(
+    transaction: RegistryTransaction, tenant: Tenant, holdings: list[Holding], destination: Tenant
+) -> None:
+    total = StatusCounts()
+    for holding in holdings:
+        total += holding.counts
+        target = find_holding(transaction.connection, destination.number, holding.environment)
+        if target is None:
+            _transfer_holding(transaction, tenant, holding, destination)
+        else:
+            _merge_holding(transaction, tenant, holding, target)
+        transaction.enqueue(holding.environment)
+    if holdings:
+        transaction.add_counts(tenant, -total)
+        transaction.add_counts(destination, total)
+
+
+def _transfer_holding(transaction: RegistryTransaction, tenant: Tenant, holding: Holding, destination: Tenant) -> None:
+    """Reassign a whole holding to a destination that has none in the environment."""
+    version = holding.version + 1
+    _clear_redirects(transaction, holding.environment, tenant.number, destination.number)
+    transaction.connection.execute(
+        sa.delete(FORMER_HOLDERS).where(
+            FORMER_HOLDERS.c.tenant == destination.number, FORMER_HOLDERS.c.holding == holding.number
+        )
+    )
+    _record_former_holder(transaction, tenant.number, holding.number, cut=version, moved_at=transaction.time)
+    transaction.connection.execute(
+        sa.update(HOLDINGS)
+        .where(HOLDINGS.c.number == holding.number)
+        .values(tenant=destination.number, version=version, tag=HOLDINGS.c.tag + 1, updated=transaction.time)
+    )
+
+
+def _merge_holding(transaction: RegistryTransaction, tenant: Tenant, holding: Holding, target: Holding) -> None:
+    """Move the data sources of a holding into the destination's holding of the same environment."""
+    _clear_redirects(transaction, holding.environment, tenant.number, target.tenant)
+    _record_former_owners(transaction, holding, target, sa.true())
+    _assign_resources(transaction, RESOURCES.c.holding == holding.number, target)
+    former_holders = transaction.connection.execute(
+        sa.select(FORMER_HOLDERS.c.tenant, FORMER_HOLDERS.c.moved).where(FORMER_HOLDERS.c.holding == holding.number)
+    ).all()
+    transaction.connection.execute(sa.delete(FORMER_HOLDERS).where(FORMER_HOLDERS.c.holding == holding.number))
+    for tenant_number, moved_at in [*former_holders, (tenant.number, transaction.time)]:
+        if tenant_number != target.tenant and moved_at:
+            # With cut=0 only the environment's path redirects; the data sources were recorded above.
+            _record_former_holder(transaction, tenant_number, target.number, cut=0, moved_at=moved_at)
+    transaction.add_counts(holding, -holding.counts, home=False)
+    transaction.add_counts(target, holding.counts, home=target.home or holding.home)
+
+
+def _record_former_owners(
+    transaction: RegistryTransaction, holding: Holding, target: Holding, condition: sa.ColumnElement[bool]
+) -> None:
+    """Record the current and former holders as former owners of the data sources that leave a holding.
+
+    The target's tenant needs no record until it gives them away again.
+    """
+    is_leaving = sa.and_(RESOURCES.c.holding == holding.number, condition)
+    current_owner = sa.select(sa.literal(holding.tenant, sa.BigInteger), RESOURCES.c.number).where(is_leaving)
+    earlier_owners = (
+        sa.select(FORMER_HOLDERS.c.tenant, RESOURCES.c.number)
+        .join(RESOURCES, RESOURCES.c.holding == FORMER_HOLDERS.c.holding)
+        .where(is_leaving, FORMER_HOLDERS.c.cut > RESOURCES.c.entered, FORMER_HOLDERS.c.tenant != target.tenant)
+    )
+    for owners in (current_owner, earlier_owners):
+        statement = transaction.database.insert(FORMER_HOMES).from_select(["tenant", "resource"], owners)
+        transaction.connection.execute(statement.on_conflict_do_nothing())
+
+
+def _clear_redirects(transaction: RegistryTransaction, environment: int, *tenant_numbers: int) -> None:
+    """Stop redirecting these tenants' paths of an environment, because they receive it or move it again."""
+    is_in_environment = FORMER_HOLDERS.c.holding.in_(
+        sa.select(HOLDINGS.c.number).where(HOLDINGS.c.environment == environment)
+    )
+    transaction.connection.execute(
+        sa.update(FORMER_HOLDERS).where(FORMER_HOLDERS.c.tenant.in_(tenant_numbers), is_in_environment).values(moved=0)
+    )
+
+
+def _record_former_holder(
+    transaction: RegistryTransaction, tenant_number: int, holding_number: int, *, cut: int, moved_at: int
+) -> None:
+    statement = transaction.database.insert(FORMER_HOLDERS).values(
+        tenant=tenant_number, holding=holding_number, cut=cut, moved=moved_at
+    )
+    transaction.connection.execute(
+        statement.on_conflict_do_update(
+            index_elements=["tenant", "holding"],
+            set_={
+                "cut": sa.case((FORMER_HOLDERS.c.cut > cut, FORMER_HOLDERS.c.cut), else_=cut),
+                "moved": sa.case((FORMER_HOLDERS.c.moved > moved_at, FORMER_HOLDERS.c.moved), else_=moved_at),
+            },
+        )
+    )

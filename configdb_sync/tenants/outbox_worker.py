@@ -1,6 +1,6 @@
-"""ConfigDB follows the registry: changes add entries to the outbox, and one worker at a time handles them in order.
+"""Apply the registry's changes to ConfigDB, and purge expired tenants.
 
-The service's worker also purges tenants that can't be recovered any more.
+Each change adds an entry to the outbox. One process at a time applies the entries, in order.
 """
 
 from __future__ import annotations
@@ -20,112 +20,124 @@ import sqlalchemy as sa
 from configdb_sync.common import failpoints
 from configdb_sync.common.clock import Clock, generate_message_id
 from configdb_sync.configdb.client import ConfigDBClient
-from configdb_sync.errors import BusyError, ConfigDBSyncError, UnsupportedError
-from configdb_sync.store import tenant_schema
+from configdb_sync.errors import BusyError, ConfigDBSyncError, SettingsError, UnsupportedError
 from configdb_sync.store.lease import Lease, process_exists
+from configdb_sync.store.tenant_schema import HOLDINGS, OUTBOX
+from configdb_sync.tenants.errors import MoveUnsupportedError
 from configdb_sync.tenants.reconcile import purge_definitions, read_desired_owners, reconcile_owners
 from configdb_sync.tenants.registry import Registry
-from configdb_sync.tenants.rows import PURGE, build_change_info
-from configdb_sync.web.errors import http_error
+from configdb_sync.tenants.results import OutboxResult
+from configdb_sync.tenants.rows import (
+    MICROSECONDS_PER_DAY,
+    MICROSECONDS_PER_SECOND,
+    PURGE,
+    build_change_info,
+    read_microseconds,
+    to_datetime,
+)
 
 log = logging.getLogger(__name__)
 
-OUTBOX = tenant_schema.OUTBOX
-POLL_SECONDS, MAX_BACKOFF_SECONDS = 5.0, 60.0
-"""Seconds between two looks at the outbox; after failures they grow to the second number."""
+POLL_SECONDS = 5.0
+MAX_BACKOFF_SECONDS = 60.0
 PURGE_DELAY_SECONDS = 900.0
-"""Seconds, by the monotonic clock, for which a tenant must be seen as overdue before it is purged."""
+"""How long a tenant must have been seen as expired, by the monotonic clock, before the service purges it."""
 MIN_PURGE_CHECKS = 3
-
-
-@dataclass(frozen=True)
-class OutboxResult:
-    """The result of one entry: what was done, or why the entry stays."""
-
-    environment: int
-    actions: tuple[str, ...]
-    failure: str | None = None
 
 
 @dataclass
 class Outbox:
-    """Handles the entries of the outbox. Used by one thread at a time; others may have their own."""
+    """Applies outbox entries to ConfigDB. Not thread-safe; give each thread its own instance."""
 
     registry: Registry
     get_client: Callable[[], ConfigDBClient]
     clock: Clock
 
-    def count_pending(self) -> int:
-        """Return the number of entries."""
-        statement = sa.select(sa.func.count()).select_from(OUTBOX)
-        return self.registry.read(lambda connection: int(connection.execute(statement).scalar_one()))
-
     def process(self) -> list[OutboxResult]:
-        """Handle all entries; one that fails stays, with its environment's later ones.
+        """Apply all entries. A failed entry stays in the outbox and blocks the later ones of its environment.
 
-        Raises ``BusyError`` if another process handles them.
+        Raises ``BusyError`` if another process is applying them.
         """
-        if not self.count_pending():
+        if not self.registry.count_outbox_entries():
             return []
         host = socket.gethostname()
         holder = f"{host}/{os.getpid()}/{generate_message_id()}"
         lease = Lease(self.registry.database, "outbox", holder, host, self.clock, _has_exited, trust_expiry=True)
-        other = lease.try_acquire()
-        if other is not None:
-            raise BusyError(f"{other.holder} is bringing ConfigDB in sync", hint="it will be done by that one")
+        current_lease = lease.try_acquire()
+        if current_lease is not None:
+            raise BusyError(
+                f"process {current_lease.holder} is already applying tenant changes to ConfigDB",
+                hint="wait for it to finish; it applies all pending changes",
+            )
         with lease.keep_alive():
             return self._process_entries(lease)
 
-    def _process_entries(self, lease: Lease) -> list[OutboxResult]:
-        done: list[OutboxResult] = []
-        last, stuck = 0, set[int]()
-        while True:
-            following = sa.select(OUTBOX).where(OUTBOX.c.number > last, OUTBOX.c.environment.not_in(stuck))
-            following = following.order_by(OUTBOX.c.number).limit(1)
-            row = self.registry.read(lambda connection, query=following: connection.execute(query).first())  # type: ignore[misc]
-            if row is None:
-                return done
-            last = row.number
-            lease.check()
-            found = self._process_entry(row)
-            done.append(found)
-            if found.failure is not None:
-                stuck.add(row.environment)
+    def repair(self) -> list[OutboxResult]:
+        """Apply all entries, then correct every environment in which ConfigDB disagrees with the registry."""
+        results = self.process()
+        failed_environments = {result.environment for result in results if result.failure is not None}
+        for environment in self._list_environments():
+            if environment in failed_environments:
+                continue
+            try:
+                results.append(OutboxResult(environment, tuple(self._reconcile(environment))))
+            except ConfigDBSyncError as error:
+                results.append(OutboxResult(environment, (), str(error)))
+        return results
 
-    def _process_entry(self, row: Any) -> OutboxResult:
+    def _process_entries(self, lease: Lease) -> list[OutboxResult]:
+        results: list[OutboxResult] = []
+        blocked_environments: set[int] = set()
+        last_number = 0
+        while (row := self._find_next_entry(last_number, blocked_environments)) is not None:
+            last_number = row.number
+            lease.check()
+            result = self._process_entry(row)
+            results.append(result)
+            if result.failure is not None:
+                blocked_environments.add(row.environment)
+        return results
+
+    def _find_next_entry(self, last_number: int, blocked_environments: set[int]) -> sa.Row[Any] | None:
+        statement = (
+            sa.select(OUTBOX)
+            .where(OUTBOX.c.number > last_number, OUTBOX.c.environment.not_in(blocked_environments))
+            .order_by(OUTBOX.c.number)
+            .limit(1)
+        )
+        return self.registry.read(lambda connection: connection.execute(statement).first())
+
+    def _process_entry(self, row: sa.Row[Any]) -> OutboxResult:
         actions: list[str] = []
         failure = None
         try:
             if row.kind == PURGE:
                 actions = purge_definitions(self.get_client(), row.environment, json.loads(row.body), self.clock.now())
             else:
-                actions = self.reconcile(row.environment)
+                actions = self._reconcile(row.environment)
         except UnsupportedError as error:
-            # This server never will: the definitions stay usable where they are.
-            actions = [f"left as it is: {error}"]
+            # Retrying would not help, and the definitions remain usable where they are.
+            actions = [f"skipped: {error}"]
         except ConfigDBSyncError as error:
             failure = str(error)
-        this = OUTBOX.c.number == row.number
-        change = sa.update(OUTBOX).where(this).values(tries=OUTBOX.c.tries + 1, failure=failure)
-        statement = sa.delete(OUTBOX).where(this) if failure is None else change
+        is_this_entry = OUTBOX.c.number == row.number
+        record_failure = sa.update(OUTBOX).where(is_this_entry).values(tries=OUTBOX.c.tries + 1, failure=failure)
+        statement = sa.delete(OUTBOX).where(is_this_entry) if failure is None else record_failure
         self.registry.database.write(lambda connection: connection.execute(statement))
         failpoints.hit("outbox-done")
         return OutboxResult(row.environment, tuple(actions), failure)
 
-    def reconcile(self, environment: int) -> list[str]:
-        """Bring one environment in sync and return what was done; repeat while the registry changes."""
-        done: list[str] = []
+    def _reconcile(self, environment: int) -> list[str]:
+        """Bring an environment in sync, repeating if the registry changed meanwhile. Return the actions taken."""
+        actions: list[str] = []
         while True:
-            desired = self.registry.read(lambda connection: read_desired_owners(connection, environment))
-            done += reconcile_owners(self.get_client(), desired)
-            if self.registry.read(lambda connection: read_desired_owners(connection, environment)) == desired:
-                return done
+            owners = self.registry.read(lambda connection: read_desired_owners(connection, environment))
+            actions += reconcile_owners(self.get_client(), owners)
+            if self.registry.read(lambda connection: read_desired_owners(connection, environment)) == owners:
+                return actions
 
-    def list_environments(self) -> list[int]:
-        """Return all environments that the registry knows."""
-        statement = (
-            sa.select(tenant_schema.HOLDINGS.c.environment).distinct().order_by(tenant_schema.HOLDINGS.c.environment)
-        )
+    def _list_environments(self) -> list[int]:
+        statement = sa.select(HOLDINGS.c.environment).distinct().order_by(HOLDINGS.c.environment)
         return self.registry.read(lambda connection: list(connection.scalars(statement)))
 
 
@@ -134,128 +146,139 @@ def _has_exited(holder: str) -> bool:
 
 
 class LazyClient:
-    """A client that is created when first needed. Thread-safe."""
+    """A ConfigDB client that connects on first use. Thread-safe."""
 
-    def __init__(self, make: Callable[[], AbstractContextManager[ConfigDBClient]]) -> None:
-        self._connect = make
+    def __init__(self, connect: Callable[[], AbstractContextManager[ConfigDBClient]]) -> None:
+        self._connect = connect
         self._stack = ExitStack()
         self._lock = threading.Lock()
         self._client: ConfigDBClient | None = None
 
     def __call__(self) -> ConfigDBClient:
-        """Return the client. Raises what creating it raises."""
+        """Return the client, connecting if necessary."""
         with self._lock:
             if self._client is None:
                 self._client = self._stack.enter_context(self._connect())
             return self._client
 
     def close(self) -> None:
-        """Close its connections."""
+        """Close the client's connections."""
         with self._lock:
             self._client = None
             self._stack.close()
 
 
 class PurgeDelay:
-    """Delays a purge, which is irrevocable, until the tenant was overdue for a while: a clock may be wrong at first.
+    """Delays purges until a tenant has been seen as expired for a while. Not thread-safe.
 
-    Used by one thread.
+    A purge cannot be undone, and the wall clock may be wrong shortly after boot.
     """
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
         self._observations: dict[str, tuple[float, int]] = {}
 
-    def confirm(self, late: Mapping[str, int]) -> list[str]:
-        """Return the names that were late at each of the last looks, including this one, for long enough.
+    def confirm(self, retentions: Mapping[str, int]) -> list[str]:
+        """Record which tenants are expired now, and return those that have stayed expired for long enough.
 
-        ``late``: for how long each could be recovered (microseconds); one that never could is returned at once.
+        ``retentions`` maps each to its retention period in microseconds. A period of 0 is confirmed at once.
         """
         now = self._clock.monotonic()
-        seen = {name: self._observations.get(name, (now, 0)) for name in late}
-        self._observations = {name: (first, looks + 1) for name, (first, looks) in seen.items()}
-        return [
-            name
-            for name, (first, looks) in self._observations.items()
-            if not late[name]
-            or (looks >= MIN_PURGE_CHECKS and now - first >= min(PURGE_DELAY_SECONDS, late[name] / 1_000_000))
-        ]
+        previous_observations, self._observations = self._observations, {}
+        confirmed_ids = []
+        for tenant_id, retention in retentions.items():
+            first_seen, check_count = previous_observations.get(tenant_id, (now, 0))
+            check_count += 1
+            self._observations[tenant_id] = (first_seen, check_count)
+            delay = min(PURGE_DELAY_SECONDS, retention / MICROSECONDS_PER_SECOND)
+            if not retention or (check_count >= MIN_PURGE_CHECKS and now - first_seen >= delay):
+                confirmed_ids.append(tenant_id)
+        return confirmed_ids
+
+
+def check_clock(registry: Registry, clock: Clock) -> None:
+    """Raise ``SettingsError`` if a purge would rely on a clock that is a day or more ahead of the audit trail."""
+    now = read_microseconds(clock)
+    tenant_ids = sorted(tenant_id for tenant_id, retention in registry.find_expired(now).items() if retention)
+    last_change = max((entry.time for entry in registry.list_audit_entries(None, None, 1).items), default=now)
+    if tenant_ids and now - last_change >= MICROSECONDS_PER_DAY:
+        raise SettingsError(
+            f"purging {', '.join(map(repr, tenant_ids))} relies on this machine's clock, which may be wrong: it shows"
+            f" {to_datetime(now):%Y-%m-%d %H:%M} UTC, and no tenant has changed since"
+            f" {to_datetime(last_change):%Y-%m-%d %H:%M} UTC",
+            hint="check the clock, then pass `clock_is_right`",
+        )
 
 
 def purge_expired(
     registry: Registry, clock: Clock, actor: str, origin: str, delay: PurgeDelay | None = None
 ) -> list[str]:
-    """Purge all tenants that can't be recovered any more; return them.
+    """Purge the tenants whose retention period is over, and return their IDs.
 
-    ``lateness`` says which are certainly overdue; without it the clock decides.
+    Without ``delay``, the wall clock is trusted.
     """
-    purged: list[str] = []
+    purged_ids: list[str] = []
     while True:
         change = build_change_info(clock, actor, origin)
-        late = registry.find_expired(change.time)
-        due = late if delay is None else delay.confirm(late)
-        gone = [tenant for tenant in due if registry.purge(change, tenant)]
-        if not gone:
-            return purged
-        purged += gone
+        retentions = registry.find_expired(change.time)
+        expired_ids = retentions if delay is None else delay.confirm(retentions)
+        batch = [tenant_id for tenant_id in expired_ids if registry.purge(change, tenant_id)]
+        if not batch:
+            return purged_ids
+        purged_ids += batch
 
 
 class OutboxWorker:
-    """A thread of the service. ``wake`` makes it look at once; it also looks periodically."""
+    """A background thread of the service that periodically purges tenants and applies the outbox."""
 
     def __init__(self, registry: Registry, client: LazyClient, clock: Clock) -> None:
         self._registry = registry
-        self._client = client
         self._clock = clock
         self._purge_delay = PurgeDelay(clock)
         self._outbox = Outbox(registry, client, clock)
         self._wake_event = threading.Event()
-        threading.Thread(target=self._run, name="following", daemon=True).start()
+        threading.Thread(target=self._run, name="outbox", daemon=True).start()
 
     def wake(self) -> None:
-        """Look at once: there is something to do."""
+        """Process the outbox now instead of at the next poll."""
         self._wake_event.set()
 
-    def check_movable(self) -> None:
-        """Raise ``RefusalError``: 501 if this ConfigDB can't move definitions, 503 if that is unknown."""
-        check_movable(self._client)
-
     def _run(self) -> None:
-        pause = 0.0
+        interval = 0.0
         while True:
-            self._wake_event.wait(pause)
+            self._wake_event.wait(interval)
             self._wake_event.clear()
-            pause = POLL_SECONDS if self._poll() else min(max(pause, POLL_SECONDS) * 2, MAX_BACKOFF_SECONDS)
+            interval = POLL_SECONDS if self._poll() else min(max(interval, POLL_SECONDS) * 2, MAX_BACKOFF_SECONDS)
 
     def _poll(self) -> bool:
-        """Handle what is due; return whether all of it succeeded."""
+        """Purge expired tenants and apply the outbox. Return whether everything succeeded."""
         try:
             purge_expired(self._registry, self._clock, "service", "service", self._purge_delay)
-            done = self._outbox.process()
+            results = self._outbox.process()
         except BusyError:
             return True
         except ConfigDBSyncError as error:
-            log.warning("changes for ConfigDB wait: %s", error)
+            log.warning("tenant changes could not be applied to ConfigDB and will be retried: %s", error)
             return False
         except Exception:
-            log.exception("a fault of the service's own")
+            log.exception("unexpected error in the outbox worker")
             return False
-        for one in done:
-            if one.failure is not None:
-                log.warning("changes of environment %d for ConfigDB wait: %s", one.environment, one.failure)
-        return not any(one.failure for one in done)
+        for result in results:
+            if result.failure is not None:
+                log.warning(
+                    "tenant changes in environment %d failed and will be retried: %s",
+                    result.environment,
+                    result.failure,
+                )
+        return not any(result.failure for result in results)
 
 
-def check_movable(client: Callable[[], ConfigDBClient]) -> None:
-    """Raise ``RefusalError`` 501, 503 unless ConfigDB says now that it can move definitions."""
-    try:
-        # Asked each time: an earlier answer may be outdated.
-        capabilities = client().probe_capabilities()
-    except ConfigDBSyncError as error:
-        raise http_error(503, "ConfigDB can't be asked now whether it can move", ("Retry-After", "5")) from error
+def check_movable(client: ConfigDBClient) -> None:
+    """Raise ``MoveUnsupportedError`` if ConfigDB cannot move definitions, or ``ConfigDBError`` if it is unavailable."""
+    # Probe every time: a cached result would hide an outage.
+    capabilities = client.probe_capabilities()
     if not capabilities.supports_updates:
-        raise http_error(
-            501,
-            "this ConfigDB (tuning-box 0.1.0) can't move resource definitions; nothing was moved:"
-            " use the embedded server or a newer tuning-box",
+        raise MoveUnsupportedError(
+            f"nothing was moved, because {capabilities.server_name} cannot move resource definitions",
+            hint="use the embedded server or a newer tuning-box",
         )

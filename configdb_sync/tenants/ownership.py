@@ -1,7 +1,4 @@
-"""Who owns what in an environment: its home tenant, its data sources and their status (S1, S8, U6).
-
-The functions that take a ``Work`` do the work of one transaction.
-"""
+"""Who owns what in an environment: its home tenant, its data sources and their status (S1, S8, U6)."""
 
 from __future__ import annotations
 
@@ -11,19 +8,26 @@ from collections.abc import Iterable, Mapping
 import sqlalchemy as sa
 from sqlalchemy import Connection
 
-from configdb_sync.store import tenant_schema
-from configdb_sync.tenant_service.representations import TenantUpdate
+from configdb_sync.store.tenant_schema import HOLDINGS, RESOURCES, TENANTS
 from configdb_sync.tenants import lifecycle, paths
 from configdb_sync.tenants.paths import ResourcePath
-from configdb_sync.tenants.rows import RegistryTransaction, Tenant, parse_holding, parse_resource, parse_tenant
+from configdb_sync.tenants.rows import (
+    RegistryTransaction,
+    Tenant,
+    parse_holding,
+    parse_resource,
+    parse_tenant,
+    require_tenant,
+)
 from configdb_sync.tenants.status import Status, StatusCounts, count_status, truncate_details
 
-TENANTS, HOLDINGS, RESOURCES = tenant_schema.TENANTS, tenant_schema.HOLDINGS, tenant_schema.RESOURCES
+MAX_AUDITED_NAMES = 50
 StatusUpdate = tuple[Status | None, str | None]
+"""A status and its details."""
 
 
 def find_home(connection: Connection, environment: int) -> Tenant | None:
-    """Return an environment's home tenant, even if marked for deletion; None if it has none."""
+    """Return an environment's home tenant, even one marked for deletion, or None."""
     row = connection.execute(
         sa.select(TENANTS)
         .join(HOLDINGS, HOLDINGS.c.tenant == TENANTS.c.number)
@@ -32,122 +36,138 @@ def find_home(connection: Connection, environment: int) -> Tenant | None:
     return None if row is None else parse_tenant(row)
 
 
-def ensure_home(work: RegistryTransaction, environment: int, tenant: str) -> Tenant:
-    """Return an environment's home tenant; if it has none, set this one, which is created if necessary."""
-    home = find_home(work.connection, environment)
+def ensure_home(transaction: RegistryTransaction, environment: int, tenant_id: str) -> Tenant:
+    """Return an environment's home tenant. If it has none, ``tenant_id`` becomes the home and is created if needed."""
+    home = find_home(transaction.connection, environment)
     if home is not None:
         return home
-    found = work.lock([tenant]).get(tenant)
-    if found is None:
-        found, _ = lifecycle.put_tenant(work, tenant, TenantUpdate({}, {}))
-    holding = work.ensure_holding(found, environment)
-    work.add_counts(holding, StatusCounts(), home=True)
-    work.add_counts(found, StatusCounts())
-    work.audit(tenant, ResourcePath(tenant, environment).relative, "home")
-    work.enqueue(environment)
-    return work.lock([tenant])[tenant]
+    tenant = lifecycle.ensure_tenant(transaction, tenant_id)
+    holding = transaction.ensure_holding(tenant, environment)
+    transaction.add_counts(holding, StatusCounts(), home=True)
+    transaction.add_counts(tenant, StatusCounts())
+    transaction.audit(tenant_id, ResourcePath(tenant_id, environment).relative, "home")
+    transaction.enqueue(environment)
+    return transaction.lock([tenant_id])[tenant_id]
 
 
-def is_registered(connection: Connection, environment: int, sources: Mapping[str, int | None]) -> bool:
-    """Return whether ``register`` would change nothing: there is a home, and all data sources are known by these IDs."""
+def is_registered(connection: Connection, environment: int, definition_ids: Mapping[str, int | None]) -> bool:
+    """Return whether the environment has a home, and all these data sources are registered with these IDs."""
     if find_home(connection, environment) is None:
         return False
-    known = dict(list_owned(connection, environment, sources))
-    return all(name in known and definition in (None, known[name]) for name, definition in sources.items())
+    stored_ids = list_owned(connection, environment, definition_ids)
+    return all(
+        name in stored_ids and definition_id in (None, stored_ids[name])
+        for name, definition_id in definition_ids.items()
+    )
 
 
-def register(work: RegistryTransaction, tenant: str, environment: int, sources: Mapping[str, int | None]) -> list[str]:
-    """Give a tenant the data sources that nobody owns yet, with their definition IDs; return those given.
+def register(
+    transaction: RegistryTransaction, tenant_id: str, environment: int, definition_ids: Mapping[str, int | None]
+) -> list[str]:
+    """Give a tenant the data sources that have no owner yet, and return their names.
 
-    The IDs of those that are already owned, by any tenant, are updated. Raises ``RefusalError`` 400 for an impossible
-    name.
+    Data sources that have an owner only get their definition ID updated. Raises ``InvalidNameError``.
     """
-    for name in sources:
+    for name in definition_ids:
         paths.validate_data_source(name)
-    found = work.lock([tenant])[tenant]
-    known = dict(list_owned(work.connection, environment, sources))
-    for name, definition in sources.items():
-        if name in known and definition is not None and known[name] != definition:
-            here = sa.and_(RESOURCES.c.environment == environment, RESOURCES.c.name == name)
-            work.connection.execute(sa.update(RESOURCES).where(here).values(definition=definition))
-    new = {name: definition for name, definition in sources.items() if name not in known}
-    if not new:
+    tenant = transaction.lock([tenant_id])[tenant_id]
+    stored_ids = list_owned(transaction.connection, environment, definition_ids)
+    for name, stored_id in stored_ids.items():
+        if definition_ids[name] not in (None, stored_id):
+            transaction.connection.execute(
+                sa.update(RESOURCES)
+                .where(RESOURCES.c.environment == environment, RESOURCES.c.name == name)
+                .values(definition=definition_ids[name])
+            )
+    new_names = [name for name in definition_ids if name not in stored_ids]
+    if not new_names:
         return []
-    holding = work.ensure_holding(found, environment)
-    times = {"created": work.time, "updated": work.time}
+    holding = transaction.ensure_holding(tenant, environment)
     rows = [
-        {"holding": holding.number, "environment": environment, "name": name, "definition": definition}
-        | {"entered": holding.version + 1, **times}
-        for name, definition in new.items()
+        {
+            "holding": holding.number,
+            "environment": environment,
+            "name": name,
+            "definition": definition_ids[name],
+            "entered": holding.version + 1,
+            "created": transaction.time,
+            "updated": transaction.time,
+        }
+        for name in new_names
     ]
-    statement = work.database.insert(RESOURCES).on_conflict_do_nothing(index_elements=["environment", "name"])
-    before = _count_resources(work.connection, holding.number)
-    work.connection.execute(statement, rows)
-    added = StatusCounts(_count_resources(work.connection, holding.number) - before)
-    if added.size:
-        work.add_counts(holding, added)
-        work.add_counts(found, added)
-        work.audit(tenant, ResourcePath(tenant, environment).relative, "own", data_sources=sorted(new)[:50])
-    return sorted(new)
+    # Another tenant may register the same names concurrently, so count the rows that were really inserted.
+    statement = transaction.database.insert(RESOURCES).on_conflict_do_nothing(index_elements=["environment", "name"])
+    old_size = _count_resources(transaction.connection, holding.number)
+    transaction.connection.execute(statement, rows)
+    delta = StatusCounts(_count_resources(transaction.connection, holding.number) - old_size)
+    new_names.sort()
+    if delta.size:
+        transaction.add_counts(holding, delta)
+        transaction.add_counts(tenant, delta)
+        path = ResourcePath(tenant_id, environment)
+        transaction.audit(tenant_id, path.relative, "own", data_sources=new_names[:MAX_AUDITED_NAMES])
+    return new_names
 
 
-def list_owned(
-    connection: Connection, environment: int, wanted: Iterable[str] | None = None
-) -> list[tuple[str, int | None]]:
-    """Return the names and definition IDs of an environment's owned data sources: all, or those wanted."""
+def list_owned(connection: Connection, environment: int, names: Iterable[str] | None = None) -> dict[str, int | None]:
+    """Return the definition IDs of an environment's owned data sources by name, optionally only for ``names``."""
     statement = sa.select(RESOURCES.c.name, RESOURCES.c.definition).where(RESOURCES.c.environment == environment)
-    if wanted is not None:
-        statement = statement.where(RESOURCES.c.name.in_(list(wanted)))
-    return [(row.name, row.definition) for row in connection.execute(statement)]
+    if names is not None:
+        statement = statement.where(RESOURCES.c.name.in_(list(names)))
+    return {row.name: row.definition for row in connection.execute(statement)}
 
 
-def _count_resources(connection: Connection, holding: int) -> int:
-    statement = sa.select(sa.func.count()).select_from(RESOURCES).where(RESOURCES.c.holding == holding)
+def _count_resources(connection: Connection, holding_number: int) -> int:
+    statement = sa.select(sa.func.count()).select_from(RESOURCES).where(RESOURCES.c.holding == holding_number)
     return int(connection.execute(statement).scalar_one())
 
 
 def set_status(
-    work: RegistryTransaction,
+    transaction: RegistryTransaction,
     environment: int,
-    reports: Mapping[str, StatusUpdate],
+    updates: Mapping[str, StatusUpdate],
     run: str | None = None,
-    only: Mapping[str, int] | None = None,
+    expected_versions: Mapping[str, int] | None = None,
 ) -> int:
-    """Store the status of data sources and update the counters; return how many changed, and write only these (S7).
+    """Store the status of data sources, update the counters, and return how many changed (S7).
 
-    ``run``: the run that is processing them. ``only``: change just the data sources that still have these versions.
-    Data sources that nobody owns are skipped.
+    ``run`` is the run that is processing them. With ``expected_versions``, a data source is only updated if it still
+    has that version. Data sources without an owner are skipped.
     """
-    here = sa.and_(RESOURCES.c.environment == environment, RESOURCES.c.name.in_(list(reports)))
-    owners = sa.select(HOLDINGS.c.tenant).join(RESOURCES, RESOURCES.c.holding == HOLDINGS.c.number).where(here)
+    is_updated = sa.and_(RESOURCES.c.environment == environment, RESOURCES.c.name.in_(list(updates)))
+    select_owners = (
+        sa.select(HOLDINGS.c.tenant).join(RESOURCES, RESOURCES.c.holding == HOLDINGS.c.number).where(is_updated)
+    )
     tenants: dict[int, Tenant] = {}
-    # A data source that was moved before the lock was acquired has another owner now.
-    while not (now := set(work.connection.scalars(owners))) <= set(tenants):
-        tenants = work.lock_by_number(now | set(tenants))
+    # Repeat until all owners are locked: a data source may have been moved while we waited for a lock.
+    while not (owner_numbers := set(transaction.connection.scalars(select_owners))) <= set(tenants):
+        tenants = transaction.lock_by_number(owner_numbers | set(tenants))
     deltas: dict[int, StatusCounts] = defaultdict(StatusCounts)
-    changes: list[dict[str, object]] = []
-    runs: list[dict[str, object]] = []
-    for row in work.connection.execute(sa.select(RESOURCES).where(here)).all():
+    status_changes: list[dict[str, object]] = []
+    run_changes: list[dict[str, object]] = []
+    for row in transaction.connection.execute(sa.select(RESOURCES).where(is_updated)).all():
         resource = parse_resource(row)
-        if only is not None and only.get(resource.name) != resource.version:
+        if expected_versions is not None and expected_versions.get(resource.name) != resource.version:
             continue
-        status, details = reports[resource.name][0], truncate_details(reports[resource.name][1])
+        status, details = updates[resource.name][0], truncate_details(updates[resource.name][1])
         if (status, details) == (resource.status, resource.details):
             if run != resource.run:
-                runs.append({"this": resource.number, "new_run": run})
+                run_changes.append({"resource_number": resource.number, "new_run": run})
             continue
-        values = {"new_status": status, "new_details": details, "new_run": run, "time": work.time}
-        changes.append({"this": resource.number, **values, "shown": int(status != resource.status)})
+        values = {"new_status": status, "new_details": details, "new_run": run, "time": transaction.time}
+        status_changes.append(
+            {"resource_number": resource.number, **values, "tag_increment": int(status != resource.status)}
+        )
         if status != resource.status:
             deltas[resource.holding] += -count_status(resource.status) + count_status(status)
-    for statement, rows in ((_UPDATE_STATUS, changes), (_UPDATE_RUN, runs)):
+    for statement, rows in ((_UPDATE_STATUS, status_changes), (_UPDATE_RUN, run_changes)):
         if rows:
-            work.connection.execute(statement, rows)
-    _roll_up(work, deltas, tenants)
-    return len(changes)
+            transaction.connection.execute(statement, rows)
+    _roll_up(transaction, deltas, tenants)
+    return len(status_changes)
 
 
-_BY_NUMBER = RESOURCES.c.number == sa.bindparam("this")
+_BY_NUMBER = RESOURCES.c.number == sa.bindparam("resource_number")
 _UPDATE_RUN = sa.update(RESOURCES).where(_BY_NUMBER).values(run=sa.bindparam("new_run"))
 _UPDATE_STATUS = (
     sa.update(RESOURCES)
@@ -157,28 +177,38 @@ _UPDATE_STATUS = (
         status_details=sa.bindparam("new_details"),
         run=sa.bindparam("new_run"),
         version=RESOURCES.c.version + 1,
-        tag=RESOURCES.c.tag + sa.bindparam("shown"),
+        tag=RESOURCES.c.tag + sa.bindparam("tag_increment"),
         updated=sa.bindparam("time"),
     )
 )
 
 
-def _roll_up(work: RegistryTransaction, deltas: Mapping[int, StatusCounts], tenants: Mapping[int, Tenant]) -> None:
+def _roll_up(
+    transaction: RegistryTransaction, deltas: Mapping[int, StatusCounts], tenants: Mapping[int, Tenant]
+) -> None:
+    """Add the changes in counters, given by holding number, to the holdings and their tenants."""
     totals: dict[int, StatusCounts] = defaultdict(StatusCounts)
     for number, delta in deltas.items():
-        holding = parse_holding(work.connection.execute(sa.select(HOLDINGS).where(HOLDINGS.c.number == number)).one())
-        work.add_counts(holding, delta)
+        holding = parse_holding(
+            transaction.connection.execute(sa.select(HOLDINGS).where(HOLDINGS.c.number == number)).one()
+        )
+        transaction.add_counts(holding, delta)
         totals[holding.tenant] += delta
     for tenant, delta in totals.items():
-        work.add_counts(tenants[tenant], delta)
+        transaction.add_counts(tenants[tenant], delta)
 
 
-def adopt(work: RegistryTransaction, tenant: str, environment: int, sources: Mapping[str, int | None]) -> list[str]:
-    """As ``register``; the tenant is made if it isn't there, and ConfigDB follows."""
-    if tenant not in work.lock([tenant]):
-        lifecycle.put_tenant(work, tenant, TenantUpdate({}, {}))
-    given = register(work, tenant, environment, sources)
-    if given:
-        work.audit(tenant, ResourcePath(tenant, environment).relative, "adopt", data_sources=given[:50])
-        work.enqueue(environment)
-    return given
+def adopt(
+    transaction: RegistryTransaction, tenant_id: str, environment: int, definition_ids: Mapping[str, int | None]
+) -> list[str]:
+    """Like ``register``, but create the tenant if needed and queue the move of the definitions in ConfigDB.
+
+    Raises ``TenantDeletedError``, because a purge would delete the adopted data sources.
+    """
+    require_tenant(lifecycle.ensure_tenant(transaction, tenant_id), tenant_id)
+    names = register(transaction, tenant_id, environment, definition_ids)
+    if names:
+        path = ResourcePath(tenant_id, environment)
+        transaction.audit(tenant_id, path.relative, "adopt", data_sources=names[:MAX_AUDITED_NAMES])
+        transaction.enqueue(environment)
+    return names

@@ -1,11 +1,12 @@
-"""Queries: lists in pages (T15), and what a path names (T7).
+"""Read-only queries: paginated lists (T15), and finding the resource at a path (T7).
 
-A page begins after a marker, never at an offset; what the marker names needn't exist any more.
+A page starts after a marker rather than at an offset. The marker's item does not have to exist anymore.
 """
 
 from __future__ import annotations
 
 import json
+import shlex
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Any, Generic, TypeVar
@@ -13,8 +14,10 @@ from typing import Any, Generic, TypeVar
 import sqlalchemy as sa
 from sqlalchemy import Connection, Row, Select
 
-from configdb_sync.store import tenant_schema
-from configdb_sync.store.database import Database, Lookup
+from configdb_sync.common.names import RECORDS_DATA_SOURCE, LevelPath
+from configdb_sync.configdb.model import DocumentAddress
+from configdb_sync.store.tenant_schema import AUDIT, FORMER_HOLDERS, FORMER_HOMES, HOLDINGS, OUTBOX, RESOURCES, TENANTS
+from configdb_sync.tenants.errors import ResourceMovedError, ResourceNotFoundError
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.rows import (
     IS_LIVE,
@@ -23,26 +26,19 @@ from configdb_sync.tenants.rows import (
     Tenant,
     find_holding,
     find_resource,
+    find_tenant,
     parse_holding,
     parse_resource,
     parse_tenant,
+    require_tenant,
 )
-from configdb_sync.web.errors import http_error, quote_value
 
 T = TypeVar("T")
-TENANTS, HOLDINGS, RESOURCES, AUDIT = (
-    tenant_schema.TENANTS,
-    tenant_schema.HOLDINGS,
-    tenant_schema.RESOURCES,
-    tenant_schema.AUDIT,
-)
-_WIDTH = len(TENANTS.c)
-_METADATA = TENANTS.c.keys().index("metadata")
 
 
 @dataclass(frozen=True)
 class Page(Generic[T]):
-    """Some items in order; ``marker`` gives the following ones, None if there are none."""
+    """One page of a list. ``marker`` fetches the next page, and is None on the last one."""
 
     items: Sequence[T]
     marker: str | None = None
@@ -59,71 +55,70 @@ class AuditEntry:
     action: str
     actor: str
     origin: str
-    request: str
+    request_id: str
     details: dict[str, Any]
 
 
-def build_page(found: Sequence[T], limit: int, marker: Callable[[T], str]) -> Page[T]:
-    """Return the page of at most ``limit`` items; ``found`` has one more if others follow it."""
-    return Page(found[:limit], marker(found[limit - 1]) if len(found) > limit else None)
+def build_page(items: Sequence[T], limit: int, get_marker: Callable[[T], str]) -> Page[T]:
+    """Return a page of the first ``limit`` items. Pass at least one extra item if there is a next page."""
+    return Page(items[:limit], get_marker(items[limit - 1]) if len(items) > limit else None)
 
 
 def _fetch_page(
     connection: Connection,
     statement: Select[Any],
     limit: int,
-    make: Callable[[Row[Any]], T],
-    marker: Callable[[T], str],
+    parse_row: Callable[[Row[Any]], T],
+    get_marker: Callable[[T], str],
 ) -> Page[T]:
-    return build_page([make(row) for row in connection.execute(statement.limit(limit + 1))], limit, marker)
+    return build_page([parse_row(row) for row in connection.execute(statement.limit(limit + 1))], limit, get_marker)
+
+
+def get_tenant(connection: Connection, tenant_id: str) -> Tenant:
+    """Return a tenant. Raises ``TenantNotFoundError`` or ``TenantDeletedError``."""
+    return require_tenant(find_tenant(connection, tenant_id), tenant_id)
 
 
 def list_tenants(connection: Connection, marker: str | None, limit: int, *, recoverable: bool = False) -> Page[Tenant]:
-    """Return tenants by ID (code points): those that exist, or those marked for deletion."""
-    marked = TENANTS.c.deleted.is_not(None) if recoverable else TENANTS.c.deleted.is_(None)
-    statement = sa.select(TENANTS).where(marked).order_by(TENANTS.c.id)
+    """List tenants by ID in code point order. With ``recoverable``, list those marked for deletion instead."""
+    condition = TENANTS.c.deleted.is_not(None) if recoverable else TENANTS.c.deleted.is_(None)
+    statement = sa.select(TENANTS).where(condition).order_by(TENANTS.c.id)
     if recoverable:
-        # Few of many: this uses the index on the time at which they are purged.
+        # This redundant condition lets the database use the index on purge_after.
         statement = statement.where(TENANTS.c.purge_after.is_not(None))
     if marker is not None:
         statement = statement.where(TENANTS.c.id > marker)
     return _fetch_page(connection, statement, limit, parse_tenant, lambda tenant: tenant.id)
 
 
-def list_holdings(connection: Connection, tenant: int, marker: int | None, limit: int) -> Page[Holding]:
-    """Return what a tenant has, by environment."""
-    after = HOLDINGS.c.environment > (-1 if marker is None else marker)
-    statement = sa.select(HOLDINGS).where(HOLDINGS.c.tenant == tenant, after, IS_LIVE).order_by(HOLDINGS.c.environment)
-    return _fetch_page(connection, statement, limit, parse_holding, _environment_marker)
+def list_holdings(connection: Connection, tenant_number: int, marker: int | None, limit: int) -> Page[Holding]:
+    """List a tenant's live holdings, ordered by environment."""
+    is_after_marker = HOLDINGS.c.environment > (-1 if marker is None else marker)
+    statement = (
+        sa.select(HOLDINGS)
+        .where(HOLDINGS.c.tenant == tenant_number, is_after_marker, IS_LIVE)
+        .order_by(HOLDINGS.c.environment)
+    )
+    return _fetch_page(connection, statement, limit, parse_holding, _get_holding_marker)
 
 
-Values = tuple[tuple[Any, ...], ...]
-"""Rows of a tenant, each joined with one of its environments; without any, these columns are None."""
+def get_tenant_with_holdings(connection: Connection, tenant_id: str, limit: int) -> tuple[Tenant, Page[Holding]]:
+    """Return a tenant and the first page of its holdings, read consistently in one statement.
+
+    Raises ``TenantNotFoundError`` or ``TenantDeletedError``.
+    """
+    rows = connection.execute(_SELECT_WITH_HOLDINGS, {"tenant": tenant_id, "limit": limit + 1}).all()
+    width = len(TENANTS.c)
+    tenant = require_tenant(parse_tenant(rows[0][:width]) if rows else None, tenant_id)
+    holdings = [parse_holding(row[width:]) for row in rows if row[width] is not None]
+    return tenant, build_page(holdings, limit, _get_holding_marker)
 
 
-def tenant_rows(database: Database, tenant: str, limit: int) -> Values:
-    """Return a tenant with ``limit`` of its environments and one more, by one statement; no rows: it doesn't exist."""
-    return tuple(_WITH_ENVIRONMENTS.rows(database, tenant=tenant, limit=limit + 1))
-
-
-def tenant_and_environments(rows: Values, limit: int) -> tuple[Tenant, Page[Holding]]:
-    """Return the tenant of these rows and the first page of its environments."""
-    first = rows[0]
-    held = [] if first[_WIDTH] is None else [parse_holding(row[_WIDTH:]) for row in rows]
-    return parse_tenant(first[:_WIDTH]), build_page(held, limit, _environment_marker)
-
-
-def metadata_of(rows: Values) -> str:
-    """Return the tenant's metadata as stored."""
-    text: str = rows[0][_METADATA]
-    return text
-
-
-def _environment_marker(holding: Holding) -> str:
+def _get_holding_marker(holding: Holding) -> str:
     return str(holding.environment)
 
 
-_WITH_ENVIRONMENTS = Lookup(
+_SELECT_WITH_HOLDINGS = (
     sa.select(TENANTS, HOLDINGS)
     .join(HOLDINGS, sa.and_(HOLDINGS.c.tenant == TENANTS.c.number, IS_LIVE), isouter=True)
     .where(TENANTS.c.id == sa.bindparam("tenant"))
@@ -132,33 +127,35 @@ _WITH_ENVIRONMENTS = Lookup(
 )
 
 
-def list_resources(connection: Connection, holding: int, marker: str | None, limit: int) -> Page[Resource]:
-    """Return the data sources of a holding, by name."""
-    statement = sa.select(RESOURCES).where(RESOURCES.c.holding == holding).order_by(RESOURCES.c.name)
+def list_resources(connection: Connection, holding_number: int, marker: str | None, limit: int) -> Page[Resource]:
+    """List the data sources of a holding, ordered by name."""
+    statement = sa.select(RESOURCES).where(RESOURCES.c.holding == holding_number).order_by(RESOURCES.c.name)
     if marker is not None:
         statement = statement.where(RESOURCES.c.name > marker)
     return _fetch_page(connection, statement, limit, parse_resource, lambda resource: resource.name)
 
 
 def list_tenant_resources(
-    connection: Connection, tenant: int, marker: tuple[int, str] | None, limit: int
+    connection: Connection, tenant_number: int, marker: tuple[int, str] | None, limit: int
 ) -> Page[Resource]:
-    """Return all data sources of a tenant, by environment and name; the marker is ``<environment>/<name>``."""
+    """List all data sources of a tenant, ordered by environment and name."""
     statement = (
         sa.select(RESOURCES)
         .join(HOLDINGS, HOLDINGS.c.number == RESOURCES.c.holding)
-        .where(HOLDINGS.c.tenant == tenant)
+        .where(HOLDINGS.c.tenant == tenant_number)
         .order_by(HOLDINGS.c.environment, RESOURCES.c.name)
     )
     if marker is not None:
-        number, name = marker
-        same = sa.and_(HOLDINGS.c.environment == number, RESOURCES.c.name > name)
-        statement = statement.where(sa.or_(HOLDINGS.c.environment > number, same))
-    return _fetch_page(connection, statement, limit, parse_resource, lambda one: f"{one.environment}/{one.name}")
+        environment, name = marker
+        is_later_name = sa.and_(HOLDINGS.c.environment == environment, RESOURCES.c.name > name)
+        statement = statement.where(sa.or_(HOLDINGS.c.environment > environment, is_later_name))
+    return _fetch_page(
+        connection, statement, limit, parse_resource, lambda resource: f"{resource.environment}/{resource.name}"
+    )
 
 
 def list_audit_entries(connection: Connection, tenant: str | None, marker: int | None, limit: int) -> Page[AuditEntry]:
-    """Return entries of the audit trail, newest first: all, or those of a tenant ID."""
+    """List the audit trail of one tenant ID or of all, newest first."""
     statement = sa.select(AUDIT).order_by(AUDIT.c.number.desc())
     if tenant is not None:
         statement = statement.where(AUDIT.c.tenant == tenant)
@@ -168,86 +165,116 @@ def list_audit_entries(connection: Connection, tenant: str | None, marker: int |
 
 
 def _parse_audit_entry(row: Row[Any]) -> AuditEntry:
-    fields = {name: value for name, value in row._mapping.items() if name != "details"}  # noqa: SLF001  # public in SQLAlchemy
-    return AuditEntry(**fields, details=json.loads(row.details))
+    return AuditEntry(
+        row.number,
+        row.time,
+        row.tenant,
+        row.path,
+        row.action,
+        row.actor,
+        row.origin,
+        row.request,
+        json.loads(row.details),
+    )
+
+
+def count_outbox_entries(connection: Connection) -> int:
+    """Return the number of changes that have not reached ConfigDB yet."""
+    return connection.execute(sa.select(sa.func.count()).select_from(OUTBOX)).scalar_one()
 
 
 @dataclass(frozen=True)
 class ResourceLocation:
-    """An environment or a data source at its path; ``resource`` is None for an environment."""
+    """The rows at a path. ``resource`` is None if the path names an environment."""
 
     holding: Holding
     resource: Resource | None = None
 
 
-@dataclass(frozen=True)
-class Moved:
-    """It was at this path, and ``owner`` has it now."""
+def locate(connection: Connection, path: ResourcePath) -> ResourceLocation:
+    """Return the environment or data source at a path.
 
-    owner: Tenant
+    Raises ``ResourceMovedError`` if the tenant used to own it, ``ResourceNotFoundError`` if it never did, and the
+    errors of ``get_tenant``.
+    """
+    assert path.environment is not None
+    tenant = get_tenant(connection, path.tenant)
+    if path.data_source is None:
+        location = _find_environment(connection, tenant, path.environment)
+    else:
+        location = _find_data_source(connection, tenant, path.environment, path.data_source)
+    if location is None:
+        raise ResourceNotFoundError(
+            f"tenant {tenant.id!r} does not own {path.describe()}",
+            hint=f"run `configdb-sync tenant show {shlex.quote(tenant.id)}` to see what it owns",
+        )
+    if location.holding.tenant != tenant.number:
+        select_owner = sa.select(TENANTS.c.id).where(TENANTS.c.number == location.holding.tenant)
+        owner = connection.execute(select_owner).scalar_one()
+        raise ResourceMovedError(
+            f"{path.describe()} has been moved to tenant {owner!r}", hint="name that tenant instead", owner=owner
+        )
+    return location
 
 
-def locate(connection: Connection, tenant: Tenant, place: ResourcePath) -> ResourceLocation | Moved:
-    """Return what a path below a tenant names. Raises ``RefusalError`` 404 for nothing."""
-    assert place.environment is not None
-    found = (
-        _locate_environment(connection, tenant, place.environment)
-        if place.data_source is None
-        else _locate_data_source(connection, tenant, place.environment, place.data_source)
-    )
-    if found is None:
-        raise http_error(404, f"tenant {quote_value(tenant.id)} has no {quote_value(place.relative)}")
-    return found
+def get_data_source(connection: Connection, path: ResourcePath) -> Resource:
+    """Return the data source at a path. Raises the errors of ``locate``."""
+    resource = locate(connection, path).resource
+    assert resource is not None
+    return resource
 
 
-def _locate_environment(connection: Connection, tenant: Tenant, environment: int) -> ResourceLocation | Moved | None:
+def build_document_address(resource: Resource, levels: LevelPath) -> DocumentAddress:
+    """Return the address of a data source's documents in ConfigDB.
+
+    Raises ``ResourceNotFoundError`` if it has no definition, or holds the sync records, which no tenant may read.
+    """
+    if resource.definition is None or resource.name == RECORDS_DATA_SOURCE:
+        raise ResourceNotFoundError(
+            f"data source {resource.name!r} is not in ConfigDB yet", hint="sync the environment first"
+        )
+    return DocumentAddress(resource.environment, levels, resource.name, resource.definition, innermost=bool(levels))
+
+
+def _find_environment(connection: Connection, tenant: Tenant, environment: int) -> ResourceLocation | None:
+    """Return the tenant's holding in an environment, or else the holding that it was moved to."""
     holding = find_holding(connection, tenant.number, environment)
     if holding is not None and holding.is_live:
         return ResourceLocation(holding)
-    former = tenant_schema.FORMER_HOLDERS
     row = connection.execute(
         sa.select(HOLDINGS)
-        .join(former, former.c.holding == HOLDINGS.c.number)
+        .join(FORMER_HOLDERS, FORMER_HOLDERS.c.holding == HOLDINGS.c.number)
         .where(
-            former.c.tenant == tenant.number,
-            former.c.moved > 0,
+            FORMER_HOLDERS.c.tenant == tenant.number,
+            FORMER_HOLDERS.c.moved > 0,
             HOLDINGS.c.environment == environment,
             HOLDINGS.c.tenant != tenant.number,
         )
     ).first()
-    if row is None or not (found := parse_holding(row)).is_live:
+    if row is None or not (new_holding := parse_holding(row)).is_live:
         return None
-    return _moved(connection, found)
+    return ResourceLocation(new_holding)
 
 
-def _locate_data_source(
-    connection: Connection, tenant: Tenant, environment: int, name: str
-) -> ResourceLocation | Moved | None:
+def _find_data_source(connection: Connection, tenant: Tenant, environment: int, name: str) -> ResourceLocation | None:
+    """Return a data source if the tenant owns it or used to own it."""
     resource = find_resource(connection, environment, name)
     if resource is None:
         return None
-    row = connection.execute(sa.select(HOLDINGS).where(HOLDINGS.c.number == resource.holding)).one()
-    holding = parse_holding(row)
-    if holding.tenant == tenant.number:
+    holding = parse_holding(connection.execute(sa.select(HOLDINGS).where(HOLDINGS.c.number == resource.holding)).one())
+    if holding.tenant == tenant.number or _is_former_owner(connection, tenant, resource):
         return ResourceLocation(holding, resource)
-    if not is_former_owner(connection, tenant.number, resource):
-        return None
-    return _moved(connection, holding)
+    return None
 
 
-def _moved(connection: Connection, holding: Holding) -> Moved:
-    owner = sa.select(TENANTS).where(TENANTS.c.number == holding.tenant)
-    return Moved(parse_tenant(connection.execute(owner).one()))
-
-
-def is_former_owner(connection: Connection, tenant: int, resource: Resource) -> bool:
-    """Return whether a tenant owned a data source that it doesn't own now.
-
-    It owned it by itself, or as part of an environment that was moved after the data source entered it (``cut``).
-    """
-    homes, holders = tenant_schema.FORMER_HOMES, tenant_schema.FORMER_HOLDERS
-    alone = sa.select(homes.c.tenant).where(homes.c.tenant == tenant, homes.c.resource == resource.number)
-    within = sa.select(holders.c.tenant).where(
-        holders.c.tenant == tenant, holders.c.holding == resource.holding, holders.c.cut > resource.entered
+def _is_former_owner(connection: Connection, tenant: Tenant, resource: Resource) -> bool:
+    """Return whether the tenant gave a data source away, either by itself or as part of an environment."""
+    moved_alone = sa.select(FORMER_HOMES.c.tenant).where(
+        FORMER_HOMES.c.tenant == tenant.number, FORMER_HOMES.c.resource == resource.number
     )
-    return connection.execute(sa.union_all(alone, within).limit(1)).first() is not None
+    moved_with_environment = sa.select(FORMER_HOLDERS.c.tenant).where(
+        FORMER_HOLDERS.c.tenant == tenant.number,
+        FORMER_HOLDERS.c.holding == resource.holding,
+        FORMER_HOLDERS.c.cut > resource.entered,
+    )
+    return connection.execute(sa.union_all(moved_alone, moved_with_environment).limit(1)).first() is not None

@@ -1,8 +1,7 @@
-"""Brings ConfigDB in sync with the registry, one environment at a time, always in the same order.
+"""Make the components in ConfigDB match the owners in the registry, one environment at a time.
 
-The owner's component is created, then attached to the environment, then the definitions are moved into it: each
-definition is in the environment at any time, so readers see a correct state before and after. All steps can be
-repeated.
+The owner's component is created, attached to the environment, and then given its definitions. In this order every
+definition stays in the environment throughout, so readers never notice. All steps are idempotent.
 """
 
 from __future__ import annotations
@@ -24,15 +23,13 @@ from configdb_sync.configdb.model import Component, DocumentAddress
 from configdb_sync.errors import SettingsError, UnsupportedError
 from configdb_sync.overrides.purge import purge_rules
 from configdb_sync.overrides.storage import OverrideStorage
-from configdb_sync.store import tenant_schema
+from configdb_sync.store.tenant_schema import HOLDINGS, RESOURCES, TENANTS
 from configdb_sync.tenants import ownership
-
-HOLDINGS, RESOURCES, TENANTS = tenant_schema.HOLDINGS, tenant_schema.RESOURCES, tenant_schema.TENANTS
 
 
 @dataclass(frozen=True)
 class DesiredOwners:
-    """The state of an environment in the registry: its home, and each tenant's definition IDs with their names."""
+    """An environment's home tenant and, for each tenant, the names of its definitions by ID."""
 
     environment: int
     home: str | None
@@ -40,7 +37,7 @@ class DesiredOwners:
 
 
 def read_desired_owners(connection: Connection, environment: int) -> DesiredOwners:
-    """Return the state of an environment in the registry."""
+    """Return the owners of an environment's definitions according to the registry."""
     rows = connection.execute(
         sa.select(TENANTS.c.id, RESOURCES.c.definition, RESOURCES.c.name)
         .join(HOLDINGS, HOLDINGS.c.tenant == TENANTS.c.number)
@@ -48,138 +45,158 @@ def read_desired_owners(connection: Connection, environment: int) -> DesiredOwne
         .where(RESOURCES.c.environment == environment, RESOURCES.c.definition.is_not(None))
         .order_by(TENANTS.c.id, RESOURCES.c.definition)
     )
-    found: dict[str, dict[int, str]] = {}
-    for tenant, definition, name in rows:
-        found.setdefault(tenant, {})[definition] = name
+    definitions: dict[str, dict[int, str]] = {}
+    for tenant, definition_id, name in rows:
+        definitions.setdefault(tenant, {})[definition_id] = name
     home = ownership.find_home(connection, environment)
-    return DesiredOwners(environment, None if home is None else home.id, found)
+    return DesiredOwners(environment, None if home is None else home.id, definitions)
 
 
-def reconcile_owners(client: ConfigDBClient, desired: DesiredOwners) -> list[str]:
-    """Move each definition into its owner's component, and record the home; return what was done.
+def reconcile_owners(client: ConfigDBClient, owners: DesiredOwners) -> list[str]:
+    """Move each definition into its owner's component, and record the home tenant. Return the actions taken.
 
-    Raises ``ConfigDBError`` as the client; what was done until then stays and is correct.
+    Raises ``ConfigDBError``. The steps that were completed before the error remain valid.
     """
-    environment = client.get_environment(desired.environment)
+    environment = client.get_environment(owners.environment)
     if environment is None:
         return []
     components = client.list_components()
-    place = {definition.id: one for one in components for definition in one.definitions}
-    done: list[str] = []
-    for tenant, definitions in desired.definitions.items():
-        name = format_component_name(tenant, desired.environment)
-        astray = [number for number in definitions if number in place and place[number].name != name]
-        if not astray:
+    component_names = {
+        definition.id: component.name for component in components for definition in component.definitions
+    }
+    actions: list[str] = []
+    for tenant, definitions in owners.definitions.items():
+        name = format_component_name(tenant, owners.environment)
+        misplaced_ids = [
+            definition_id for definition_id in definitions if component_names.get(definition_id, name) != name
+        ]
+        if not misplaced_ids:
             continue
-        component = next((one for one in components if one.name == name), None)
+        component = next((candidate for candidate in components if candidate.name == name), None)
         if component is None:
             component = client.create_component(name, [])
-            done.append(f"made component {name!r}")
+            actions.append(f"created component {name!r}")
         failpoints.hit("component-created")
         if component.id not in environment.components:
             environment = client.attach_component(environment, component.id)
-            done.append(f"attached component {name!r} to environment {desired.environment}")
+            actions.append(f"attached component {name!r} to environment {owners.environment}")
         failpoints.hit("component-attached")
-        for number in astray:
-            client.move_definition(number, component.id)
-            done.append(f"moved definition {number} ({definitions[number]}) to component {name!r}")
+        for definition_id in misplaced_ids:
+            client.move_definition(definition_id, component.id)
+            actions.append(f"moved definition {definition_id} ({definitions[definition_id]}) to component {name!r}")
             failpoints.hit("definition-moved")
-    return done + _record_home(client, desired, components)
+    return actions + _record_home(client, owners, components)
 
 
-def _record_home(client: ConfigDBClient, desired: DesiredOwners, components: list[Component]) -> list[str]:
-    """Record the home tenant in ConfigDB, too, so that a new master knows it."""
-    ours = next((one for one in components if one.name == format_records_component_name(desired.environment)), None)
-    records = (
-        next((one for one in ours.definitions if one.name == RECORDS_DATA_SOURCE), None) if ours is not None else None
+def _record_home(client: ConfigDBClient, owners: DesiredOwners, components: list[Component]) -> list[str]:
+    """Record the home tenant in ConfigDB too, so that a new Fuel master can find it."""
+    component_name = format_records_component_name(owners.environment)
+    records_id = next(
+        (
+            definition.id
+            for component in components
+            for definition in component.definitions
+            if (component.name, definition.name) == (component_name, RECORDS_DATA_SOURCE)
+        ),
+        None,
     )
-    if records is None or desired.home is None:
+    if records_id is None or owners.home is None:
         return []
-    home = desired.home
-    spot = DocumentAddress(desired.environment, (), RECORDS_DATA_SOURCE, records.id, innermost=False)
-    change = changes.rewrite(client, spot, lambda document: {**document, "tenant": home})
-    return [f"noted home tenant {home!r} of environment {desired.environment}"] if change.changed_keys else []
+    home = owners.home
+    address = DocumentAddress(owners.environment, (), RECORDS_DATA_SOURCE, records_id, innermost=False)
+    change = changes.rewrite(client, address, lambda document: {**document, "tenant": home})
+    return [f"recorded {home!r} as the home tenant"] if change.changed_keys else []
 
 
 def purge_definitions(client: ConfigDBClient, environment: int, body: Mapping[str, Any], now: datetime) -> list[str]:
-    """Delete a purged tenant's rules and definitions, and its component if that is then empty; return what was done.
+    """Delete a purged tenant's rules and definitions, and then its empty component. Return the actions taken.
 
-    A definition is deleted only if its ID has the name that the registry stored and it is in a component like ours:
-    servers may reuse an ID.
+    Servers may reuse IDs, so a definition is only deleted if it still has the name that the registry stored and is in a
+    tenant's component.
     """
-    name = format_component_name(body["tenant"], environment)
-    place = {definition.id: (one, definition) for one in client.list_components() for definition in one.definitions}
-    done, purged = [], {}
-    for number, source in body["definitions"]:
-        component, definition = place.get(number, (None, None))
+    component_name = format_component_name(body["tenant"], environment)
+    definitions = {
+        definition.id: (component, definition)
+        for component in client.list_components()
+        for definition in component.definitions
+    }
+    actions, purged_names = [], {}
+    for definition_id, data_source in body["definitions"]:
+        component, definition = definitions.get(definition_id, (None, None))
         if component is None or definition is None:
             continue
-        if definition.name != source or not _is_tenant_component(component.name, name, environment):
-            done.append(
-                f"left definition {number} alone: it is {definition.name!r} in component {component.name!r} now"
+        if definition.name != data_source or not _is_tenant_component(component.name, component_name, environment):
+            actions.append(
+                f"kept definition {definition_id}: the ID now belongs to {definition.name!r} in {component.name!r}"
             )
             continue
-        purged[number] = source
-    if purged and client.get_environment(environment) is not None:
-        count = purge_rules(OverrideStorage.open(client, environment), set(purged.values()), now)
+        purged_names[definition_id] = data_source
+    if purged_names and client.get_environment(environment) is not None:
+        count = purge_rules(OverrideStorage.open(client, environment), set(purged_names.values()), now)
         if count:
-            done.append(f"deleted override rules: {count}")
-    for number, source in purged.items():
-        client.delete_definition(number)
-        done.append(f"deleted definition {number} ({source})")
+            actions.append(f"deleted override rules: {count}")
+    for definition_id, data_source in purged_names.items():
+        client.delete_definition(definition_id)
+        actions.append(f"deleted definition {definition_id} ({data_source})")
         failpoints.hit("definition-deleted")
-    return done + _delete_empty_component(client, name)
+    return actions + _delete_empty_component(client, component_name)
 
 
 def _delete_empty_component(client: ConfigDBClient, name: str) -> list[str]:
-    """Delete the component that the purge emptied, unless something was put into it meanwhile."""
-    found = next((one for one in client.list_components() if one.name == name and not one.definitions), None)
-    if found is None:
+    """Delete a component, unless a definition has been added to it in the meantime."""
+    component = next(
+        (candidate for candidate in client.list_components() if candidate.name == name and not candidate.definitions),
+        None,
+    )
+    if component is None:
         return []
     try:
-        return [f"deleted component {name!r}"] if client.delete_empty_component(found.id) else []
+        return [f"deleted component {name!r}"] if client.delete_empty_component(component.id) else []
     except UnsupportedError as error:
-        return [f"left component {name!r}, empty: {error}"]
+        return [f"kept the empty component {name!r}: {error}"]
 
 
-def _is_tenant_component(component: str, name: str, environment: int) -> bool:
-    # ConfigDB may not have followed a recent move yet: then it is in the former owner's component.
-    return component == name or component.endswith(f"/{environment}") or "~" in component
+def _is_tenant_component(component_name: str, expected_name: str, environment: int) -> bool:
+    # If a recent move has not reached ConfigDB yet, the definition is still in the former owner's component.
+    return component_name == expected_name or component_name.endswith(f"/{environment}") or "~" in component_name
 
 
 @dataclass(frozen=True)
 class AdoptableDefinition:
-    """A definition that can be adopted, and its component."""
+    """A definition without an owner, and the name of its component."""
 
     definition: int
     name: str
     component: str
 
 
-def find_adoptable(client: ConfigDBClient, environment: int, owned: Collection[str]) -> list[AdoptableDefinition]:
-    """Return the environment's definitions that nobody owns, such as an older plugin's, without our own records.
+def find_adoptable(client: ConfigDBClient, environment: int, owned_names: Collection[str]) -> list[AdoptableDefinition]:
+    """Return the environment's definitions that have no owner, such as those of an older plugin.
 
-    Raises ``MissingError`` if ConfigDB doesn't have the environment, ``SettingsError`` for a definition that other
-    environments share: in a component of one tenant and environment the others would lose it.
+    Raises ``UnknownNameError`` if ConfigDB does not have the environment. Raises ``SettingsError`` if a definition is
+    shared with other environments, which would lose it to the tenant's component.
     """
-    found = require_environment(client, environment)
-    users: dict[int, list[int]] = {}
-    for other in client.list_environments():
-        for number in other.components:
-            users.setdefault(number, []).append(other.id)
-    free: list[AdoptableDefinition] = []
+    component_ids = require_environment(client, environment).components
+    environments_by_component: dict[int, list[int]] = {}
+    for remote_environment in client.list_environments():
+        for component_id in remote_environment.components:
+            environments_by_component.setdefault(component_id, []).append(remote_environment.id)
+    adoptable_definitions: list[AdoptableDefinition] = []
     for component in client.list_components():
-        if component.id not in found.components:
+        if component.id not in component_ids:
             continue
-        named = [one for one in component.definitions if one.name not in owned]
+        definitions = [definition for definition in component.definitions if definition.name not in owned_names]
         if component.name == format_records_component_name(environment):
-            named = [one for one in named if one.name != RECORDS_DATA_SOURCE]
-        others = [number for number in users[component.id] if number != environment]
-        if named and others:
+            definitions = [definition for definition in definitions if definition.name != RECORDS_DATA_SOURCE]
+        other_ids = [other_id for other_id in environments_by_component[component.id] if other_id != environment]
+        if definitions and other_ids:
+            listing = ", ".join(map(str, [environment, *other_ids]))
             raise SettingsError(
-                f"component {component.name!r} is shared by the environments {[environment, *others]}: its data"
-                " sources can't become one tenant's",
-                hint="give each environment a component of its own first",
+                f"component {component.name!r} is shared by environments {listing},"
+                " so its data sources cannot be adopted",
+                hint="give each environment a separate component first",
             )
-        free += [AdoptableDefinition(one.id, one.name, component.name) for one in named]
-    return free
+        adoptable_definitions += [
+            AdoptableDefinition(definition.id, definition.name, component.name) for definition in definitions
+        ]
+    return adoptable_definitions

@@ -1,12 +1,12 @@
-"""The registry: tenants and what they own (T1-T11).
+"""The registry of tenants and what they own (T1-T11).
 
-Its methods that change something take a ``ChangeInfo`` and are one transaction each. They are put together from the
-functions of ``lifecycle``, ``ownership`` and ``moves``, which do the work within a transaction.
+``Registry`` exposes the functions of ``lifecycle``, ``ownership``, ``moves`` and ``queries`` as methods. A method that
+changes something takes a ``ChangeInfo`` first and runs in one transaction.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import Concatenate, ParamSpec, TypeVar
 
 from sqlalchemy import Connection
@@ -14,116 +14,121 @@ from sqlalchemy import Connection
 from configdb_sync.common import failpoints
 from configdb_sync.store.bootstrap import open_store
 from configdb_sync.store.database import Database
-from configdb_sync.tenants import lifecycle, moves, ownership, queries
+from configdb_sync.tenants import lifecycle, moves, ownership, queries, rows
+from configdb_sync.tenants.errors import RegistryUnavailableError
 from configdb_sync.tenants.moves import MovePreview
 from configdb_sync.tenants.paths import ResourcePath
-from configdb_sync.tenants.queries import Moved, ResourceLocation
-from configdb_sync.tenants.rows import ChangeInfo, RegistryTransaction, Tenant, find_tenant, require_tenant
-from configdb_sync.web.errors import HTTPError, http_error
-from configdb_sync.web.requests import Preconditions
+from configdb_sync.tenants.rows import ChangeInfo, RegistryTransaction
 
 T = TypeVar("T")
 P = ParamSpec("P")
 
 
-def _transaction(
-    function: Callable[Concatenate[RegistryTransaction, P], T], after: Callable[[], None] = lambda: None
+def _wrap_transaction(
+    function: Callable[Concatenate[RegistryTransaction, P], T], failpoint: str | None = None
 ) -> Callable[Concatenate[Registry, ChangeInfo, P], T]:
-    """Return a method that runs a function in one transaction; ``after`` is called when it has ended."""
+    """Return a method that runs ``function`` in a transaction, and hits ``failpoint`` after the commit."""
 
-    def run(registry: Registry, change: ChangeInfo, /, *arguments: P.args, **options: P.kwargs) -> T:
-        result = registry.write(change, lambda work: function(work, *arguments, **options))
-        after()
+    def method(registry: Registry, change: ChangeInfo, /, *args: P.args, **kwargs: P.kwargs) -> T:
+        result = registry.write(change, lambda transaction: function(transaction, *args, **kwargs))
+        if failpoint is not None:
+            failpoints.hit(failpoint)
         return result
 
-    return run
+    return method
 
 
-def _query(function: Callable[Concatenate[Connection, P], T]) -> Callable[Concatenate[Registry, P], T]:
-    """Return a method that reads."""
+def _wrap_query(function: Callable[Concatenate[Connection, P], T]) -> Callable[Concatenate[Registry, P], T]:
+    """Return a method that calls ``function`` with a connection."""
 
-    def run(registry: Registry, /, *arguments: P.args, **options: P.kwargs) -> T:
-        return registry.read(lambda connection: function(connection, *arguments, **options))
+    def method(registry: Registry, /, *args: P.args, **kwargs: P.kwargs) -> T:
+        return registry.read(lambda connection: function(connection, *args, **kwargs))
 
-    return run
+    return method
 
 
 class Registry:
-    """Tenants and what they own. Thread-safe; all state is in the database."""
+    """Tenants and what they own. Thread-safe; all state is in the database.
 
-    def __init__(self, database: Database, *, listed: int = 100) -> None:
-        """``listed``: a move action lists up to so many environments and data sources; for more it has a tag."""
+    A move preview lists up to ``max_listed`` environments and data sources, and summarizes larger moves.
+    """
+
+    def __init__(self, database: Database, *, max_listed: int = 100) -> None:
         self.database = database
-        self._listed = listed
+        self._max_listed = max_listed
 
     def close(self) -> None:
-        """Release the database's connections."""
+        """Release the database connections."""
         self.database.close()
 
-    def read(self, work: Callable[[Connection], T]) -> T:
-        """Return what ``work`` reads, without a transaction around its statements."""
-        return self.database.read(work)
+    def read(self, operation: Callable[[Connection], T]) -> T:
+        """Run ``operation`` outside a transaction and return its result."""
+        return self.database.read(operation)
 
-    def write(self, change: ChangeInfo, work: Callable[[RegistryTransaction], T]) -> T:
-        """Return the result of ``work``, done in one transaction; it may be run more than once."""
+    def write(self, change: ChangeInfo, operation: Callable[[RegistryTransaction], T]) -> T:
+        """Run ``operation`` in a transaction and return its result. It is retried after a conflict."""
         return self.database.write(
-            lambda connection: work(RegistryTransaction(self.database, connection, change)), retry_on_conflict=True
+            lambda connection: operation(RegistryTransaction(self.database, connection, change)), retry_on_conflict=True
         )
 
-    def get_tenant(self, tenant: str) -> Tenant:
-        """Return a tenant. Raises ``RefusalError`` 404, 410."""
-        return require_tenant(self.read(lambda connection: find_tenant(connection, tenant)), tenant)
-
-    def tenant_rows(self, tenant: str, limit: int) -> queries.Values:
-        """See ``queries.tenant_rows``."""
-        return queries.tenant_rows(self.database, tenant, limit)
-
-    def locate(self, place: ResourcePath) -> tuple[Tenant, ResourceLocation | Moved]:
-        """Return what an environment's or data source's path names. Raises ``RefusalError`` 404, 410."""
-
-        def work(connection: Connection) -> tuple[Tenant, ResourceLocation | Moved]:
-            tenant = require_tenant(find_tenant(connection, place.tenant), place.tenant)
-            return tenant, queries.locate(connection, tenant, place)
-
-        return self.read(work)
-
-    def preview_move(self, place: ResourcePath, destination: str) -> MovePreview:
-        """Return what a move would affect. Raises ``RefusalError`` 301 (already moved), 400, 404, 410."""
-        return self.read(lambda connection: moves.preview_move(connection, place, destination, self._listed))
+    def preview_move(self, path: ResourcePath, destination: str) -> MovePreview:
+        """Return what a move would affect. See ``moves.preview_move`` for the errors."""
+        return self.read(lambda connection: moves.preview_move(connection, path, destination, self._max_listed))
 
     def move(
         self,
         change: ChangeInfo,
-        place: ResourcePath,
+        paths: Sequence[ResourcePath],
         destination: str,
-        conditions: Preconditions = lifecycle.NO_CONDITIONS,
-    ) -> ResourcePath:
-        """Move what a path names to another tenant and return its new path (T7, T8, T11).
+        check: Callable[[MovePreview], None] | None = None,
+    ) -> int:
+        """Move all of ``paths`` to another tenant, or none of them. Return the number of data sources moved.
 
-        Raises ``RefusalError``: 301 if it was already moved, 400, 404, 409, 410, 412; nothing is moved then.
+        See ``moves.move`` for ``check`` and the errors.
         """
-        self.write(change, lambda work: moves.move(work, place, destination, conditions, self._listed))
+        count = self.write(
+            change,
+            lambda transaction: sum(
+                moves.move(transaction, path, destination, check, self._max_listed) for path in paths
+            ),
+        )
         failpoints.hit("tenant-moved")
-        return place.with_tenant(destination)
+        return count
 
-    put = _transaction(lifecycle.put_tenant)
-    mark_deleted = _transaction(lifecycle.mark_deleted, lambda: failpoints.hit("tenant-marked"))
-    recover = _transaction(lifecycle.recover_tenant)
-    purge = _transaction(lifecycle.purge_tenant, lambda: failpoints.hit("tenant-purged"))
-    find_expired = _query(lifecycle.find_expired)
+    create = _wrap_transaction(lifecycle.create_tenant)
+    put = _wrap_transaction(lifecycle.put_tenant)
+    update_metadata = _wrap_transaction(lifecycle.update_metadata)
+    mark_deleted = _wrap_transaction(lifecycle.mark_deleted, "tenant-marked")
+    recover = _wrap_transaction(lifecycle.recover_tenant)
+    purge = _wrap_transaction(lifecycle.purge_tenant, "tenant-purged")
+    find_expired = _wrap_query(lifecycle.find_expired)
 
-    find_home = _query(ownership.find_home)
-    ensure_home = _transaction(ownership.ensure_home)
-    register = _transaction(ownership.register)
-    adopt = _transaction(ownership.adopt)
-    set_status = _transaction(ownership.set_status)
+    find_home = _wrap_query(ownership.find_home)
+    list_owned = _wrap_query(ownership.list_owned)
+    is_registered = _wrap_query(ownership.is_registered)
+    ensure_home = _wrap_transaction(ownership.ensure_home)
+    register = _wrap_transaction(ownership.register)
+    adopt = _wrap_transaction(ownership.adopt)
+    set_status = _wrap_transaction(ownership.set_status)
+
+    find_tenant = _wrap_query(rows.find_tenant)
+    get_tenant = _wrap_query(queries.get_tenant)
+    get_tenant_with_holdings = _wrap_query(queries.get_tenant_with_holdings)
+    get_data_source = _wrap_query(queries.get_data_source)
+    locate = _wrap_query(queries.locate)
+    list_tenants = _wrap_query(queries.list_tenants)
+    list_holdings = _wrap_query(queries.list_holdings)
+    list_resources = _wrap_query(queries.list_resources)
+    list_tenant_resources = _wrap_query(queries.list_tenant_resources)
+    list_audit_entries = _wrap_query(queries.list_audit_entries)
+    count_outbox_entries = _wrap_query(queries.count_outbox_entries)
 
 
 def open_registry(url: str, *, connections: int = 8) -> Database:
-    """Return the database at a URL, the registry's tables up to date; ``StateError`` if it can't be used."""
-    return open_store(url, connections=connections, error_factory=_unavailable)
+    """Open the registry's database and bring its tables up to date. Raises ``StateError``."""
+    return open_store(url, connections=connections, error_factory=_build_unavailable_error)
 
 
-def _unavailable() -> HTTPError:
-    # The driver's own text may hold the database's address and parameters: not for a client.
-    return http_error(503, "the registry's database can't be used now", ("Retry-After", "5"))
+def _build_unavailable_error() -> RegistryUnavailableError:
+    # The message reaches API clients, so it must not reveal the database's address.
+    return RegistryUnavailableError("the tenant database is unavailable", hint="try again later")

@@ -1,28 +1,31 @@
-"""Rows of the registry as values: how they are read, locked (tenants first, by number), counted and audited.
+"""The registry's rows as values, and the transaction that locks, counts and audits them.
 
-A status (S1-S3) is stored with each row; that of a tenant or an environment follows from its data sources.
+Each row stores a status (S1-S3). The status of a tenant or an environment is derived from its data sources.
 """
 
 from __future__ import annotations
 
 import json
+import shlex
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
+from datetime import UTC, datetime, timedelta
 from typing import Any
 
 import sqlalchemy as sa
 from sqlalchemy import Connection
 
 from configdb_sync.common.clock import Clock, generate_run_id
-from configdb_sync.store import tenant_schema
 from configdb_sync.store.database import Database
+from configdb_sync.store.tenant_schema import AUDIT, HOLDINGS, OUTBOX, RESOURCES, TENANTS
+from configdb_sync.tenants.errors import TenantDeletedError, TenantNotFoundError
 from configdb_sync.tenants.status import Status, StatusCounts
-from configdb_sync.web.errors import http_error, quote_value
-from configdb_sync.web.requests import compute_etag
 
-TENANTS, HOLDINGS, RESOURCES = tenant_schema.TENANTS, tenant_schema.HOLDINGS, tenant_schema.RESOURCES
+MICROSECONDS_PER_SECOND = 1_000_000
+MICROSECONDS_PER_DAY = 24 * 3600 * MICROSECONDS_PER_SECOND
 IS_LIVE = sa.or_(HOLDINGS.c.home, HOLDINGS.c.size > 0)
-"""The condition for holdings whose path names anything."""
+"""The SQL form of ``Holding.is_live``."""
+_EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 
 
 @dataclass(frozen=True)
@@ -36,54 +39,58 @@ class ChangeInfo:
 
 
 def read_microseconds(clock: Clock) -> int:
-    """Return the time of a clock in microseconds since 1970, UTC."""
-    now = clock.now()
-    return int(now.timestamp()) * 1_000_000 + now.microsecond
+    """Return the current time in microseconds since 1970, as the registry stores it."""
+    return (clock.now() - _EPOCH) // timedelta(microseconds=1)
+
+
+def to_datetime(microseconds: int) -> datetime:
+    """Convert a stored time to a ``datetime`` in UTC."""
+    return _EPOCH + timedelta(microseconds=microseconds)
 
 
 def build_change_info(clock: Clock, actor: str, origin: str) -> ChangeInfo:
-    """Return the information on a change that is made now."""
+    """Return a ``ChangeInfo`` with the current time and a new request ID."""
     return ChangeInfo(actor, origin, generate_run_id(), read_microseconds(clock))
 
 
 @dataclass(frozen=True)
 class StatusRow:
-    """What rows of tenants, environments and data sources have in common."""
+    """The columns that tenants, holdings and resources share. See ``store.tenant_schema``."""
 
     number: int
     status: Status | None
     details: str | None
     version: int
     tag: int
-    created: int
-    updated: int
+    created_at: int
+    updated_at: int
 
 
 @dataclass(frozen=True)
 class Tenant(StatusRow):
-    """A tenant. ``deleted``: when it was marked for deletion, None if it isn't."""
+    """A tenant. ``deleted_at`` and ``purge_after`` are set while it is marked for deletion."""
 
     id: str
     metadata: dict[str, str]
     updatable: bool
     counts: StatusCounts
-    deleted: int | None
+    deleted_at: int | None
     purge_after: int | None
 
     @property
-    def etag(self) -> str:
-        """The entity tag of its representation."""
-        return compute_etag("tenant", self.id, self.created, self.version)
+    def is_deleted(self) -> bool:
+        """Whether the tenant is marked for deletion."""
+        return self.deleted_at is not None
 
     @property
     def project(self) -> str:
-        """The project whose users may read it (T12)."""
+        """The Keystone project whose users may read the tenant (T12)."""
         return self.metadata.get("project_id", self.id)
 
 
 @dataclass(frozen=True)
 class Holding(StatusRow):
-    """What one tenant has in one environment; ``home``: new data sources go there."""
+    """A tenant's share of one environment. New data sources go to the environment's ``home`` holding."""
 
     tenant: int
     environment: int
@@ -92,17 +99,17 @@ class Holding(StatusRow):
 
     @property
     def is_live(self) -> bool:
-        """Whether its path names anything."""
+        """Whether the holding is visible: it is the home, or has data sources."""
         return self.home or self.counts.size > 0
-
-    def etag(self, tenant: str) -> str:
-        """Return the entity tag of its representation."""
-        return compute_etag("environment", tenant, self.number, self.created, self.version)
 
 
 @dataclass(frozen=True)
 class Resource(StatusRow):
-    """A data source. ``definition`` is its ID in ConfigDB, ``run`` the run that is processing it."""
+    """A data source.
+
+    ``definition`` is its ID in ConfigDB, ``run`` the run that is processing it, and ``entered`` the version of the
+    holding at which it joined.
+    """
 
     holding: int
     environment: int
@@ -111,77 +118,97 @@ class Resource(StatusRow):
     entered: int
     run: str | None
 
-    def etag(self, tenant: str) -> str:
-        """Return the entity tag of its representation."""
-        return compute_etag("data source", tenant, self.number, self.created, self.version)
+
+def _parse_status(value: str | None) -> Status | None:
+    return None if value is None else Status(value)
 
 
-def _parse_status(stored: str | None) -> Status | None:
-    return None if stored is None else Status(stored)
-
-
-# Rows are read by position, in the order of the tables' columns: every request reads some, and access by name costs
-# several times as much.
+# Rows are unpacked by position, so that the same functions can parse slices of a joined row.
 
 
 def parse_tenant(row: Sequence[Any]) -> Tenant:
-    """Return a row of ``tenants`` as a value."""
-    number, id_, metadata, updatable, size, active, build, error, status, details, *times, deleted, purge_after = row
-    version, tag, created, updated = times
+    """Convert a row of the ``tenants`` table."""
+    (
+        number,
+        tenant_id,
+        metadata,
+        updatable,
+        size,
+        active,
+        build,
+        error,
+        status,
+        details,
+        *tracking_columns,
+        deleted_at,
+        purge_after,
+    ) = row
+    version, tag, created_at, updated_at = tracking_columns
     return Tenant(
         number,
         _parse_status(status),
         details,
         version,
         tag,
-        created,
-        updated,
-        id_,
-        {} if metadata == "{}" else json.loads(metadata),
+        created_at,
+        updated_at,
+        tenant_id,
+        json.loads(metadata),
         bool(updatable),
         StatusCounts(size, active, build, error),
-        deleted,
+        deleted_at,
         purge_after,
     )
 
 
 def parse_holding(row: Sequence[Any]) -> Holding:
-    """Return a row of ``tenant_holdings`` as a value."""
-    number, tenant, environment, home, size, active, build, error, status, details, *times = row
-    version, tag, created, updated = times
-    state = (number, _parse_status(status), details, version, tag, created, updated)
-    return Holding(*state, tenant, environment, bool(home), StatusCounts(size, active, build, error))
+    """Convert a row of the ``tenant_holdings`` table."""
+    number, tenant, environment, home, size, active, build, error, status, details, *tracking_columns = row
+    version, tag, created_at, updated_at = tracking_columns
+    shared_fields = (number, _parse_status(status), details, version, tag, created_at, updated_at)
+    return Holding(*shared_fields, tenant, environment, bool(home), StatusCounts(size, active, build, error))
 
 
 def parse_resource(row: Sequence[Any]) -> Resource:
-    """Return a row of ``tenant_resources`` as a value."""
-    number, holding, environment, name, definition, entered, run, status, details, *times = row
-    version, tag, created, updated = times
-    state = (number, _parse_status(status), details, version, tag, created, updated)
-    return Resource(*state, holding, environment, name, definition, entered, run)
+    """Convert a row of the ``tenant_resources`` table."""
+    number, holding, environment, name, definition, entered, run, status, details, *tracking_columns = row
+    version, tag, created_at, updated_at = tracking_columns
+    shared_fields = (number, _parse_status(status), details, version, tag, created_at, updated_at)
+    return Resource(*shared_fields, holding, environment, name, definition, entered, run)
 
 
-def find_tenant(connection: Connection, tenant: str) -> Tenant | None:
-    """Return a tenant, marked for deletion or not; None if there is none."""
-    row = connection.execute(_SELECT_TENANT, {"tenant": tenant}).first()
+def find_tenant(connection: Connection, tenant_id: str) -> Tenant | None:
+    """Return a tenant, even one marked for deletion, or None."""
+    row = connection.execute(_SELECT_TENANT, {"tenant": tenant_id}).first()
     return None if row is None else parse_tenant(row)
 
 
 _SELECT_TENANT = sa.select(TENANTS).where(TENANTS.c.id == sa.bindparam("tenant"))
 
 
-def require_tenant(found: Tenant | None, tenant: str) -> Tenant:
-    """Return a tenant that exists and isn't marked for deletion. Raises ``RefusalError`` 404, 410."""
-    if found is None:
-        raise http_error(404, f"there is no tenant {quote_value(tenant)}")
-    if found.deleted is not None:
-        raise http_error(410, f"tenant {quote_value(tenant)} is marked for deletion; it can be recovered for some time")
-    return found
+def require_existing_tenant(tenant: Tenant | None, tenant_id: str) -> Tenant:
+    """Return ``tenant``, or raise ``TenantNotFoundError`` if it is None."""
+    if tenant is None:
+        raise TenantNotFoundError(
+            f"tenant {tenant_id!r} does not exist", hint="run `configdb-sync tenant list` to see the tenants"
+        )
+    return tenant
 
 
-def find_holding(connection: Connection, tenant: int, environment: int) -> Holding | None:
-    """Return what a tenant has in an environment, live or not."""
-    row = connection.execute(_SELECT_HOLDING, {"tenant": tenant, "environment": environment}).first()
+def require_tenant(tenant: Tenant | None, tenant_id: str) -> Tenant:
+    """Return ``tenant``, or raise ``TenantNotFoundError`` or ``TenantDeletedError``."""
+    tenant = require_existing_tenant(tenant, tenant_id)
+    if tenant.is_deleted:
+        raise TenantDeletedError(
+            f"tenant {tenant_id!r} is marked for deletion",
+            hint=f"run `configdb-sync tenant recover {shlex.quote(tenant_id)}` to restore it",
+        )
+    return tenant
+
+
+def find_holding(connection: Connection, tenant_number: int, environment: int) -> Holding | None:
+    """Return a tenant's holding in an environment, even an empty one, or None."""
+    row = connection.execute(_SELECT_HOLDING, {"tenant": tenant_number, "environment": environment}).first()
     return None if row is None else parse_holding(row)
 
 
@@ -190,14 +217,14 @@ _SELECT_HOLDING = sa.select(HOLDINGS).where(
 )
 
 
-def find_live_holdings(connection: Connection, tenant: int) -> list[Holding]:
-    """Return what a tenant has, by environment, without empty holdings."""
-    statement = sa.select(HOLDINGS).where(HOLDINGS.c.tenant == tenant, IS_LIVE).order_by(HOLDINGS.c.environment)
+def find_live_holdings(connection: Connection, tenant_number: int) -> list[Holding]:
+    """Return a tenant's live holdings, ordered by environment."""
+    statement = sa.select(HOLDINGS).where(HOLDINGS.c.tenant == tenant_number, IS_LIVE).order_by(HOLDINGS.c.environment)
     return [parse_holding(row) for row in connection.execute(statement)]
 
 
 def find_resource(connection: Connection, environment: int, name: str) -> Resource | None:
-    """Return a data source by its name, which is unique in an environment, whoever owns it."""
+    """Return a data source of any owner, or None. Names are unique within an environment."""
     row = connection.execute(_SELECT_RESOURCE, {"environment": environment, "name": name}).first()
     return None if row is None else parse_resource(row)
 
@@ -208,12 +235,12 @@ _SELECT_RESOURCE = sa.select(RESOURCES).where(
 
 
 ALIGN, PURGE = "align", "purge"
-"""Kinds of work in the outbox."""
+"""The kinds of outbox entries."""
 
 
 @dataclass(frozen=True)
 class RegistryTransaction:
-    """A transaction of the registry: its connection, and the change that it makes."""
+    """An open transaction, together with the audit information for its changes."""
 
     database: Database
     connection: Connection
@@ -221,38 +248,43 @@ class RegistryTransaction:
 
     @property
     def time(self) -> int:
-        """When the change is made."""
+        """The time of the change, in microseconds since 1970."""
         return self.change.time
 
-    def lock(self, tenants: Iterable[str]) -> dict[str, Tenant]:
-        """Return tenants by ID, locked until the transaction ends; what they own changes only under this lock."""
-        return {row.id: row for row in self._lock_where(TENANTS.c.id.in_(list(tenants)))}
+    def lock(self, tenant_ids: Iterable[str]) -> dict[str, Tenant]:
+        """Lock tenants until the transaction ends. What a tenant owns may only change under this lock."""
+        return {tenant.id: tenant for tenant in self._lock_where(TENANTS.c.id.in_(list(tenant_ids)))}
+
+    def lock_one(self, tenant_id: str) -> Tenant | None:
+        """Lock and return a tenant, or return None if it does not exist."""
+        return self.lock([tenant_id]).get(tenant_id)
 
     def lock_by_number(self, numbers: Iterable[int]) -> dict[int, Tenant]:
-        """Return tenants by number, locked."""
-        return {row.number: row for row in self._lock_where(TENANTS.c.number.in_(list(numbers)))}
+        """Lock tenants by their row numbers."""
+        return {tenant.number: tenant for tenant in self._lock_where(TENANTS.c.number.in_(list(numbers)))}
 
-    def _lock_where(self, chosen: sa.ColumnElement[bool]) -> list[Tenant]:
-        statement = sa.select(TENANTS).where(chosen).order_by(TENANTS.c.number).with_for_update()
+    def _lock_where(self, condition: sa.ColumnElement[bool]) -> list[Tenant]:
+        # A fixed order prevents deadlocks.
+        statement = sa.select(TENANTS).where(condition).order_by(TENANTS.c.number).with_for_update()
         return [parse_tenant(row) for row in self.connection.execute(statement)]
 
     def ensure_holding(self, tenant: Tenant, environment: int) -> Holding:
-        """Return what a tenant has in an environment; an empty holding is made if there is none."""
-        found = find_holding(self.connection, tenant.number, environment)
-        if found is None:
-            values = {"tenant": tenant.number, "environment": environment, "created": self.time, "updated": self.time}
-            self.connection.execute(self.database.insert(HOLDINGS).values(values))
-            found = find_holding(self.connection, tenant.number, environment)
-            assert found is not None
-        return found
+        """Return a tenant's holding in an environment, creating an empty one if necessary."""
+        holding = find_holding(self.connection, tenant.number, environment)
+        if holding is not None:
+            return holding
+        statement = sa.insert(HOLDINGS).values(
+            tenant=tenant.number, environment=environment, created=self.time, updated=self.time
+        )
+        return parse_holding(self.connection.execute(statement.returning(HOLDINGS)).one())
 
-    def add_counts(self, whole: Tenant | Holding, change: StatusCounts, **more: object) -> None:
-        """Add to the counters of a locked tenant or one of its holdings; ``whole`` must be as stored.
+    def add_counts(self, owner: Tenant | Holding, delta: StatusCounts, **columns: object) -> None:
+        """Add ``delta`` to the counters of a locked tenant or one of its holdings, and set any other ``columns``.
 
-        ``more``: other columns to set.
+        ``owner`` must be up to date, because the new counters are computed from it.
         """
-        table = TENANTS if isinstance(whole, Tenant) else HOLDINGS
-        counts = whole.counts + change
+        table = TENANTS if isinstance(owner, Tenant) else HOLDINGS
+        counts = owner.counts + delta
         values: dict[str, object] = {
             **vars(counts),
             "status": counts.status,
@@ -260,14 +292,14 @@ class RegistryTransaction:
             "version": table.c.version + 1,
             "tag": table.c.tag + 1,
             "updated": self.time,
-            **more,
+            **columns,
         }
-        self.connection.execute(sa.update(table).where(table.c.number == whole.number).values(values))
+        self.connection.execute(sa.update(table).where(table.c.number == owner.number).values(values))
 
     def audit(self, tenant: str, path: str, action: str, **details: Any) -> None:
-        """Add an entry to the audit trail (T15); ``path`` is the path below the tenant."""
+        """Add an entry to the audit trail (T15). ``path`` is relative to the tenant."""
         self.connection.execute(
-            sa.insert(tenant_schema.AUDIT).values(
+            sa.insert(AUDIT).values(
                 **vars(self.change),
                 tenant=tenant,
                 path=path,
@@ -277,9 +309,9 @@ class RegistryTransaction:
         )
 
     def enqueue(self, environment: int, kind: str = ALIGN, body: Any = None) -> None:
-        """Add work on an environment in ConfigDB to the outbox; it follows this transaction."""
+        """Add an outbox entry, which changes ConfigDB after this transaction has committed."""
         self.connection.execute(
-            sa.insert(tenant_schema.OUTBOX).values(
+            sa.insert(OUTBOX).values(
                 kind=kind, environment=environment, body=json.dumps(body), noted=self.time, tries=0
             )
         )

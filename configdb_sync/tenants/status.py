@@ -1,42 +1,43 @@
-"""Status (S1-S3): its values, the status of a whole, and how long details may be. Pure."""
+"""The status of resources and how it is aggregated (S1-S3)."""
 
 from __future__ import annotations
 
 from dataclasses import dataclass
 from enum import StrEnum
+from typing import Literal, cast
 
 MAX_DETAILS_LENGTH = 4096
-_TRUNCATION_MARK = " ... (cut)"
+_TRUNCATION_MARK = " ... (truncated)"
+
+StatusName = Literal["ACTIVE", "BUILD", "ERROR"]
 
 
 class Status(StrEnum):
-    """The status of a resource; values as they are stored (S5). None: the backend reports none."""
+    """The status of a resource, with the values that are stored (S5). An unknown status is None."""
 
     ACTIVE = "active"
     BUILD = "build"
     ERROR = "error"
 
 
-def format_status(status: Status | None) -> str | None:
-    """Return the API's word for a status."""
-    return None if status is None else status.name
+def format_status(status: Status | None) -> StatusName | None:
+    """Return the status as the API spells it."""
+    return None if status is None else cast("StatusName", status.name)
 
 
 def truncate_details(details: str | None) -> str | None:
-    """Return details of at most 4096 characters; a cut text ends with a note (S3). NUL becomes U+FFFD."""
+    """Return details that can be stored: at most 4096 characters, and without NUL or surrogates (S3)."""
     if not details:
         return None
     details = details.replace("\0", "\ufffd").encode("utf-8", "replace").decode("utf-8")
-    return (
-        details
-        if len(details) <= MAX_DETAILS_LENGTH
-        else details[: MAX_DETAILS_LENGTH - len(_TRUNCATION_MARK)] + _TRUNCATION_MARK
-    )
+    if len(details) <= MAX_DETAILS_LENGTH:
+        return details
+    return details[: MAX_DETAILS_LENGTH - len(_TRUNCATION_MARK)] + _TRUNCATION_MARK
 
 
 @dataclass(frozen=True)
 class StatusCounts:
-    """How many data sources there are, and how many of them have which status."""
+    """The number of data sources, in total and by status."""
 
     size: int = 0
     active: int = 0
@@ -45,7 +46,7 @@ class StatusCounts:
 
     @property
     def status(self) -> Status | None:
-        """The status of the whole: ERROR if any is, else BUILD, else ACTIVE, else None (S1)."""
+        """The aggregate status: ERROR if any data source has it, else BUILD, else ACTIVE, else None (S1)."""
         if self.error:
             return Status.ERROR
         if self.build:
@@ -54,7 +55,7 @@ class StatusCounts:
 
     @property
     def details(self) -> str | None:
-        """How many of the parts have the status of the whole."""
+        """A summary of how many data sources have the aggregate status."""
         counts = {Status.ERROR: self.error, Status.BUILD: self.build, Status.ACTIVE: self.active}
         status = self.status
         return None if status is None else f"{counts[status]} of {self.size} data sources: {status.name}"
@@ -69,7 +70,7 @@ class StatusCounts:
 
 
 def count_status(status: Status | None) -> StatusCounts:
-    """Return the counts of one data source."""
+    """Return the counts for a single data source with this status."""
     return StatusCounts(
         1, active=int(status is Status.ACTIVE), build=int(status is Status.BUILD), error=int(status is Status.ERROR)
     )

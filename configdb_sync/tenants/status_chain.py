@@ -1,195 +1,195 @@
-"""The chain of status drivers (S6, S7): asked on GET, not too often, within a deadline; differences are stored."""
+"""Poll the status drivers in order, with throttling and deadlines, and store what changed (S6, S7)."""
 
 from __future__ import annotations
 
 import hashlib
 import logging
 import threading
-from collections import Counter, defaultdict
-from collections.abc import Mapping, Sequence
+from collections import defaultdict
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 
 import sqlalchemy as sa
+from cachetools import LRUCache
 from sqlalchemy import Connection
 
 from configdb_sync.common.clock import Clock
-from configdb_sync.store import tenant_schema
 from configdb_sync.store.database import Database
-from configdb_sync.tenants import queries
+from configdb_sync.store.tenant_schema import HOLDINGS, STATUS_POLLS, TENANTS
+from configdb_sync.tenants.errors import RegistryUnavailableError, TenantError
 from configdb_sync.tenants.ownership import StatusUpdate
 from configdb_sync.tenants.paths import ResourcePath
-from configdb_sync.tenants.queries import ResourceLocation
 from configdb_sync.tenants.registry import Registry
-from configdb_sync.tenants.rows import Holding, Resource, StatusRow, Tenant, build_change_info, read_microseconds
+from configdb_sync.tenants.rows import (
+    MICROSECONDS_PER_SECOND,
+    Holding,
+    Resource,
+    Tenant,
+    build_change_info,
+    read_microseconds,
+)
 from configdb_sync.tenants.status import truncate_details
 from configdb_sync.tenants.status_drivers import GuardedDriver, StatusContext, StatusDriver
-from configdb_sync.web.errors import HTTPError
 
 log = logging.getLogger(__name__)
 
 MAX_POLLED_DATA_SOURCES = 500
-"""Data sources that one GET of an environment or tenant asks for; the others are reported by runs."""
+"""The most data sources polled for one environment or tenant. The others rely on what runs report."""
 SUSPEND_SECONDS = 30.0
-"""Seconds for which a driver isn't asked after it failed or hung."""
+"""How long a driver is skipped after it failed or hung."""
 _MAX_CACHED_PATHS = 100_000
+_MAX_CLOCK_SKEW_MICROSECONDS = 60 * MICROSECONDS_PER_SECOND
+"""A poll time further in the future than this was stored before a clock was set back."""
+_PRUNE_SECONDS = 3600.0
 
 
 class DriverChain:
-    """Asks the drivers in order. Thread-safe. ``max_age``: seconds for which an answer is used again."""
+    """Polls status drivers in order, at most once per path in ``max_age`` seconds. Thread-safe.
 
-    def __init__(self, registry: Registry, drivers: Mapping[str, StatusDriver], clock: Clock, max_age: float) -> None:
+    ``on_failure`` is called with the name of each driver that fails.
+    """
+
+    def __init__(
+        self,
+        registry: Registry,
+        drivers: Mapping[str, StatusDriver],
+        clock: Clock,
+        max_age: float,
+        on_failure: Callable[[str], None] = lambda _: None,
+    ) -> None:
         self._registry = registry
         self._drivers = {name: GuardedDriver(driver) for name, driver in drivers.items()}
         self._clock = clock
         self._max_age = max_age
+        self._on_failure = on_failure
         self._throttle = PollThrottle(registry.database, clock)
         self._lock = threading.Lock()
-        self._last_polls: dict[ResourcePath, tuple[float, bool]] = {}
+        self._last_polls: LRUCache[ResourcePath, tuple[float, bool]] = LRUCache(_MAX_CACHED_PATHS)
         self._suspended_until: dict[str, float] = {}
-        self.failures: Counter[str] = Counter()
 
-    def refresh(self, place: ResourcePath) -> bool:
-        """Update the stored status of a path; return False if ConfigDB was unavailable.
+    def refresh(self, path: ResourcePath) -> bool:
+        """Update the stored status of a path. Return False if a remote driver failed, so that it may be stale.
 
-        Nothing is raised: failures are logged and counted, and the stored status stays valid (S7).
+        Never raises: failures are logged and counted, and the stored status is kept (S7).
         """
         now = self._clock.monotonic()
-        # Without the lock, which every request would wait for: reading a dictionary is atomic.
-        known = self._last_polls.get(place)
-        if known is not None and now - known[0] < self._max_age:
-            return known[1]
         with self._lock:
-            known = self._last_polls.get(place)
-            if known is not None and now - known[0] < self._max_age:
-                return known[1]
-            if len(self._last_polls) >= _MAX_CACHED_PATHS:
-                self._last_polls.clear()
-            # Set before asking, so that only one of many concurrent GETs asks.
-            self._last_polls[place] = (now, True if known is None else known[1])
-        fresh, since = True, 0.0
+            polled_at, was_fresh = self._last_polls.get(path, (None, True))
+            if polled_at is not None and now - polled_at < self._max_age:
+                return was_fresh
+            # Claim the poll first, so that only one of several concurrent requests runs it.
+            self._last_polls[path] = (now, was_fresh)
+        is_fresh, age = True, 0.0
         try:
-            fresh, since = self._refresh_if_due(place)
-        except HTTPError:
-            pass  # it no longer exists; the GET itself reports that
+            is_fresh, age = self._refresh_if_due(path)
+        except (TenantError, RegistryUnavailableError):
+            pass  # The caller reads the path next, and reports the error then.
         except Exception:
-            log.exception("the status of tenant %r %s couldn't be brought up to date", place.tenant, place.relative)
-            with self._lock:
-                self.failures["chain"] += 1
+            log.exception("failed to refresh the status of tenant %r %s", path.tenant, path.relative)
+            self._on_failure("chain")
         with self._lock:
-            self._last_polls[place] = (now - since, fresh)
-        return fresh
+            self._last_polls[path] = (now - age, is_fresh)
+        return is_fresh
 
-    def _refresh_if_due(self, place: ResourcePath) -> tuple[bool, float]:
-        """Ask unless another process did recently; return whether all was available, and how many seconds ago."""
+    def _refresh_if_due(self, path: ResourcePath) -> tuple[bool, float]:
+        """Poll unless another process just did. Return whether the last poll succeeded, and its age in seconds."""
         if not self._max_age:
-            return self._refresh(place), 0.0
-        if place.environment is None:
-            self._registry.get_tenant(place.tenant)  # a path that doesn't exist takes no turn
+            return self._refresh(path), 0.0
+        # Raise for a path that does not exist before it gets a row in the throttle's table.
+        if path.environment is None:
+            self._registry.get_tenant(path.tenant)
         else:
-            self._registry.locate(place)
-        turn = self._throttle.acquire(place, self._max_age)
+            self._registry.locate(path)
+        turn = self._throttle.acquire(path, self._max_age)
         if not turn.is_acquired:
             return turn.is_fresh, turn.age
-        fresh = self._refresh(place)
-        if fresh is not turn.is_fresh:
-            self._throttle.record_result(place, fresh=fresh)
-        return fresh, 0.0
+        is_fresh = self._refresh(path)
+        if is_fresh is not turn.is_fresh:
+            self._throttle.record_result(path, is_fresh=is_fresh)
+        return is_fresh, 0.0
 
-    def _refresh(self, place: ResourcePath) -> bool:
-        if place.environment is None:
-            tenant = self._registry.get_tenant(place.tenant)
-            page = self._registry.read(
-                lambda one: queries.list_tenant_resources(one, tenant.number, None, MAX_POLLED_DATA_SOURCES)
-            )
-            fresh = self._refresh_data_sources(place, page.items)
-            return self._refresh_aggregate(place, self._registry.get_tenant(place.tenant), "tenant") and fresh
-        _, found = self._registry.locate(place)
-        if not isinstance(found, ResourceLocation):
-            return True
-        if found.resource is not None:
-            return self._refresh_data_sources(place, [found.resource])
-        number = found.holding.number
-        page = self._registry.read(lambda one: queries.list_resources(one, number, None, MAX_POLLED_DATA_SOURCES))
-        fresh = self._refresh_data_sources(place, page.items)
-        _, found = self._registry.locate(place)
-        return not isinstance(found, ResourceLocation) or (
-            self._refresh_aggregate(place, found.holding, "environment") and fresh
-        )
+    def _refresh(self, path: ResourcePath) -> bool:
+        registry = self._registry
+        if path.environment is None:
+            tenant = registry.get_tenant(path.tenant)
+            page = registry.list_tenant_resources(tenant.number, None, MAX_POLLED_DATA_SOURCES)
+            is_fresh = self._refresh_data_sources(path.tenant, page.items)
+            return self._refresh_aggregate(path, registry.get_tenant(path.tenant)) and is_fresh
+        location = registry.locate(path)
+        if location.resource is not None:
+            return self._refresh_data_sources(path.tenant, [location.resource])
+        page = registry.list_resources(location.holding.number, None, MAX_POLLED_DATA_SOURCES)
+        is_fresh = self._refresh_data_sources(path.tenant, page.items)
+        return self._refresh_aggregate(path, registry.locate(path).holding) and is_fresh
 
-    def _refresh_data_sources(self, place: ResourcePath, sources: Sequence[Resource]) -> bool:
-        before = []
-        for source in sources:
-            path = ResourcePath(place.tenant, source.environment, source.name)
-            before.append(StatusContext(path, source.status, source.details, source.definition, source.run))
-        answers, fresh = self._poll_drivers(before, "data_source")
-        changed: dict[int, dict[str, StatusUpdate]] = defaultdict(dict)
-        # Only over what was read: what a run reported meanwhile is newer.
-        read: dict[int, dict[str, int]] = defaultdict(dict)
-        for source, after in zip(sources, answers, strict=True):
-            if (after.status, truncate_details(after.details)) != (source.status, source.details):
-                changed[source.environment][source.name] = (after.status, after.details)
-                read[source.environment][source.name] = source.version
-        for environment, reports in changed.items():
+    def _refresh_data_sources(self, tenant_id: str, resources: Sequence[Resource]) -> bool:
+        contexts = []
+        for resource in resources:
+            path = ResourcePath(tenant_id, resource.environment, resource.name)
+            contexts.append(StatusContext(path, resource.status, resource.details, resource.definition, resource.run))
+        results, is_fresh = self._poll_drivers(contexts, "data_source")
+        updates_by_environment: dict[int, dict[str, StatusUpdate]] = defaultdict(dict)
+        # Only overwrite the versions that were read: a status that a run has reported since then is newer.
+        versions: dict[int, dict[str, int]] = defaultdict(dict)
+        for resource, result in zip(resources, results, strict=True):
+            if (result.status, truncate_details(result.details)) != (resource.status, resource.details):
+                updates_by_environment[resource.environment][resource.name] = (result.status, result.details)
+                versions[resource.environment][resource.name] = resource.version
+        for environment, updates in updates_by_environment.items():
             change = build_change_info(self._clock, "status drivers", "service")
-            self._registry.set_status(change, environment, reports, only=read[environment])
-        return fresh
+            self._registry.set_status(change, environment, updates, expected_versions=versions[environment])
+        return is_fresh
 
-    def _refresh_aggregate(self, place: ResourcePath, state: StatusRow, kind: str) -> bool:
-        """Ask for a tenant or an environment itself, beyond what follows from its data sources."""
-        before = StatusContext(place, state.status, state.details)
-        (after,), fresh = self._poll_drivers([before], kind)
-        if (after.status, truncate_details(after.details)) != (state.status, state.details):
-            table = tenant_schema.TENANTS if isinstance(state, Tenant) else tenant_schema.HOLDINGS
-            assert isinstance(state, (Tenant, Holding))
-            values = {
-                "status": after.status,
-                "status_details": truncate_details(after.details),
-                "version": table.c.version + 1,
-                "tag": table.c.tag + int(after.status != state.status),
-            }
-            same = sa.and_(table.c.number == state.number, table.c.version == state.version)
-            statement = sa.update(table).where(same).values(values)
+    def _refresh_aggregate(self, path: ResourcePath, row: Tenant | Holding) -> bool:
+        """Let the drivers override the status that a tenant or an environment derives from its data sources."""
+        if isinstance(row, Tenant):
+            kind, table = "tenant", TENANTS
+        else:
+            kind, table = "environment", HOLDINGS
+        (result,), is_fresh = self._poll_drivers([StatusContext(path, row.status, row.details)], kind)
+        details = truncate_details(result.details)
+        if (result.status, details) != (row.status, row.details):
+            statement = (
+                sa.update(table)
+                .where(table.c.number == row.number, table.c.version == row.version)
+                .values(
+                    status=result.status,
+                    status_details=details,
+                    version=table.c.version + 1,
+                    tag=table.c.tag + int(result.status != row.status),
+                )
+            )
             self._registry.database.write(lambda connection: connection.execute(statement))
-        return fresh
+        return is_fresh
 
     def _poll_drivers(self, contexts: Sequence[StatusContext], kind: str) -> tuple[Sequence[StatusContext], bool]:
-        """Return the result of the chain, and whether ConfigDB was available."""
-        fresh = True
+        """Pass the contexts through all drivers. Return the results, and whether all remote drivers responded."""
+        is_fresh = True
+        if not contexts:
+            return contexts, is_fresh
         for name, driver in self._drivers.items():
-            if not contexts:
-                break
             if self._clock.monotonic() < self._suspended_until.get(name, 0.0):
-                fresh = fresh and driver.local
+                is_fresh = is_fresh and driver.local
                 continue
-            answers, fault = driver.poll(kind, contexts)
-            if fault is not None:
-                failed = contexts[min(len(answers), len(contexts) - 1)].path
-                with self._lock:
-                    self.failures[name] += 1
-                self._suspended_until[name] = self._clock.monotonic() + SUSPEND_SECONDS
-                fresh = fresh and driver.local
-                where = f"tenant {failed.tenant!r} {failed.relative}".rstrip()
-                log.warning(
-                    "status driver %s failed for %s, isn't asked for %.0f s: %s", name, where, SUSPEND_SECONDS, fault
-                )
-            contexts = [*answers, *contexts[len(answers) :]]
-        return contexts, fresh
+            results, failure = driver.poll(kind, contexts)
+            if failure is not None:
+                self._suspend_driver(name, contexts[min(len(results), len(contexts) - 1)].path, failure)
+                is_fresh = is_fresh and driver.local
+            contexts = [*results, *contexts[len(results) :]]
+        return contexts, is_fresh
 
-
-_TURNS = tenant_schema.STATUS_POLLS
-_MICROSECONDS_PER_SECOND = 1_000_000
-_MAX_CLOCK_SKEW_MICROSECONDS = 60 * _MICROSECONDS_PER_SECOND
-"""A time further ahead than clocks of masters differ was stored before a clock was set back."""
-_PRUNE_SECONDS = 3600.0
+    def _suspend_driver(self, name: str, path: ResourcePath, failure: str) -> None:
+        self._on_failure(name)
+        self._suspended_until[name] = self._clock.monotonic() + SUSPEND_SECONDS
+        subject = f"tenant {path.tenant!r} {path.relative}".rstrip()
+        log.warning(
+            "status driver %s failed for %s and is suspended for %.0f s: %s", name, subject, SUSPEND_SECONDS, failure
+        )
 
 
 @dataclass(frozen=True)
 class PollTurn:
-    """A turn to ask the drivers.
-
-    ``mine``: this process is to ask now; else the answer is ``since`` seconds old. ``fresh``: whether all sources were
-    available at the last question.
-    """
+    """Whether this process may poll a path now. ``is_fresh`` and ``age``, in seconds, describe the last poll."""
 
     is_acquired: bool
     is_fresh: bool
@@ -198,54 +198,52 @@ class PollTurn:
 
 @dataclass
 class PollThrottle:
-    """Lets one of all processes on a registry ask for a path, at most once in some seconds (S6). Thread-safe.
-
-    The table has a row for each path that was asked for recently. Each process has its own memory in front of it
-    (``Chain``), so that the registry, too, is asked once in these seconds.
-    """
+    """Limits how often all processes together poll a path, using one database row per path (S6). Thread-safe."""
 
     database: Database
     clock: Clock
     _pruned_at: float = field(default=0.0, repr=False)
 
-    def acquire(self, place: ResourcePath, max_age: float) -> PollTurn:
-        """Return whose turn it is for a path; if it is this process's, record that it asks."""
-        now, key = read_microseconds(self.clock), _hash_path(place)
-        old = sa.or_(
-            _TURNS.c.asked <= now - int(max_age * _MICROSECONDS_PER_SECOND),
-            _TURNS.c.asked > now + _MAX_CLOCK_SKEW_MICROSECONDS,
+    def acquire(self, path: ResourcePath, max_age: float) -> PollTurn:
+        """Claim the next poll of a path, unless the last one was less than ``max_age`` seconds ago."""
+        now, key = read_microseconds(self.clock), _hash_path(path)
+        is_due = sa.or_(
+            STATUS_POLLS.c.asked <= now - int(max_age * MICROSECONDS_PER_SECOND),
+            STATUS_POLLS.c.asked > now + _MAX_CLOCK_SKEW_MICROSECONDS,
         )
-        statement = self.database.insert(_TURNS).values(place=key, asked=now)
-        statement = statement.on_conflict_do_update(index_elements=["place"], set_={"asked": now}, where=old)
+        upsert = (
+            self.database.insert(STATUS_POLLS)
+            .values({"place": key, "asked": now})
+            .on_conflict_do_update(index_elements=["place"], set_={"asked": now}, where=is_due)
+            .returning(STATUS_POLLS.c.fresh)
+        )
         self._prune(max(max_age, _PRUNE_SECONDS))
 
-        def work(connection: Connection) -> PollTurn:
-            given = connection.execute(statement.returning(_TURNS.c.fresh)).first()
-            if given is not None:
-                return PollTurn(is_acquired=True, is_fresh=bool(given.fresh))
-            row = connection.execute(sa.select(_TURNS).where(_TURNS.c.place == key)).first()
+        def claim_poll(connection: Connection) -> PollTurn:
+            row = connection.execute(upsert).first()
+            if row is not None:
+                return PollTurn(is_acquired=True, is_fresh=row.fresh)
+            row = connection.execute(sa.select(STATUS_POLLS).where(STATUS_POLLS.c.place == key)).first()
             if row is None:
                 return PollTurn(is_acquired=True, is_fresh=True)
-            return PollTurn(
-                is_acquired=False, is_fresh=bool(row.fresh), age=max(0.0, (now - row.asked) / _MICROSECONDS_PER_SECOND)
-            )
+            age = max(0.0, (now - row.asked) / MICROSECONDS_PER_SECOND)
+            return PollTurn(is_acquired=False, is_fresh=row.fresh, age=age)
 
-        return self.database.write(work)
+        return self.database.write(claim_poll)
 
-    def record_result(self, place: ResourcePath, *, fresh: bool) -> None:
-        """Record whether all sources were available."""
-        statement = sa.update(_TURNS).where(_TURNS.c.place == _hash_path(place)).values(fresh=fresh)
+    def record_result(self, path: ResourcePath, *, is_fresh: bool) -> None:
+        """Record whether all remote drivers responded."""
+        statement = sa.update(STATUS_POLLS).where(STATUS_POLLS.c.place == _hash_path(path)).values(fresh=is_fresh)
         self.database.write(lambda connection: connection.execute(statement))
 
-    def _prune(self, kept: float) -> None:
+    def _prune(self, max_age: float) -> None:
         if self.clock.monotonic() - self._pruned_at < _PRUNE_SECONDS:
             return
         self._pruned_at = self.clock.monotonic()
-        statement = sa.delete(_TURNS).where(
-            _TURNS.c.asked < read_microseconds(self.clock) - int(kept * _MICROSECONDS_PER_SECOND)
-        )
+        cutoff = read_microseconds(self.clock) - int(max_age * MICROSECONDS_PER_SECOND)
+        statement = sa.delete(STATUS_POLLS).where(STATUS_POLLS.c.asked < cutoff)
         self.database.write(lambda connection: connection.execute(statement))
 
 
-def _hash_path(place: ResourcePath) -> str:
-    return hashlib.sha256(place.url.encode("ascii")).hexdigest()
+def _hash_path(path: ResourcePath) -> str:
+    return hashlib.sha256(f"{path.tenant}/{path.relative}".encode()).hexdigest()

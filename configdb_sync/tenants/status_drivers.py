@@ -1,6 +1,6 @@
-"""Status drivers (S6): classes found by entry point, asked in order, each with the result of the one before it.
+"""Status drivers (S6): plugins, loaded by entry point, that each refine the status reported by the previous one.
 
-A driver is guarded: whatever it does, the service continues (R6).
+Drivers run in separate threads with a deadline, so that a broken one cannot stop the service (R6).
 """
 
 from __future__ import annotations
@@ -12,6 +12,8 @@ from contextvars import copy_context
 from dataclasses import dataclass, field, replace
 from importlib.metadata import entry_points
 from typing import Any
+
+from cachetools import TTLCache
 
 from configdb_sync.common.clock import Clock
 from configdb_sync.configdb.client import ConfigDBClient
@@ -33,9 +35,9 @@ _MAX_CACHED_ENVIRONMENTS = 1000
 
 @dataclass(frozen=True)
 class StatusContext:
-    """The state of one tenant, environment or data source, as stored and as changed by the drivers so far.
+    """The status of a tenant, environment or data source, as stored or as changed by earlier drivers.
 
-    ``definition``: a data source's ID in ConfigDB; ``run``: the run that is processing it.
+    For a data source, ``definition`` is its ID in ConfigDB and ``run`` the run that is processing it.
     """
 
     path: ResourcePath
@@ -45,13 +47,13 @@ class StatusContext:
     run: str | None = None
 
     def with_status(self, status: Status | None, details: str | None = None) -> StatusContext:
-        """Return the context with another status."""
+        """Return a copy with another status."""
         return replace(self, status=status, details=details)
 
 
 @dataclass(frozen=True)
 class DriverServices:
-    """What a driver is created with."""
+    """The argument of a driver's constructor."""
 
     database: Database
     get_client: Callable[[], ConfigDBClient]
@@ -59,29 +61,29 @@ class DriverServices:
 
 
 class StatusDriver:
-    """Reports status; each method returns the context that it is given, or the result of its ``told``.
+    """Base class for status drivers. Each ``get_*`` method returns its context, or ``context.with_status(...)``.
 
-    Your own class needs the three methods; it needn't be derived from this one. Each question is asked in a thread of
-    its own, which has ``deadline`` seconds. A driver that takes longer, raises, exits or returns anything else counts
-    as not asked. ``local = False`` means that the driver asks over a network: after a failure the answer to a ``GET``
-    then says that it may be outdated.
+    A driver needs the three ``get_*`` methods, but does not have to inherit from this class. Each poll runs in a new
+    thread and may take ``deadline`` seconds. A driver that takes longer, raises, exits or returns anything else is
+    ignored for that poll. Set ``local = False`` if the driver uses the network: when it fails, responses are then
+    marked as possibly stale.
     """
 
     local = True
     deadline = 5.0
 
-    def __init__(self, surroundings: DriverServices) -> None:
-        self.services = surroundings
+    def __init__(self, services: DriverServices) -> None:
+        self.services = services
 
     def begin(self) -> None:
-        """Prepare for a new question, in this thread; it may cover several data sources."""
+        """Prepare for a poll in the current thread. One poll may cover several data sources."""
 
     def get_tenant_status(self, context: StatusContext) -> StatusContext:
         """Return the status of a tenant."""
         return context
 
     def get_environment_status(self, context: StatusContext) -> StatusContext:
-        """Return the status of what a tenant has in an environment."""
+        """Return the status of a tenant's share of an environment."""
         return context
 
     def get_data_source_status(self, context: StatusContext) -> StatusContext:
@@ -90,108 +92,105 @@ class StatusDriver:
 
 
 class SyncDriver(StatusDriver):
-    """What the runs recorded: in progress, in sync, failed; and that a run died (S8)."""
+    """Reports the status that runs have recorded, and detects runs that died (S8)."""
 
-    def __init__(self, surroundings: DriverServices) -> None:
-        super().__init__(surroundings)
-        self._runs = RunStore(surroundings.database, surroundings.clock)
-        # For this thread's question only: an older answer would revert what a run has reported since.
+    def __init__(self, services: DriverServices) -> None:
+        super().__init__(services)
+        self._runs = RunStore(services.database, services.clock)
+        # Cache for one poll only: an older state would revert what a run has reported since.
         self._poll_cache = threading.local()
 
     def begin(self) -> None:
-        """Discard the last question's answers."""
+        """Discard the states of the previous poll."""
         self._poll_cache.states = {}
 
     def get_data_source_status(self, context: StatusContext) -> StatusContext:
-        """Return what the runs recorded about a data source; without a record the context stays."""
+        """Return the recorded status of a data source, or the unchanged context if there is no record."""
         environment, name = context.path.environment, context.path.data_source
         assert environment is not None
-        kept: dict[int, Mapping[str, SourceState]] = getattr(self._poll_cache, "states", {})
-        states = kept.get(environment)
+        cache: dict[int, Mapping[str, SourceState]] = getattr(self._poll_cache, "states", {})
+        states = cache.get(environment)
         if states is None:
-            states = kept[environment] = read_source_states(self.services.database, self._runs, environment)
-        found = None if name is None else states.get(name)
-        if found is None:
+            states = cache[environment] = read_source_states(self.services.database, self._runs, environment)
+        source_state = None if name is None else states.get(name)
+        if source_state is None:
             return self._check_unfinished_run(context) if context.status is Status.BUILD and context.run else context
-        return context.with_status(Status[found.state.name], found.details or None)
+        return context.with_status(Status[source_state.state.name], source_state.details or None)
 
     def _check_unfinished_run(self, context: StatusContext) -> StatusContext:
-        """Return the status of a data source in BUILD without a record: ERROR unless its run is still in progress."""
+        """Handle a data source that is in BUILD but has no record: it is in ERROR unless a run is in progress."""
         assert context.path.environment is not None
-        working = self._runs.find_running(context.path.environment)
-        if working is not None:
+        if self._runs.find_running(context.path.environment) is not None:
             return context
-        return context.with_status(Status.ERROR, f"run {context.run or 'unknown'} ended without a record")
+        return context.with_status(Status.ERROR, f"run {context.run or 'unknown'} stopped without recording a result")
 
 
 class ConfigDBDriver(StatusDriver):
-    """Whether ConfigDB is available and has the definition."""
+    """Checks that ConfigDB is available and still has each definition."""
 
     local = False
 
-    def __init__(self, surroundings: DriverServices) -> None:
-        super().__init__(surroundings)
-        self._present: dict[int, tuple[float, frozenset[int]]] = {}
+    def __init__(self, services: DriverServices) -> None:
+        super().__init__(services)
+        self._lock = threading.Lock()
+        self._definition_ids: TTLCache[int, frozenset[int]] = TTLCache(
+            _MAX_CACHED_ENVIRONMENTS, _DEFINITION_CACHE_SECONDS, timer=services.clock.monotonic
+        )
 
     def get_data_source_status(self, context: StatusContext) -> StatusContext:
-        """Return ERROR if the definition is gone. Raises ``ConfigDBError`` if ConfigDB is unavailable."""
+        """Report ERROR if the definition is missing. Raises ``ConfigDBError`` if ConfigDB is unavailable."""
         environment = context.path.environment
         assert environment is not None
         if context.definition is None:
             return context
-        known = self._present.get(environment)
-        # An older answer only proves that a definition exists: a missing one may have been created since.
-        if (
-            known is not None
-            and self.services.clock.monotonic() - known[0] < _DEFINITION_CACHE_SECONDS
-            and context.definition in known[1]
-        ):
+        with self._lock:
+            definition_ids = self._definition_ids.get(environment, frozenset())
+        # The cache only proves that a definition exists: a missing one may have been created since.
+        if context.definition not in definition_ids:
+            definition_ids = self._fetch_definition_ids(environment)
+            with self._lock:
+                self._definition_ids[environment] = definition_ids
+        if context.definition in definition_ids:
             return context
-        present = self._fetch_definition_ids(environment)
-        if len(self._present) > _MAX_CACHED_ENVIRONMENTS:
-            self._present.clear()
-        self._present[environment] = (self.services.clock.monotonic(), present)
-        if context.definition in present:
-            return context
-        return context.with_status(Status.ERROR, f"resource definition {context.definition} is gone from ConfigDB")
+        return context.with_status(Status.ERROR, f"resource definition {context.definition} is missing from ConfigDB")
 
-    def _fetch_definition_ids(self, environment: int) -> frozenset[int]:
+    def _fetch_definition_ids(self, environment_id: int) -> frozenset[int]:
         client = self.services.get_client()
-        found = client.get_environment(environment)
-        if found is None:
+        remote_environment = client.get_environment(environment_id)
+        if remote_environment is None:
             return frozenset()
         return frozenset(
-            one.id
+            definition.id
             for component in client.list_components()
-            if component.id in found.components
-            for one in component.definitions
+            if component.id in remote_environment.components
+            for definition in component.definitions
         )
 
 
-def load_drivers(names: Sequence[str], surroundings: DriverServices) -> dict[str, StatusDriver]:
-    """Return the drivers of these names, in order.
+def load_drivers(names: Sequence[str], services: DriverServices) -> dict[str, StatusDriver]:
+    """Create the named drivers, in order.
 
-    Raises ``SettingsError`` for one that isn't installed, fails, takes too long or lacks a method (R6).
+    Raises ``SettingsError`` if a driver is not installed, fails to load, hangs or lacks a method (R6).
     """
-    # The product's own are known even if it isn't installed by pip, as in the Fuel plugin.
-    installed: dict[str, Callable[[], Callable[[DriverServices], StatusDriver]]] = {
+    # The built-in drivers must also work without entry points, as in the Fuel plugin.
+    loaders: dict[str, Callable[[], Callable[[DriverServices], StatusDriver]]] = {
         "sync": lambda: SyncDriver,
         "configdb": lambda: ConfigDBDriver,
-        **{found.name: found.load for found in entry_points(group=ENTRY_POINT_GROUP)},
+        **{entry_point.name: entry_point.load for entry_point in entry_points(group=ENTRY_POINT_GROUP)},
     }
     drivers: dict[str, StatusDriver] = {}
     for name in names:
-        if name not in installed:
+        if name not in loaders:
             raise SettingsError(
-                f"there is no status driver {name!r}", hint=f"installed are: {', '.join(sorted(installed))}"
+                f"status driver {name!r} is not installed", hint=f"choose from: {', '.join(sorted(loaders))}"
             )
         try:
-            drivers[name] = _create_driver(installed[name], surroundings)
-        except _DriverLoadError as fault:
+            drivers[name] = _create_driver(loaders[name], services)
+        except _DriverLoadError as error:
             raise SettingsError(
-                f"the status driver {name!r} can't be loaded: {fault}",
-                hint="install its package again, or leave it out",
-            ) from fault.__cause__
+                f"status driver {name!r} cannot be loaded: {error}",
+                hint="reinstall its package, or remove it from `drivers`",
+            ) from error.__cause__
     return drivers
 
 
@@ -200,30 +199,30 @@ class _DriverLoadError(Exception):
 
 
 def _create_driver(
-    load_class: Callable[[], Callable[[DriverServices], StatusDriver]], surroundings: DriverServices
+    load_class: Callable[[], Callable[[DriverServices], StatusDriver]], services: DriverServices
 ) -> StatusDriver:
-    """Create a driver in a thread of its own: its code is foreign. Raises ``_UnusableError``."""
-    made: list[StatusDriver] = []
-    faults: list[BaseException] = []
+    """Create a driver in a separate thread, because third-party code may hang. Raises ``_DriverLoadError``."""
+    drivers: list[StatusDriver] = []
+    errors: list[BaseException] = []
 
-    def make() -> None:
+    def create() -> None:
         try:
-            driver = load_class()(surroundings)
+            driver = load_class()(services)
             _validate_driver(driver)
-            made.append(driver)
-        except BaseException as error:  # an exit is a failure too
-            faults.append(error)
+            drivers.append(driver)
+        except BaseException as error:  # SystemExit is a failure too.
+            errors.append(error)
 
-    thread = threading.Thread(target=make, daemon=True)
+    thread = threading.Thread(target=create, daemon=True)
     thread.start()
     thread.join(_LOAD_SECONDS)
-    if made:
-        return made[0]
-    if not faults:
+    if drivers:
+        return drivers[0]
+    if not errors:
         raise _DriverLoadError(f"it took more than {_LOAD_SECONDS:g} s")
-    if isinstance(faults[0], _DriverLoadError):
-        raise faults[0]
-    raise _DriverLoadError(type(faults[0]).__name__) from faults[0]
+    if isinstance(errors[0], _DriverLoadError):
+        raise errors[0]
+    raise _DriverLoadError(type(errors[0]).__name__) from errors[0]
 
 
 def _validate_driver(driver: StatusDriver) -> None:
@@ -232,64 +231,64 @@ def _validate_driver(driver: StatusDriver) -> None:
             raise _DriverLoadError(f"it has no method {method}")
     deadline = getattr(driver, "deadline", StatusDriver.deadline)
     if isinstance(deadline, bool) or not isinstance(deadline, int | float) or not 0 < deadline <= MAX_DEADLINE_SECONDS:
-        raise _DriverLoadError(f"its deadline isn't a number of seconds up to {MAX_DEADLINE_SECONDS:g}")
+        raise _DriverLoadError(f"its deadline must be more than 0 and at most {MAX_DEADLINE_SECONDS:g} seconds")
 
 
 MAX_CONCURRENT_POLLS = 4
-"""Questions to one driver at the same time, including those that it never answered."""
+"""The most threads per driver, including those that hang."""
 MAX_DRIVER_DETAILS_LENGTH = 65_536
 
 
-class DriverResultError(Exception):  # what a driver did, not what went wrong here
-    """A driver failed. The text says how and contains none of the driver's own."""
+class DriverResultError(Exception):
+    """A driver returned an invalid result. The message is safe to log: it contains no text from the driver."""
 
 
 @dataclass
 class _DriverPoll:
-    """A question to a driver in a thread of its own, and what it answered in time."""
+    """One poll of a driver in its own thread, and the results that arrived before the deadline."""
 
     driver: StatusDriver
     method: str
     contexts: Sequence[StatusContext]
     results: list[StatusContext] = field(default_factory=list)
-    failure: str | None = "it ended without an answer"
+    failure: str | None = "it stopped without a result"
     is_closed: bool = False
     is_stuck: bool = False
     lock: threading.Lock = field(default_factory=threading.Lock)
     finished: threading.Event = field(default_factory=threading.Event)
 
     def run(self) -> None:
-        """Ask for one context after the other, until all are answered, one fails or the time is over."""
+        """Call the driver for each context, until one call fails or the deadline passes."""
         try:
-            # A driver may have only the methods that the documentation requires.
+            # Drivers that do not inherit from StatusDriver may lack this method.
             begin = getattr(self.driver, "begin", None)
             if begin is not None:
                 begin()
-            ask: Callable[[StatusContext], Any] = getattr(self.driver, self.method)
+            get_status: Callable[[StatusContext], Any] = getattr(self.driver, self.method)
             for context in self.contexts:
-                after = validate_result(context, ask(replace(context)))
+                result = validate_result(context, get_status(replace(context)))
                 with self.lock:
                     if self.is_closed:
                         return
-                    self.results.append(after)
+                    self.results.append(result)
             self.failure = None
-        except BaseException as error:  # an exit is a failure, too
+        except BaseException as error:  # SystemExit is a failure too.
             self.failure = type(error).__name__
             with contextlib.suppress(Exception):
                 self.failure = str(error) if isinstance(error, (ConfigDBError, DriverResultError)) else self.failure
         finally:
             self.finished.set()
 
-    def wait(self, seconds: float) -> tuple[list[StatusContext], str | None]:
-        """Return the answers within a time, and why some are missing."""
-        in_time = self.finished.wait(seconds)
+    def wait(self, timeout: float) -> tuple[list[StatusContext], str | None]:
+        """Wait for the poll. Return the results so far, and the reason if some are missing."""
+        is_finished = self.finished.wait(timeout)
         with self.lock:
             self.is_closed = True
-            return list(self.results), self.failure if in_time else f"it took more than {seconds:g} s"
+            return list(self.results), self.failure if is_finished else f"it took more than {timeout:g} s"
 
 
 class GuardedDriver:
-    """Asks a driver in threads; the service waits at most ``deadline`` seconds for one."""
+    """Runs a driver in threads, and waits at most ``deadline`` seconds for each poll."""
 
     def __init__(self, driver: StatusDriver) -> None:
         self._driver = driver
@@ -300,50 +299,50 @@ class GuardedDriver:
         self.deadline = float(getattr(driver, "deadline", StatusDriver.deadline))
 
     def poll(self, kind: str, contexts: Sequence[StatusContext]) -> tuple[list[StatusContext], str | None]:
-        """Return the driver's answers for resources of a kind, and why it failed, None if it didn't.
+        """Return the driver's results for resources of one kind, and the reason if it failed.
 
-        After a failure there are fewer answers than contexts: those of the first ones.
+        After a failure, there are results for only the first few contexts.
         """
         with self._lock:
-            seconds = 0.0 if self._stuck_count >= MAX_CONCURRENT_POLLS else self.deadline
-        if not self._slots.acquire(timeout=seconds):
-            return [], f"{MAX_CONCURRENT_POLLS} earlier questions have no answer yet"
-        question = _DriverPoll(self._driver, f"get_{kind}_status", contexts)
-        thread = threading.Thread(target=copy_context().run, args=(self._run, question), daemon=True)
+            timeout = 0.0 if self._stuck_count >= MAX_CONCURRENT_POLLS else self.deadline
+        if not self._slots.acquire(timeout=timeout):
+            return [], f"{MAX_CONCURRENT_POLLS} earlier polls are still running"
+        driver_poll = _DriverPoll(self._driver, f"get_{kind}_status", contexts)
+        thread = threading.Thread(target=copy_context().run, args=(self._run, driver_poll), daemon=True)
         try:
             thread.start()
         except RuntimeError:
             self._slots.release()
             return [], "no thread could be started"
-        answers, fault = question.wait(self.deadline)
+        results, failure = driver_poll.wait(self.deadline)
         with self._lock:
-            if not question.finished.is_set():
-                question.is_stuck = True
+            if not driver_poll.finished.is_set():
+                driver_poll.is_stuck = True
                 self._stuck_count += 1
-        return answers, fault
+        return results, failure
 
-    def _run(self, question: _DriverPoll) -> None:
+    def _run(self, driver_poll: _DriverPoll) -> None:
         try:
-            question.run()
+            driver_poll.run()
         finally:
             with self._lock:
-                self._stuck_count -= question.is_stuck
+                self._stuck_count -= driver_poll.is_stuck
             self._slots.release()
 
 
-def validate_result(before: StatusContext, after: object) -> StatusContext:
-    """Return a driver's answer for a context. Raises ``DriverFault`` unless only status and details differ."""
-    if not isinstance(after, StatusContext):
-        raise DriverResultError(f"it returned {type(after).__name__}, not a StatusContext")
-    if not (after.status is None or isinstance(after.status, Status)):
-        raise DriverResultError(f"it returned {type(after.status).__name__} for a status, not a Status or None")
-    if not (after.details is None or isinstance(after.details, str)):
-        raise DriverResultError(f"it returned {type(after.details).__name__} for details, not text or None")
-    if after.details is not None and len(after.details) > MAX_DRIVER_DETAILS_LENGTH:
+def validate_result(context: StatusContext, result: object) -> StatusContext:
+    """Return a driver's result. Raises ``DriverResultError`` unless it differs only in status and details."""
+    if not isinstance(result, StatusContext):
+        raise DriverResultError(f"it returned {type(result).__name__}, not a StatusContext")
+    if not (result.status is None or isinstance(result.status, Status)):
+        raise DriverResultError(f"it returned {type(result.status).__name__} for a status, not a Status or None")
+    if not (result.details is None or isinstance(result.details, str)):
+        raise DriverResultError(f"it returned {type(result.details).__name__} for details, not text or None")
+    if result.details is not None and len(result.details) > MAX_DRIVER_DETAILS_LENGTH:
         raise DriverResultError(
-            f"it returned {len(after.details)} characters of details, more than {MAX_DRIVER_DETAILS_LENGTH}"
+            f"it returned {len(result.details)} characters of details, more than {MAX_DRIVER_DETAILS_LENGTH}"
         )
-    answer = before.with_status(after.status, after.details)
-    if after != answer:
-        raise DriverResultError("it returned another place's context, or changed more than status and details")
-    return answer
+    updated_context = context.with_status(result.status, result.details)
+    if result != updated_context:
+        raise DriverResultError("it changed more than the status and details of its context")
+    return updated_context

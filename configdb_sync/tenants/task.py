@@ -1,139 +1,133 @@
-"""The registry as a run uses it: it creates the home tenant, registers data sources and reports their status (S8)."""
+"""What a run does in the registry: create the home tenant, register data sources and report their status (S8)."""
 
 from __future__ import annotations
 
 import logging
+import shlex
 import threading
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 
 import sqlalchemy as sa
-from sqlalchemy import Connection
 
 from configdb_sync.common.clock import Clock
 from configdb_sync.errors import ConfigDBSyncError
-from configdb_sync.store import tenant_schema
 from configdb_sync.store.runs import RunStore
 from configdb_sync.store.sync_states import read_source_states
+from configdb_sync.store.tenant_schema import AUDIT, HOLDINGS, RESOURCES, TENANTS
 from configdb_sync.tenants import ownership, paths
+from configdb_sync.tenants.errors import InvalidNameError
 from configdb_sync.tenants.registry import Registry
-from configdb_sync.tenants.rows import RegistryTransaction, build_change_info, find_tenant
+from configdb_sync.tenants.rows import RegistryTransaction, build_change_info
 from configdb_sync.tenants.status import Status
-from configdb_sync.web.errors import HTTPError, quote_value
 
 log = logging.getLogger(__name__)
 
 _OWNER_CACHE_SECONDS = 1.0
-"""Seconds for which a run uses the owners that it read: its many documents need one query."""
+"""How long a run reuses the owners that it read, so that it does not query them for every document."""
 
 
 @dataclass
 class TaskOwners:
-    """``Owners`` over the registry, for one run. ``author``: who runs it. Thread-safe."""
+    """Implements ``Owners`` for one run, which ``author`` started. Thread-safe."""
 
     registry: Registry
     clock: Clock
     author: str
     _run: str | None = None
-    _cached: tuple[float, frozenset[str], dict[str, str]] | None = None
+    _owners_cache: tuple[float, frozenset[str], dict[str, str]] | None = None
     _lock: threading.Lock = field(default_factory=threading.Lock, repr=False)
 
     def get_home_tenant(self, environment: int, recorded: str | None, setting: str) -> str:
-        """Return the home in the registry; else the recorded one unless it was purged; else the setting."""
-        found = self.registry.find_home(environment)
-        if found is not None:
-            return found.id
+        """Return the registry's home tenant, else the one recorded in ConfigDB unless purged, else ``setting``."""
+        home = self.registry.find_home(environment)
+        if home is not None:
+            return home.id
         if recorded is None or self._is_purged(recorded):
             return setting
         return recorded
 
-    def _is_purged(self, tenant: str) -> bool:
-        audit = tenant_schema.AUDIT
-
-        def work(connection: Connection) -> bool:
-            if find_tenant(connection, tenant) is not None:
-                return False
-            gone = sa.select(audit.c.number).where(audit.c.tenant == tenant, audit.c.action == "purge").limit(1)
-            return connection.execute(gone).first() is not None
-
-        return self.registry.read(work)
+    def _is_purged(self, tenant_id: str) -> bool:
+        if self.registry.find_tenant(tenant_id) is not None:
+            return False
+        statement = sa.select(AUDIT.c.number).where(AUDIT.c.tenant == tenant_id, AUDIT.c.action == "purge").limit(1)
+        return self.registry.read(lambda connection: connection.execute(statement).first()) is not None
 
     def check(self, environment: int, data_source: str, home: str) -> None:
-        """Raise ``ConfigDBSyncError`` if the owner is marked for deletion, or the name is impossible."""
+        """Raise ``ConfigDBSyncError`` if the name is invalid or the owner is marked for deletion."""
         paths.validate_data_source(data_source)
         now = self.clock.monotonic()
         with self._lock:
-            if self._cached is None or now - self._cached[0] > _OWNER_CACHE_SECONDS:
-                self._cached = (now, *self._read_owners(environment))
-            _, marked, owned = self._cached
-        owner = owned.get(data_source, home)
-        if owner in marked:
+            if self._owners_cache is None or now - self._owners_cache[0] > _OWNER_CACHE_SECONDS:
+                self._owners_cache = (now, *self._read_owners(environment))
+            _, deleted_tenants, owners = self._owners_cache
+        owner = owners.get(data_source, home)
+        if owner in deleted_tenants:
             raise ConfigDBSyncError(
-                f"tenant {quote_value(owner)}, which owns it, is marked for deletion",
-                hint="recover the tenant, or move the data source before it is deleted",
+                f"its owner, tenant {owner!r}, is marked for deletion",
+                hint=f"run `configdb-sync tenant recover {shlex.quote(owner)}` to sync it again",
             )
 
     def _read_owners(self, environment: int) -> tuple[frozenset[str], dict[str, str]]:
-        tenants, holdings, resources = tenant_schema.TENANTS, tenant_schema.HOLDINGS, tenant_schema.RESOURCES
-        owners = (
-            sa.select(resources.c.name, tenants.c.id)
-            .join(holdings, holdings.c.number == resources.c.holding)
-            .join(tenants, tenants.c.number == holdings.c.tenant)
-            .where(resources.c.environment == environment)
+        """Return the IDs of the deleted tenants, and the owner of each data source in an environment."""
+        select_owners = (
+            sa.select(RESOURCES.c.name, TENANTS.c.id)
+            .join(HOLDINGS, HOLDINGS.c.number == RESOURCES.c.holding)
+            .join(TENANTS, TENANTS.c.number == HOLDINGS.c.tenant)
+            .where(RESOURCES.c.environment == environment)
         )
-        marked = sa.select(tenants.c.id).where(tenants.c.deleted.is_not(None))
+        select_deleted = sa.select(TENANTS.c.id).where(TENANTS.c.deleted.is_not(None))
         return self.registry.read(
             lambda connection: (
-                frozenset(connection.scalars(marked)),
-                {row.name: row.id for row in connection.execute(owners)},
+                frozenset(connection.scalars(select_deleted)),
+                {row.name: row.id for row in connection.execute(select_owners)},
             )
         )
 
     def register_definitions(self, environment: int, home: str, definitions: Mapping[str, int]) -> None:
-        """Create the home tenant if necessary, and register the data sources that nobody owns yet."""
-        taken: dict[str, int | None] = {}
-        for name, number in definitions.items():
+        """Create the home tenant if necessary, and register the data sources that have no owner yet."""
+        definition_ids: dict[str, int | None] = {}
+        for name, definition_id in definitions.items():
             try:
-                taken[paths.validate_data_source(name)] = number
-            except HTTPError:
-                continue
-
-        if self.registry.read(lambda connection: ownership.is_registered(connection, environment, taken)):
+                definition_ids[paths.validate_data_source(name)] = definition_id
+            except InvalidNameError:
+                continue  # check() reports it for each document.
+        if self.registry.is_registered(environment, definition_ids):
             return
 
-        def work(work: RegistryTransaction) -> None:
-            settled = ownership.ensure_home(work, environment, home)
-            if settled.deleted is None:
-                new = ownership.register(work, settled.id, environment, taken)
+        def register(transaction: RegistryTransaction) -> None:
+            home_tenant = ownership.ensure_home(transaction, environment, home)
+            if not home_tenant.is_deleted:
+                new_names = ownership.register(transaction, home_tenant.id, environment, definition_ids)
                 if self._run is not None:
-                    ownership.set_status(work, environment, self._build_running_updates(new), self._run)
+                    ownership.set_status(transaction, environment, self._build_running_updates(new_names), self._run)
 
-        self.registry.write(build_change_info(self.clock, self.author, "run"), work)
+        self.registry.write(build_change_info(self.clock, self.author, "run"), register)
 
     def mark_run_started(self, environment: int, run: str) -> None:
-        """Report BUILD for all data sources of the environment; a failure here doesn't stop the run."""
+        """Set all data sources of the environment to BUILD. A failure is only logged."""
         self._run = run
         self._store_statuses(environment)
 
     def mark_run_finished(self, environment: int) -> None:
-        """Report ACTIVE or ERROR as the run recorded it; a data source without a record has no status."""
+        """Set each data source to ACTIVE or ERROR as the run recorded it, or to no status if it has no record."""
         self._run = None
         self._store_statuses(environment)
 
     def _build_running_updates(self, sources: Iterable[str]) -> dict[str, ownership.StatusUpdate]:
-        return dict.fromkeys(sources, (Status.BUILD, f"run {self._run} is at work"))
+        return dict.fromkeys(sources, (Status.BUILD, f"run {self._run} is in progress"))
 
     def _store_statuses(self, environment: int) -> None:
         try:
-            listed = dict(self.registry.read(lambda connection: ownership.list_owned(connection, environment)))
-            reports = self._build_running_updates(listed)
+            data_sources = self.registry.list_owned(environment)
+            updates = self._build_running_updates(data_sources)
             if self._run is None:
-                past = RunStore(self.registry.database, self.clock)
-                states = read_source_states(self.registry.database, past, environment)
-                for name in listed:
+                runs = RunStore(self.registry.database, self.clock)
+                states = read_source_states(self.registry.database, runs, environment)
+                for name in data_sources:
                     state = states.get(name)
-                    reports[name] = (Status[state.state.name], state.details or None) if state else (None, None)
+                    updates[name] = (Status[state.state.name], state.details or None) if state else (None, None)
             change = build_change_info(self.clock, self.author, "run")
-            self.registry.set_status(change, environment, reports, self._run)
+            self.registry.set_status(change, environment, updates, self._run)
         except ConfigDBSyncError as error:
             log.warning("the status of environment %d could not be stored: %s", environment, error)

@@ -11,12 +11,13 @@ import pytest
 from configdb_sync.api.override_manager import open_manager
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.overrides.validation import Secret
+from configdb_sync.tenant_service.urls import build_url
 from configdb_sync.tenants.paths import ResourcePath
 from tests.support.cloud import ENVIRONMENT_ID, Cloud
 from tests.tenants.support import CHANGE_INFO, Api, run_tenant_service
 
 sqlite_only = pytest.mark.parametrize("server", ["sqlite"])
-ASTUTE = ResourcePath("admin", ENVIRONMENT_ID, "astute").url
+ASTUTE = build_url(ResourcePath("admin", ENVIRONMENT_ID, "astute"))
 NODE = f"{ASTUTE}?level=nodes=2"
 OVERRIDES = "/environments/5/overrides"
 API_VIEWS = (NODE, f"{NODE}&show=layers", f"{NODE}&show=history", OVERRIDES, "/environments/5/lookup?node=2&key=nova")
@@ -102,7 +103,7 @@ def test_no_view_reveals_a_sensitive_value(cloud: Cloud, api: Api, tmp_path: Pat
         response = api.get(url)
         assert (response.status, b"masked" in response.body, b"CANARY" in response.body) == (200, True, False), url
     assert [item["kind"] for item in api.get(OVERRIDES).json["overrides"]] == ["rule", "raw"]
-    assert api.get(f"{ResourcePath('admin', ENVIRONMENT_ID, 'records').url}?level=").status == 404
+    assert api.get(f"{build_url(ResourcePath('admin', ENVIRONMENT_ID, 'records'))}?level=").status == 404
     with cloud.env.session.open_client() as client:
         assert {document.data_source for document in client.list_overrides(ENVIRONMENT_ID)} == {"astute"}
     for options in (["--html"], ["--since", "9999w", "--report"]):

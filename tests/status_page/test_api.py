@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 
 from configdb_sync.overrides.storage import RENDER_COMMENT
+from configdb_sync.tenant_service.urls import build_url
 from configdb_sync.tenants.paths import ResourcePath
 from tests.status_page.conftest import HOSTILE, SCRIPT, SOURCE, TENANT, StatusSite
 from tests.tenants.support import Api
@@ -46,7 +47,7 @@ def test_nodes_by_data_sources(shown: StatusSite) -> None:
     assert (first["astute"], first[SOURCE], first["override/node"]) == ("ACTIVE", "ACTIVE", None)
     assert found["nodes"][0]["level"] == {"nodes": "2"}
     owner = next(source for source in found["data_sources"] if source["name"] == SOURCE)
-    assert (owner["tenant"], owner["links"]["self"]) == (TENANT, ResourcePath(TENANT, 1, SOURCE).url)
+    assert (owner["tenant"], owner["links"]["self"]) == (TENANT, build_url(ResourcePath(TENANT, 1, SOURCE)))
 
 
 def test_nodes_are_chosen_and_paged(shown: StatusSite) -> None:
@@ -121,8 +122,8 @@ def test_a_lookup_says_which_document_wins(shown: StatusSite) -> None:
     assert shown.admin.get(f"{LOOKUP}?node=2&key=never").json["exists"] is False
     assert "CANARY" not in json.dumps(shown.admin.get(f"{LOOKUP}?node=2&key=hostile&merge=deep").json)
     user = of_tenant(shown, TENANT)
-    assert user.get(f"{LOOKUP}?node=1&key=debug").status == 401
-    assert user.get(f"{ResourcePath(TENANT, 1).url}/lookup?node=1&key=debug").status == 404
+    assert user.get(f"{LOOKUP}?node=1&key=debug").status == 404
+    assert user.get(f"{build_url(ResourcePath(TENANT, 1))}/lookup?node=1&key=debug").status == 404
 
 
 def test_findings_of_the_watch(shown: StatusSite) -> None:
@@ -255,7 +256,7 @@ def test_etags_as_everywhere(shown: StatusSite, target: str) -> None:
         ("/v1.0/admin/environments/1/resources/globals?level=n%2F=1", 400),
         ("/v1.0/admin/environments/1/resources/globals?show=layers&level=zone=1", 404),
         ("/v1.0/admin/environments/1/resources/never?show=layers&level=", 404),
-        (f"{ResourcePath('admin', 1, SOURCE).url}?show=layers&level=", 301),
+        (f"{build_url(ResourcePath('admin', 1, SOURCE))}?show=layers&level=", 301),
     ],
 )
 def test_what_cant_be_asked(shown: StatusSite, target: str, status: int) -> None:
@@ -266,7 +267,7 @@ def test_what_cant_be_asked(shown: StatusSite, target: str, status: int) -> None
 
 
 def test_a_tenant_is_told_of_its_own_alone(shown: StatusSite) -> None:
-    user, base = of_tenant(shown, TENANT), ResourcePath(TENANT, 1).url
+    user, base = of_tenant(shown, TENANT), build_url(ResourcePath(TENANT, 1))
     found = user.get(f"{base}/matrix").json
     assert [source["name"] for source in found["data_sources"]] == [SOURCE]
     assert [(node["node"], node["statuses"]) for node in found["nodes"]] == [("1", ["ACTIVE"])]
@@ -281,9 +282,9 @@ def test_a_tenant_is_told_of_its_own_alone(shown: StatusSite) -> None:
     assert user.get(f"{base}/findings").json["last_round"] is None
     assert found["nodes"][0]["marks"] == []
     assert [(one["nodes"], one["nodes_failed"], one["outcome"]) for one in (*runs, run)] == [(1, 0, "OK")] * 3
-    last = [found["last_run"], user.get(f"{ResourcePath(TENANT).url}/environments/1/matrix").json["last_run"]]
+    last = [found["last_run"], user.get(f"{build_url(ResourcePath(TENANT))}/environments/1/matrix").json["last_run"]]
     assert [one["nodes"] for one in last] == [1, 1]
-    own = user.get(f"{ResourcePath(TENANT, 1, SOURCE).url}?level=nodes=1&show=layers").json
+    own = user.get(f"{build_url(ResourcePath(TENANT, 1, SOURCE))}?level=nodes=1&show=layers").json
     assert [leaf["key"] for leaf in own["leaves"]] == [["a"]]
     assert "admin" not in json.dumps([found, runs, run, own])
 

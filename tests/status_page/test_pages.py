@@ -15,6 +15,7 @@ import sqlalchemy as sa
 from configdb_sync.settings.state_directory import StateDirectory
 from configdb_sync.store.tenant_schema import REVOKED_SESSIONS
 from configdb_sync.tenant_service.status_page.html import build_security_policy
+from configdb_sync.tenant_service.urls import build_url
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.registry import open_registry
 from configdb_sync.web.requests import percent_encode
@@ -266,9 +267,7 @@ def test_what_isnt_there_is_a_page_too(shown: StatusSite, target: str, status: i
 def test_a_data_source_that_was_moved_is_found_where_it_is(shown: StatusSite) -> None:
     reply = shown.admin.get("/status/tenants/admin/environments/1/resources/plugins/%3Ci%3Ex%26y?level=nodes=1")
     assert reply.status == 301
-    there = (
-        f"/status{ResourcePath(TENANT, 1, SOURCE).url.removeprefix('/v1.0').replace('/', '/tenants/', 1)}?level=nodes=1"
-    )
+    there = f"/status{build_url(ResourcePath(TENANT, 1, SOURCE)).removeprefix('/v1.0').replace('/', '/tenants/', 1)}?level=nodes=1"
     assert reply.headers["location"] == there
     assert shown.admin.get(there).status == 200
 
@@ -356,5 +355,5 @@ def test_a_page_is_in_the_usage_records(tmp_path: Path) -> None:
     log = tmp_path / "usage.jsonl"
     with run_tenant_service(tmp_path / "state", "--drivers", "none", "--usage-log", str(log)) as (api, _):
         api.get("/status/tenants/a%20b")
-    assert '"tenant": "a b"' in log.read_text()
+    assert '"tenant":"a b"' in log.read_text()
     assert '"kind": "page"' in log.read_text()

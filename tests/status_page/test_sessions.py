@@ -16,7 +16,7 @@ from configdb_sync.tenant_service.status_page.sign_in import SignInFailures
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.web.access import OpenAccess, TokenAccess
 from configdb_sync.web.errors import HTTPError
-from tests.tenants.test_targets import GOOD
+from tests.tenants.support import VALID_TENANT_IDS
 
 TOKEN = "t" * 43
 ADMIN = TokenSessions(TokenAccess(TOKEN), lambda _: TOKEN)
@@ -77,7 +77,7 @@ def test_a_wrong_token(token: str) -> None:
     assert status(refused) == 401
 
 
-@pytest.mark.parametrize("tenant", GOOD, ids=ascii)
+@pytest.mark.parametrize("tenant", VALID_TENANT_IDS, ids=ascii)
 def test_a_tenant_sees_itself_alone(tenant: str) -> None:
     form = {"tenant": tenant, "token": KEYS.derive_token(tenant)}
     cookie = TENANTS.begin(form, NOW)

@@ -19,6 +19,7 @@ from configdb_sync.store.findings import Finding, FindingKind, FindingStore
 from configdb_sync.store.schema import NODES, OPEN_PROBLEMS, RECORDS, RUNS
 from configdb_sync.store.sync_states import read_matrix
 from configdb_sync.tenant_service.context import ServiceContext
+from configdb_sync.tenant_service.parameters import MatrixQuery, NumberedPageQuery, SearchQuery, convert_query
 from configdb_sync.tenant_service.status_page import queries
 from configdb_sync.tenant_service.status_page.api import StatusApi
 from configdb_sync.tenant_service.status_page.queries import StatusHistory
@@ -55,18 +56,18 @@ def api(database: Database, database_url: str, registry: Registry) -> StatusApi:
 
 
 def test_environments_with_their_newest_runs(api: StatusApi) -> None:
-    (one,) = api.list_environments({}).view["environments"]
+    (one,) = api.list_environments(NumberedPageQuery()).view["environments"]
     assert (one["environment"], one["status"], one["resource_count"]) == (ENV, "ERROR", len(SOURCES))
     assert (one["last_run"]["outcome"], one["last_run"]["nodes_failed"], one["last_run"]["seconds"]) == (
         "PARTIAL",
         1,
         19,
     )
-    assert api.list_environments({}, "nobody").view["environments"] == []
+    assert api.list_environments(NumberedPageQuery(), "nobody").view["environments"] == []
 
 
 def test_nodes_by_data_sources(api: StatusApi) -> None:
-    view = api.get_matrix(None, ENV, {}).view
+    view = api.get_matrix(None, ENV, MatrixQuery()).view
     assert [node["node"] for node in view["nodes"]] == ["3", *(str(number) for number in range(1, 13) if number != 3)]
     statuses = {node["node"]: dict(zip(SOURCES, node["statuses"], strict=True)) for node in view["nodes"]}
     assert (statuses["3"]["globals"], statuses["3"]["astute"], statuses["7"]["override/node"]) == (
@@ -74,8 +75,8 @@ def test_nodes_by_data_sources(api: StatusApi) -> None:
         "ACTIVE",
         None,
     )
-    assert [node["node"] for node in api.get_matrix(None, ENV, {"status": "ERROR"}).view["nodes"]] == ["3"]
-    assert api.get_matrix("admin", ENV, {}).view["nodes"][0]["problems"] == [
+    assert [node["node"] for node in api.get_matrix(None, ENV, MatrixQuery(status="ERROR")).view["nodes"]] == ["3"]
+    assert api.get_matrix("admin", ENV, MatrixQuery()).view["nodes"][0]["problems"] == [
         {"data_source": "globals", "what": "the file changed"}
     ]
 
@@ -84,7 +85,7 @@ def test_runs_page_by_page(api: StatusApi) -> None:
     seen: list[Any] = []
     query = {"limit": "3"}
     while True:
-        view = api.list_runs(None, ENV, query).view
+        view = api.list_runs(None, ENV, convert_query(query, NumberedPageQuery)).view
         seen += view["runs"]
         if view["runs_next"] is None:
             break
@@ -102,17 +103,17 @@ def test_what_is_kept_is_told_until_something_changes(
         return read_matrix(*args, **more)
 
     monkeypatch.setattr(queries, "read_matrix", counted)
-    first = api.get_matrix(None, ENV, {})
-    again = api.get_matrix(None, ENV, {})
+    first = api.get_matrix(None, ENV, MatrixQuery())
+    again = api.get_matrix(None, ENV, MatrixQuery())
     assert (len(read), first.view["nodes"] is again.view["nodes"], first.stamp == again.stamp) == (1, True, True)
 
     def change(connection: sa.Connection) -> None:
         connection.execute(sa.delete(OPEN_PROBLEMS).where(OPEN_PROBLEMS.c.environment == ENV))
 
     database.write(change)
-    after = api.get_matrix(None, ENV, {})
+    after = api.get_matrix(None, ENV, MatrixQuery())
     assert (len(read), after.stamp == again.stamp) == (2, False)
-    assert api.get_matrix(None, ENV, {"status": "ERROR"}).view["nodes"] == []
+    assert api.get_matrix(None, ENV, MatrixQuery(status="ERROR")).view["nodes"] == []
 
 
 @pytest.mark.parametrize(
@@ -135,12 +136,12 @@ def test_findings_settled_since_a_time(api: StatusApi, database: Database) -> No
     findings = FindingStore(database, clock)
     then = clock.now()
     findings.save(ENV, [Finding(ENV, FindingKind.RUN_FAILED, "text")], lambda _: True)
-    assert api.list_environments({}).view["environments"][0]["findings"] == 1
-    assert "findings" not in api.list_environments({}, "admin").view["environments"][0]
+    assert api.list_environments(NumberedPageQuery()).view["environments"][0]["findings"] == 1
+    assert "findings" not in api.list_environments(NumberedPageQuery(), "admin").view["environments"][0]
     findings.resolve(ENV, tuple(FindingKind))
-    assert api.list_environments({}).view["environments"][0]["findings"] == 0
-    assert api.list_findings(None, ENV, {}).view["settled"] == []
-    (one,) = api.list_findings(None, ENV, {}, then - timedelta(days=1)).view["settled"]
+    assert api.list_environments(NumberedPageQuery()).view["environments"][0]["findings"] == 0
+    assert api.list_findings(None, ENV, SearchQuery()).view["settled"] == []
+    (one,) = api.list_findings(None, ENV, SearchQuery(), then - timedelta(days=1)).view["settled"]
     assert one["kind"] == "run-failed"
     findings.forget_environment(ENV)
 
@@ -154,7 +155,10 @@ def test_a_finding_names_no_data_source_of_another_tenant(api: StatusApi, databa
     findings.save(ENV, found, lambda _: True)
 
     def named(scope: str | None, **query: str) -> list[str]:
-        return [one["text"].removeprefix(prefix) for one in api.list_findings(scope, ENV, query).view["findings"]]
+        return [
+            one["text"].removeprefix(prefix)
+            for one in api.list_findings(scope, ENV, convert_query(query, SearchQuery)).view["findings"]
+        ]
 
     assert named(None) == ["globals", "plugins/theirs"]
     assert named("admin") == ["globals", "another data source or override"]

@@ -63,6 +63,6 @@ def database_url(backend: str, request: pytest.FixtureRequest, tmp_path: Path) -
 
 @pytest.fixture
 def registry(database_url: str) -> Iterator[Registry]:
-    found = Registry(open_registry(database_url), listed=5)
+    found = Registry(open_registry(database_url), max_listed=5)
     yield found
     found.close()

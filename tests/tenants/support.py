@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import io
+import itertools
 import json
 import re
 import socket
@@ -15,7 +16,11 @@ from pathlib import Path
 from typing import Any
 
 from configdb_sync.cli.main import main
+from configdb_sync.tenant_service.routes import ROUTER
+from configdb_sync.tenant_service.routing import Match
+from configdb_sync.tenants.registry import Registry, open_registry
 from configdb_sync.tenants.rows import ChangeInfo
+from configdb_sync.web.requests import parse_target
 from tests.support import outputs
 from tests.support.processes import build_command, build_environ
 from tests.support.product import Result
@@ -23,6 +28,44 @@ from tests.tenants import openapi_check
 
 LISTEN_PATTERN = re.compile(r"listens on http://127\.0\.0\.1:(\d+)")
 CHANGE_INFO = ChangeInfo("test", "here", "req-test", 1)
+VALID_TENANT_IDS = [
+    "12345",
+    "Bob's Tenant",
+    "\u2211\u221e\u2206\u220f",
+    "resel:sub:acct",
+    "resel\\sub\\acct",
+    ".",
+    "..",
+    "a%b",
+    "?",
+    "#",
+    ";x=1",
+    " ",
+    "\U0001f600" * 255,
+    "caf\u00e9",
+    "cafe\u0301",
+    "A",
+    "a",
+    "a ",
+    "\x01",
+    "action",
+]
+_TIMES = itertools.count(10**15)
+
+
+def create_change() -> ChangeInfo:
+    """Return a ``ChangeInfo`` that is later than all earlier ones."""
+    return ChangeInfo("test", "here", "req-test", next(_TIMES))
+
+
+def open_state_registry(state: Path) -> Registry:
+    """Open the registry that commands and services use with this state directory."""
+    return Registry(open_registry(f"sqlite:///{state / 'configdb-sync.sqlite'}"))
+
+
+def match_url(url: str) -> Match:
+    """Match a raw request target as the service does."""
+    return ROUTER.match(parse_target(url).segments)
 
 
 @dataclass(frozen=True)

@@ -15,7 +15,7 @@ from configdb_sync.tenants import paths
 from configdb_sync.tenants.paths import RouteKind, route
 from configdb_sync.web.errors import HTTPError
 from tests.tenants import openapi_check
-from tests.tenants.test_targets import GOOD
+from tests.tenants.support import VALID_TENANT_IDS
 
 WADL = "{http://wadl.dev.java.net/2009/02}"
 XSD = "{http://www.w3.org/2001/XMLSchema}"
@@ -47,7 +47,7 @@ def test_the_wadl_has_the_same_calls() -> None:
     assert found == {path: set(methods) for path, methods in openapi.CALLS.items()}
 
 
-@pytest.mark.parametrize("tenant", [*GOOD, "", "a/b", "x" * 255, "x" * 256], ids=ascii)
+@pytest.mark.parametrize("tenant", [*VALID_TENANT_IDS, "", "a/b", "x" * 255, "x" * 256], ids=ascii)
 def test_the_types_take_what_the_service_takes(tenant: str) -> None:
     restriction = next(_wadl().iter(f"{XSD}restriction"))
     facets = {one.tag.removeprefix(XSD): one.get("value") or "" for one in restriction}

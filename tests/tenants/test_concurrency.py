@@ -10,7 +10,6 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from configdb_sync.tenant_service.representations import TenantUpdate
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.queries import ResourceLocation
 from configdb_sync.tenants.registry import Registry
@@ -54,7 +53,7 @@ def whole(registry: Registry, *tenants: str) -> None:
         mine = 0
         for name in NAMES:
             try:
-                _, there = registry.locate(ResourcePath(tenant, 1, name))
+                there = registry.locate(ResourcePath(tenant, 1, name))
             except HTTPError:
                 continue
             if isinstance(there, ResourceLocation):
@@ -77,7 +76,7 @@ def test_one_of_twenty_makes_it(registry: Registry, different: bool) -> None:
     made: list[bool] = []
 
     def put(number: int) -> None:
-        body = TenantUpdate({"n": str(number if different else 0)}, {})
+        body = {"n": str(number if different else 0)}
         made.append(registry.put(change(), "new", body)[1])
 
     assert at_once(*(lambda number=number: put(number) for number in range(20))) == [200] * 20
@@ -87,11 +86,11 @@ def test_one_of_twenty_makes_it(registry: Registry, different: bool) -> None:
 def test_two_ways_at_once(filled: Registry) -> None:
     """Moves of one, of the environment and of all, to and fro."""
     calls = [
-        lambda: filled.move(change(), ResourcePath("a", 1, "s1"), "b"),
-        lambda: filled.move(change(), ResourcePath("a", 1), "b"),
-        lambda: filled.move(change(), ResourcePath("a"), "c"),
-        lambda: filled.move(change(), ResourcePath("b"), "a"),
-        lambda: filled.move(change(), ResourcePath("c"), "b"),
+        lambda: filled.move(change(), [ResourcePath("a", 1, "s1")], "b"),
+        lambda: filled.move(change(), [ResourcePath("a", 1)], "b"),
+        lambda: filled.move(change(), [ResourcePath("a")], "c"),
+        lambda: filled.move(change(), [ResourcePath("b")], "a"),
+        lambda: filled.move(change(), [ResourcePath("c")], "b"),
         lambda: filled.set_status(change(), 1, {"s2": (Status.ERROR, "x")}),
     ]
     for _ in range(5):
@@ -106,7 +105,7 @@ def test_of_conditional_moves_one_wins(filled: Registry) -> None:
     tags = {to: filled.preview_move(ResourcePath("a"), to).etags[0] for to in ("b", "c")}
     calls = [
         lambda to=to, tag=tag: filled.move(
-            change(), ResourcePath("a"), to, Preconditions(EntityTags(strong=frozenset({tag})))
+            change(), [ResourcePath("a")], to, Preconditions(EntityTags(strong=frozenset({tag})))
         )
         for to, tag in tags.items()
     ]
@@ -117,7 +116,7 @@ def test_of_conditional_moves_one_wins(filled: Registry) -> None:
 @pytest.mark.parametrize("victim", ["a", "b"])
 def test_a_move_against_a_delete(filled: Registry, victim: str) -> None:
     found = at_once(
-        lambda: filled.move(change(), ResourcePath("a"), "b"), lambda: filled.mark_deleted(change(), victim, 10**6)
+        lambda: filled.move(change(), [ResourcePath("a")], "b"), lambda: filled.mark_deleted(change(), victim, 10**6)
     )
     assert found[1] == 200
     assert found[0] in (200, 410)

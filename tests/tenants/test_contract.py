@@ -11,14 +11,14 @@ from pathlib import Path
 
 import pytest
 
+from configdb_sync.tenant_service.urls import build_move_url, build_url
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.registry import Registry, open_registry
 from configdb_sync.tenants.rows import ChangeInfo
 from configdb_sync.tenants.status import Status
 from configdb_sync.web.requests import percent_encode
 from tests.peers import proxies
-from tests.tenants.support import CHANGE_INFO, Api, read_public_port, run_tenant_service
-from tests.tenants.test_targets import GOOD
+from tests.tenants.support import CHANGE_INFO, VALID_TENANT_IDS, Api, read_public_port, run_tenant_service
 
 NUMBERS = itertools.count(1)
 RUN = "{http://service.openstack.com/actions}"
@@ -105,7 +105,7 @@ def b(api: Api) -> str:
 
 
 def made(api: Api, tenant: str) -> str:
-    assert api.put(ResourcePath(tenant).url).status == 201
+    assert api.put(build_url(ResourcePath(tenant))).status == 201
     return tenant
 
 
@@ -114,15 +114,15 @@ def later() -> ChangeInfo:
 
 
 def entries(api: Api, tenant: str) -> list[str]:
-    return [entry["action"] for entry in api.get(f"{ResourcePath(tenant).url}/audit").json["entries"]]
+    return [entry["action"] for entry in api.get(f"{build_url(ResourcePath(tenant))}/audit").json["entries"]]
 
 
 class TestIds:
     """T1, cases T01, T06, T08, T09."""
 
-    @pytest.mark.parametrize("tenant", GOOD, ids=lambda tenant: ascii(tenant)[:20])
+    @pytest.mark.parametrize("tenant", VALID_TENANT_IDS, ids=lambda tenant: ascii(tenant)[:20])
     def test_each_works_from_end_to_end(self, api: Api, registry: Registry, tenant: str) -> None:
-        url = ResourcePath(tenant).url
+        url = build_url(ResourcePath(tenant))
         first = api.put(url)
         assert first.status in (201, 409)
         assert api.get(url).json["id"] == tenant
@@ -162,14 +162,14 @@ class TestIds:
     def test_two_long_ids_fit_in_one_request(self, api: Api, registry: Registry, env: int) -> None:
         one, two = "\U0001f600" * 255, "\U0001f601" * 255
         for tenant in (one, two):
-            assert api.put(ResourcePath(tenant).url).status in (201, 409)
+            assert api.put(build_url(ResourcePath(tenant))).status in (201, 409)
         registry.register(later(), one, env, {"astute": None})
         place = ResourcePath(one, env, "astute")
-        assert api.post(place.build_move_url(two)).status == 303
-        assert api.get(place.url).headers["location"] == place.with_tenant(two).url
+        assert api.post(build_move_url(place, two)).status == 303
+        assert api.get(build_url(place)).headers["location"] == build_url(place.with_tenant(two))
 
     def test_a_source_that_would_be_a_move_is_refused(self, api: Api, a: str) -> None:
-        url = f"{ResourcePath(a).url}/environments/1/resources"
+        url = f"{build_url(ResourcePath(a))}/environments/1/resources"
         assert api.get(f"{url}/action/move").status == 400
         assert api.get(f"{url}/x/action/move/action/move?dest=b").status == 400
 
@@ -180,20 +180,20 @@ class TestShow:
     def test_get_and_head_have_the_same_metadata(self, api: Api, registry: Registry, a: str, env: int) -> None:
         registry.register(later(), a, env, {"astute": None, "plugins/x": None})
         for place in (ResourcePath(a), ResourcePath(a, env), ResourcePath(a, env, "plugins/x")):
-            shown, head = api.get(place.url), api("HEAD", place.url)
+            shown, head = api.get(build_url(place)), api("HEAD", build_url(place))
             assert (shown.status, head.status, head.body) == (200, 204, b"")
             own = {"date", "connection", "server", "x-openstack-request-id", "content-length", "content-type"}
             assert {key: value for key, value in shown.headers.items() if key not in own} == {
                 key: value for key, value in head.headers.items() if key not in own
             }
             assert shown.etag.startswith('"')
-            assert api.get(place.url, f"If-None-Match: {shown.etag}").status == 304
-            assert api.get(place.url, 'If-None-Match: "other"').status == 200
+            assert api.get(build_url(place), f"If-None-Match: {shown.etag}").status == 304
+            assert api.get(build_url(place), 'If-None-Match: "other"').status == 200
 
     def test_the_representation(self, api: Api, registry: Registry, a: str, env: int) -> None:
         for number in (env * 1000 + 1, env * 1000 + 2, env * 1000 + 3):
             registry.register(later(), a, number, {"astute": None})
-        first = api.get(f"{ResourcePath(a).url}?limit=2").json
+        first = api.get(f"{build_url(ResourcePath(a))}?limit=2").json
         assert {"id", "metadata", "status", "status_details", "created_at", "updated_at"} <= set(first)
         assert [one["environment"] for one in first["resources"]] == [env * 1000 + 1, env * 1000 + 2]
         rest = api.get(first["resources_next"]).json
@@ -201,27 +201,27 @@ class TestShow:
         assert rest["resources_next"] is None
 
     def test_the_etag_follows_what_is_shown(self, api: Api, registry: Registry, a: str, env: int) -> None:
-        seen = [api.get(ResourcePath(a).url).etag]
+        seen = [api.get(build_url(ResourcePath(a))).etag]
         registry.register(later(), a, env, {"astute": None})
-        seen.append(api.get(ResourcePath(a).url).etag)
+        seen.append(api.get(build_url(ResourcePath(a))).etag)
         registry.set_status(later(), env, {"astute": (Status.BUILD, None)})
-        seen.append(api.get(ResourcePath(a).url).etag)
-        api.put(ResourcePath(a).url, json={"metadata": {"tier": "1"}})
-        seen.append(api.get(ResourcePath(a).url).etag)
+        seen.append(api.get(build_url(ResourcePath(a))).etag)
+        api.put(build_url(ResourcePath(a)), json={"metadata": {"tier": "1"}})
+        seen.append(api.get(build_url(ResourcePath(a))).etag)
         assert len(set(seen)) == 4
-        assert api.get(f"{ResourcePath(a).url}?fields=id,status").json == {"id": a, "status": "BUILD"}
+        assert api.get(f"{build_url(ResourcePath(a))}?fields=id,status").json == {"id": a, "status": "BUILD"}
 
     def test_unknown_and_marked(self, api: Api, a: str) -> None:
         assert [api(method, "/v1.0/nobody").status for method in ("GET", "HEAD", "DELETE")] == [404] * 3
-        api.delete(ResourcePath(a).url)
-        assert [api(method, ResourcePath(a).url).status for method in ("GET", "HEAD", "DELETE")] == [410] * 3
+        api.delete(build_url(ResourcePath(a)))
+        assert [api(method, build_url(ResourcePath(a))).status for method in ("GET", "HEAD", "DELETE")] == [410] * 3
 
 
 class TestPut:
     """T4, T5, S4."""
 
     def test_made_then_modified_then_the_same(self, api: Api) -> None:
-        url, body = ResourcePath(f"put {next(NUMBERS)}").url, {"metadata": {"tier": "gold"}}
+        url, body = build_url(ResourcePath(f"put {next(NUMBERS)}")), {"metadata": {"tier": "gold"}}
         assert [api.put(url, json=body).status for _ in range(3)] == [201, 202, 202]
         tag = api.get(url).etag
         assert api.put(url, json=body).etag == tag
@@ -233,19 +233,19 @@ class TestPut:
     def test_the_representation_goes_back_as_it_came(self, api: Api, registry: Registry, a: str, env: int) -> None:
         registry.register(later(), a, env, {"astute": None})
         registry.set_status(later(), env, {"astute": (Status.ERROR, "broken")})
-        shown = api.get(ResourcePath(a).url)
-        assert api.put(ResourcePath(a).url, json=shown.json).status == 202
-        assert api.get(ResourcePath(a).url).body == shown.body
+        shown = api.get(build_url(ResourcePath(a)))
+        assert api.put(build_url(ResourcePath(a)), json=shown.json).status == 202
+        assert api.get(build_url(ResourcePath(a))).body == shown.body
         changed = {**shown.json, "metadata": {"x": "y"}}
-        assert api.put(ResourcePath(a).url, f"If-Match: {shown.etag}", json=changed).status == 202
-        assert api.put(ResourcePath(a).url, f"If-Match: {shown.etag}", json=changed).status == 412
+        assert api.put(build_url(ResourcePath(a)), f"If-Match: {shown.etag}", json=changed).status == 202
+        assert api.put(build_url(ResourcePath(a)), f"If-Match: {shown.etag}", json=changed).status == 412
 
     @pytest.mark.parametrize("field", [{"status": "ACTIVE"}, {"status_details": "fine"}])
     def test_status_is_read_only(self, api: Api, a: str, field: dict[str, str]) -> None:
-        assert api.put(ResourcePath(a).url, json=field).status == 400
+        assert api.put(build_url(ResourcePath(a)), json=field).status == 400
         assert api.put("/v1.0/never", json=field).status == 400
         assert api.get("/v1.0/never").status == 404
-        assert api.put(ResourcePath(a).url, json={"status": None, "status_details": None}).status == 202
+        assert api.put(build_url(ResourcePath(a)), json={"status": None, "status_details": None}).status == 202
 
     @pytest.mark.parametrize(
         "body",
@@ -263,11 +263,11 @@ class TestPut:
         ids=repr,
     )
     def test_bodies_that_are_no_representation(self, api: Api, a: str, body: object) -> None:
-        assert api.put(ResourcePath(a).url, json=body).status == 400
-        assert api.get(ResourcePath(a).url).json["metadata"] == {}
+        assert api.put(build_url(ResourcePath(a)), json=body).status == 400
+        assert api.get(build_url(ResourcePath(a))).json["metadata"] == {}
 
     def test_bodies_that_are_cut_or_strange(self, api: Api, a: str) -> None:
-        url, token = ResourcePath(a).url, f"X-Auth-Token: {api.token}"
+        url, token = build_url(ResourcePath(a)), f"X-Auth-Token: {api.token}"
         kind = "Content-Type: application/json"
         assert api.put(url, "Content-Type: text/plain", body=b"{}").status == 415
         assert api.put(url, kind, "Content-Encoding: gzip", body=b"{}").status == 415
@@ -280,7 +280,7 @@ class TestPut:
         assert api.get(url).json["metadata"] == {}
 
     def test_conditions(self, api: Api) -> None:
-        url = ResourcePath(f"condition {next(NUMBERS)}").url
+        url = build_url(ResourcePath(f"condition {next(NUMBERS)}"))
         assert api.put(url, "If-Match: *").status == 412
         assert api.put(url, 'If-Match: "x"').status == 412
         assert api.put(url, "If-None-Match: *", json={}).status == 201
@@ -293,12 +293,12 @@ class TestPut:
         assert api.get(url).json["metadata"] == {"a": "b"}
 
     def test_marked_and_not_updatable(self, api: Api, registry: Registry, a: str) -> None:
-        api.delete(ResourcePath(a).url)
-        assert api.put(ResourcePath(a).url, json={}).status == 409
+        api.delete(build_url(ResourcePath(a)))
+        assert api.put(build_url(ResourcePath(a)), json={}).status == 409
         fixed = f"fixed {next(NUMBERS)}"
         registry.put(later(), fixed, None, updatable=False)
-        assert api.get(ResourcePath(fixed).url).json["updatable"] is False
-        assert api.put(ResourcePath(fixed).url, json={"metadata": {"a": "b"}}).status == 409
+        assert api.get(build_url(ResourcePath(fixed))).json["updatable"] is False
+        assert api.put(build_url(ResourcePath(fixed)), json={"metadata": {"a": "b"}}).status == 409
 
     @pytest.mark.parametrize("different", [False, True])
     def test_twenty_at_once_give_one_201(self, api: Api, different: bool) -> None:
@@ -306,12 +306,12 @@ class TestPut:
 
         def put(number: int) -> int:
             body = {"metadata": {"who": str(number if different else 0)}}
-            return api.put(ResourcePath(tenant).url, json=body).status
+            return api.put(build_url(ResourcePath(tenant)), json=body).status
 
         with ThreadPoolExecutor(20) as pool:
             found = sorted(pool.map(put, range(20)))
         assert found == [201] + [202] * 19
-        assert int(api.get(ResourcePath(tenant).url).json["metadata"]["who"]) in range(20)
+        assert int(api.get(build_url(ResourcePath(tenant))).json["metadata"]["who"]) in range(20)
         assert entries(api, tenant).count("create") == 1
 
 
@@ -322,20 +322,24 @@ class TestDeleteAndRecover:
         registry.ensure_home(later(), env, a)
         registry.register(later(), a, env, {"astute": None, "globals": None})
         registry.set_status(later(), env, {"astute": (Status.ERROR, "no")})
-        assert api.post(ResourcePath(a, env, "globals").build_move_url(b)).status == 303
+        assert api.post(build_move_url(ResourcePath(a, env, "globals"), b)).status == 303
         places = [
             ResourcePath(a),
             ResourcePath(a, env),
             ResourcePath(a, env, "astute"),
             ResourcePath(a, env, "globals"),
         ]
-        before = [(one.status, one.headers.get("etag"), one.body) for one in map(api.get, (p.url for p in places))]
-        assert api.post(f"{ResourcePath(a).url}/action/recover").status == 409
-        assert api.delete(ResourcePath(a).url).status == 204
-        assert [api.get(place.url).status for place in places] == [410] * 4
-        assert api.post(ResourcePath(b, env, "globals").build_move_url(a)).status == 410
-        assert api.post(f"{ResourcePath(a).url}/action/recover").status == 204
-        after = [(one.status, one.headers.get("etag"), one.body) for one in map(api.get, (p.url for p in places))]
+        before = [
+            (one.status, one.headers.get("etag"), one.body) for one in map(api.get, (build_url(p) for p in places))
+        ]
+        assert api.post(f"{build_url(ResourcePath(a))}/action/recover").status == 409
+        assert api.delete(build_url(ResourcePath(a))).status == 204
+        assert [api.get(build_url(place)).status for place in places] == [410] * 4
+        assert api.post(build_move_url(ResourcePath(b, env, "globals"), a)).status == 410
+        assert api.post(f"{build_url(ResourcePath(a))}/action/recover").status == 204
+        after = [
+            (one.status, one.headers.get("etag"), one.body) for one in map(api.get, (build_url(p) for p in places))
+        ]
         for old, new in zip(before[:3], after[:3], strict=True):
             assert old == new
         assert (after[3][0], before[3][0]) == (301, 301)
@@ -343,21 +347,24 @@ class TestDeleteAndRecover:
 
     def test_purged(self, api: Api, registry: Registry, a: str, env: int) -> None:
         registry.register(later(), a, env, {"astute": 5})
-        api.delete(ResourcePath(a).url)
+        api.delete(build_url(ResourcePath(a)))
         listed = api.get("/v1.0?recoverable=true&limit=1000").json["tenants"]
         assert [one["id"] for one in listed if one["id"] == a] == [a]
         assert all(one["recoverable_until"] for one in listed)
         assert registry.purge(ChangeInfo("test", "here", "req", 10**17), a)
-        assert api.get(ResourcePath(a).url).status == 404
-        assert api.post(f"{ResourcePath(a).url}/action/recover").status == 404
+        assert api.get(build_url(ResourcePath(a))).status == 404
+        assert api.post(f"{build_url(ResourcePath(a))}/action/recover").status == 404
         assert entries(api, a)[0] == "purge"
-        again = api.put(ResourcePath(a).url)
+        again = api.put(build_url(ResourcePath(a)))
         assert (again.status, again.json["resources"]) == (201, [])
 
     def test_conditions(self, api: Api, a: str) -> None:
-        assert api.delete(ResourcePath(a).url, 'If-Match: "x"').status == 412
-        assert api.delete(ResourcePath(a).url, "If-Match: x").status == 400
-        assert api.delete(ResourcePath(a).url, f"If-Match: {api.get(ResourcePath(a).url).etag}").status == 204
+        assert api.delete(build_url(ResourcePath(a)), 'If-Match: "x"').status == 412
+        assert api.delete(build_url(ResourcePath(a)), "If-Match: x").status == 400
+        assert (
+            api.delete(build_url(ResourcePath(a)), f"If-Match: {api.get(build_url(ResourcePath(a))).etag}").status
+            == 204
+        )
 
 
 class TestMove:
@@ -366,50 +373,50 @@ class TestMove:
     def test_one_there_and_back(self, api: Api, registry: Registry, a: str, b: str, env: int) -> None:
         registry.register(later(), a, env, {"plugins/x": None, "q": None})
         here, there = ResourcePath(a, env, "plugins/x"), ResourcePath(b, env, "plugins/x")
-        moved = api.post(here.build_move_url(b), "Content-Type: application/xml")
-        assert (moved.status, moved.headers["location"]) == (303, there.url)
-        again = api.post(here.build_move_url(b))
-        assert (again.status, again.headers["location"]) == (301, there.build_move_url(b))
-        old = api.get(here.url)
-        assert (old.status, old.headers["location"]) == (301, there.url)
-        assert api.get(there.url).status == 200
-        assert api.post(there.build_move_url(a)).status == 303
-        assert [api.get(here.url).status, api.get(there.url).status] == [200, 301]
+        moved = api.post(build_move_url(here, b), "Content-Type: application/xml")
+        assert (moved.status, moved.headers["location"]) == (303, build_url(there))
+        again = api.post(build_move_url(here, b))
+        assert (again.status, again.headers["location"]) == (301, build_move_url(there, b))
+        old = api.get(build_url(here))
+        assert (old.status, old.headers["location"]) == (301, build_url(there))
+        assert api.get(build_url(there)).status == 200
+        assert api.post(build_move_url(there, a)).status == 303
+        assert [api.get(build_url(here)).status, api.get(build_url(there)).status] == [200, 301]
         assert entries(api, a)[:2] == ["arrive", "move"]
 
     def test_an_environment_and_all(self, api: Api, registry: Registry, a: str, b: str, env: int) -> None:
         registry.ensure_home(later(), env, a)
         registry.register(later(), a, env, {"q": None, "r": None})
         place = ResourcePath(a, env)
-        moved = api.post(place.build_move_url(b))
-        assert (moved.status, moved.headers["location"]) == (303, place.with_tenant(b).url)
-        assert api.get(place.url).headers["location"] == place.with_tenant(b).url
+        moved = api.post(build_move_url(place, b))
+        assert (moved.status, moved.headers["location"]) == (303, build_url(place.with_tenant(b)))
+        assert api.get(build_url(place)).headers["location"] == build_url(place.with_tenant(b))
         home = registry.find_home(env)
         assert home is not None
         assert home.id == b
-        back = api.post(ResourcePath(b).build_move_url(a))
-        assert (back.status, back.headers["location"]) == (303, ResourcePath(a).url)
-        assert api.get(ResourcePath(b).url).json["resources"] == []
-        assert [one["environment"] for one in api.get(ResourcePath(a).url).json["resources"]] == [env]
+        back = api.post(build_move_url(ResourcePath(b), a))
+        assert (back.status, back.headers["location"]) == (303, build_url(ResourcePath(a)))
+        assert api.get(build_url(ResourcePath(b))).json["resources"] == []
+        assert [one["environment"] for one in api.get(build_url(ResourcePath(a))).json["resources"]] == [env]
 
     def test_build_keeps_all_where_it_is(self, api: Api, registry: Registry, a: str, b: str, env: int) -> None:
         registry.register(later(), a, env, {"q": None, "r": None})
         registry.set_status(later(), env, {"q": (Status.BUILD, None)})
         for place, status in ((ResourcePath(a), 409), (ResourcePath(a, env), 409), (ResourcePath(a, env, "q"), 409)):
-            assert api.post(place.build_move_url(b)).status == status
-        assert api.get(ResourcePath(a).url).json["resource_count"] == 2
-        assert api.post(ResourcePath(a, env, "r").build_move_url(b)).status == 303
+            assert api.post(build_move_url(place, b)).status == status
+        assert api.get(build_url(ResourcePath(a))).json["resource_count"] == 2
+        assert api.post(build_move_url(ResourcePath(a, env, "r"), b)).status == 303
 
     def test_404_and_410(self, api: Api, registry: Registry, a: str, b: str, env: int) -> None:
         registry.register(later(), a, env, {"q": None})
-        assert api.post(ResourcePath("nobody").build_move_url(b)).status == 404
-        assert api.post(ResourcePath(a, env, "none").build_move_url(b)).status == 404
-        assert api.post(ResourcePath(a, env + 10**6).build_move_url(b)).status == 404
-        assert api.post(ResourcePath(a, env, "q").build_move_url("nobody")).status == 404
-        api.delete(ResourcePath(b).url)
+        assert api.post(build_move_url(ResourcePath("nobody"), b)).status == 404
+        assert api.post(build_move_url(ResourcePath(a, env, "none"), b)).status == 404
+        assert api.post(build_move_url(ResourcePath(a, env + 10**6), b)).status == 404
+        assert api.post(build_move_url(ResourcePath(a, env, "q"), "nobody")).status == 404
+        api.delete(build_url(ResourcePath(b)))
         for method in ("GET", "POST"):
-            assert api(method, ResourcePath(a, env, "q").build_move_url(b)).status == 410
-            assert api(method, ResourcePath(b).build_move_url(a)).status == 410
+            assert api(method, build_move_url(ResourcePath(a, env, "q"), b)).status == 410
+            assert api(method, build_move_url(ResourcePath(b), a)).status == 410
 
     @pytest.mark.parametrize(
         "query",
@@ -417,17 +424,17 @@ class TestMove:
     )
     @pytest.mark.parametrize("method", ["GET", "POST"])
     def test_dest_must_be_one_other_tenant(self, api: Api, method: str, query: str, a: str) -> None:
-        assert api(method, f"{ResourcePath(a).url}/action/move{query}").status == 400
-        assert api(method, ResourcePath(a).build_move_url(a)).status == 400
-        assert api(method, f"{ResourcePath(a).url}/action/move?dest={'x' * 256}").status == 400
+        assert api(method, f"{build_url(ResourcePath(a))}/action/move{query}").status == 400
+        assert api(method, build_move_url(ResourcePath(a), a)).status == 400
+        assert api(method, f"{build_url(ResourcePath(a))}/action/move?dest={'x' * 256}").status == 400
 
     def test_a_malformed_condition_is_told_even_where_there_is_a_redirect(
         self, api: Api, registry: Registry, a: str, b: str, env: int
     ) -> None:
         registry.register(later(), a, env, {"q": None})
         place = ResourcePath(a, env, "q")
-        assert api.post(place.build_move_url(b)).status == 303
-        for method, url in (("GET", place.url), ("HEAD", place.url), ("GET", place.build_move_url(b))):
+        assert api.post(build_move_url(place, b)).status == 303
+        for method, url in (("GET", build_url(place)), ("HEAD", build_url(place)), ("GET", build_move_url(place, b))):
             assert api(method, url).status == 301
             assert api(method, url, "If-Match: x").status == 400
 
@@ -435,14 +442,14 @@ class TestMove:
         registry.register(later(), a, env, {"q": None})
         for method in ("GET", "HEAD", "PUT"):
             body = b"{}" if method == "PUT" else None
-            assert api(method, f"{ResourcePath(a, env, 'q').url}?level=nodes=1", body=body).status == 404
+            assert api(method, f"{build_url(ResourcePath(a, env, 'q'))}?level=nodes=1", body=body).status == 404
 
     def test_a_plus_is_a_plus(self, api: Api, a: str) -> None:
         made(api, "p+q")
-        assert api.post(f"{ResourcePath(a).url}/action/move?dest=p+q").headers["location"] == "/v1.0/p%2Bq"
+        assert api.post(f"{build_url(ResourcePath(a))}/action/move?dest=p+q").headers["location"] == "/v1.0/p%2Bq"
 
     def test_a_move_has_no_body(self, api: Api, a: str, b: str) -> None:
-        assert api.post(ResourcePath(a).build_move_url(b), body=b"x").status == 400
+        assert api.post(build_move_url(ResourcePath(a), b), body=b"x").status == 400
 
 
 class TestAtOnce:
@@ -453,33 +460,33 @@ class TestAtOnce:
         registry.register(later(), a, env, dict.fromkeys(names))
         place = ResourcePath(a, env)
         with ThreadPoolExecutor(2) as pool:
-            moved = pool.submit(lambda: api.post(place.build_move_url(b)).status)
-            deleted = pool.submit(lambda: api.delete(ResourcePath(a).url).status)
+            moved = pool.submit(lambda: api.post(build_move_url(place, b)).status)
+            deleted = pool.submit(lambda: api.delete(build_url(ResourcePath(a))).status)
             assert (moved.result() in {303, 410}, deleted.result()) == (True, 204)
-        assert api.post(f"{ResourcePath(a).url}/action/recover").status == 204
+        assert api.post(f"{build_url(ResourcePath(a))}/action/recover").status == 204
         owner = b if moved.result() == 303 else a
-        found = [one["name"] for one in api.get(f"{ResourcePath(owner, env).url}/resources").json["resources"]]
+        found = [one["name"] for one in api.get(f"{build_url(ResourcePath(owner, env))}/resources").json["resources"]]
         assert found == names
-        counts = {tenant: api.get(ResourcePath(tenant).url).json["resource_count"] for tenant in (a, b)}
+        counts = {tenant: api.get(build_url(ResourcePath(tenant))).json["resource_count"] for tenant in (a, b)}
         assert counts == {a: 0, b: 0} | {owner: 5}
 
     def test_a_purge_against_a_recover(self, api: Api, registry: Registry, a: str, env: int) -> None:
         registry.register(later(), a, env, {"q": 1})
-        assert api.delete(ResourcePath(a).url).status == 204
+        assert api.delete(build_url(ResourcePath(a))).status == 204
         with ThreadPoolExecutor(2) as pool:
             purged = pool.submit(lambda: registry.purge(ChangeInfo("test", "here", "req", 10**17), a))
-            recovered = pool.submit(lambda: api.post(f"{ResourcePath(a).url}/action/recover").status)
+            recovered = pool.submit(lambda: api.post(f"{build_url(ResourcePath(a))}/action/recover").status)
             assert (purged.result(), recovered.result()) in {(True, 404), (False, 204)}
-        assert api.get(ResourcePath(a, env, "q").url).status == (404 if purged.result() else 200)
+        assert api.get(build_url(ResourcePath(a, env, "q"))).status == (404 if purged.result() else 200)
 
     def test_a_recover_against_a_delete_and_puts(self, api: Api, registry: Registry, a: str) -> None:
         def call(number: int) -> int:
             match number % 3:
                 case 0:
-                    return api.delete(ResourcePath(a).url).status
+                    return api.delete(build_url(ResourcePath(a))).status
                 case 1:
-                    return api.post(f"{ResourcePath(a).url}/action/recover").status
-            return api.put(ResourcePath(a).url, json={"metadata": {"n": str(number)}}).status
+                    return api.post(f"{build_url(ResourcePath(a))}/action/recover").status
+            return api.put(build_url(ResourcePath(a)), json={"metadata": {"n": str(number)}}).status
 
         with ThreadPoolExecutor(12) as pool:
             found = list(pool.map(call, range(36)))
@@ -488,7 +495,9 @@ class TestAtOnce:
         assert told.count("delete") == found[0::3].count(204)
         assert told.count("recover") == found[1::3].count(204)
         assert abs(told.count("delete") - told.count("recover")) <= 1
-        assert api.get(ResourcePath(a).url).status == (200 if told.count("delete") == told.count("recover") else 410)
+        assert api.get(build_url(ResourcePath(a))).status == (
+            200 if told.count("delete") == told.count("recover") else 410
+        )
 
 
 class TestMoveAction:
@@ -497,7 +506,7 @@ class TestMoveAction:
     def test_json_and_xml(self, api: Api, registry: Registry, a: str, b: str, env: int) -> None:
         registry.register(later(), a, env, {"plugins/x": None, "q": None})
         registry.set_status(later(), env, {"q": (Status.ERROR, "not to be seen")})
-        url = ResourcePath(a, env).build_move_url(b)
+        url = build_move_url(ResourcePath(a, env), b)
         shown, xml = api.get(url), api.get(url, "Accept: application/xml")
         assert (shown.status, xml.status) == (200, 200)
         assert xml.headers["content-type"] == "application/xml; charset=UTF-8"
@@ -520,7 +529,7 @@ class TestMoveAction:
     @pytest.mark.parametrize("accept", ["", "Accept: application/xml"])
     def test_a_conditional_move(self, api: Api, registry: Registry, a: str, b: str, env: int, accept: str) -> None:
         registry.register(later(), a, env, {"q": None})
-        url = ResourcePath(a, env, "q").build_move_url(b)
+        url = build_move_url(ResourcePath(a, env, "q"), b)
         asked = [accept] if accept else []
         tag = api.get(url, *asked).etag
         registry.set_status(later(), env, {"q": (Status.ACTIVE, None)})
@@ -556,7 +565,7 @@ class TestMoveAction:
         ],
     )
     def test_accept_chooses_the_format(self, api: Api, a: str, b: str, accept: str, kind: str) -> None:
-        answer = api.get(ResourcePath(a).build_move_url(b), f"Accept: {accept}")
+        answer = api.get(build_move_url(ResourcePath(a), b), f"Accept: {accept}")
         assert (answer.status, answer.headers["content-type"].startswith(f"application/{kind}")) == (200, True)
         assert answer.headers["vary"] == "Accept"
 
@@ -564,20 +573,20 @@ class TestMoveAction:
         """T11: ``*`` and If-None-Match (RFC 9110, 13.1)."""
         registry.register(later(), a, env, {"q": None})
         place = ResourcePath(a, env, "q")
-        assert api.post(place.build_move_url("nobody"), "If-Match: *").status == 404
-        assert api.post(place.build_move_url(b), "If-None-Match: *").status == 412
-        assert api.post(place.build_move_url(b), 'If-Match: *, "x"').status == 400
-        assert api.get(place.url).status == 200
-        assert api.post(place.build_move_url(b), "If-Match: *").status == 303
+        assert api.post(build_move_url(place, "nobody"), "If-Match: *").status == 404
+        assert api.post(build_move_url(place, b), "If-None-Match: *").status == 412
+        assert api.post(build_move_url(place, b), 'If-Match: *, "x"').status == 400
+        assert api.get(build_url(place)).status == 200
+        assert api.post(build_move_url(place, b), "If-Match: *").status == 303
 
     def test_any_change_of_the_parties_changes_the_tag(self, api: Api, registry: Registry, env: int) -> None:
         one, two = made(api, f"one {env}"), made(api, f"two {env}")
         registry.register(later(), one, env, {f"s{number}": None for number in range(9)})
-        for url in (ResourcePath(one).build_move_url(two), ResourcePath(one, env).build_move_url(two)):
+        for url in (build_move_url(ResourcePath(one), two), build_move_url(ResourcePath(one, env), two)):
             shown = api.get(url)
             listed = shown.json["move"]["resources"]
             assert listed["size"] == 9
-            api.put(ResourcePath(two).url, json={"metadata": {"n": str(next(NUMBERS))}})
+            api.put(build_url(ResourcePath(two)), json={"metadata": {"n": str(next(NUMBERS))}})
             changed = api.get(url)
             assert changed.etag != shown.etag
             assert changed.json["move"]["resources"]["tag"] == listed["tag"]
@@ -594,10 +603,10 @@ class TestMoveAction:
         rivals = [made(api, f"rival {next(NUMBERS)}") for _ in range(6)]
         registry.register(later(), a, env, {"q": None})
         place = ResourcePath(a, env, "q")
-        tags = {rival: api.get(place.build_move_url(rival)).etag for rival in rivals}
+        tags = {rival: api.get(build_move_url(place, rival)).etag for rival in rivals}
 
         def move(rival: str) -> int:
-            return api.post(place.build_move_url(rival), f"If-Match: {tags[rival]}").status
+            return api.post(build_move_url(place, rival), f"If-Match: {tags[rival]}").status
 
         with ThreadPoolExecutor(6) as pool:
             found = sorted(pool.map(move, rivals))
@@ -605,12 +614,12 @@ class TestMoveAction:
 
     def test_ids_that_xml_cannot_hold(self, api: Api, a: str) -> None:
         odd = made(api, f"\x01{next(NUMBERS)}\ufffe")
-        root = ET.fromstring(api.get(ResourcePath(a).build_move_url(odd), "Accept: application/xml").body)
+        root = ET.fromstring(api.get(build_move_url(ResourcePath(a), odd), "Accept: application/xml").body)
         assert (root.get("dest"), root.get("dest-encoding")) == (percent_encode(odd), "percent")
 
     def test_by_the_way_of_xml_tabs_and_line_ends_stay(self, api: Api, a: str) -> None:
         odd = made(api, f"\t\r\n<&>\"'{next(NUMBERS)}")
-        root = ET.fromstring(api.get(ResourcePath(a).build_move_url(odd), "Accept: application/xml").body)
+        root = ET.fromstring(api.get(build_move_url(ResourcePath(a), odd), "Accept: application/xml").body)
         assert root.get("dest") == odd
 
 
@@ -665,7 +674,7 @@ class TestAccessAndLists:
 
     def test_pages_by_marker(self, api: Api, registry: Registry, a: str, b: str, env: int) -> None:
         registry.register(later(), a, env, {f"s/{number}": None for number in range(5)})
-        for base in (f"{ResourcePath(a).url}/resources", f"{ResourcePath(a, env).url}/resources"):
+        for base in (f"{build_url(ResourcePath(a))}/resources", f"{build_url(ResourcePath(a, env))}/resources"):
             found, target = [], f"{base}?limit=2"
             while target:
                 page = api.get(target).json
@@ -680,15 +689,15 @@ class TestAccessAndLists:
         """T15: and what is refused or changes nothing leaves none."""
         registry.ensure_home(later(), env, a)
         registry.register(later(), a, env, {"q": None, "r": None})
-        url = ResourcePath(a).url
+        url = build_url(ResourcePath(a))
         assert api.put(url, json={"metadata": {"k": "v"}}).status == 202
         assert api.put(url, json={"metadata": {"k": "v"}}).status == 202
         assert api.put(url).status == 409
-        assert api.post(ResourcePath(a, env, "q").build_move_url(b)).status == 303
-        assert api.post(ResourcePath(a, env, "q").build_move_url(b)).status == 301
-        assert api.post(ResourcePath(a, env).build_move_url(b)).status == 303
-        assert api.post(ResourcePath(b).build_move_url(a), 'If-Match: "x"').status == 412
-        assert api.post(ResourcePath(b).build_move_url(a)).status == 303
+        assert api.post(build_move_url(ResourcePath(a, env, "q"), b)).status == 303
+        assert api.post(build_move_url(ResourcePath(a, env, "q"), b)).status == 301
+        assert api.post(build_move_url(ResourcePath(a, env), b)).status == 303
+        assert api.post(build_move_url(ResourcePath(b), a), 'If-Match: "x"').status == 412
+        assert api.post(build_move_url(ResourcePath(b), a)).status == 303
         assert api.delete(url).status == 204
         assert api.delete(url).status == 410
         assert api.post(f"{url}/action/recover").status == 204
@@ -711,7 +720,7 @@ class TestAccessAndLists:
         assert len({one["request_id"] for one in told if one["action"] in by_hand}) == 7
 
     def test_the_audit_trail(self, api: Api, a: str) -> None:
-        entry = api.get(f"{ResourcePath(a).url}/audit?limit=1").json["entries"][0]
+        entry = api.get(f"{build_url(ResourcePath(a))}/audit?limit=1").json["entries"][0]
         assert (entry["action"], entry["actor"], entry["origin"]) == ("create", "token", "127.0.0.1")
         assert entry["request_id"].startswith("req-")
         assert api.get("/audit?limit=1").json["entries_next"]

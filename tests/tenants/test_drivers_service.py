@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from configdb_sync.tenant_service.urls import build_move_url, build_url
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.registry import Registry, open_registry
 from configdb_sync.tenants.rows import ChangeInfo
@@ -84,51 +85,51 @@ def world(tmp_path: Path) -> Iterator[World]:
 
 def test_a_get_asks_it_and_shows_and_keeps_what_it_says(world: World) -> None:
     """S1, S3, S6, S7."""
-    assert world.api.get(ONE.url).json["status"] is None
-    assert world.asked() == [f"source {ONE.url} None"]
+    assert world.api.get(build_url(ONE)).json["status"] is None
+    assert world.asked() == [f"source {build_url(ONE)} None"]
     for said in ("BUILD", "ERROR", "ACTIVE"):
         world.says("source", said)
-        shown = world.api.get(ONE.url)
+        shown = world.api.get(build_url(ONE))
         assert (shown.status, shown.json["status"], len(shown.json["status_details"])) == (200, said, 4096)
         assert shown.json["status_details"].endswith("(cut)")
         assert shown.headers["x-resource-status"] == said
-    before = world.api.get(ONE.url)
-    assert world.api.get(ONE.url).etag == before.etag, "nothing changed, nothing is written"
+    before = world.api.get(build_url(ONE))
+    assert world.api.get(build_url(ONE)).etag == before.etag, "nothing changed, nothing is written"
     (world.directory / "source").unlink()
     world.asked()
-    assert world.api.get(TENANT.url).json["status"] == "ACTIVE"
+    assert world.api.get(build_url(TENANT)).json["status"] == "ACTIVE"
     assert sorted(world.asked()) == sorted(
-        [f"source {ONE.url} ACTIVE", f"source {TWO.url} None", f"tenant {TENANT.url} ACTIVE"]
+        [f"source {build_url(ONE)} ACTIVE", f"source {build_url(TWO)} None", f"tenant {build_url(TENANT)} ACTIVE"]
     )
     world.registry.set_status(CHANGE, 1, {"plugins/x": (Status.BUILD, None)})
     for place in (TENANT, ENVIRONMENT):
-        shown = world.api.get(place.url).json
+        shown = world.api.get(build_url(place)).json
         assert (shown["status"], shown["status_details"]) == ("BUILD", "1 of 2 data sources: BUILD")
     world.registry.set_status(CHANGE, 1, {"astute": (Status.ERROR, "x")})
-    assert [world.api.get(place.url).json["status"] for place in (TENANT, ENVIRONMENT)] == ["ERROR", "ERROR"]
+    assert [world.api.get(build_url(place)).json["status"] for place in (TENANT, ENVIRONMENT)] == ["ERROR", "ERROR"]
 
 
 def test_what_is_not_asked_for_asks_nobody(world: World) -> None:
     """S6: fields without the two; T10: a move action; lists."""
     for place in (TENANT, ENVIRONMENT, ONE):
         for query in ("?fields=id", "?fields=metadata,created_at", "?fields="):
-            assert world.api.get(place.url + query).status == 200
-        assert world.api.get(place.build_move_url("b")).status == 200
+            assert world.api.get(build_url(place) + query).status == 200
+        assert world.api.get(build_move_url(place, "b")).status == 200
     for target in ("/v1.0", "/v1.0/a/environments", "/v1.0/a/resources", "/audit", "/healthz"):
         assert world.api.get(target).status == 200
     assert world.asked() == []
     for query in ("?fields=id,status", "?fields=status_details", ""):
-        assert world.api.get(ONE.url + query).status == 200
+        assert world.api.get(build_url(ONE) + query).status == 200
         assert len(world.asked()) == 1
-    assert world.api("HEAD", ONE.url).status == 204
+    assert world.api("HEAD", build_url(ONE)).status == 204
     assert len(world.asked()) == 1, "the status is among the headers"
 
 
 def test_a_move_action_and_a_move_take_the_stored_state(world: World) -> None:
     """T10, T11: what a driver would say now changes neither."""
-    tag = world.api.get(ONE.build_move_url("b")).etag
+    tag = world.api.get(build_move_url(ONE, "b")).etag
     world.says("source", "BUILD")
-    assert world.api.get(ONE.build_move_url("b")).etag == tag
-    assert world.api.get(ONE.url).json["status"] == "BUILD"
-    assert world.api.post(ONE.build_move_url("b"), f"If-Match: {tag}").status == 412
-    assert world.api.post(ONE.build_move_url("b")).status == 409
+    assert world.api.get(build_move_url(ONE, "b")).etag == tag
+    assert world.api.get(build_url(ONE)).json["status"] == "BUILD"
+    assert world.api.post(build_move_url(ONE, "b"), f"If-Match: {tag}").status == 412
+    assert world.api.post(build_move_url(ONE, "b")).status == 409

@@ -16,7 +16,7 @@ from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, rule, run_state_machine_as_test
 
 from configdb_sync.store.database import Database
-from configdb_sync.tenant_service.representations import TenantUpdate
+from configdb_sync.tenant_service.urls import build_move_url, build_url
 from configdb_sync.tenants.moves import MovePreview
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.queries import Moved, ResourceLocation
@@ -61,7 +61,7 @@ class OverHttp(Registry):
     """The registry, asked and changed by way of a running service wherever it has a call for it."""
 
     def __init__(self, database: Database, api: Api) -> None:
-        super().__init__(database, listed=3)
+        super().__init__(database, max_listed=3)
         self._api = api
 
     def _done(self, answer: Reply, *good: int) -> Reply:
@@ -71,39 +71,39 @@ class OverHttp(Registry):
         return answer
 
     def put(
-        self, change: ChangeInfo, tenant: str, body: TenantUpdate | None, *_: Any, **__: Any
+        self, change: ChangeInfo, tenant: str, body: dict[str, str] | None, *_: Any, **__: Any
     ) -> tuple[Tenant, bool]:
         told: Any = ... if body is None else {"metadata": body.metadata}
-        made = self._done(self._api.put(ResourcePath(tenant).url, json=told), 201, 202).status == 201
+        made = self._done(self._api.put(build_url(ResourcePath(tenant)), json=told), 201, 202).status == 201
         return super().get_tenant(tenant), made
 
     def mark_deleted(self, change: ChangeInfo, tenant: str, *_: Any) -> None:
-        self._done(self._api.delete(ResourcePath(tenant).url), 204)
+        self._done(self._api.delete(build_url(ResourcePath(tenant))), 204)
 
     def recover(self, change: ChangeInfo, tenant: str) -> None:
-        self._done(self._api.post(f"{ResourcePath(tenant).url}/action/recover"), 204)
+        self._done(self._api.post(f"{build_url(ResourcePath(tenant))}/action/recover"), 204)
 
     def get_tenant(self, tenant: str) -> Tenant:
-        shown = self._done(self._api.get(ResourcePath(tenant).url), 200)
+        shown = self._done(self._api.get(build_url(ResourcePath(tenant))), 200)
         found = super().get_tenant(tenant)
         assert (shown.json["resource_count"], shown.etag) == (found.counts.size, f'"{found.etag}"')
         return found
 
     def locate(self, place: ResourcePath) -> tuple[Tenant, ResourceLocation | Moved]:
-        answer = self._done(self._api.get(place.url), 200, 301)
+        answer = self._done(self._api.get(build_url(place)), 200, 301)
         tenant, found = super().locate(place)
         assert isinstance(found, ResourceLocation) is (answer.status == 200)
         if isinstance(found, Moved):
-            assert answer.headers["location"] == place.with_tenant(found.owner.id).url
+            assert answer.headers["location"] == build_url(place.with_tenant(found.owner.id))
         return tenant, found
 
     def preview_move(self, place: ResourcePath, destination: str) -> MovePreview:
-        self._done(self._api.get(place.build_move_url(destination)), 200)
+        self._done(self._api.get(build_move_url(place, destination)), 200)
         return super().preview_move(place, destination)
 
     def move(self, change: ChangeInfo, place: ResourcePath, destination: str, *_: Any) -> ResourcePath:
-        location = self._done(self._api.post(place.build_move_url(destination)), 303).headers["location"]
-        assert location == place.with_tenant(destination).url
+        location = self._done(self._api.post(build_move_url(place, destination)), 303).headers["location"]
+        assert location == build_url(place.with_tenant(destination))
         return place.with_tenant(destination)
 
 
@@ -125,7 +125,7 @@ class Lifecycle(RuleBasedStateMachine):
         raise NotImplementedError
 
     def made(self) -> Registry:
-        return Registry(self.database, listed=3)
+        return Registry(self.database, max_listed=3)
 
     def change(self) -> ChangeInfo:
         self.time += 1
@@ -140,7 +140,7 @@ class Lifecycle(RuleBasedStateMachine):
     @rule(tenant=st.sampled_from(IDS), meta=st.sampled_from([None, {}, {"tier": "1"}]))
     def put(self, tenant: str, meta: dict[str, str] | None) -> None:
         life = self.lives.get(tenant)
-        body = None if meta is None else TenantUpdate(meta, {})
+        body = None if meta is None else meta
         if life is not None and (life.deleted is not None or body is None):
             assert status_of(self.registry.put, self.change(), tenant, body) == 409
             return
@@ -287,7 +287,7 @@ class Lifecycle(RuleBasedStateMachine):
                     if where is None:
                         assert status_of(self.registry.locate, place) == 404, place
                         continue
-                    _, found = self.registry.locate(place)
+                    found = self.registry.locate(place)
                     if isinstance(found, ResourceLocation):
                         assert where is life, place
                     else:
@@ -304,7 +304,7 @@ class Lifecycle(RuleBasedStateMachine):
                 counts = sum((count_status(one.status) for one in self.owned(life, environment)), StatusCounts())
                 total += counts
                 if self.live(life, environment):
-                    _, found = self.registry.locate(ResourcePath(tenant, environment))
+                    found = self.registry.locate(ResourcePath(tenant, environment))
                     assert isinstance(found, ResourceLocation)
                     assert (found.holding.counts, found.holding.status) == (counts, counts.status)
                     assert found.holding.home is (environment in life.homes)

@@ -16,6 +16,7 @@ from prometheus_client.parser import text_string_to_metric_families
 
 from configdb_sync.common.clock import SystemClock
 from configdb_sync.tenant_service.metrics import NONE, OTHER
+from configdb_sync.tenant_service.urls import build_url
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.registry import Registry
 from configdb_sync.tenants.status_chain import DriverChain
@@ -90,11 +91,11 @@ def test_usage_by_tenant_is_counted_over_all_workers_and_bounded(service: Servic
         assert service.admin.get(f"/v1.0/never{number}", "X-Auth-Token: wrong").status == 401
     tenants = ['q"\\\n', "\u2211", "/".replace("/", ":other"), "d", "e", "f"]
     for number, tenant in enumerate(tenants):
-        assert service.admin.put(ResourcePath(tenant).url).status == 201
+        assert service.admin.put(build_url(ResourcePath(tenant))).status == 201
         service.counted(41 + number)
 
     def read(number: int) -> int:
-        return service.admin.get(ResourcePath(tenants[number % len(tenants)]).url).status
+        return service.admin.get(build_url(ResourcePath(tenants[number % len(tenants)]))).status
 
     with ThreadPoolExecutor(8) as pool:
         assert set(pool.map(read, range(60))) == {200}

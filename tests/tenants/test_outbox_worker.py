@@ -21,6 +21,7 @@ from configdb_sync.configdb.capabilities import TUNING_BOX_MASTER
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.model import Definition
 from configdb_sync.store import tenant_schema
+from configdb_sync.tenant_service.urls import build_move_url, build_url
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.queries import ResourceLocation
 from configdb_sync.tenants.registry import Registry, open_registry
@@ -78,7 +79,7 @@ class World:
     def whole(self, owner: str) -> None:
         """The registry and ConfigDB agree that everything is one tenant's; no value is lost, doubled or orphaned."""
         for name, number in self.ids.items():
-            _, found = self.registry.locate(ResourcePath(owner, ENV, name))
+            found = self.registry.locate(ResourcePath(owner, ENV, name))
             assert isinstance(found, ResourceLocation)
             assert found.resource is not None
             assert found.resource.definition == number
@@ -127,7 +128,7 @@ def test_a_move_killed_at_any_step(world: World, step: str) -> None:
     killed(world, step, "move", "a", "b")
     for name, number in world.ids.items():
         # The registry's transaction was the move: either state of ConfigDB is right for every reader.
-        _, found = world.registry.locate(ResourcePath("b", ENV, name))
+        found = world.registry.locate(ResourcePath("b", ENV, name))
         assert isinstance(found, ResourceLocation)
         assert world.client.get_values(ENV, NODE, number) == {"of": name}
     code, text = cli(world, "repair")
@@ -244,7 +245,7 @@ def test_a_service_killed_in_a_move_goes_on(world: World, step: str) -> None:
     """The worker is killed; the one that takes its place finishes what was cut off."""
     with run_tenant_service(world.state, "--workers", "1", CONFIGDB_SYNC_FAILPOINT=step) as (api, _):
         try:
-            assert api.post(ResourcePath("a", ENV).build_move_url("b")).status == 303
+            assert api.post(build_move_url(ResourcePath("a", ENV), "b")).status == 303
         except (IndexError, ValueError, OSError):
             assert step == "tenant-moved", "the answer had gone before"
         until(lambda: world.registry.get_tenant("b").counts.size == 3)
@@ -263,26 +264,26 @@ def until(true: object) -> None:
 
 def test_the_service_purges_what_is_due(world: World) -> None:
     with run_tenant_service(world.state, "--retention", "0") as (api, _):
-        assert api.delete(ResourcePath("a").url).status == 204
-        until(lambda: api.get(ResourcePath("a").url).status == 404)
+        assert api.delete(build_url(ResourcePath("a"))).status == 204
+        until(lambda: api.get(build_url(ResourcePath("a"))).status == 404)
         until(lambda: format_component_name("a", ENV) not in world.placed())
-        assert api.put(ResourcePath("a").url).status == 201
+        assert api.put(build_url(ResourcePath("a"))).status == 201
 
 
 def test_configdb_away(world: World) -> None:
     """T2: 203 with the stored state; a move isn't begun while it isn't known whether it can be followed."""
     arguments = ("--configdb", "http://127.0.0.1:1", "--max-age", "0")
     with run_tenant_service(world.state, *arguments) as (api, _):
-        shown = api.get(ResourcePath("a").url)
+        shown = api.get(build_url(ResourcePath("a")))
         assert (shown.status, shown.json["resource_count"]) == (203, 3)
-        assert api.get(ResourcePath("a", ENV).url).status == 203
-        level = api.get(f"{ResourcePath('a', ENV, 'astute').url}?level=nodes=46")
+        assert api.get(build_url(ResourcePath("a", ENV))).status == 203
+        level = api.get(f"{build_url(ResourcePath('a', ENV, 'astute'))}?level=nodes=46")
         assert (level.status, "effective" in level.json) == (203, False)
-        assert api.get(f"{ResourcePath('a').url}?fields=id").status == 200
-        assert api.get(ResourcePath("a").build_move_url("b")).status == 200, "the stored state"
-        assert api.post(ResourcePath("a").build_move_url("b")).status == 503
-        assert api.delete(ResourcePath("a").url).status == 204
-        assert api.post(f"{ResourcePath('a').url}/action/recover").status == 204
+        assert api.get(f"{build_url(ResourcePath('a'))}?fields=id").status == 200
+        assert api.get(build_move_url(ResourcePath("a"), "b")).status == 200, "the stored state"
+        assert api.post(build_move_url(ResourcePath("a"), "b")).status == 503
+        assert api.delete(build_url(ResourcePath("a"))).status == 204
+        assert api.post(f"{build_url(ResourcePath('a'))}/action/recover").status == 204
     world.whole("a")
 
 
@@ -303,15 +304,15 @@ def test_a_move_while_configdb_is_away_is_the_same_in_every_worker(world: World,
         arguments = ("--configdb", url[0], "--workers", "2", "--drivers", "none")
         with run_tenant_service(world.state, *arguments) as (api, _):
             if before == "reading":
-                target = f"{ResourcePath('a', ENV, 'astute').url}?level=nodes=46"
+                target = f"{build_url(ResourcePath('a', ENV, 'astute'))}?level=nodes=46"
                 assert {api.get(target).status for _ in range(8)} == {200}
             if before == "moving":
                 for one, other in [("a", "b"), ("b", "a")] * 3:
-                    assert api.post(ResourcePath(one).build_move_url(other)).status == 303
+                    assert api.post(build_move_url(ResourcePath(one), other)).status == 303
             until(lambda: not world.registry.read(lambda one: one.execute(sa.select(tenant_schema.OUTBOX)).first()))
             configdb.terminate()
             configdb.wait(60)
-            answers = [api.post(ResourcePath("a").build_move_url("b")) for _ in range(6)]
+            answers = [api.post(build_move_url(ResourcePath("a"), "b")) for _ in range(6)]
             assert {(one.status, one.headers.get("retry-after")) for one in answers} == {(503, "5")}
             assert len({one.json["error"]["message"] for one in answers}) == 1
             assert world.registry.get_tenant("a").counts.size == 3

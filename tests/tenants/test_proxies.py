@@ -10,13 +10,13 @@ from pathlib import Path
 
 import pytest
 
+from configdb_sync.tenant_service.urls import build_move_url, build_url
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.registry import Registry, open_registry
 from configdb_sync.tenants.rows import ChangeInfo
 from tests.peers import proxies
 from tests.support.product import Product
-from tests.tenants.support import Api, read_public_port, run_cli_command, run_tenant_service
-from tests.tenants.test_targets import GOOD
+from tests.tenants.support import VALID_TENANT_IDS, Api, read_public_port, run_cli_command, run_tenant_service
 
 NUMBERS = itertools.count(1)
 LONG = ("\U0001f600" * 255, "\U0001f601" * 255)
@@ -109,9 +109,9 @@ def test_check_finds_a_wrong_setting(behind: Behind, tmp_path: Path, kind: str, 
     assert "docs/tenants.md" in told.err
 
 
-@pytest.mark.parametrize("tenant", GOOD, ids=lambda tenant: ascii(tenant)[:20])
+@pytest.mark.parametrize("tenant", VALID_TENANT_IDS, ids=lambda tenant: ascii(tenant)[:20])
 def test_ids_arrive_as_they_are_sent(api: Api, registry: Registry, tenant: str) -> None:
-    url = ResourcePath(tenant).url
+    url = build_url(ResourcePath(tenant))
     assert api.put(url).status in (201, 409)
     assert api.get(url).json["id"] == tenant
     assert registry.get_tenant(tenant).id == tenant
@@ -158,16 +158,16 @@ def test_what_is_refused_touches_nothing(api: Api, registry: Registry, raw: str)
 def test_two_long_ids_fit_in_one_request(api: Api, registry: Registry) -> None:
     env = next(NUMBERS)
     for tenant in LONG:
-        assert api.put(ResourcePath(tenant).url).status in (201, 409)
+        assert api.put(build_url(ResourcePath(tenant))).status in (201, 409)
     registry.register(later(), LONG[0], env, {"plugins/x": None})
     place = ResourcePath(LONG[0], env, "plugins/x")
-    assert len(place.build_move_url(LONG[1])) > 6100
-    shown = api.get(place.build_move_url(LONG[1]))
+    assert len(build_move_url(place, LONG[1])) > 6100
+    shown = api.get(build_move_url(place, LONG[1]))
     assert (shown.status, shown.headers["cache-control"]) == (200, "no-store, no-transform")
-    moved = api.post(place.build_move_url(LONG[1]), f"If-Match: {shown.etag}")
-    assert (moved.status, moved.headers["location"]) == (303, place.with_tenant(LONG[1]).url)
-    gone = api.get(place.url)
-    assert (gone.status, gone.headers["location"]) == (301, place.with_tenant(LONG[1]).url)
+    moved = api.post(build_move_url(place, LONG[1]), f"If-Match: {shown.etag}")
+    assert (moved.status, moved.headers["location"]) == (303, build_url(place.with_tenant(LONG[1])))
+    gone = api.get(build_url(place))
+    assert (gone.status, gone.headers["location"]) == (301, build_url(place.with_tenant(LONG[1])))
 
 
 def test_a_line_beyond_the_limit_is_414_or_400_and_a_header_431_or_400(api: Api) -> None:
@@ -179,7 +179,7 @@ def test_a_line_beyond_the_limit_is_414_or_400_and_a_header_431_or_400(api: Api)
 
 
 def test_heads_and_conditions(api: Api) -> None:
-    url = ResourcePath(f"head {next(NUMBERS)}").url
+    url = build_url(ResourcePath(f"head {next(NUMBERS)}"))
     assert api.put(url, json={}).status == 201
     head, shown = api("HEAD", url), api.get(url, "Accept-Encoding: gzip")
     assert (head.status, head.body, head.etag) == (204, b"", shown.etag)
@@ -195,7 +195,7 @@ def test_heads_and_conditions(api: Api) -> None:
 
 
 def test_refusals_have_their_bodies(api: Api) -> None:
-    url = ResourcePath(f"refusals {next(NUMBERS)}").url
+    url = build_url(ResourcePath(f"refusals {next(NUMBERS)}"))
     for method, target, status in (
         ("GET", url, 404),
         ("PATCH", url, 405),
@@ -213,7 +213,7 @@ def test_refusals_have_their_bodies(api: Api) -> None:
 
 
 def test_bodies_with_expectations_and_in_chunks(api: Api) -> None:
-    url = ResourcePath(f"body {next(NUMBERS)}").url
+    url = build_url(ResourcePath(f"body {next(NUMBERS)}"))
     lines = [f"PUT {url} HTTP/1.1", "Host: x", f"X-Auth-Token: {api.token}", "Connection: close"]
     body = b'{"metadata": {"a": "b"}}'
     head = [*lines, "Content-Type: application/json", f"Content-Length: {len(body)}", "Expect: 100-continue", "", ""]
@@ -255,14 +255,14 @@ def test_the_endpoints_are_told_apart_and_clients_are_named(
 ) -> None:
     """T12, T15: a client that claims an address of its own isn't believed."""
     tenant = f"known {next(NUMBERS)}"
-    assert api.put(ResourcePath(tenant).url, "X-Forwarded-For: 6.6.6.6", "X-Forwarded-Port: 1").status == 201
-    entry = api.get(f"{ResourcePath(tenant).url}/audit").json["entries"][0]
+    assert api.put(build_url(ResourcePath(tenant)), "X-Forwarded-For: 6.6.6.6", "X-Forwarded-Port: 1").status == 201
+    entry = api.get(f"{build_url(ResourcePath(tenant))}/audit").json["entries"][0]
     assert entry["origin"] == "127.0.0.1"
     user = Api(proxy[1].public_port, Product(behind.state)("tenant", "token", tenant).out.strip(), tls=True)
-    assert user.get(ResourcePath(tenant).url).status == 200
+    assert user.get(build_url(ResourcePath(tenant))).status == 200
     assert user.get("/audit").status in (401, 404)
-    assert user.put(ResourcePath(tenant).url, json={}).status == 405
-    assert Api(proxy[1].public_port, api.token, tls=True).get(ResourcePath(tenant).url).status == 401
+    assert user.put(build_url(ResourcePath(tenant)), json={}).status == 405
+    assert Api(proxy[1].public_port, api.token, tls=True).get(build_url(ResourcePath(tenant))).status == 401
 
 
 def test_forged_headers_pass_for_nothing(api: Api) -> None:

@@ -33,9 +33,9 @@ def test_a_purge_leaves_no_word_of_former_homes(registry: Registry) -> None:
     for tenant in ("a", "b", "c"):
         registry.put(CHANGE_INFO, tenant, None)
     registry.register(CHANGE_INFO, "a", 7, {"one": None, "two": None})
-    registry.move(CHANGE_INFO, ResourcePath("a", 7, "one"), "b")
-    registry.move(CHANGE_INFO, ResourcePath("b", 7, "one"), "c")
-    registry.move(CHANGE_INFO, ResourcePath("a", 7, "two"), "b")
+    registry.move(CHANGE_INFO, [ResourcePath("a", 7, "one")], "b")
+    registry.move(CHANGE_INFO, [ResourcePath("b", 7, "one")], "c")
+    registry.move(CHANGE_INFO, [ResourcePath("a", 7, "two")], "b")
 
     def homes() -> int:
         homes = tenant_schema.FORMER_HOMES
@@ -53,9 +53,9 @@ def test_a_tenant_that_got_a_data_source_back_redirects_after_the_next_move(regi
     for tenant in ("a", "b", "c"):
         registry.put(CHANGE_INFO, tenant, None)
     registry.register(CHANGE_INFO, "a", 7, {"one": None})
-    registry.move(CHANGE_INFO, ResourcePath("a"), "b")
+    registry.move(CHANGE_INFO, [ResourcePath("a")], "b")
     registry.register(CHANGE_INFO, "a", 7, {"two": None})
-    registry.move(CHANGE_INFO, ResourcePath("b"), "a")
-    registry.move(CHANGE_INFO, ResourcePath("a"), "c")
+    registry.move(CHANGE_INFO, [ResourcePath("b")], "a")
+    registry.move(CHANGE_INFO, [ResourcePath("a")], "c")
     for tenant in ("a", "b"):
         assert registry.locate(ResourcePath(tenant, 7, "one"))[1] == Moved(registry.get_tenant("c"))

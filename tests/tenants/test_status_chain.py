@@ -45,7 +45,7 @@ def filled(registry: Registry) -> Registry:
 
 
 def stored(registry: Registry) -> Resource:
-    _, found = registry.locate(PLACE)
+    found = registry.locate(PLACE)
     assert isinstance(found, ResourceLocation)
     assert found.resource is not None
     return found.resource

@@ -13,6 +13,7 @@ import pytest
 
 from configdb_sync.common.clock import SystemClock
 from configdb_sync.errors import SettingsError
+from configdb_sync.tenant_service.urls import build_url
 from configdb_sync.tenants import status_drivers
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.registry import Registry, open_registry
@@ -106,11 +107,11 @@ def test_the_documents_example(tmp_path: Path) -> None:
         _,
     ):
         filled(state)
-        assert api.get(ENVIRONMENT.url).json["status"] is None
+        assert api.get(build_url(ENVIRONMENT)).json["status"] is None
         (cables / "1").touch()
-        shown = api.get(ENVIRONMENT.url).json
+        shown = api.get(build_url(ENVIRONMENT)).json
         assert (shown["status"], shown["status_details"]) == ("ERROR", "cables are pulled")
-        assert api.get(PLACE.url).json["status"] is None
+        assert api.get(build_url(PLACE)).json["status"] is None
         assert "configdb_sync_tenants_status_driver_failures_total{" not in api.get("/metrics").body.decode()
 
 
@@ -127,7 +128,7 @@ def test_neither_a_hanging_nor_a_leaving_one_stops_the_service(tmp_path: Path) -
     with run_tenant_service(state, *arguments, PYTHONPATH=str(directory)) as (api, process):
         filled(state)
         for _ in range(3):
-            shown = api.get(PLACE.url)
+            shown = api.get(build_url(PLACE))
             assert (shown.status, shown.json["status"]) == (200, "BUILD")
         numbers = api.get("/metrics").body.decode()
         for name in ("hang", "leave"):

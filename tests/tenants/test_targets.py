@@ -8,6 +8,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from configdb_sync.tenant_service.urls import build_move_url, build_url
 from configdb_sync.tenants.paths import ResourcePath, RouteKind, route
 from configdb_sync.web.errors import HTTPError
 from configdb_sync.web.requests import parse_query, parse_target
@@ -40,7 +41,7 @@ GOOD = [
 @pytest.mark.parametrize("tenant", GOOD, ids=ascii)
 def test_ids_that_must_work(tenant: str) -> None:
     place = ResourcePath(tenant, 16, "plugins/x")
-    assert route(parse_target(place.url).segments).place == place
+    assert route(parse_target(build_url(place)).segments).place == place
 
 
 @given(TEXT, TEXT, st.lists(TEXT, min_size=1, max_size=3).map("/".join).filter(lambda text: len(text) <= 128))
@@ -48,8 +49,8 @@ def test_places_go_round(tenant: str, destination: str, source: str) -> None:
     place = ResourcePath(tenant, 3, source)
     if source.endswith("action/move"):
         return
-    assert route(parse_target(place.url).segments).place == place
-    target = parse_target(place.build_move_url(destination))
+    assert route(parse_target(build_url(place)).segments).place == place
+    target = parse_target(build_move_url(place, destination))
     found = route(target.segments)
     assert (found.kind, found.place) == (RouteKind.MOVE, place)
     assert parse_query(target.query, frozenset({"dest"})) == {"dest": destination}

@@ -1,7 +1,6 @@
 """What the status page answers, as JSON values: the API sends them as they are, the pages show them as HTML.
 
-Methods take the request's query parameters. They raise ``RefusalError``: 400 for impossible parameters, 404 for what
-doesn't exist, 503 while ConfigDB is unavailable.
+Methods take validated queries, and let domain errors propagate.
 """
 
 from __future__ import annotations
@@ -18,11 +17,10 @@ import msgspec
 from configdb_sync.api.service import ServiceApi
 from configdb_sync.common.clock import Clock, SystemClock
 from configdb_sync.configdb.addresses import Addresses
-from configdb_sync.configdb.model import OVERRIDES, VALUES
+from configdb_sync.configdb.model import OVERRIDES
 from configdb_sync.configdb.model import DocumentAddress as Document
 from configdb_sync.errors import ConfigDBSyncError, NotFoundError, SettingsError
 from configdb_sync.hiera.keys import format_key
-from configdb_sync.hiera.lookup import MergeStrategy
 from configdb_sync.overrides.results import OverrideStatus
 from configdb_sync.store.findings import FindingStore
 from configdb_sync.store.records import load_fqdns
@@ -30,47 +28,28 @@ from configdb_sync.store.runs import StoredRun
 from configdb_sync.store.sync_states import NodeRow, SyncState
 from configdb_sync.sync.effective_leaves import Leaf, list_leaves, read_levels
 from configdb_sync.tenant_service import representations as registry_views
-from configdb_sync.tenant_service.context import ServiceContext, TenantRequest
-from configdb_sync.tenant_service.handlers import (
-    build_address,
-    levels_of,
-    limit_of,
-    located,
-    number_of,
-    read_answer,
-    translate_errors,
+from configdb_sync.tenant_service.context import ServiceContext
+from configdb_sync.tenant_service.parameters import (
+    DataSourceQuery,
+    LookupQuery,
+    MatrixQuery,
+    NumberedPageQuery,
+    OverridesQuery,
+    SearchQuery,
+    convert_query,
+    parse_level,
 )
 from configdb_sync.tenant_service.status_page import environment_lists, queries, representations
 from configdb_sync.tenant_service.status_page.queries import EnvironmentRuns, SourceOwner, StatusHistory
-from configdb_sync.tenants.paths import ResourcePath, RouteKind
-from configdb_sync.tenants.queries import build_page
+from configdb_sync.tenants.paths import ResourcePath
+from configdb_sync.tenants.queries import build_document_address, build_page
 from configdb_sync.tenants.rows import Resource
 from configdb_sync.web.errors import http_error
-from configdb_sync.web.requests import compute_body_etag
-from configdb_sync.web.responses import ApiResponse, json_response
 
-MATRIX_QUERY = ("node", "status", "limit", "marker")
-RUNS_QUERY = ("limit", "marker")
-OVERRIDES_QUERY = ("text", "only", "expiring", "limit", "marker")
-LOOKUP_QUERY = ("node", "key", "merge")
-FINDINGS_QUERY = ("text", "limit", "marker")
-DOCUMENT_QUERY = ("level", "show", "kind", "key", "limit", "marker")
-SHOWS = ("layers", "history")
-MERGES = tuple(one.value for one in MergeStrategy)
-ONLY = (environment_lists.INEFFECTIVE, environment_lists.ENDING)
-STATUSES = ("ACTIVE", "BUILD", "ERROR", "null")
 _VERSIONS = 10
 _SETTLED = timedelta(days=7)
 _MARKS_S = 10
 """How long the marks of nodes are kept before ConfigDB is asked for its overrides again."""
-_QUERIES = {
-    RouteKind.MATRIX: MATRIX_QUERY,
-    RouteKind.RUNS: RUNS_QUERY,
-    RouteKind.OVERRIDES: OVERRIDES_QUERY,
-    RouteKind.FINDINGS: FINDINGS_QUERY,
-    RouteKind.LOOKUP: LOOKUP_QUERY,
-    RouteKind.RUN: (),
-}
 
 
 @dataclass(frozen=True)
@@ -90,35 +69,9 @@ class StatusApi:
     history: StatusHistory
     clock: Clock = field(default_factory=SystemClock)
 
-    def answer(self, request: TenantRequest) -> ApiResponse:
-        """Answer a GET or HEAD of the tenant API that asks for any of them: 200, 203, 204, 304."""
-        environment = request.route.environment if request.route.place is None else request.place.environment
-        if request.route.kind is RouteKind.PLACE:
-            query = request.parameters(*DOCUMENT_QUERY)
-            live = located(self.context, request, request.place)
-            assert live.resource is not None
-            return _answer(request, self.document(request.place, live.resource, query))
-        if environment is None:
-            return _answer(request, self.list_environments(request.parameters("limit", "marker")))
-        query, scope = request.parameters(*_QUERIES[request.route.kind]), None
-        if request.route.place is not None:
-            located(self.context, request, request.place)
-            scope = request.place.tenant
-        if request.route.kind is RouteKind.LOOKUP:
-            return _answer(request, self.lookup(environment, query))
-        if request.route.kind is RouteKind.RUN:
-            return _answer(request, self.get_run(scope, environment, request.route.run))
-        seen = {
-            RouteKind.MATRIX: self.get_matrix,
-            RouteKind.RUNS: self.list_runs,
-            RouteKind.OVERRIDES: self.list_overrides,
-            RouteKind.FINDINGS: self.list_findings,
-        }[request.route.kind](scope, environment, query)
-        return _answer(request, seen)
-
-    def list_environments(self, query: Mapping[str, str], scope: str | None = None) -> StatusView:
+    def list_environments(self, query: NumberedPageQuery, scope: str | None = None) -> StatusView:
         """Return a page of environments with their newest runs."""
-        limit, marker = limit_of(self.context, query), number_of(query)
+        limit, marker = self.context.limits.select_page_size(query.limit), query.marker
         page = self.context.registry.read(lambda one: queries.list_environments(one, scope, marker, limit))
         failed: dict[str, int] = {}
         if scope is None:
@@ -138,26 +91,23 @@ class StatusApi:
         }
         return StatusView(representations.environments_view(found, limit, failed, findings=findings, scope=scope))
 
-    def get_matrix(self, scope: str | None, environment: int, query: Mapping[str, str]) -> StatusView:
+    def get_matrix(self, scope: str | None, environment: int, query: MatrixQuery) -> StatusView:
         """Return an environment's nodes by data sources; without ``limit``, as many as one answer may have."""
         context, history = self.context, self.history
-        status = query.get("status", "")
-        if status and status not in STATUSES:
-            raise http_error(400, f"status must be one of {', '.join(STATUSES)}")
-        limit = self._limit(query, context.limits.max_page_size)
+        limit = context.limits.select_page_size(query.limit, context.limits.max_page_size)
         fresh = self._refresh_status(scope, environment)
         owned = self.read_owners(environment, scope)
         found = queries.read_node_matrix(history, owned, environment, scope)
         if scope is None and not found.sources and found.matrix.latest_run is None:
             self._check_environment(environment)
         addresses = history.get_addresses(environment, context.client, found.stamp)
-        asked = (addresses.levels, limit, *(query.get(name, "") for name in ("node", "status", "marker")))
+        asked = (addresses.levels, limit, query.node, query.status, query.marker)
         marks = self._marks(environment, scope, owned, found.matrix.rows, addresses)
 
         def page() -> tuple[list[dict[str, Any]], str | None]:
-            rows = queries.filter_rows(found.matrix, query.get("node", ""), status)
+            rows = queries.filter_rows(found.matrix, query.node or "", query.status or "")
             rows = tuple(sorted(rows, key=lambda row: _rank(row, marks)))
-            start = _place_after([row.node for row in rows], query.get("marker"))
+            start = _place_after([row.node for row in rows], query.marker)
             chosen = build_page(rows[start:], limit, lambda row: row.node)
             return representations.node_items(chosen.items, addresses, marks), chosen.marker
 
@@ -172,13 +122,13 @@ class StatusApi:
             ("counts", environment, scope), stamp[:2], lambda: representations.document_counts(found.matrix.rows)
         )
         view = representations.matrix_view(
-            found, newest, nodes, counts=counts, marker=marker, failed=failed, scope=scope, query=query
+            found, newest, nodes, counts=counts, marker=marker, failed=failed, scope=scope, query=query.to_parameters()
         )
         return StatusView(view, fresh, (*stamp, asked))
 
-    def list_runs(self, scope: str | None, environment: int, query: Mapping[str, str]) -> StatusView:
+    def list_runs(self, scope: str | None, environment: int, query: NumberedPageQuery) -> StatusView:
         """Return a page of an environment's runs, newest first."""
-        limit, before = limit_of(self.context, query), number_of(query)
+        limit, before = self.context.limits.select_page_size(query.limit), query.marker
         visible = self._runs(environment, scope)
         page = build_page(visible.list_newest(limit + 1, before), limit, lambda run: str(run.number))
         if not page.items and scope is None:
@@ -206,36 +156,35 @@ class StatusApi:
         failed = visible.count_failed_nodes([found])
         return StatusView(representations.run_view(*own, report, failed=failed, names=names, scope=scope))
 
-    def list_overrides(self, scope: str | None, environment: int, query: Mapping[str, str]) -> StatusView:
+    def list_overrides(self, scope: str | None, environment: int, query: OverridesQuery) -> StatusView:
         """Return a page of an environment's rules and raw overrides with their states (U25, U27). Reads every node."""
-        only = query.get("only", "")
-        if only and only not in ONLY:
-            raise http_error(400, f"only must be one of {', '.join(ONLY)}")
-        limit = limit_of(self.context, query)
+        limit = self.context.limits.select_page_size(query.limit)
         owners = self.read_owners(environment, scope)
         if scope is None and not owners:
             self._check_environment(environment)
         statuses: Sequence[OverrideStatus] = ()
         if self.context.client is not None:
-            with translate_errors(), contextlib.suppress(NotFoundError):
+            with contextlib.suppress(NotFoundError):
                 statuses = self.service.environment(environment).overrides.list(
-                    expiring=query.get("expiring") or None, data_sources=None if scope is None else owners
+                    expiring=query.expiring or None, data_sources=None if scope is None else owners
                 )
         is_tenant = scope is not None
         items = [environment_lists.build_override_item(status, owners, is_tenant=is_tenant) for status in statuses]
-        items = environment_lists.filter_overrides(items, query.get("text", ""), only)
-        start = _place_after([environment_lists.override_marker(one) for one in items], query.get("marker"))
+        items = environment_lists.filter_overrides(items, query.text or "", query.only or "")
+        start = _place_after([environment_lists.override_marker(one) for one in items], query.marker)
         page = build_page(items[start:], limit, environment_lists.override_marker)
         return StatusView(
-            representations.overrides_view(environment, len(items), page, limit, query=query, scope=scope)
+            representations.overrides_view(
+                environment, len(items), page, limit, query=query.to_parameters(), scope=scope
+            )
         )
 
     def list_findings(
-        self, scope: str | None, environment: int, query: Mapping[str, str], since: datetime | None = None
+        self, scope: str | None, environment: int, query: SearchQuery, since: datetime | None = None
     ) -> StatusView:
         """Return a page of what the watch found in an environment, and what was settled since then, by default in the
         last seven days (U29)."""
-        limit = limit_of(self.context, query)
+        limit = self.context.limits.select_page_size(query.limit)
         owners = self.read_owners(environment, scope)
         last_round = self._findings.read_rounds().get(environment)
         if scope is None and not owners and last_round is None:
@@ -243,25 +192,27 @@ class StatusApi:
         owned = None if scope is None else owners
         changed = self._findings.read_changes(environment)
         items = environment_lists.finding_items(self._findings.list_open(environment), owned, changed)
-        items = environment_lists.chosen_findings(items, query.get("text", ""))
-        start = _place_after([environment_lists.finding_marker(one) for one in items], query.get("marker"))
+        items = environment_lists.chosen_findings(items, query.text or "")
+        start = _place_after([environment_lists.finding_marker(one) for one in items], query.marker)
         page = build_page(items[start:], limit, environment_lists.finding_marker)
         lately = self._findings.list_resolved_since(since or self.clock.now() - _SETTLED, environment)
         settled = environment_lists.finding_items(lately, owned, changed)
         view = representations.findings_view(
-            environment, len(items), page, limit, settled=settled, last_round=last_round, query=query, scope=scope
+            environment,
+            len(items),
+            page,
+            limit,
+            settled=settled,
+            last_round=last_round,
+            query=query.to_parameters(),
+            scope=scope,
         )
         return StatusView(view)
 
-    def lookup(self, environment: int, query: Mapping[str, str]) -> StatusView:
+    def lookup(self, environment: int, query: LookupQuery) -> StatusView:
         """Return what Puppet on a node reads for a key, and which documents have it (U24), for an operator."""
-        node, text, merge = query.get("node", ""), query.get("key", ""), query.get("merge", MergeStrategy.FIRST.value)
-        if not node or not text:
-            raise http_error(400, "the query must name a node and a key: ?node=<id or FQDN>&key=nova.state_path")
-        if merge not in MERGES:
-            raise http_error(400, f"merge must be one of {', '.join(MERGES)}")
-        with translate_errors():
-            result = self.service.environment(environment).lookup(text, node=node, merge=merge, explain=True)
+        merge = query.merge.value
+        result = self.service.environment(environment).lookup(query.key, node=query.node, merge=merge, explain=True)
         assert result.explanation is not None
         view = msgspec.to_builtins(result.explanation)
         return StatusView({"environment": environment, "merge": merge, **view})
@@ -300,25 +251,18 @@ class StatusApi:
         found = self._findings.list_open(environment)
         return environment_lists.node_marks(rows, found, places, addresses, only)
 
-    def document(self, place: ResourcePath, resource: Resource, query: Mapping[str, str]) -> StatusView:
+    def document(self, place: ResourcePath, resource: Resource, query: DataSourceQuery) -> StatusView:
         """Return what ``show`` asks for of a data source at a level: its leaves side by side, or its versions."""
-        shown = query.get("show")
-        if shown not in SHOWS:
-            raise http_error(400, f"show must be one of {', '.join(SHOWS)}")
-        levels = levels_of(query)
-        if levels is None:
-            raise http_error(400, "the query must name the level: ?level=nodes=<id>, or ?level= for the root")
-        with translate_errors():
-            document = self.service.resolve(build_address(resource, levels))
-            item = {**registry_views.build_data_source_view(place.tenant, resource), "level": dict(document.levels)}
-            return StatusView((self._layers if shown == "layers" else self._versions)(document, item, query))
+        if query.level is None:
+            raise http_error(400, "show requires a level: level=nodes=<id>, or level= for the root")
+        document = self.service.resolve(build_document_address(resource, parse_level(query.level)))
+        data_source = registry_views.build_data_source_view(place.tenant, resource)
+        item = {**msgspec.to_builtins(data_source), "level": dict(document.levels)}
+        return StatusView((self._versions if query.show == "history" else self._layers)(document, item, query))
 
     def read_owners(self, environment: int, scope: str | None) -> dict[str, SourceOwner]:
         """Return an environment's owned data sources by name."""
         return self.context.registry.read(lambda one: queries.read_owners(one, environment, scope))
-
-    def _limit(self, query: Mapping[str, str], default: int) -> int:
-        return limit_of(self.context, query) if "limit" in query else default
 
     def _refresh_status(self, scope: str | None, environment: int) -> bool:
         if self.context.drivers is None:
@@ -344,32 +288,32 @@ class StatusApi:
         newest = visible.list_newest(1)
         return (newest[0] if newest else None), visible.count_failed_nodes(newest)
 
-    def _layers(self, document: Document, item: Mapping[str, Any], query: Mapping[str, str]) -> dict[str, Any]:
+    def _layers(self, document: Document, item: Mapping[str, Any], query: DataSourceQuery) -> dict[str, Any]:
         assert self.context.client is not None
-        limit = self._limit(query, self.context.limits.max_page_size)
+        limit = self.context.limits.select_page_size(query.limit, self.context.limits.max_page_size)
         client = self.context.client()
         found = list_leaves(*read_levels(client, document.env, document.levels, document.definition))
         overridden = sum(leaf.is_overridden for leaf in found)
         counts = {"overridden": overridden, "plain": len(found) - overridden}
-        if "key" in query:
-            part = query["key"].casefold()
+        if query.key is not None:
+            part = query.key.casefold()
             found = [leaf for leaf in found if part in format_key(leaf.path).casefold()]
-        page = build_page(found[_place_after(list(map(_key, found)), query.get("marker")) :], limit, _key)
+        page = build_page(found[_place_after(list(map(_key, found)), query.marker) :], limit, _key)
         masker = self.service.load_masker(document.env, document.levels)
-        return representations.layers_view(item, page, limit, counts=counts, query=query, masker=masker)
+        return representations.layers_view(item, page, limit, counts=counts, query=query.to_parameters(), masker=masker)
 
-    def _versions(self, document: Document, item: Mapping[str, Any], query: Mapping[str, str]) -> dict[str, Any]:
+    def _versions(self, document: Document, item: Mapping[str, Any], query: DataSourceQuery) -> dict[str, Any]:
         assert self.context.client is not None
-        kind = query.get("kind", OVERRIDES)
-        if kind not in {VALUES, OVERRIDES}:
-            raise http_error(400, f"kind must be {VALUES} or {OVERRIDES}")
-        limit, before = self._limit(query, _VERSIONS), number_of(query)
+        kind = query.kind or OVERRIDES
+        limit = self.context.limits.select_page_size(query.limit, _VERSIONS)
+        # The marker of a history is a version number.
+        before = None if query.marker is None else convert_query({"marker": query.marker}, NumberedPageQuery).marker
         client = self.context.client()
         masker = self.service.load_masker(document.env, document.levels)
         found, marker = queries.list_version_changes(
             self.history, client, document, kind, masker=masker, before=before, limit=limit
         )
-        return representations.history_view(item, kind, found, marker, limit, query=query)
+        return representations.history_view(item, kind, found, marker, limit, query=query.to_parameters())
 
 
 def _rank(row: NodeRow, marks: Mapping[str, Collection[str]]) -> int:
@@ -378,13 +322,6 @@ def _rank(row: NodeRow, marks: Mapping[str, Collection[str]]) -> int:
         return 0
     found = marks.get(row.node, ())
     return 1 if "drifted" in found else 2 if found else 3
-
-
-def _answer(request: TenantRequest, seen: StatusView) -> ApiResponse:
-    answer = json_response(seen.view, 200 if seen.fresh else 203)
-    etag = compute_body_etag(answer.data)
-    headers = (("ETag", f'"{etag}"'), ("Cache-Control", "no-cache"))
-    return read_answer(request, etag, headers, lambda: ApiResponse(answer.status_code, answer.data, headers))
 
 
 def _key(leaf: Leaf) -> str:

@@ -20,6 +20,7 @@ from configdb_sync.sync.effective_leaves import Leaf, serialize_leaf
 from configdb_sync.sync.render.outputs import ReportOutput
 from configdb_sync.tenant_service import representations
 from configdb_sync.tenant_service.status_page.queries import EnvironmentSummary, NodeMatrix, SourceOwner, VersionChanges
+from configdb_sync.tenant_service.urls import build_url
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.queries import Page
 from configdb_sync.tenants.status import format_status
@@ -28,7 +29,7 @@ from configdb_sync.web.requests import percent_encode
 
 def _base(scope: str | None, environment: int) -> str:
     """Return the URL below which an environment's resources are: a tenant's, or an operator's."""
-    return f"/environments/{environment}" if scope is None else ResourcePath(scope, environment).url
+    return f"/environments/{environment}" if scope is None else build_url(ResourcePath(scope, environment))
 
 
 def environments_view(
@@ -62,7 +63,7 @@ def _environment_item(one: EnvironmentSummary, failed: Mapping[str, int], scope:
                 "home": holding.home,
                 "resource_count": holding.counts.size,
                 "status": format_status(holding.status),
-                "links": {"self": ResourcePath(tenant, one.environment).url},
+                "links": {"self": build_url(ResourcePath(tenant, one.environment))},
             }
             for tenant, holding in one.holdings
         ],
@@ -139,7 +140,7 @@ def _source_item(source: SourceOwner) -> dict[str, Any]:
     resource = source.resource
     links = {}
     if source.tenant is not None and resource is not None:
-        links["self"] = ResourcePath(source.tenant, resource.environment, source.name).url
+        links["self"] = build_url(ResourcePath(source.tenant, resource.environment, source.name))
     return {
         "name": source.name,
         "tenant": source.tenant,

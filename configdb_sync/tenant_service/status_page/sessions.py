@@ -21,6 +21,7 @@ from configdb_sync.errors import AccessError, ConfigDBSyncError, SettingsError
 from configdb_sync.http.transport import TransferLimits
 from configdb_sync.keystone.clouds import Cloud, Domain
 from configdb_sync.tenants import paths
+from configdb_sync.tenants.errors import InvalidNameError
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.web.access import Access, Caller
 from configdb_sync.web.errors import HTTPError, http_error
@@ -75,8 +76,8 @@ class Sessions(Protocol):
             return None
         try:
             return paths.validate_tenant_id(form.get("tenant", ""))
-        except HTTPError as refusal:
-            raise build_unauthorized_error(refusal.message) from None
+        except InvalidNameError as error:
+            raise build_unauthorized_error(error.message) from None
 
 
 def build_unauthorized_error(what: str = "sign in to see this") -> HTTPError:
@@ -153,7 +154,7 @@ def _unpacked(text: str) -> str | None:
     try:
         found = base64.b64decode(text.encode("ascii") + b"=" * (-len(text) % 4), altchars=b"-_", validate=True)
         return paths.validate_tenant_id(found.decode("utf-8"))
-    except (ValueError, binascii.Error, HTTPError):
+    except (ValueError, binascii.Error, InvalidNameError):
         return None
 
 

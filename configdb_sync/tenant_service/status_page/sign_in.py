@@ -5,6 +5,7 @@ from __future__ import annotations
 import hashlib
 import threading
 from collections import OrderedDict
+from collections.abc import Callable
 from dataclasses import dataclass
 from urllib.parse import parse_qsl, urlsplit
 
@@ -14,13 +15,13 @@ from sqlalchemy import Connection
 from configdb_sync.common.clock import Clock
 from configdb_sync.store import tenant_schema
 from configdb_sync.tenant_service.status_page import html
-from configdb_sync.tenant_service.status_page import links as page_urls
+from configdb_sync.tenant_service.status_page.links import SIGN_IN_URL, Links
 from configdb_sync.tenant_service.status_page.sessions import Sessions, build_unauthorized_error
-from configdb_sync.tenants.paths import ResourcePath, Route
+from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.registry import Registry
 from configdb_sync.web.access import Caller
 from configdb_sync.web.errors import HTTPError, http_error
-from configdb_sync.web.requests import Environ, RequestTarget, parse_query, parse_target, percent_encode, read_body
+from configdb_sync.web.requests import Environ, read_body
 from configdb_sync.web.responses import ApiResponse, HeaderLines
 
 _FORM = 16 * 1024
@@ -76,25 +77,17 @@ class SignIn:
             raise build_unauthorized_error("the session is over; sign in again")
         return caller
 
-    def redirect(self, page: Route, query: str | None) -> ApiResponse:
-        """Send the browser to the form, which leads back to the page."""
-        asked = page_urls.page_url(page) + ("" if query is None else f"?{query}")
-        return _redirect(f"/status/sign-in?next={percent_encode(asked)}")
+    def sign_out(self, environ: Environ) -> ApiResponse:
+        """End the session and clear its cookie. Raises ``HTTPError``."""
+        _check_origin(environ)
+        self._end(environ)
+        return _redirect(SIGN_IN_URL, self._set_cookie("", over=True))
 
-    def answer(self, environ: Environ, method: str, document: str, target: RequestTarget) -> ApiResponse:
-        """Answer a request to sign in or out. Raises ``RefusalError``."""
-        if document == page_urls.SIGN_OUT:
-            if method != "POST":
-                raise http_error(405, "signing out is a POST", ("Allow", "POST"))
-            _check_origin(environ)
-            self._end(environ)
-            return _redirect("/status/sign-in", self._set_cookie("", over=True))
-        if method in {"GET", "HEAD"}:
-            return self._form(form_parameters(target.query, "next").get("next", ""))
-        if method != "POST":
-            raise http_error(405, "signing in is a GET and a POST", ("Allow", "GET, HEAD, POST"))
+    def sign_in(self, environ: Environ, normalize_url: Callable[[str], str | None]) -> ApiResponse:
+        """Handle the submitted form. ``normalize_url`` makes its ``next`` field safe. Raises ``HTTPError``."""
         _check_origin(environ)
         form = _read_form(environ)
+        next_url = normalize_url(form.get("next", ""))
         try:
             self._failures.check(_address(environ))
             cookie = self._sessions.begin(form, self._clock.now().timestamp())
@@ -104,9 +97,8 @@ class SignIn:
                 self._failures.record(_address(environ))
             if refusal.status not in {401, 429, 503}:
                 raise
-            return self._form(form.get("next", ""), refusal)
-        first = page_urls.environments_page(tenant)
-        return _redirect(next_page(form.get("next", "")) or page_urls.page_url(first), self._set_cookie(cookie))
+            return self.render_form(next_url, refusal)
+        return _redirect(next_url or Links(tenant).environments(), self._set_cookie(cookie))
 
     def _end(self, environ: Environ) -> None:
         """End the session of this cookie. Raises ``RefusalError`` 503: the cookie is still valid then."""
@@ -123,7 +115,8 @@ class SignIn:
             raise
         self._ended.add(cookie, now, until)
 
-    def _form(self, following: str, wrong: HTTPError | None = None) -> ApiResponse:
+    def render_form(self, next_url: str | None, wrong: HTTPError | None = None) -> ApiResponse:
+        """Render the sign-in form, with the error of a failed attempt."""
         fields = self._sessions.fields
         hint = "The service says at its start in which file its token is." if fields[-1].name == "token" else ""
         if self._public and hint:
@@ -132,7 +125,7 @@ class SignIn:
             "sign_in.html",
             **html.build_base_context(self._clock.now()),
             fields=fields,
-            next=next_page(following) or "",
+            next=next_url or "",
             wrong=None if wrong is None else wrong.message,
             hint=hint,
         )
@@ -201,26 +194,6 @@ class SignInFailures:
             self._times[address] = [*times, now]
             while len(self._times) > _REMEMBERED:
                 self._times.popitem(last=False)
-
-
-def form_parameters(query: str | None, *known: str) -> dict[str, str]:
-    """Return the parameters of a page's query. Raises ``RefusalError`` 400."""
-    # A browser's form writes a space as a plus, which the API takes literally, and sends empty fields too. An empty
-    # level is the root.
-    found = parse_query(None if query is None else query.replace("+", "%20"), frozenset(known))
-    return {key: value for key, value in found.items() if value or key == "level"}
-
-
-def next_page(text: str) -> str | None:
-    """Return the address to open after signing in: a page of ours, built again from what the text names, else None."""
-    try:
-        target = parse_target(text)
-        shown = page_urls.page_route(target.segments)
-        if not text.startswith(f"/{page_urls.ROOT}") or shown.document or target.segments[0] != page_urls.ROOT:
-            return None
-        return page_urls.page_url(shown) + ("" if target.query is None else f"?{target.query}")
-    except HTTPError:
-        return None
 
 
 def _redirect(url: str, *headers: tuple[str, str]) -> ApiResponse:

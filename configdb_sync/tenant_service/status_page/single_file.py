@@ -7,13 +7,14 @@ from dataclasses import dataclass, field
 from datetime import datetime
 from typing import Any
 
-from configdb_sync.errors import ConfigDBError, UnsupportedError
+from configdb_sync.errors import ConfigDBSyncError, UnsupportedError
+from configdb_sync.tenant_service.errors import translate_error
+from configdb_sync.tenant_service.parameters import DataSourceQuery, MatrixQuery, NumberedPageQuery
 from configdb_sync.tenant_service.status_page import html
 from configdb_sync.tenant_service.status_page.api import StatusApi
 from configdb_sync.tenant_service.status_page.links import Links
 from configdb_sync.tenant_service.status_page.queries import SourceOwner
 from configdb_sync.tenants.paths import ResourcePath
-from configdb_sync.web.errors import HTTPError
 from configdb_sync.web.requests import percent_encode
 
 MAX_DOCUMENTS = 100
@@ -57,7 +58,7 @@ class FileLinks(Links):
 def render_single_file(api: StatusApi, now: datetime, only: int | None = None) -> str:
     """Return the page; ``only``: this environment. Raises ``RefusalError`` 404 if it doesn't exist."""
     links = FileLinks()
-    listed = api.list_environments({"limit": str(api.context.limits.max_page_size)})
+    listed = api.list_environments(NumberedPageQuery(limit=api.context.limits.max_page_size))
     numbers = [one["environment"] for one in listed.view["environments"]]
     if only is not None:
         listed.view["environments"] = [one for one in listed.view["environments"] if one["environment"] == only]
@@ -68,14 +69,14 @@ def render_single_file(api: StatusApi, now: datetime, only: int | None = None) -
 
 
 def _section(api: StatusApi, number: int, links: FileLinks) -> dict[str, Any]:
-    matrix = api.get_matrix(None, number, {}).view
+    matrix = api.get_matrix(None, number, MatrixQuery()).view
     documents, left, trouble = _documents(api, number, matrix)
     if not left and not trouble:
         links.whole.add(number)
     return {
         "view": matrix,
         "table": html.render_matrix(matrix, links),
-        "runs": api.list_runs(None, number, {"limit": str(_RUNS)}).view["runs"],
+        "runs": api.list_runs(None, number, NumberedPageQuery(limit=_RUNS)).view["runs"],
         "documents": documents,
         "left": left,
         "trouble": trouble,
@@ -94,22 +95,24 @@ def _documents(api: StatusApi, number: int, matrix: dict[str, Any]) -> tuple[lis
             assert source.tenant is not None
             assert source.resource is not None
             place = ResourcePath(source.tenant, number, source.name)
-            query = {"show": "layers", "level": level, "limit": str(MAX_LEAVES)}
+            query = DataSourceQuery(show="layers", level=level, limit=MAX_LEAVES)
             try:
                 view = api.document(place, source.resource, query).view
-            except HTTPError as error:
-                if error.status != 404:
+            except ConfigDBSyncError as error:
+                if translate_error(error).status != 404:
                     raise
                 left += 1  # The node failed before its first upload.
                 continue
             leaves += len(view["leaves"])
             versions: list[dict[str, Any]] = []
             if any(leaf["override_level"] for leaf in view["leaves"]):
-                versions = api.document(place, source.resource, {"show": "history", "level": level}).view["versions"]
+                versions = api.document(place, source.resource, DataSourceQuery(show="history", level=level)).view[
+                    "versions"
+                ]
             anchor = f"d-{number}-{percent_encode(source.name)}-{percent_encode(level)}"
             found.append({"view": view, "versions": versions, "anchor": anchor, "level": level})
-    except (ConfigDBError, HTTPError) as error:
-        return found, left, str(error.__cause__ or error)
+    except ConfigDBSyncError as error:
+        return found, left, str(error)
     return found, left, ""
 
 

@@ -15,6 +15,7 @@ from configdb_sync.overrides.storage import RENDER_COMMENT
 from configdb_sync.store.runs import RUNNING
 from configdb_sync.sync.render.markdown import format_code
 from configdb_sync.sync.render.wording import format_count
+from configdb_sync.tenant_service.parameters import DataSourceQuery, NumberedPageQuery, OverridesQuery, SearchQuery
 from configdb_sync.tenant_service.status_page.api import StatusApi
 from configdb_sync.tenant_service.status_page.html import format_value
 from configdb_sync.tenant_service.status_page.links import format_level
@@ -40,7 +41,9 @@ def render_summary(
         yield f"{one['status'] or 'unknown'}{details}, {format_count(one['resource_count'], 'data source')}."
         yield from _runs(api, number, since)
         yield from _listed("Overrides changed", [*_rule_changes(api, number, since), *_raw_changes(api, number, since)])
-        overrides = api.list_overrides(None, number, _all(api)).view["overrides"]
+        overrides = api.list_overrides(None, number, OverridesQuery(limit=api.context.limits.max_page_size)).view[
+            "overrides"
+        ]
         ending = [
             item
             for item in overrides
@@ -55,7 +58,7 @@ def render_summary(
         yield from _listed(
             "Overrides without effect", (f"{_override(item)}: {format_code(item['state'])}" for item in ineffective)
         )
-        findings = api.list_findings(None, number, _all(api), since).view
+        findings = api.list_findings(None, number, SearchQuery(limit=api.context.limits.max_page_size), since).view
         yield from _listed("Open findings", map(_finding, findings["findings"]))
         yield from _listed("Settled findings", map(_finding, findings["settled"]))
 
@@ -63,7 +66,7 @@ def render_summary(
 def _runs(api: StatusApi, number: int, since: datetime) -> Iterator[str]:
     runs = [
         one
-        for one in api.list_runs(None, number, _all(api)).view["runs"]
+        for one in api.list_runs(None, number, NumberedPageQuery(limit=api.context.limits.max_page_size)).view["runs"]
         if datetime.fromisoformat(one["started_at"]) >= since
     ]
     bad = [one for one in runs if one["outcome"] not in {"OK", RUNNING}]
@@ -126,7 +129,7 @@ def _raw_changes(api: StatusApi, number: int, since: datetime) -> Iterator[str]:
         level = format_level(dict(parse_level_path(document.level_path)))
         place = ResourcePath(owner.tenant, number, document.data_source)
         view = api.document(
-            place, owner.resource, {"show": "history", "level": level, "limit": str(MAX_SECTION_LINES)}
+            place, owner.resource, DataSourceQuery(show="history", level=level, limit=MAX_SECTION_LINES)
         ).view
         where = f"{document.data_source} at {level or 'the root'}"
         older = view["versions_next"] is not None
@@ -170,10 +173,6 @@ def _finding(item: Mapping[str, Any]) -> str:
     about = [f"node {item['node']}" if item["node"] else "", item["data_source"], item["level"], item["key"]]
     where = " ".join(format_code(part) for part in about if part)
     return f"{item['kind']}{f' {where}' if where else ''}: {format_code(item['text'])}, since {_minute(item['first_seen_at'])}"
-
-
-def _all(api: StatusApi) -> dict[str, str]:
-    return {"limit": str(api.context.limits.max_page_size)}
 
 
 def _minute(text: str) -> str:

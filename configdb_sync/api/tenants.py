@@ -1,0 +1,269 @@
+"""Manage tenants and what they own (T1-T15)."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from contextlib import closing
+from dataclasses import dataclass, replace
+from datetime import timedelta
+from typing import Any
+
+import msgspec
+
+from configdb_sync.api.session import Session
+from configdb_sync.configdb.client import ConfigDBClient
+from configdb_sync.errors import BusyError, SettingsError
+from configdb_sync.tenants.moves import MoveItem, MovePreview, MoveSummary
+from configdb_sync.tenants.outbox_worker import Outbox, check_clock, check_movable, purge_expired
+from configdb_sync.tenants.paths import ResourcePath, validate_data_source, validate_tenant_id
+from configdb_sync.tenants.reconcile import find_adoptable
+from configdb_sync.tenants.registry import Registry, open_registry
+from configdb_sync.tenants.results import (
+    DEFAULT_RETENTION_DAYS,
+    MetadataChange,
+    OutboxResult,
+    TenantAuditEntry,
+    TenantDataSource,
+    TenantDeletion,
+    TenantDetails,
+    TenantEnvironment,
+    TenantEnvironmentDetails,
+    TenantInfo,
+    TenantPurge,
+    TenantTransfer,
+)
+from configdb_sync.tenants.rows import ChangeInfo, Holding, Resource, StatusRow, Tenant, build_change_info, to_datetime
+from configdb_sync.tenants.status import Status, format_status
+from configdb_sync.tenants.tokens import derive_token
+
+_NO_LIMIT = 10**9
+_ORIGIN = "command line"
+
+
+@dataclass(frozen=True)
+class Tenants:
+    """The tenants of a workspace. Get it from ``Workspace.tenants``.
+
+    Methods raise a subclass of ``TenantError`` if the registry rejects an operation, and ``StateError`` if its database
+    is unavailable.
+    """
+
+    _session: Session
+    _get_default_environment: Callable[[], int]
+
+    def show(
+        self, tenant_id: str, *, environment: int | None = None, data_source: str | None = None
+    ) -> TenantDetails | TenantEnvironmentDetails | TenantDataSource:
+        """Return a tenant, its share of an environment, or one of its data sources."""
+        (path,) = self._build_paths(tenant_id, environment, [] if data_source is None else [data_source])
+        with self._open_registry() as registry:
+            if path.data_source is not None:
+                return _describe_data_source(registry.get_data_source(path))
+            if path.environment is not None:
+                holding = registry.locate(path).holding
+                resources = registry.list_resources(holding.number, None, _NO_LIMIT).items
+                return TenantEnvironmentDetails(
+                    **msgspec.structs.asdict(_describe_environment(holding)),
+                    data_sources=[_describe_data_source(resource) for resource in resources],
+                )
+            tenant, holdings = registry.get_tenant_with_holdings(tenant_id, _NO_LIMIT)
+        return TenantDetails(
+            **msgspec.structs.asdict(_describe_tenant(tenant)),
+            environments=[_describe_environment(holding) for holding in holdings.items],
+        )
+
+    def create(
+        self, tenant_id: str, metadata: Mapping[str, str] | None = None, *, updatable: bool = True
+    ) -> TenantInfo:
+        """Create a tenant. Unless it is ``updatable``, its metadata can never be changed."""
+        validate_tenant_id(tenant_id)
+        with self._open_registry() as registry:
+            return _describe_tenant(registry.create(self._describe_change(), tenant_id, metadata, updatable=updatable))
+
+    def set(
+        self, tenant_id: str, metadata: Mapping[str, str] | None = None, *, unset: Collection[str] = ()
+    ) -> list[MetadataChange]:
+        """Set and remove metadata keys, keep the others, and return what changed."""
+        validate_tenant_id(tenant_id)
+        metadata = metadata or {}
+        if not metadata and not unset:
+            raise SettingsError("there is nothing to change", hint="pass `metadata` or `unset`")
+        if conflicts := sorted(metadata.keys() & unset):
+            raise SettingsError(
+                f"metadata key {conflicts[0]!r} is both set and unset", hint="remove it from `metadata` or `unset`"
+            )
+        with self._open_registry() as registry:
+            before, after = registry.update_metadata(self._describe_change(), tenant_id, metadata, unset)
+        changes = [
+            MetadataChange(key, before.metadata.get(key), after.metadata.get(key))
+            for key in sorted({*metadata, *unset})
+        ]
+        return [change for change in changes if change.before != change.after]
+
+    def delete(self, tenant_id: str, *, retention: timedelta = timedelta(DEFAULT_RETENTION_DAYS)) -> TenantDeletion:
+        """Mark a tenant for deletion. Its data sources stop syncing, and it can be recovered for ``retention``."""
+        validate_tenant_id(tenant_id)
+        with self._open_registry() as registry:
+            deletion = registry.mark_deleted(self._describe_change(), tenant_id, retention // timedelta(microseconds=1))
+        environments = [_describe_environment(holding) for holding in deletion.holdings]
+        return TenantDeletion(environments, to_datetime(deletion.purge_after))
+
+    def recover(self, tenant_id: str) -> list[TenantEnvironment]:
+        """Recover a tenant that is marked for deletion, and return the environments that sync again."""
+        validate_tenant_id(tenant_id)
+        with self._open_registry() as registry:
+            return [_describe_environment(holding) for holding in registry.recover(self._describe_change(), tenant_id)]
+
+    def move(
+        self,
+        tenant_id: str,
+        destination: str,
+        *,
+        environment: int | None = None,
+        data_sources: Sequence[str] = (),
+        dry_run: bool = False,
+    ) -> TenantTransfer:
+        """Move data sources, an environment, or everything a tenant owns to ``destination``: all of it or nothing.
+
+        Raises ``ConfigDBError`` if ConfigDB is unavailable beforehand. If it fails afterwards, the move stands and the
+        result reports the failure.
+        """
+        paths = self._build_paths(tenant_id, environment, data_sources)
+        validate_tenant_id(destination)
+        items: dict[ResourcePath, MoveItem] = {}
+
+        def collect_items(preview: MovePreview) -> None:
+            assert not isinstance(preview.resources, MoveSummary)
+            items.update((item.path, item) for item in preview.resources)
+
+        with self._open_registry() as registry:
+            if dry_run:
+                for path in paths:
+                    collect_items(registry.preview_move(path, destination))
+                return _describe_move(items.values(), [])
+            with self._session.open_client() as client:
+                check_movable(client)
+                registry.move(self._describe_change(), paths, destination, collect_items)
+                return _describe_move(items.values(), self._apply_outbox(registry, client))
+
+    def adopt(
+        self, tenant_id: str, *, environment: int | None = None, data_sources: Sequence[str] = ()
+    ) -> TenantTransfer:
+        """Give a tenant data sources that have no owner, by default all of them. The tenant is created if needed."""
+        validate_tenant_id(tenant_id)
+        if environment is None:
+            environment = self._get_default_environment()
+        with self._open_registry() as registry, self._session.open_client() as client:
+            adoptable = find_adoptable(client, environment, registry.list_owned(environment))
+            definition_ids = {candidate.name: candidate.definition for candidate in adoptable}
+            if unknown_names := [name for name in data_sources if name not in definition_ids]:
+                raise SettingsError(
+                    f"environment {environment} has no data source {unknown_names[0]!r} without an owner",
+                    hint=f"data sources without an owner: {', '.join(sorted(definition_ids)) or 'none'}",
+                )
+            selection = {name: definition_ids[name] for name in data_sources or definition_ids}
+            names = registry.adopt(self._describe_change(), tenant_id, environment, selection) if selection else []
+            return TenantTransfer({environment: names} if names else {}, self._apply_outbox(registry, client))
+
+    def purge(self, *, clock_is_right: bool = False) -> TenantPurge:
+        """Permanently delete the tenants whose retention period is over, also from ConfigDB.
+
+        Raises ``SettingsError`` if the clock may be wrong, unless ``clock_is_right``.
+        """
+        session = self._session
+        with self._open_registry() as registry, session.open_client() as client:
+            if not clock_is_right:
+                check_clock(registry, session.clock)
+            tenant_ids = purge_expired(registry, session.clock, session.author, _ORIGIN)
+            return TenantPurge(tenant_ids, self._apply_outbox(registry, client))
+
+    def repair(self) -> list[OutboxResult]:
+        """Finish interrupted changes, and make ConfigDB agree with the registry. Raises ``BusyError``."""
+        with self._open_registry() as registry, self._session.open_client() as client:
+            return Outbox(registry, lambda: client, self._session.clock).repair()
+
+    def audit(self, tenant_id: str | None = None, *, limit: int = 50) -> list[TenantAuditEntry]:
+        """Return the newest entries of the audit trail, for one tenant or for all."""
+        if tenant_id is not None:
+            validate_tenant_id(tenant_id)
+        with self._open_registry() as registry:
+            entries = registry.list_audit_entries(tenant_id, None, min(limit, _NO_LIMIT)).items
+        return [TenantAuditEntry(**{**vars(entry), "time": to_datetime(entry.time)}) for entry in entries]
+
+    def get_token(self, tenant_id: str) -> str:
+        """Return the token with which a tenant's users read it on a public endpoint without Keystone."""
+        return derive_token(self._session.state.read_tenants_key(), validate_tenant_id(tenant_id))
+
+    def _open_registry(self) -> closing[Registry]:
+        return closing(Registry(open_registry(self._session.database_url), max_listed=_NO_LIMIT))
+
+    def _describe_change(self) -> ChangeInfo:
+        return build_change_info(self._session.clock, self._session.author, _ORIGIN)
+
+    def _build_paths(self, tenant_id: str, environment: int | None, data_sources: Sequence[str]) -> list[ResourcePath]:
+        if data_sources and environment is None:
+            environment = self._get_default_environment()
+        path = ResourcePath(validate_tenant_id(tenant_id), environment)
+        return [replace(path, data_source=validate_data_source(name)) for name in dict.fromkeys(data_sources)] or [path]
+
+    def _apply_outbox(self, registry: Registry, client: ConfigDBClient) -> list[OutboxResult]:
+        try:
+            return Outbox(registry, lambda: client, self._session.clock).process()
+        except BusyError:
+            return []  # The process that holds the outbox applies our entries too.
+
+    # Defined last, because it hides the built-in type from the annotations below it.
+    def list(self, *, recoverable: bool = False) -> Sequence[TenantInfo]:
+        """Return the tenants ordered by ID. With ``recoverable``, return those marked for deletion instead."""
+        with self._open_registry() as registry:
+            tenants = registry.list_tenants(None, _NO_LIMIT, recoverable=recoverable).items
+        return [_describe_tenant(tenant) for tenant in tenants]
+
+
+def _build_status_fields(row: StatusRow) -> dict[str, Any]:
+    return {
+        "status": format_status(row.status),
+        "status_details": row.details,
+        "created_at": to_datetime(row.created_at),
+        "updated_at": to_datetime(row.updated_at),
+    }
+
+
+def _describe_tenant(tenant: Tenant) -> TenantInfo:
+    return TenantInfo(
+        **_build_status_fields(tenant),
+        id=tenant.id,
+        data_source_count=tenant.counts.size,
+        metadata=tenant.metadata,
+        updatable=tenant.updatable,
+        recoverable_until=None if tenant.purge_after is None else to_datetime(tenant.purge_after),
+    )
+
+
+def _describe_environment(holding: Holding) -> TenantEnvironment:
+    return TenantEnvironment(
+        **_build_status_fields(holding),
+        environment=holding.environment,
+        home=holding.home,
+        data_source_count=holding.counts.size,
+    )
+
+
+def _describe_data_source(resource: Resource) -> TenantDataSource:
+    return TenantDataSource(**_build_status_fields(resource), environment=resource.environment, name=resource.name)
+
+
+def _describe_move(items: Iterable[MoveItem], configdb_changes: list[OutboxResult]) -> TenantTransfer:
+    data_sources: dict[int, list[str]] = {}
+    home_environments, busy_environments = set(), set()
+    for item in items:
+        environment = item.path.environment
+        assert environment is not None
+        names = data_sources.setdefault(environment, [])
+        if item.path.data_source is not None:
+            names.append(item.path.data_source)
+        if item.home:
+            home_environments.add(environment)
+        if item.status is Status.BUILD:
+            busy_environments.add(environment)
+    return TenantTransfer(data_sources, configdb_changes, sorted(home_environments), sorted(busy_environments))

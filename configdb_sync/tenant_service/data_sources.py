@@ -1,0 +1,97 @@
+"""Handlers for a data source and its documents in ConfigDB (T2).
+
+Documents are read by the definition ID that the registry holds for the path, so a tenant's users can only reach the
+values of their own tenant.
+"""
+
+from __future__ import annotations
+
+import msgspec
+
+from configdb_sync.api.service import ServiceApi
+from configdb_sync.common.jsonvalues import Document, hash_document
+from configdb_sync.configdb.model import DocumentAddress
+from configdb_sync.errors import UnavailableError
+from configdb_sync.tenant_service.handlers import describe_change, refresh_status
+from configdb_sync.tenant_service.messages import encode_body, read_json, respond, respond_conditionally
+from configdb_sync.tenant_service.parameters import DataSourceQuery, LevelQuery, parse_level
+from configdb_sync.tenant_service.representations import (
+    EffectiveView,
+    build_data_source_view,
+    build_state_headers,
+    compute_row_etag,
+)
+from configdb_sync.tenant_service.routing import Request
+from configdb_sync.tenant_service.status_page import handlers as status_handlers
+from configdb_sync.tenants.ownership import MAX_AUDITED_NAMES
+from configdb_sync.tenants.queries import build_document_address
+from configdb_sync.tenants.rows import Resource
+from configdb_sync.web.errors import http_error
+from configdb_sync.web.requests import compute_etag
+from configdb_sync.web.responses import ApiResponse
+
+
+def show_data_source(request: Request[DataSourceQuery]) -> ApiResponse:
+    """Show a data source, optionally with its effective data, layers or history at a level."""
+    context, query, path = request.context, request.query, request.resource
+    if query.show is not None:
+        return status_handlers.show_document(request)
+    if (query.kind, query.key, query.marker) != (None, None, None):
+        raise http_error(400, "the parameters kind, key and marker require show")
+    if query.level is not None and context.documents is not None:
+        return _show_effective(request, context.documents, query.level)
+    is_fresh = refresh_status(request, query.fields)
+    resource = context.registry.get_data_source(path)
+    etag = compute_row_etag(path.tenant, resource)
+    return respond_conditionally(
+        request,
+        etag,
+        build_state_headers(path.tenant, resource, etag),
+        lambda: encode_body(build_data_source_view(path.tenant, resource), query.fields),
+        is_fresh=is_fresh,
+    )
+
+
+def _show_effective(request: Request[DataSourceQuery], documents: ServiceApi, level: str) -> ApiResponse:
+    tenant_id, levels = request.resource.tenant, parse_level(level)
+    resource = request.context.registry.get_data_source(request.resource)
+    data_source_fields = msgspec.structs.asdict(build_data_source_view(tenant_id, resource))
+    try:
+        address = documents.resolve(build_document_address(resource, levels))
+        effective = documents.read_effective(address)
+    except UnavailableError:
+        # Respond with the last known status. The service keeps no documents, so it never shows stale values (T2).
+        headers = build_state_headers(tenant_id, resource, compute_row_etag(tenant_id, resource))
+        return respond(EffectiveView(**data_source_fields, level=dict(levels)), 203, headers)
+    view = EffectiveView(**data_source_fields, level=dict(address.levels), effective=dict(effective))
+    etag = _compute_effective_etag(tenant_id, resource, address, effective)
+    return respond_conditionally(
+        request, etag, build_state_headers(tenant_id, resource, etag), lambda: encode_body(view)
+    )
+
+
+def put_overrides(request: Request[LevelQuery]) -> ApiResponse:
+    """Replace the raw overrides at a level. If-Match takes the ETag of a GET at that level."""
+    context, path, levels = request.context, request.resource, parse_level(request.query.level)
+    if context.documents is None:
+        raise http_error(405, "this service has no ConfigDB to store overrides in", ("Allow", "GET, HEAD"))
+    overrides = read_json(request)
+    if not isinstance(overrides, dict):
+        raise http_error(400, "the body must be a JSON object with the overrides")
+    resource = context.registry.get_data_source(path)
+    address = context.documents.resolve(build_document_address(resource, levels))
+
+    def check(effective: Document) -> None:
+        request.conditions.check(_compute_effective_etag(path.tenant, resource, address, effective))
+
+    context.documents.put_overrides(address, overrides, author=request.caller.name, run=request.id, check=check)
+    details = {"level": dict(address.levels), "keys": sorted(overrides)[:MAX_AUDITED_NAMES]}
+    context.registry.write(
+        describe_change(request),
+        lambda transaction: transaction.audit(path.tenant, path.relative, "override", **details),
+    )
+    return ApiResponse(204)
+
+
+def _compute_effective_etag(tenant_id: str, resource: Resource, address: DocumentAddress, effective: Document) -> str:
+    return compute_etag(compute_row_etag(tenant_id, resource), *address.levels, hash_document(effective))

@@ -1,0 +1,63 @@
+"""The one place where domain errors become HTTP errors."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from configdb_sync import errors
+from configdb_sync.inventory.nodes import UnknownNodeError
+from configdb_sync.overrides.rules import DamagedRulesError
+from configdb_sync.tenants import errors as tenant_errors
+from configdb_sync.web.errors import HTTPError, http_error
+
+NOT_FOUND_MESSAGE = "there is no resource at this URL"
+
+
+class _Translation(NamedTuple):
+    """A ``message`` replaces the error's own, which might reveal another tenant's data or the service's setup."""
+
+    status: int
+    message: str | None = None
+    retry_seconds: int | None = None
+
+
+_TRANSLATIONS: dict[type[errors.ConfigDBSyncError], _Translation] = {
+    tenant_errors.TenantNotFoundError: _Translation(404),
+    tenant_errors.ResourceNotFoundError: _Translation(404),
+    # Operators are redirected instead. Other callers must not learn of the new owner (T12).
+    tenant_errors.ResourceMovedError: _Translation(404, NOT_FOUND_MESSAGE),
+    tenant_errors.TenantDeletedError: _Translation(410),
+    tenant_errors.TenantExistsError: _Translation(409),
+    tenant_errors.TenantNotDeletedError: _Translation(409),
+    tenant_errors.TenantNotUpdatableError: _Translation(409),
+    tenant_errors.ResourceBusyError: _Translation(409),
+    tenant_errors.ConcurrentPurgeError: _Translation(409, retry_seconds=1),
+    tenant_errors.MoveUnsupportedError: _Translation(501),
+    tenant_errors.RegistryUnavailableError: _Translation(503, retry_seconds=5),
+    UnknownNodeError: _Translation(404),
+    errors.SettingsError: _Translation(400),
+    DamagedRulesError: _Translation(
+        503, "the override rules are damaged or missing; run `configdb-sync override list` for details"
+    ),
+    errors.NotFoundError: _Translation(404, "ConfigDB has no such environment, level or data source"),
+    errors.PreconditionError: _Translation(412, "the document was changed by another request"),
+    errors.RequestRejectedError: _Translation(400, "ConfigDB rejected the request for this level"),
+    errors.ConflictError: _Translation(409, "another change is in progress; try again", 5),
+    errors.BusyError: _Translation(409, "a sync or another change is in progress; try again", 5),
+    errors.StateError: _Translation(503, "the service's database is unavailable", 5),
+    errors.ConfigDBSyncError: _Translation(503, "ConfigDB is unavailable", 5),
+}
+
+
+def translate_error(error: errors.ConfigDBSyncError) -> HTTPError:
+    """Return the HTTP error for the most specific class of ``error``.
+
+    Hints are dropped, because they address users of the command line.
+    """
+    if isinstance(error, HTTPError):
+        return error
+    status, message, retry_seconds = next(_TRANSLATIONS[cls] for cls in type(error).__mro__ if cls in _TRANSLATIONS)
+    headers = () if retry_seconds is None else (("Retry-After", str(retry_seconds)),)
+    translated_error = http_error(status, message or error.message, *headers)
+    translated_error.__cause__ = error
+    return translated_error

@@ -1,0 +1,84 @@
+"""Read request bodies and build responses for the handlers."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any
+
+import msgspec
+from werkzeug.datastructures import MIMEAccept
+from werkzeug.http import parse_accept_header
+
+from configdb_sync.common import jsonvalues
+from configdb_sync.tenant_service.routing import Request
+from configdb_sync.web import requests
+from configdb_sync.web.errors import http_error
+from configdb_sync.web.responses import ApiResponse, HeaderLines, encode_json_body
+
+MAX_UNEXPECTED_BODY_BYTES = 1024 * 1024
+"""How much of a body is read in order to tell the client that the route takes none."""
+
+
+def read_json(request: Request[Any]) -> Any:
+    """Return the JSON body, or ``UNSET`` if there is none. Raises ``HTTPError`` 400, 411, 413 or 415."""
+    content = requests.read_body(request.environ, request.context.limits.max_body_bytes)
+    if not content:
+        return msgspec.UNSET
+    if requests.get_media_type(request.environ) not in {"", "application/json"}:
+        raise http_error(415, "the Content-Type must be application/json")
+    if requests.get_content_encoding(request.environ):
+        raise http_error(415, "Content-Encoding is not supported; send the body uncompressed")
+    try:
+        # msgspec's decoder would accept duplicate keys (R7).
+        return jsonvalues.loads(content.decode("utf-8"), unique_keys=True)
+    except ValueError as error:
+        raise http_error(400, f"the body is not valid JSON: {requests.describe_json_error(error)}") from None
+
+
+def reject_body(request: Request[Any]) -> None:
+    """Raise ``HTTPError`` 400 if the request has a body. A Content-Type alone is fine."""
+    if requests.read_body(request.environ, MAX_UNEXPECTED_BODY_BYTES):
+        raise http_error(400, "this request must not have a body")
+
+
+def prefers_xml(request: Request[Any]) -> bool:
+    """Return whether the Accept header prefers XML to JSON. If both are equally welcome, the more specific wins."""
+    accept = parse_accept_header(request.environ.get("HTTP_ACCEPT"), MIMEAccept)
+    # Werkzeug would not match "application/xml; charset=utf-8" to a media type without that parameter.
+    accept = MIMEAccept((media_range.partition(";")[0], quality) for media_range, quality in accept)
+    return accept.best_match(["application/json", "application/xml", "text/xml"]) in {"application/xml", "text/xml"}
+
+
+def encode_body(body: msgspec.Struct, fields: str | None = None) -> bytes:
+    """Encode a response body, optionally only the comma-separated ``fields``."""
+    document = msgspec.to_builtins(body)
+    if fields is not None:
+        document = {name: value for name, value in document.items() if name in fields.split(",")}
+    return encode_json_body(document)
+
+
+def respond(body: msgspec.Struct, status: int = 200, headers: HeaderLines = ()) -> ApiResponse:
+    """Return a JSON response."""
+    return ApiResponse(status, encode_body(body), headers)
+
+
+def respond_conditionally(
+    request: Request[Any],
+    etag: str,
+    headers: HeaderLines,
+    build_body: Callable[[], bytes],
+    *,
+    is_fresh: bool = True,
+    content_type: str = "application/json",
+) -> ApiResponse:
+    """Respond to a conditional GET with 200, 203 if not ``is_fresh``, or 304, and to HEAD with 204 or 304.
+
+    Raises ``HTTPError`` 412.
+    """
+    if not request.conditions.passes_if_match(etag):
+        raise http_error(412, "the resource does not match If-Match")
+    if not request.conditions.passes_if_none_match(etag):
+        return ApiResponse(304, headers=headers)
+    if request.environ["REQUEST_METHOD"] == "HEAD":
+        return ApiResponse(204, headers=headers)
+    return ApiResponse(200 if is_fresh else 203, build_body(), headers, content_type)

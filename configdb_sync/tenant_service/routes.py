@@ -1,0 +1,263 @@
+"""The route table. Dispatch, authorization, the policy sample, OpenAPI and WADL all derive from it."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Any
+
+from configdb_sync.tenant_service import data_sources, handlers, move_xml, openapi, wadl
+from configdb_sync.tenant_service import parameters as queries
+from configdb_sync.tenant_service import representations as bodies
+from configdb_sync.tenant_service.routing import Handler, PolicyRules, Route, Router
+from configdb_sync.tenant_service.status_page import handlers as status
+from configdb_sync.tenant_service.status_page import pages
+
+_TENANT = "/v1.0/{tenantId}"
+_ENVIRONMENT = _TENANT + "/environments/{environment}"
+_DATA_SOURCE = _ENVIRONMENT + "/resources/{dataSource}"
+_ANY_ENVIRONMENT = "/environments/{environment}"
+_TENANT_PAGE = "/status/tenants/{tenantId}"
+
+_LIST_TENANTS = PolicyRules("admin:list_tenants")
+_READ = PolicyRules("admin:get", "public:get")
+_READ_VALUES = PolicyRules("admin:get_values", "public:get_values")
+_READ_STATUS = PolicyRules("admin:get_status")
+_READ_TENANT_STATUS = PolicyRules("admin:get_status", "public:get")
+_READ_AUDIT = PolicyRules("admin:audit")
+
+_TENANT_ERRORS = (404, 410)
+_RESOURCE_ERRORS = (301, 404, 410)
+
+JsonObject = dict[str, Any]
+
+
+def _build_move_routes(path: str, errors: tuple[int, ...]) -> list[Route]:
+    """Return the move action of a tenant, an environment or a data source."""
+    return [
+        Route(
+            "GET",
+            f"{path}/action/move",
+            handlers.show_move,
+            PolicyRules("admin:get_move"),
+            queries.MoveQuery,
+            responses={200: bodies.MoveAction},
+            media_type=move_xml.MEDIA_TYPE,
+            errors=errors,
+            is_conditional=True,
+        ),
+        Route(
+            "POST",
+            f"{path}/action/move",
+            handlers.move,
+            PolicyRules("admin:move"),
+            queries.MoveQuery,
+            responses={303: None},
+            errors=(*errors, 409, 501),
+            is_conditional=True,
+        ),
+    ]
+
+
+def _build_status_routes(
+    subpath: str, handler: Handler, query: type[queries.Query], responses: dict[int, Any]
+) -> list[Route]:
+    """Return a status route of an environment twice: for operators, and below a tenant."""
+    route = Route(
+        "GET", _ANY_ENVIRONMENT + subpath, handler, _READ_STATUS, query, responses, errors=(404,), is_conditional=True
+    )
+    return [route, replace(route, path=_ENVIRONMENT + subpath, rules=_READ_TENANT_STATUS, errors=_RESOURCE_ERRORS)]
+
+
+def _build_environment_pages(subpath: str, handler: Handler, query: type[queries.Query]) -> list[Route]:
+    """Return a page of an environment twice: for operators, and below a tenant."""
+    return [
+        Route("GET", "/status" + _ANY_ENVIRONMENT + subpath, handler, _READ_STATUS, query, is_page=True),
+        Route("GET", _TENANT_PAGE + _ANY_ENVIRONMENT + subpath, handler, _READ_TENANT_STATUS, query, is_page=True),
+    ]
+
+
+ROUTES = (
+    # Tenants
+    Route("GET", "/v1.0", handlers.list_tenants, _LIST_TENANTS, queries.TenantListQuery, {200: bodies.TenantPage}),
+    Route(
+        "GET",
+        _TENANT,
+        handlers.show_tenant,
+        _READ,
+        queries.ShowQuery,
+        responses={200: bodies.TenantView, 203: bodies.TenantView},
+        errors=_TENANT_ERRORS,
+        is_conditional=True,
+    ),
+    Route(
+        "PUT",
+        _TENANT,
+        handlers.put_tenant,
+        PolicyRules("admin:put_tenant"),
+        body=bodies.TenantBody,
+        responses={201: bodies.TenantView, 202: bodies.TenantView},
+        errors=(409,),
+        is_conditional=True,
+    ),
+    Route(
+        "DELETE",
+        _TENANT,
+        handlers.delete_tenant,
+        PolicyRules("admin:delete_tenant"),
+        responses={204: None},
+        errors=_TENANT_ERRORS,
+        is_conditional=True,
+    ),
+    Route(
+        "POST",
+        _TENANT + "/action/recover",
+        handlers.recover_tenant,
+        PolicyRules("admin:recover_tenant"),
+        responses={204: None},
+        errors=(404, 409),
+    ),
+    # What tenants own
+    Route(
+        "GET",
+        _TENANT + "/environments",
+        handlers.list_environments,
+        _READ,
+        queries.NumberedPageQuery,
+        responses={200: bodies.TenantEnvironmentList},
+        errors=_TENANT_ERRORS,
+    ),
+    Route(
+        "GET",
+        _TENANT + "/resources",
+        handlers.list_tenant_data_sources,
+        _READ,
+        queries.ResourcePageQuery,
+        responses={200: bodies.DataSourceList},
+        errors=_TENANT_ERRORS,
+    ),
+    Route(
+        "GET",
+        _ENVIRONMENT,
+        handlers.show_environment,
+        _READ,
+        queries.ShowQuery,
+        responses={200: bodies.EnvironmentView, 203: bodies.EnvironmentView},
+        errors=_RESOURCE_ERRORS,
+        is_conditional=True,
+    ),
+    Route(
+        "GET",
+        _ENVIRONMENT + "/resources",
+        handlers.list_data_sources,
+        _READ,
+        queries.PageQuery,
+        responses={200: bodies.DataSourceList},
+        errors=_RESOURCE_ERRORS,
+    ),
+    Route(
+        "GET",
+        _DATA_SOURCE,
+        data_sources.show_data_source,
+        _READ,
+        queries.DataSourceQuery,
+        value_rules=_READ_VALUES,
+        responses={
+            200: bodies.DataSourceView | bodies.EffectiveView | JsonObject,
+            203: bodies.DataSourceView | bodies.EffectiveView,
+        },
+        errors=_RESOURCE_ERRORS,
+        is_conditional=True,
+    ),
+    Route(
+        "PUT",
+        _DATA_SOURCE,
+        data_sources.put_overrides,
+        PolicyRules("admin:override"),
+        queries.LevelQuery,
+        body=JsonObject,
+        requires_body=True,
+        responses={204: None},
+        errors=(*_RESOURCE_ERRORS, 409),
+        is_conditional=True,
+    ),
+    *_build_move_routes(_TENANT, _TENANT_ERRORS),
+    *_build_move_routes(_ENVIRONMENT, _RESOURCE_ERRORS),
+    *_build_move_routes(_DATA_SOURCE, _RESOURCE_ERRORS),
+    # The audit trail
+    *(
+        Route("GET", path, handlers.list_audit_entries, _READ_AUDIT, queries.NumberedPageQuery, {200: bodies.AuditPage})
+        for path in ("/audit", _TENANT + "/audit")
+    ),
+    # Status as JSON
+    Route(
+        "GET",
+        "/environments",
+        status.list_environments,
+        _READ_STATUS,
+        queries.NumberedPageQuery,
+        responses={200: JsonObject},
+        errors=(404,),
+        is_conditional=True,
+    ),
+    *_build_status_routes("/matrix", status.show_matrix, queries.MatrixQuery, {200: JsonObject, 203: JsonObject}),
+    *_build_status_routes("/runs", status.list_runs, queries.NumberedPageQuery, {200: JsonObject}),
+    *_build_status_routes("/runs/{run}", status.show_run, queries.Query, {200: JsonObject}),
+    *_build_status_routes("/overrides", status.list_overrides, queries.OverridesQuery, {200: JsonObject}),
+    *_build_status_routes("/findings", status.list_findings, queries.SearchQuery, {200: JsonObject}),
+    Route(
+        "GET",
+        _ANY_ENVIRONMENT + "/lookup",
+        status.look_up_key,
+        _READ_STATUS,
+        queries.LookupQuery,
+        responses={200: JsonObject},
+        errors=(404,),
+        is_conditional=True,
+    ),
+    # Status as HTML. The public endpoint has the start page too, because it leads visitors to the sign-in form.
+    *(
+        Route("GET", path, pages.list_environments, _READ_TENANT_STATUS, queries.NumberedPageQuery, is_page=True)
+        for path in ("/status", "/status/")
+    ),
+    Route("GET", "/status/tenants", pages.list_tenants, _LIST_TENANTS, queries.TenantListQuery, is_page=True),
+    Route("GET", "/status/audit", pages.list_audit_entries, _READ_AUDIT, queries.NumberedPageQuery, is_page=True),
+    Route("GET", _TENANT_PAGE, pages.list_environments, _READ, queries.NumberedPageQuery, is_page=True),
+    *_build_environment_pages("", pages.show_matrix, queries.MatrixQuery),
+    *_build_environment_pages("/runs", pages.list_runs, queries.NumberedPageQuery),
+    *_build_environment_pages("/runs/{run}", pages.show_run, queries.Query),
+    *_build_environment_pages("/overrides", pages.list_overrides, queries.OverridesQuery),
+    *_build_environment_pages("/findings", pages.list_findings, queries.SearchQuery),
+    Route(
+        "GET",
+        "/status/environments/{environment}/lookup",
+        pages.look_up_key,
+        _READ_STATUS,
+        queries.LookupFormQuery,
+        is_page=True,
+    ),
+    Route(
+        "GET",
+        _TENANT_PAGE + "/environments/{environment}/resources/{dataSource}",
+        pages.show_document,
+        _READ_VALUES,
+        queries.DataSourceQuery,
+        is_page=True,
+    ),
+    Route("GET", "/status/sign-in", pages.show_sign_in_form, None, queries.SignInQuery, is_page=True),
+    Route("POST", "/status/sign-in", pages.sign_in, None, queries.SignInQuery, is_page=True),
+    Route("POST", "/status/sign-out", pages.sign_out, None, is_page=True),
+    # The service itself
+    Route("GET", "/healthz", handlers.show_health, None, responses={200: bodies.Health}, errors=(503,)),
+    Route(
+        "GET",
+        "/metrics",
+        handlers.show_metrics,
+        PolicyRules("admin:metrics"),
+        responses={200: None},
+        media_type="text/plain",
+    ),
+    Route("GET", "/openapi.json", openapi.show_openapi, None, responses={200: JsonObject}),
+    Route("GET", "/application.wadl", wadl.show_wadl, None, responses={200: None}, media_type=wadl.MEDIA_TYPE),
+)
+
+ROUTER = Router(ROUTES)

@@ -1,0 +1,199 @@
+"""What a route is, how a URL is matched to one, and the request that its handler receives."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any, Generic
+
+from werkzeug.exceptions import NotFound
+from werkzeug.routing import BaseConverter, Map, Rule, ValidationError
+
+from configdb_sync.tenant_service.context import ServiceContext
+from configdb_sync.tenant_service.errors import NOT_FOUND_MESSAGE
+from configdb_sync.tenant_service.parameters import Query, QueryT
+from configdb_sync.tenant_service.urls import quote_path
+from configdb_sync.tenants import paths
+from configdb_sync.tenants.paths import ResourcePath
+from configdb_sync.web.access import Caller
+from configdb_sync.web.errors import http_error
+from configdb_sync.web.requests import Environ, Preconditions
+from configdb_sync.web.responses import ApiResponse
+
+ENVIRONMENT_PATTERN = "0|[1-9][0-9]{0,18}"
+_MAX_ENVIRONMENT_ID = 2**63 - 1
+_VALUE_PARAMETERS = frozenset({"level", "show"})
+_TENANT_PREFIXES = (("v1.0",), ("status", "tenants"))
+
+Handler = Callable[["Request[Any]"], ApiResponse]
+
+
+@dataclass(frozen=True)
+class PolicyRules:
+    """The policy rule on each endpoint. Without a ``public`` rule, the public endpoint does not have the route."""
+
+    admin: str
+    public: str | None = None
+
+
+@dataclass(frozen=True)
+class Route:
+    """One method of one URL, with everything that the application, the policy and the API documents need.
+
+    ``path`` is an OpenAPI template with the variables ``tenantId``, ``environment``, ``dataSource`` and ``run``. A GET
+    route also serves HEAD.
+    """
+
+    method: str
+    path: str
+    handler: Handler
+    rules: PolicyRules | None
+    """None opens the route to everyone on both endpoints."""
+    query: type[Query] = Query
+    responses: Mapping[int, Any] = field(default_factory=dict)
+    """The type of the JSON body for each successful status, or None if it has none."""
+    errors: tuple[int, ...] = ()
+    """The error statuses, apart from those that follow from ``rules``, ``body`` and ``is_conditional``."""
+    body: Any = None
+    """The type of the JSON request body."""
+    requires_body: bool = False
+    media_type: str | None = None
+    """The media type of responses that are not JSON."""
+    value_rules: PolicyRules | None = None
+    """Replaces ``rules`` when the query asks for configuration values."""
+    is_conditional: bool = False
+    """Whether it takes If-Match and If-None-Match. A conditional GET responds to HEAD with 204."""
+    is_page: bool = False
+    """Whether it serves HTML to browsers, which sign in with a cookie. The API documents omit pages."""
+
+    @property
+    def is_public(self) -> bool:
+        """Whether the public endpoint has this route."""
+        return self.rules is None or self.rules.public is not None
+
+    def select_rule(self, parameter_names: Collection[str] = (), *, public: bool) -> str | None:
+        """Return the policy rule for a request with these query parameters, or None if the route is open."""
+        shows_values = self.value_rules is not None and not _VALUE_PARAMETERS.isdisjoint(parameter_names)
+        rules = self.value_rules if shows_values else self.rules
+        if rules is None:
+            return None
+        rule = rules.public if public else rules.admin
+        assert rule is not None
+        return rule
+
+
+@dataclass(frozen=True)
+class Match:
+    """A URL that was matched: the routes of its path ``template``, and the values of the variables."""
+
+    template: str
+    routes: Sequence[Route]
+    tenant: str | None = None
+    environment: int | None = None
+    data_source: str | None = None
+    run: str | None = None
+
+    @property
+    def resource(self) -> ResourcePath | None:
+        """The tenant, environment or data source in the URL, or None if the URL names no tenant."""
+        return None if self.tenant is None else ResourcePath(self.tenant, self.environment, self.data_source)
+
+    def build_url(self, query: str | None = None) -> str:
+        """Return the URL in its canonical encoding, followed by an encoded query."""
+        path = self.template.format(
+            tenantId=self.tenant, environment=self.environment, dataSource=self.data_source, run=self.run
+        )
+        return quote_path(path) if query is None else f"{quote_path(path)}?{query}"
+
+
+class _EnvironmentConverter(BaseConverter):
+    regex = ENVIRONMENT_PATTERN
+
+    def to_python(self, value: str) -> int:
+        if int(value) > _MAX_ENVIRONMENT_ID:
+            raise ValidationError
+        return int(value)
+
+
+class _DataSourceConverter(BaseConverter):
+    """Matches several segments. Unlike Werkzeug's ``path``, it accepts line breaks and rejects empty segments."""
+
+    regex = "[^/]+(?:/[^/]+)*?"
+    part_isolating = False
+    weight = 200
+
+
+class Router:
+    """Matches URLs to routes. Thread-safe."""
+
+    def __init__(self, routes: Iterable[Route]) -> None:
+        self.routes = tuple(routes)
+        self._routes_by_template: dict[str, list[Route]] = {}
+        for route in self.routes:
+            self._routes_by_template.setdefault(route.path, []).append(route)
+        # The rules have no methods, so that the tenant of a request with a wrong method is still known (T14).
+        self._adapter = Map(
+            [Rule(_to_werkzeug_rule(template), endpoint=template) for template in self._routes_by_template],
+            converters={"environment": _EnvironmentConverter, "data_source": _DataSourceConverter},
+            merge_slashes=False,
+        ).bind("")
+
+    def match(self, segments: Sequence[str]) -> Match:
+        """Match the decoded segments of a raw request target, none of which contains a slash (T1).
+
+        Raises ``InvalidNameError`` for an invalid tenant ID or data source name, and ``HTTPError`` 404.
+        """
+        for prefix in _TENANT_PREFIXES:
+            if len(segments) > len(prefix) and tuple(segments[: len(prefix)]) == prefix:
+                paths.validate_tenant_id(segments[len(prefix)])
+        if not segments[0]:
+            raise http_error(404, NOT_FOUND_MESSAGE)  # Werkzeug would strip the extra leading slashes.
+        try:
+            template, variables = self._adapter.match("/" + "/".join(segments))
+        except NotFound:
+            raise http_error(404, NOT_FOUND_MESSAGE) from None
+        if "data_source" in variables:
+            paths.validate_data_source(variables["data_source"])
+        return Match(template, self._routes_by_template[template], **variables)
+
+
+def _to_werkzeug_rule(template: str) -> str:
+    return template.format(
+        tenantId="<tenant>",
+        environment="<environment:environment>",
+        dataSource="<data_source:data_source>",
+        run="<run>",
+    )
+
+
+@dataclass(frozen=True)
+class Request(Generic[QueryT]):
+    """An authorized request with a valid query, as a handler receives it."""
+
+    id: str
+    environ: Environ
+    context: ServiceContext
+    router: Router
+    match: Match
+    query: QueryT
+    conditions: Preconditions
+    caller: Caller
+    is_public: bool
+
+    @property
+    def resource(self) -> ResourcePath:
+        """The tenant, environment or data source in the URL."""
+        assert self.match.resource is not None
+        return self.match.resource
+
+    @property
+    def environment(self) -> int:
+        """The environment in the URL."""
+        assert self.match.environment is not None
+        return self.match.environment
+
+    @property
+    def run(self) -> str:
+        """The run ID in the URL."""
+        assert self.match.run is not None
+        return self.match.run

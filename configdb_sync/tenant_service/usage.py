@@ -1,0 +1,125 @@
+"""The usage log: one line of JSON per request, summed by tenant for charge-back (T14)."""
+
+from __future__ import annotations
+
+import logging
+import os
+from collections.abc import Iterable
+from logging.handlers import WatchedFileHandler
+from pathlib import Path
+from typing import TextIO
+
+import msgspec
+
+from configdb_sync.common.private_files import find_path_risk
+from configdb_sync.errors import SettingsError
+
+_LOG = logging.getLogger(__name__)
+
+
+class UsageRecord(msgspec.Struct, kw_only=True):
+    """One request. ``route`` is the path template that matched, and ``path`` the resource below the tenant."""
+
+    time: str
+    request_id: str = ""
+    endpoint: str = ""
+    tenant: str | None
+    path: str | None = None
+    route: str | None = None
+    method: str
+    status: int
+    bytes: int
+    seconds: float
+
+
+class TenantUsage(msgspec.Struct):
+    """The totals of one tenant, or of the requests that name none. Rejected requests have a status of 400 or more."""
+
+    tenant: str | None
+    requests: int = 0
+    changes: int = 0
+    rejected: int = 0
+    bytes: int = 0
+    seconds: float = 0.0
+
+    def add(self, record: UsageRecord) -> None:
+        """Add a request to the totals."""
+        self.requests += 1
+        self.changes += record.method not in {"GET", "HEAD"}
+        self.rejected += record.status >= 400
+        self.bytes += record.bytes
+        self.seconds = round(self.seconds + record.seconds, 6)
+
+
+class UsageReport(msgspec.Struct):
+    """Totals by tenant, with the most requests first, and the number of lines that were not usage records."""
+
+    tenants: list[TenantUsage]
+    invalid_lines: int
+
+
+class _PrivateFileHandler(WatchedFileHandler):
+    """Creates the log file with mode 0600, also after it has been rotated."""
+
+    def _open(self) -> TextIO:  # type: ignore[override]
+        descriptor = os.open(self.baseFilename, os.O_CREAT | os.O_APPEND | os.O_WRONLY | os.O_CLOEXEC, 0o600)
+        return os.fdopen(descriptor, "a", encoding=self.encoding)
+
+
+def open_usage_log(path: Path) -> None:
+    """Append this process's usage records to a private file, which may be rotated.
+
+    Raises ``SettingsError`` if the file cannot be written, or if another user could redirect its path.
+    """
+    try:
+        if risk := find_path_risk(path.absolute()):
+            raise SettingsError(f"the usage log {path} is unsafe: {risk}", hint="choose another directory")
+        handler = _PrivateFileHandler(path, encoding="utf-8")
+    except OSError as error:
+        raise SettingsError(
+            f"cannot write the usage log {path}: {error.strerror}", hint="pass another file as `usage_log`"
+        ) from None
+    handler.setFormatter(logging.Formatter("%(message)s"))
+    _LOG.handlers[:] = [handler]
+    _LOG.setLevel(logging.INFO)
+    _LOG.propagate = False
+
+
+def is_usage_logged() -> bool:
+    """Return whether usage records are written anywhere."""
+    return _LOG.isEnabledFor(logging.INFO)
+
+
+def log_usage(record: UsageRecord) -> None:
+    """Write a usage record."""
+    _LOG.info("%s", msgspec.json.encode(record).decode())
+
+
+def summarize_usage(paths: Iterable[Path], since: str | None = None, until: str | None = None) -> UsageReport:
+    """Sum the records with ``since <= time < until``. Both are ISO 8601 times in UTC, or prefixes such as ``2026-11``.
+
+    Raises ``SettingsError`` if a file cannot be read.
+    """
+    totals: dict[str | None, TenantUsage] = {}
+    invalid_lines = 0
+    for path in paths:
+        for line in _read_lines(path):
+            try:
+                record = msgspec.json.decode(line, type=UsageRecord)
+            except (msgspec.DecodeError, UnicodeError, RecursionError):
+                invalid_lines += 1
+                continue
+            if (since is None or since <= record.time) and (until is None or record.time < until):
+                totals.setdefault(record.tenant, TenantUsage(record.tenant)).add(record)
+    tenants = sorted(totals.values(), key=lambda usage: (-usage.requests, usage.tenant is None, usage.tenant or ""))
+    return UsageReport(tenants, invalid_lines)
+
+
+def _read_lines(path: Path) -> Iterable[bytes]:
+    try:
+        with path.open("rb") as file:
+            yield from file
+    except OSError as error:
+        raise SettingsError(
+            f"cannot read the usage log {path}: {error.strerror}", hint="name a usage log that the service wrote"
+        ) from None

@@ -1,0 +1,70 @@
+"""Errors of the tenant registry. ``tenant_service.errors`` maps them to HTTP."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+
+from configdb_sync.errors import SettingsError, StateError
+
+
+class TenantError(SettingsError):
+    """The registry rejected an operation."""
+
+
+class InvalidNameError(TenantError):
+    """A tenant ID or data source name breaks the naming rules (T1)."""
+
+
+class InvalidMetadataError(TenantError):
+    """A tenant's metadata is too large or contains characters that cannot be stored."""
+
+
+class InvalidMoveError(TenantError):
+    """The source and the destination of a move are the same tenant (T9)."""
+
+
+class TenantNotFoundError(TenantError):
+    """The tenant does not exist."""
+
+
+class ResourceNotFoundError(TenantError):
+    """The tenant does not own the environment or data source."""
+
+
+@dataclass(eq=False)
+class ResourceMovedError(TenantError):
+    """The environment or data source was moved to the tenant ``owner`` (T7)."""
+
+    owner: str = field(kw_only=True)
+
+
+class TenantDeletedError(TenantError):
+    """The tenant is marked for deletion (T5)."""
+
+
+class TenantExistsError(TenantError):
+    """The ID is in use, possibly by a tenant that is marked for deletion."""
+
+
+class TenantNotDeletedError(TenantError):
+    """The tenant cannot be recovered because it is not marked for deletion (T6)."""
+
+
+class TenantNotUpdatableError(TenantError):
+    """The tenant's metadata is read-only (T4)."""
+
+
+class ConcurrentPurgeError(TenantError):
+    """The tenant was purged during the operation. A retry will succeed."""
+
+
+class ResourceBusyError(TenantError):
+    """A data source cannot be moved while a run is processing it (T8)."""
+
+
+class MoveUnsupportedError(TenantError):
+    """The ConfigDB server cannot move resource definitions."""
+
+
+class RegistryUnavailableError(StateError):
+    """The registry's database cannot be reached."""

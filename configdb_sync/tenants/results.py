@@ -1,0 +1,113 @@
+"""The values that ``Workspace.tenants`` returns. The ``tenant`` commands print them as JSON."""
+
+from __future__ import annotations
+
+from datetime import datetime
+from typing import Any
+
+import msgspec
+
+from configdb_sync.tenants.status import StatusName
+
+DEFAULT_RETENTION_DAYS = 30
+
+
+class _StatusInfo(msgspec.Struct, frozen=True, kw_only=True):
+    status: StatusName | None
+    status_details: str | None
+    created_at: datetime
+    updated_at: datetime
+
+
+class TenantInfo(_StatusInfo, frozen=True, kw_only=True):
+    """A tenant. ``recoverable_until`` is set while it is marked for deletion."""
+
+    id: str
+    data_source_count: int
+    metadata: dict[str, str]
+    updatable: bool
+    recoverable_until: datetime | None
+
+
+class TenantEnvironment(_StatusInfo, frozen=True, kw_only=True):
+    """A tenant's share of an environment. New data sources go to the tenant that is the ``home``."""
+
+    environment: int
+    home: bool
+    data_source_count: int
+
+
+class TenantDataSource(_StatusInfo, frozen=True, kw_only=True):
+    """A data source that a tenant owns."""
+
+    environment: int
+    name: str
+
+
+class TenantDetails(TenantInfo, frozen=True, kw_only=True):
+    """A tenant and its environments."""
+
+    environments: list[TenantEnvironment]
+
+
+class TenantEnvironmentDetails(TenantEnvironment, frozen=True, kw_only=True):
+    """A tenant's share of an environment, and its data sources."""
+
+    data_sources: list[TenantDataSource]
+
+
+class TenantAuditEntry(msgspec.Struct, frozen=True, kw_only=True):
+    """An entry of the audit trail. ``path`` names the resource below the tenant, if any."""
+
+    number: int
+    time: datetime
+    tenant: str
+    path: str
+    action: str
+    actor: str
+    origin: str
+    request_id: str
+    details: dict[str, Any]
+
+
+class MetadataChange(msgspec.Struct, frozen=True):
+    """A changed metadata key. ``before`` is None for a new key, and ``after`` for a removed one."""
+
+    key: str
+    before: str | None
+    after: str | None
+
+
+class TenantDeletion(msgspec.Struct, frozen=True):
+    """The environments in which a deleted tenant's data sources stop syncing, and how long it can be recovered."""
+
+    environments: list[TenantEnvironment]
+    recoverable_until: datetime
+
+
+class OutboxResult(msgspec.Struct, frozen=True):
+    """The actions taken in ConfigDB for an environment, or the reason why they failed."""
+
+    environment: int
+    actions: tuple[str, ...]
+    failure: str | None = None
+
+
+class TenantTransfer(msgspec.Struct, frozen=True):
+    """The data sources that a tenant receives, by environment, and what was done in ConfigDB as a result.
+
+    ``home_environments`` are those whose home moves too. ``busy_environments`` are those in which a run is in progress;
+    only a dry run can have any.
+    """
+
+    data_sources: dict[int, list[str]]
+    configdb_changes: list[OutboxResult] = []
+    home_environments: list[int] = []
+    busy_environments: list[int] = []
+
+
+class TenantPurge(msgspec.Struct, frozen=True):
+    """The IDs of the purged tenants, and what was done in ConfigDB as a result."""
+
+    tenant_ids: list[str]
+    configdb_changes: list[OutboxResult]
