@@ -41,7 +41,9 @@ def workspace(product: Product) -> Iterator[Workspace]:
         yield workspace
 
 
-def test_each_sync_is_a_new_silent_run(workspace: Workspace, tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
+def test_each_sync_is_a_new_run_and_prints_nothing(
+    workspace: Workspace, tmp_path: Path, capfd: pytest.CaptureFixture[str]
+) -> None:
     env = workspace.environment(5, create_cloud(tmp_path, 5))
     assert [node.node for node in env.plan(node="12").nodes] == ["12"]
     assert [env.sync().exit_code, env.sync(node=[12]).exit_code] == [ExitCode.OK, ExitCode.OK]
@@ -65,7 +67,7 @@ def test_invalid_arguments_change_nothing(workspace: Workspace, tmp_path: Path, 
     assert workspace.list_environment_ids() == []
 
 
-def test_the_default_environment_is_the_only_one(workspace: Workspace, tmp_path: Path) -> None:
+def test_default_environment_is_the_only_one(workspace: Workspace, tmp_path: Path) -> None:
     with pytest.raises(SettingsError, match="none has been synced"):
         workspace.environment()
     workspace.environment(5, create_cloud(tmp_path, 5)).sync()
@@ -75,7 +77,7 @@ def test_the_default_environment_is_the_only_one(workspace: Workspace, tmp_path:
         workspace.environment()
 
 
-def test_the_env_setting_selects_an_environment_and_its_plugin_settings(
+def test_env_setting_selects_environment_and_plugin_settings(
     product: Product, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     cluster = tmp_path / "etc/fuel/cluster/7"
@@ -96,7 +98,7 @@ def test_the_env_setting_selects_an_environment_and_its_plugin_settings(
         (["directory:/a", "nodes", "directory:/a"], Path("/a")),
     ],
 )
-def test_the_default_source_prefers_node_files(workspace: Workspace, history: list[str], expected: str | Path) -> None:
+def test_default_source_prefers_node_files(workspace: Workspace, history: list[str], expected: str | Path) -> None:
     with closing(workspace.session.open_database()) as database:
         for source in history:
             RunJournal(database, RunInfo(generate_run_id(), 5, source, "alice", "host", 1), FixedClock()).begin()
@@ -105,7 +107,7 @@ def test_the_default_source_prefers_node_files(workspace: Workspace, history: li
         workspace.environment(6).plan()
 
 
-def test_commands_use_the_defaults_even_after_a_mistyped_environment(product: Product, tmp_path: Path) -> None:
+def test_mistyped_environment_does_not_affect_defaults(product: Product, tmp_path: Path) -> None:
     cloud = create_cloud(tmp_path, 5)
     assert product("sync", "--env", 5, "--from", cloud).code == ExitCode.OK
     assert product("sync", "--env", 55, "--from", cloud).code != ExitCode.OK

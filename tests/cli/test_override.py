@@ -116,7 +116,14 @@ def test_dry_run_shows_the_effect_and_changes_nothing(cloud: Cloud) -> None:
 def test_value_from_a_file_is_literal_and_always_masked(cloud: Cloud) -> None:
     output = run(cloud, "set --from-file release=- --node 1 --sync", stdin="[CANARY\n")
     assert cloud.read(1)["release"] == "[CANARY"
-    for command in ("list", "list -f json", "list -f csv", "set release=2 --node 1", "unset release --node 1"):
+    for command in (
+        "list",
+        "list -f json",
+        "list -f csv",
+        "list --details",
+        "set release=2 --node 1",
+        "unset release --node 1",
+    ):
         output += run(cloud, command)
     assert "CANARY" not in output
 
@@ -129,7 +136,7 @@ def test_temporary_rule_covers_the_permanent_one_until_it_expires(cloud: Cloud) 
     assert cloud.read_key("workers") == [8, 8]
     assert not list_rows(cloud, "--expiring", "7h")
     (row,) = list_rows(cloud, "--expiring", "9h")
-    assert (row["reason"], row["expires_at"], row["expired"]) == ("load test", "2026-01-01T08:00:00+00:00", False)
+    assert (row["reason"], row["expires_at"], row["expired"]) == ("load test", "2026-01-01T08:00:00Z", False)
     cloud.clock.advance(8 * 3600)
     cloud.sync()
     assert cloud.read_key("workers") == [4, 4]
@@ -175,20 +182,20 @@ def test_list_shows_rules_and_raw_overrides(cloud: Cloud) -> None:
     assert [(state["state"], state["nodes"]) for state in rule["states"]] == [("pending", ["1"]), ("blocked", ["2"])]
     assert (raw["kind"], raw["level"], raw["data_source"]) == ("raw", "/nodes/2/", "astute")
     assert [row["kind"] for row in list_rows(cloud, "--role", "controller")] == ["rule"]
-    text = run(cloud, "list")
+    assert [line.split()[0] for line in run(cloud, "list").splitlines()] == ["key", "nova.port", "nova"]
+    text = run(cloud, "list") + run(cloud, "list --details")
+    assert "blocked by" in text
     assert "(raw)" in text
     assert "\\u001b" in text
     assert "CANARY" not in text
     assert max(map(len, text.splitlines())) <= 80
 
 
-@pytest.mark.parametrize(("answer", "code", "kind"), [("y\n", ExitCode.OK, "rule"), ("\n", ExitCode.PARTIAL, "raw")])
-def test_adopt_asks_first(
-    cloud: Cloud, monkeypatch: pytest.MonkeyPatch, answer: str, code: ExitCode, kind: str
-) -> None:
+@pytest.mark.parametrize(("reply", "code", "kind"), [("y\n", ExitCode.OK, "rule"), ("\n", ExitCode.PARTIAL, "raw")])
+def test_adopt_asks_first(cloud: Cloud, monkeypatch: pytest.MonkeyPatch, reply: str, code: ExitCode, kind: str) -> None:
     monkeypatch.setattr("configdb_sync.cli.override._is_interactive", lambda: True)
     cloud.put_overrides(2, "astute", {"nova": {"db_password": "CANARY", "port": 1}})
-    output = run(cloud, "adopt", stdin=answer, code=code)
+    output = run(cloud, "adopt", stdin=reply, code=code)
     assert "nova.db_password" in output
     assert "CANARY" not in output
     assert [row["kind"] for row in list_rows(cloud)] == [kind]

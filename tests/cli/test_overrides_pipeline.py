@@ -1,4 +1,4 @@
-"""The pipeline of docs/overrides-file.md: its jobs, as GitLab runs them, on a real repository and server (U28)."""
+"""U28: the GitLab pipeline in docs/overrides-file.md, run against a real repository and server."""
 
 from __future__ import annotations
 
@@ -24,21 +24,21 @@ TOKEN = "token-of-the-pipeline"
 AUTHOR = ("-c", "user.name=ann", "-c", "user.email=ann@example.com")
 
 
-def pipeline() -> dict[str, Any]:
+def load_pipeline() -> dict[str, Any]:
     """Return the document's ``.gitlab-ci.yml``."""
     blocks = re.findall(r"^```yaml\n(.*?)^```$", DOCUMENT.read_text("utf-8"), flags=re.MULTILINE | re.DOTALL)
-    (found,) = [content for block in blocks if "script" in block and (content := yaml.safe_load(block))]
-    return found  # type: ignore[no-any-return]
+    (pipeline,) = [content for block in blocks if "script" in block and (content := yaml.safe_load(block))]
+    return pipeline  # type: ignore[no-any-return]
 
 
-def holds(condition: str, variables: dict[str, str]) -> bool:
-    """Evaluate a rule of GitLab's, as far as the document uses them."""
+def evaluate_condition(condition: str, variables: dict[str, str]) -> bool:
+    """Evaluate the subset of GitLab's ``rules:if`` syntax that the document uses."""
 
-    def value(text: str) -> str:
+    def expand(text: str) -> str:
         return variables.get(text[1:], "") if text.startswith("$") else text.strip('"')
 
-    sides = [part.split(" == ") for part in condition.split(" && ")]
-    return all(value(left) == value(right) for left, right in sides)
+    comparisons = [part.split(" == ") for part in condition.split(" && ")]
+    return all(expand(first) == expand(second) for first, second in comparisons)
 
 
 @dataclass
@@ -49,32 +49,32 @@ class Runner:
     url: str
 
     def __call__(self, source: str, branch: str = "main") -> dict[str, tuple[int, str]]:
-        """Return the exit code and the output of each job of such a pipeline."""
-        content = pipeline()
+        """Return the exit code and the output of each job that runs for this trigger and branch."""
+        content = load_pipeline()
         checkout = self.directory / "checkout"
         shutil.rmtree(checkout, ignore_errors=True)
         self.git("clone", "--quiet", "cloud.git", "checkout")
-        # Files of variables are open to everybody, as GitLab's runner makes them.
+        # GitLab's runner creates file variables world-readable.
         (self.directory / "variable").write_text(TOKEN)
         (self.directory / "variable").chmod(0o644)
-        given = {"CI_PIPELINE_SOURCE": source, "CI_COMMIT_BRANCH": branch, "CI_DEFAULT_BRANCH": "main"}
-        given |= {"CI_COMMIT_SHA": self.git("-C", "checkout", "rev-parse", "HEAD")}
-        given |= {"CONFIGDB_TOKEN": str(self.directory / "variable")}
+        ci_variables = {"CI_PIPELINE_SOURCE": source, "CI_COMMIT_BRANCH": branch, "CI_DEFAULT_BRANCH": "main"}
+        ci_variables |= {"CI_COMMIT_SHA": self.git("-C", "checkout", "rev-parse", "HEAD")}
+        ci_variables |= {"CONFIGDB_TOKEN": str(self.directory / "variable")}
         variables = content.pop("variables") | {"CONFIGDB_SYNC_CONFIGDB": self.url}
-        given |= {name: given.get(text.removeprefix("$"), text) for name, text in variables.items()}
-        before = content.pop("default")["before_script"]
+        ci_variables |= {name: ci_variables.get(text.removeprefix("$"), text) for name, text in variables.items()}
+        setup_script = content.pop("default")["before_script"]
         results = {}
         for name, job in content.items():
-            if any(holds(rule["if"], given) for rule in job["rules"]):
-                code, out = self._shell("\n".join([*before, *job["script"]]), given)
-                allowed = code == job.get("allow_failure", {}).get("exit_codes")
-                results[name] = (0 if allowed else code, out)
+            if any(evaluate_condition(rule["if"], ci_variables) for rule in job["rules"]):
+                code, output = self._shell("\n".join([*setup_script, *job["script"]]), ci_variables)
+                is_allowed = code == job.get("allow_failure", {}).get("exit_codes")
+                results[name] = (0 if is_allowed else code, output)
         return results
 
     def _shell(self, script: str, variables: dict[str, str]) -> tuple[int, str]:
         state = self.directory / "runner-has-no-state"
         path = f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"
-        done = subprocess.run(
+        process = subprocess.run(
             ["bash", "-ec", script],
             cwd=self.directory / "checkout",
             env=processes.build_environ(state, PATH=path, **variables),
@@ -84,7 +84,7 @@ class Runner:
             timeout=processes.TIMEOUT_SECONDS,
         )
         shutil.rmtree(state, ignore_errors=True)
-        return done.returncode, done.stdout + done.stderr
+        return process.returncode, process.stdout + process.stderr
 
     def git(self, *arguments: str) -> str:
         return subprocess.run(
@@ -108,16 +108,16 @@ def runner(tmp_path: Path) -> Iterator[Runner]:
     master = tmp_path / "master"
     arguments = ("--state", str(master), "--token-file", str(token), "--workers", "1")
     with service.run_configdb_server(*arguments, environ=processes.build_environ(master)) as (url, _):
-        found = Runner(tmp_path, url)
+        runner = Runner(tmp_path, url)
         cloud = ROOT / "examples/small-cloud"
-        done = processes.run(master, "sync", "--env", 1, "--from", cloud)
-        assert done.returncode == ExitCode.OK, done.stderr
-        found.git("init", "--quiet", "--bare", "--initial-branch=main", "cloud.git")
-        found.git("clone", "--quiet", "cloud.git", "work")
-        yield found
+        process = processes.run(master, "sync", "--env", 1, "--from", cloud)
+        assert process.returncode == ExitCode.OK, process.stderr
+        runner.git("init", "--quiet", "--bare", "--initial-branch=main", "cloud.git")
+        runner.git("clone", "--quiet", "cloud.git", "work")
+        yield runner
 
 
-def test_the_pipeline_shows_applies_prunes_and_finds_drift(runner: Runner) -> None:
+def test_pipeline_previews_applies_prunes_and_detects_drift(runner: Runner) -> None:
     text = (ROOT / "examples/overrides.yaml").read_text("utf-8")
     runner.commit(text)
     code, output = runner("merge_request_event", branch="")["difference"]

@@ -1,4 +1,4 @@
-"""The command line called as a user would, with its exit code, its output and what it sent to ConfigDB."""
+"""Run the command line in-process, and record its exit code, its output and its requests to ConfigDB."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ _UNKNOWN_COMMAND = re.compile(r"COMMAND \[ARGS\].*Error: No such (command|option
 
 @dataclass(frozen=True)
 class Result:
-    """What a command gave."""
+    """The exit code and output of a command."""
 
     code: int
     out: str
@@ -48,23 +48,23 @@ class Result:
 
 
 Interceptor = Callable[[HttpRequest], "HttpResponse | None"]
-"""Answers a request in the server's place, or None to let it through; may raise what an exchange raises."""
+"""Returns a response instead of the server, or None to pass the request on. May raise transport errors."""
 
 
 @dataclass
 class Product:
-    """``configdb-sync`` with a state directory of its own and an embedded ConfigDB that keeps a list of its requests."""
+    """``configdb-sync`` with a private state directory and an embedded ConfigDB whose requests are recorded."""
 
     state: Path
     requests: list[HttpRequest] = field(default_factory=list)
     interceptor: Interceptor | None = None
     mimics_tuning_box: bool = False
-    """Whether the server hides that it is ours, so that it is taken for tuning-box."""
+    """Whether the server omits its product header, so that the client treats it as tuning-box."""
     is_remote: bool = False
-    """Whether the command at work asks a server of its own: tuning-box refuses writers that come together."""
+    """Whether the current command uses an external server, whose retries need real delays."""
 
     def __call__(self, *arguments: object, stdin: str = "", is_misspelled: bool = False) -> Result:
-        """Run a command; ``--state`` is added. JSON that it prints must be as its schema says.
+        """Run a command with ``--state``, and validate any JSON that it prints.
 
         Unless it ``is_misspelled`` on purpose, an unknown command fails even a test that expects a usage error.
         """
@@ -74,17 +74,17 @@ class Product:
         with contextlib.redirect_stdout(out), contextlib.redirect_stderr(err), _redirect_stdin(stdin):
             try:
                 main([*map(str, arguments), "--state", str(self.state)])
-            except SystemExit as end:
-                code = end.code
+            except SystemExit as exit_request:
+                code = exit_request.code
         assert is_misspelled or not _UNKNOWN_COMMAND.search(err.getvalue()), err.getvalue()
         outputs.check([*map(str, arguments)], out.getvalue())
         return Result(int(code or 0), out.getvalue(), err.getvalue())
 
     def pop_writes(self) -> list[HttpRequest]:
-        """The requests since the last call that would change something; the list begins again."""
-        found = [request for request in self.requests if request.method in WRITE_METHODS]
+        """Return the recorded write requests, and clear the record."""
+        writes = [request for request in self.requests if request.method in WRITE_METHODS]
         self.requests.clear()
-        return found
+        return writes
 
 
 @contextlib.contextmanager
@@ -105,55 +105,55 @@ class _RecordingTransport:
 
     def send(self, request: HttpRequest) -> HttpResponse:
         self.product.requests.append(request)
-        answer = None if self.product.interceptor is None else self.product.interceptor(request)
-        if answer is None:
-            answer = self.inner.send(request)
+        response = None if self.product.interceptor is None else self.product.interceptor(request)
+        if response is None:
+            response = self.inner.send(request)
         if self.product.mimics_tuning_box:
-            shown = {name: value for name, value in answer.headers.items() if name != "server-product"}
-            answer = HttpResponse(answer.status, shown, answer.body)
-        return answer
+            headers = {name: value for name, value in response.headers.items() if name != "server-product"}
+            response = HttpResponse(response.status, headers, response.body)
+        return response
 
     def close(self) -> None:
         self.inner.close()
 
 
 def create_product(state: Path, patch: pytest.MonkeyPatch) -> Product:
-    """Return a product whose embedded ConfigDB is watched."""
+    """Return a product whose requests to the embedded ConfigDB are recorded."""
     for name in [name for name in os.environ if name.startswith(("OS_", "CONFIGDB_SYNC_"))]:
         if name != "CONFIGDB_SYNC_FIXTURES":
             patch.delenv(name)
     product = Product(state)
     create_transport = embedded._create_transport
 
-    def watched(database_url: str, workers: int) -> Transport:
+    def create_recording_transport(database_url: str, workers: int) -> Transport:
         return _RecordingTransport(create_transport(database_url, workers), product)
 
-    patch.setattr(embedded, "_create_transport", watched)
+    patch.setattr(embedded, "_create_transport", create_recording_transport)
 
-    def rest(seconds: float) -> None:
-        # What waits between two attempts is proven where it is decided; only a real server needs the time.
+    def sleep_briefly(seconds: float) -> None:
+        # Retry delays have their own tests. Only a real server needs time to recover.
         time.sleep(seconds if product.is_remote else min(seconds, 0.01))
 
-    patch.setattr(session, "Timing", functools.partial(session.Timing, sleep=rest))
+    patch.setattr(session, "Timing", functools.partial(session.Timing, sleep=sleep_briefly))
     return product
 
 
 def snapshot(root: Path) -> dict[str, tuple[object, ...]]:
-    """Return all there is to know of a tree: kinds, modes, owners, links, contents, inodes, times."""
-    found: dict[str, tuple[object, ...]] = {}
+    """Return the mode, owner, content, inode and modification time of everything in a directory tree."""
+    entries: dict[str, tuple[object, ...]] = {}
     for path in sorted(root.rglob("*")):
-        info = path.lstat()
-        if stat.S_ISLNK(info.st_mode):
+        status = path.lstat()
+        if stat.S_ISLNK(status.st_mode):
             content: object = path.readlink()
-        elif stat.S_ISREG(info.st_mode):
+        elif stat.S_ISREG(status.st_mode):
             content = hashlib.sha256(path.read_bytes()).hexdigest()
         else:
             content = None
-        kept = (info.st_ino, info.st_mtime_ns) if content is not None else ()
-        found[str(path.relative_to(root))] = (info.st_mode, info.st_uid, info.st_gid, content, *kept)
-    return found
+        identity = (status.st_ino, status.st_mtime_ns) if content is not None else ()
+        entries[str(path.relative_to(root))] = (status.st_mode, status.st_uid, status.st_gid, content, *identity)
+    return entries
 
 
 def snapshot_contents(root: Path) -> dict[str, tuple[object, ...]]:
-    """Return the same without inodes and times, which a rewritten file changes."""
-    return {path: facts[:4] for path, facts in snapshot(root).items()}
+    """Like ``snapshot``, but without inodes and times, which change when a file is rewritten."""
+    return {path: attributes[:4] for path, attributes in snapshot(root).items()}

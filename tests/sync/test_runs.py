@@ -360,14 +360,14 @@ class TestPastRuns:
             ("OK", None, 6),
         ]
         assert product("history", "list", "--env", 6).out == "There are no runs or changes.\n"
-        assert len(product("history", "list").out.splitlines()) == 3
-        main = listed[1]["run"]
+        assert len(product("history", "list").out.splitlines()) == 4
+        main = listed[1]["id"]
         shown = product("history", "show", main[:14])
         assert f"Run {main}: OK" in shown.out
         assert '~ glance.user_password: "<masked' in shown.out
         report = product("history", "show", main, "--format", "json").json
         assert report["report"]["run"] == main
-        assert [node["outcome"] for node in report["done"]] == ["done"] * 3
+        assert [node["outcome"] for node in report["node_results"]] == ["done"] * 3
         assert product("history", "show", "last", "--format", "markdown").out.startswith("## Run")
         assert "CANARY" not in shown.out + json.dumps(report)
         assert product("history", "show", "nothing").code == ExitCode.USAGE

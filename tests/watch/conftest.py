@@ -1,4 +1,4 @@
-"""Two nodes with a run behind them."""
+"""Two synced nodes."""
 
 from __future__ import annotations
 
@@ -17,15 +17,15 @@ def trees(tmp_path: Path) -> Path:
 
 
 @pytest.fixture
-def synced(product: Product, trees: Path) -> Product:
-    """An environment in sync."""
+def cli(product: Product, trees: Path) -> Product:
+    """The command line, with an environment that is in sync."""
     assert product("sync", "--env", 5, "--from", trees).code == ExitCode.OK
     product.requests.clear()
     return product
 
 
-def by_hand(trees: Path, node: str = "1") -> Path:
-    """Change a node's file as an administrator would; return it."""
+def edit_node_file(trees: Path, node: str = "1") -> Path:
+    """Change a node's file as an administrator would, and return its path."""
     path = trees / f"node-{node}/etc/hiera/globals.yaml"
     path.write_text(path.read_text().replace("use_syslog: true", "use_syslog: false"))
     return path

@@ -1,9 +1,8 @@
-"""U29: a real Prometheus scrapes the service; gauge, alert, page and notification tell of a change by hand."""
+"""U29: drift shows in the gauges and alerts of a real Prometheus, on the status page, and in the Fuel UI."""
 
 from __future__ import annotations
 
 import json
-import shutil
 import subprocess
 import time
 from collections.abc import Iterator
@@ -22,53 +21,51 @@ from tests.support.nailgun import serve_with_login
 from tests.support.ports import find_free_port
 from tests.support.product import Product
 from tests.tenants.support import Api, run_tenant_service
-from tests.watch.conftest import by_hand
+from tests.watch.conftest import edit_node_file
 from tests.watch.test_monitoring import QUERIES, RULES
 
-WAIT_S = 120.0
+TIMEOUT_SECONDS = 120.0
 TOKEN = "metrics" * 5
 
 
 class Prometheus:
-    """A running one."""
+    """A client of Prometheus' HTTP API."""
 
     def __init__(self, port: int) -> None:
         self._api = f"http://127.0.0.1:{port}/api/v1"
 
     def get(self, path: str, **query: str) -> dict[str, Any]:
-        """Return what a call of its API answers."""
-        with urlopen(f"{self._api}/{path}?{urlencode(query)}", timeout=WAIT_S) as answer:  # loopback
-            found: dict[str, Any] = json.load(answer)
-        assert found["status"] == "success", found
-        data: dict[str, Any] = found["data"]
+        """Return the data of an API response."""
+        with urlopen(f"{self._api}/{path}?{urlencode(query)}", timeout=TIMEOUT_SECONDS) as response:  # loopback
+            body: dict[str, Any] = json.load(response)
+        assert body["status"] == "success", body
+        data: dict[str, Any] = body["data"]
         return data
 
-    def value(self, query: str) -> str | None:
-        """Return the one value of a query, None if there is none."""
-        found = self.get("query", query=query)["result"]
-        return found[0]["value"][1] if found else None
+    def query_value(self, query: str) -> str | None:
+        """Return the first value of a query, or None if its result is empty."""
+        series = self.get("query", query=query)["result"]
+        return series[0]["value"][1] if series else None
 
-    def comes_to(self, query: str, value: str) -> None:
+    def wait_for(self, query: str, value: str) -> None:
         """Wait until a query has that value."""
-        deadline = time.monotonic() + WAIT_S
-        while (found := self.value(query)) != value:
-            assert time.monotonic() < deadline, (query, found)
+        deadline = time.monotonic() + TIMEOUT_SECONDS
+        while (current_value := self.query_value(query)) != value:
+            assert time.monotonic() < deadline, (query, current_value)
             time.sleep(0.2)
 
 
 @contextmanager
-def scraping(directory: Path, target: Api) -> Iterator[Prometheus]:
-    """Yield a Prometheus that scrapes a service with the token for metrics, with the product's alert rules."""
-    if shutil.which("prometheus") is None:
-        pytest.skip("prometheus is not installed here")
+def run_prometheus(directory: Path, target: Api) -> Iterator[Prometheus]:
+    """Run a Prometheus that scrapes a service and evaluates the shipped alert rules."""
     (directory / "token").write_text(TOKEN)
     job = {
         "job_name": "configdb-sync",
         "authorization": {"credentials_file": str(directory / "token")},
         "static_configs": [{"targets": [f"127.0.0.1:{target.port}"]}],
     }
-    every = {"scrape_interval": "1s", "evaluation_interval": "1s"}
-    config = {"global": every, "rule_files": [str(RULES)], "scrape_configs": [job]}
+    intervals = {"scrape_interval": "1s", "evaluation_interval": "1s"}
+    config = {"global": intervals, "rule_files": [str(RULES)], "scrape_configs": [job]}
     (directory / "prometheus.yml").write_text(yaml.safe_dump(config))
     port, log = find_free_port(), directory / "prometheus.log"
     command = [
@@ -79,7 +76,7 @@ def scraping(directory: Path, target: Api) -> Iterator[Prometheus]:
     with log.open("wb") as output:
         process = subprocess.Popen([*command, f"--web.listen-address=127.0.0.1:{port}"], stdout=output, stderr=output)
         try:
-            deadline = time.monotonic() + WAIT_S
+            deadline = time.monotonic() + TIMEOUT_SECONDS
             while b"Server is ready" not in log.read_bytes():
                 assert process.poll() is None, log.read_text()
                 assert time.monotonic() < deadline, log.read_text()
@@ -87,44 +84,45 @@ def scraping(directory: Path, target: Api) -> Iterator[Prometheus]:
             yield Prometheus(port)
         finally:
             process.terminate()
-            process.wait(WAIT_S)
+            process.wait(TIMEOUT_SECONDS)
 
 
-def test_a_change_by_hand_is_told_everywhere_and_cleared_everywhere(
-    synced: Product, trees: Path, tmp_path: Path
-) -> None:
+@pytest.mark.needs("prometheus")
+def test_drift_is_reported_and_cleared_everywhere(cli: Product, trees: Path, tmp_path: Path) -> None:
     nailgun = create_small_nailgun()
     nailgun.nodes[:] = nailgun.nodes[:2]
     (tmp_path / "metrics.token").write_text(TOKEN)
     (tmp_path / "metrics.token").chmod(0o600)
-    more = ("--drivers", "none", "--metrics-token-file", str(tmp_path / "metrics.token"))
+    options = ("--drivers", "none", "--metrics-token-file", str(tmp_path / "metrics.token"))
     with (
         serve_with_login(nailgun),
-        run_tenant_service(synced.state, *more) as (api, _),
-        scraping(tmp_path, api) as prometheus,
+        run_tenant_service(cli.state, *options) as (api, _),
+        run_prometheus(tmp_path, api) as prometheus,
     ):
 
-        def look() -> tuple[ExitCode, str, list[str]]:
-            code = ExitCode(synced("watch", "--env", 5, "--from", trees, "--nailgun", nailgun.url).code)
+        def run_watch() -> tuple[ExitCode, str, list[str]]:
+            code = ExitCode(cli("watch", "--env", 5, "--from", trees, "--nailgun", nailgun.url).code)
             page = api.get("/status/environments/5/findings").body.decode()
-            return code, page, [one["status"] for one in nailgun.notifications]
+            return code, page, [notification["status"] for notification in nailgun.notifications]
 
-        code, page, told = look()
-        assert (code, "Nothing is open." in page, told) == (ExitCode.OK, True, [])
-        prometheus.comes_to('configdb_sync_keys_drifted{environment="5"}', "0")
-        by_hand(trees)
-        code, page, told = look()
-        assert (code, "1 of 1 open findings" in page, told) == (ExitCode.DRIFT, True, ["unread"])
-        prometheus.comes_to('configdb_sync_keys_drifted{environment="5"}', "1")
-        prometheus.comes_to('ALERTS{alertname="ConfigDBSyncDrift",environment="5"}', "1")
-        # All that the dashboard asks for has an answer now; what is about requests needs more of them.
-        silent = [one for one in QUERIES if prometheus.value(one.replace("$environment", ".*")) is None]
-        assert [one for one in silent if "rate(" not in one] == []
-        assert synced("sync", "--env", 5, "--from", trees).code == ExitCode.OK
-        code, page, told = look()
-        assert (code, "Nothing is open." in page, told) == (ExitCode.OK, True, ["read"])
+        code, page, statuses = run_watch()
+        assert (code, "Nothing is open." in page, statuses) == (ExitCode.OK, True, [])
+        prometheus.wait_for('configdb_sync_keys_drifted{environment="5"}', "0")
+        edit_node_file(trees)
+        code, page, statuses = run_watch()
+        assert (code, "1 of 1 open findings" in page, statuses) == (ExitCode.DRIFT, True, ["unread"])
+        prometheus.wait_for('configdb_sync_keys_drifted{environment="5"}', "1")
+        prometheus.wait_for('ALERTS{alertname="ConfigDBSyncDrift",environment="5"}', "1")
+        # Every dashboard query has a result now, except for rates, which need more requests.
+        empty_queries = [
+            query for query in QUERIES if prometheus.query_value(query.replace("$environment", ".*")) is None
+        ]
+        assert [query for query in empty_queries if "rate(" not in query] == []
+        assert cli("sync", "--env", 5, "--from", trees).code == ExitCode.OK
+        code, page, statuses = run_watch()
+        assert (code, "Nothing is open." in page, statuses) == (ExitCode.OK, True, ["read"])
         assert "Settled in the last seven days" in page
-        prometheus.comes_to('configdb_sync_keys_drifted{environment="5"}', "0")
-        assert prometheus.value('up{job="configdb-sync"}') == "1"
-        rules = [one for group in prometheus.get("rules")["groups"] for one in group["rules"]]
-        assert {(one["health"], one.get("lastError")) for one in rules} == {("ok", None)}
+        prometheus.wait_for('configdb_sync_keys_drifted{environment="5"}', "0")
+        assert prometheus.query_value('up{job="configdb-sync"}') == "1"
+        rules = [rule for group in prometheus.get("rules")["groups"] for rule in group["rules"]]
+        assert {(rule["health"], rule.get("lastError")) for rule in rules} == {("ok", None)}

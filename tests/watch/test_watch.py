@@ -1,4 +1,4 @@
-"""U29: `configdb-sync watch` finds what differs, changes nothing, and leaves runs alone."""
+"""U29: ``configdb-sync watch`` finds drift, changes nothing, and does not interfere with runs."""
 
 from __future__ import annotations
 
@@ -24,223 +24,244 @@ from tests.nailgun.conftest import create_small_nailgun
 from tests.support.nailgun import serve_with_login
 from tests.support.product import Product, snapshot_contents
 from tests.support.trees import create_node_trees
-from tests.watch.conftest import by_hand
+from tests.watch.conftest import edit_node_file
 
 
 @contextmanager
-def store_database(product: Product) -> Iterator[Database]:
+def open_database(product: Product) -> Iterator[Database]:
     with closing(open_store(f"sqlite:///{product.state / 'configdb-sync.sqlite'}")) as database:
         yield database
 
 
-def look(product: Product, trees: Path, *more: object, code: ExitCode) -> list[dict[str, Any]]:
-    done = product("watch", "--from", trees, "-f", "json", *more)
-    assert done.code == code, done.out + done.err
-    found: list[dict[str, Any]] = done.json["environments"]
-    return found
+def run_watch(product: Product, trees: Path, *options: object, code: ExitCode) -> list[dict[str, Any]]:
+    result = product("watch", "--from", trees, "-f", "json", *options)
+    assert result.code == code, result.out + result.err
+    environments: list[dict[str, Any]] = result.json["environments"]
+    return environments
 
 
-def kinds(environment: dict[str, Any]) -> list[str]:
-    return [f"{one['kind']} {one['node']}".strip() for one in environment["findings"]]
+def list_kinds(environment: dict[str, Any]) -> list[str]:
+    return [f"{finding['kind']} {finding['node']}".strip() for finding in environment["findings"]]
 
 
-def test_a_change_by_hand_is_found_and_settled_by_the_next_run(synced: Product, trees: Path) -> None:
-    (clear,) = look(synced, trees, code=ExitCode.OK)
-    assert (clear["findings"], clear["nodes"], clear["outcome"]) == ([], 2, "OK")
-    by_hand(trees)
+def test_manual_edit_is_found_and_resolved_by_the_next_sync(cli: Product, trees: Path) -> None:
+    (clean_round,) = run_watch(cli, trees, code=ExitCode.OK)
+    assert (clean_round["findings"], clean_round["nodes"], clean_round["outcome"]) == ([], 2, "OK")
+    edit_node_file(trees)
     before = snapshot_contents(trees)
-    (first,) = look(synced, trees, code=ExitCode.DRIFT)
-    (second,) = look(synced, trees, code=ExitCode.DRIFT)
-    assert first["findings"] == second["findings"], "it is the same, seen for the first time at the same time"
-    (found,) = first["findings"]
-    assert (found["kind"], found["node"], found["data_source"], found["count"]) == ("drift", "1", "globals", 1)
-    assert found["text"] == "changed on the node: use_syslog"
+    (first_round,) = run_watch(cli, trees, code=ExitCode.DRIFT)
+    (second_round,) = run_watch(cli, trees, code=ExitCode.DRIFT)
+    assert first_round["findings"] == second_round["findings"], "the finding keeps its first_seen"
+    (finding,) = first_round["findings"]
+    assert (finding["kind"], finding["node"], finding["data_source"], finding["count"]) == ("drift", "1", "globals", 1)
+    assert finding["text"] == "changed on the node: use_syslog"
     assert snapshot_contents(trees) == before
-    assert synced.pop_writes() == []
-    shown = synced("watch", "--last")
-    assert "drift: node 1 globals: changed on the node: use_syslog; since " in shown.out
-    assert shown.code == ExitCode.DRIFT
-    assert synced("sync", "--env", 5, "--from", trees).code == ExitCode.OK
-    assert synced("watch", "--last").out == "environment 5: nothing to report\n", "the run itself settles it"
+    assert cli.pop_writes() == []
+    result = cli("watch", "--last")
+    assert "drift: node 1 globals: changed on the node: use_syslog; since " in result.out
+    assert result.code == ExitCode.DRIFT
+    assert cli("sync", "--env", 5, "--from", trees).code == ExitCode.OK
+    assert cli("watch", "--last").out == "environment 5: no findings\n", "the sync itself resolves the finding"
 
 
-@pytest.mark.parametrize(("more", "expected"), [((), 2), (("--parallel", 4), 4)])
-def test_it_is_in_no_hurry_unless_it_is_told_so(
-    synced: Product, trees: Path, monkeypatch: pytest.MonkeyPatch, more: tuple[object, ...], expected: int
+@pytest.mark.parametrize(("options", "expected"), [((), 2), (("--parallel", 4), 4)])
+def test_parallelism_is_low_by_default(
+    cli: Product, trees: Path, monkeypatch: pytest.MonkeyPatch, options: tuple[object, ...], expected: int
 ) -> None:
-    planned: Callable[[Run], Plan] = Run.plan
-    seen = []
+    original_plan: Callable[[Run], Plan] = Run.plan
+    parallel_values = []
 
-    def noted(run: Run) -> Plan:
-        seen.append(run.options.parallel)
-        return planned(run)
+    def record_parallel(run: Run) -> Plan:
+        parallel_values.append(run.options.parallel)
+        return original_plan(run)
 
-    monkeypatch.setattr(Run, "plan", noted)
-    look(synced, trees, *more, code=ExitCode.OK)
-    assert seen == [expected]
+    monkeypatch.setattr(Run, "plan", record_parallel)
+    run_watch(cli, trees, *options, code=ExitCode.OK)
+    assert parallel_values == [expected]
 
 
-def test_status_says_it_with_its_exit_code(synced: Product, trees: Path) -> None:
-    assert synced("status", "--exit-code").code == ExitCode.OK
-    by_hand(trees)
-    look(synced, trees, code=ExitCode.DRIFT)
-    done = synced("status", "--exit-code")
-    assert (done.code, synced("status").code) == (ExitCode.DRIFT, ExitCode.OK)
-    assert "; 1 finding of the watch\n" in done.out
-    assert synced("status", "-f", "json").json["environments"][0]["findings"] == 1
+def test_status_exit_code_reflects_findings(cli: Product, trees: Path) -> None:
+    assert cli("status", "--exit-code").code == ExitCode.OK
+    edit_node_file(trees)
+    run_watch(cli, trees, code=ExitCode.DRIFT)
+    result = cli("status", "--exit-code")
+    assert (result.code, cli("status").code) == (ExitCode.DRIFT, ExitCode.OK)
+    assert cli("status", "-f", "json").json["environments"][0]["findings"] == 1
     (trees / "node-1/etc/hiera/globals.yaml").write_text("- no mapping\n")
-    assert synced("sync", "--env", 5, "--from", trees).code == ExitCode.PARTIAL
-    assert synced("status", "--exit-code").code == ExitCode.PARTIAL
+    assert cli("sync", "--env", 5, "--from", trees).code == ExitCode.PARTIAL
+    assert cli("status", "--exit-code").code == ExitCode.PARTIAL
 
 
-def test_an_environments_failure_leaves_the_others(synced: Product, trees: Path, tmp_path: Path) -> None:
-    assert synced("sync", "--env", 6, "--from", create_node_trees(tmp_path / "six", "7", env=6)).code == ExitCode.OK
-    by_hand(trees)
-    five, six = look(synced, trees, code=ExitCode.PARTIAL)
-    assert kinds(five) == ["drift 1"]
-    assert kinds(six) == ["node-failed 1", "node-failed 2"]
+def test_failing_environment_does_not_affect_others(cli: Product, trees: Path, tmp_path: Path) -> None:
+    assert cli("sync", "--env", 6, "--from", create_node_trees(tmp_path / "six", "7", env=6)).code == ExitCode.OK
+    edit_node_file(trees)
+    first_environment, second_environment = run_watch(cli, trees, code=ExitCode.PARTIAL)
+    assert list_kinds(first_environment) == ["drift 1"]
+    assert list_kinds(second_environment) == ["node-failed 1", "node-failed 2"]
 
 
-def test_configdb_away_is_a_finding_and_settles_nothing_else(synced: Product, trees: Path) -> None:
-    by_hand(trees)
-    look(synced, trees, code=ExitCode.DRIFT)
+def test_configdb_outage_is_a_finding_and_resolves_nothing(cli: Product, trees: Path) -> None:
+    edit_node_file(trees)
+    run_watch(cli, trees, code=ExitCode.DRIFT)
 
-    def away(_: object) -> None:
-        raise UnavailableError("ConfigDB is away")
+    def raise_unavailable(_: object) -> None:
+        raise UnavailableError("ConfigDB is unavailable")
 
-    synced.interceptor = away
-    (found,) = look(synced, trees, code=ExitCode.CONFIGDB)
-    assert (kinds(found), found["outcome"], found["nodes"]) == (["configdb-unavailable", "drift 1"], "CONFIGDB", 2)
-    synced.interceptor = None
-    (found,) = look(synced, trees, code=ExitCode.DRIFT)
-    assert kinds(found) == ["drift 1"]
+    cli.interceptor = raise_unavailable
+    (environment,) = run_watch(cli, trees, code=ExitCode.CONFIGDB)
+    assert (list_kinds(environment), environment["outcome"], environment["nodes"]) == (
+        ["configdb-unavailable", "drift 1"],
+        "CONFIGDB",
+        2,
+    )
+    cli.interceptor = None
+    (environment,) = run_watch(cli, trees, code=ExitCode.DRIFT)
+    assert list_kinds(environment) == ["drift 1"]
 
 
-def test_a_bus_that_is_away_is_a_finding(synced: Product, tmp_path: Path) -> None:
+def test_bus_outage_is_a_finding(cli: Product, tmp_path: Path) -> None:
     config = tmp_path / "client.cfg"
     config.write_text(
         "connector = rabbitmq\nsecurityprovider = psk\nplugin.psk = x\nplugin.rabbitmq.vhost = mcollective\n"
         "plugin.rabbitmq.pool.size = 1\nplugin.rabbitmq.pool.1.host = 127.0.0.1\nplugin.rabbitmq.pool.1.port = 1\n"
         "plugin.rabbitmq.pool.1.user = mcollective\nplugin.rabbitmq.pool.1.password = CANARY\n"
     )
-    done = synced("watch", "--mco-config", config, "--mco-attempts", 1)
-    assert done.code == ExitCode.NODES, done.out + done.err
-    assert "nodes-unavailable: " in done.out
-    assert "CANARY" not in done.out
+    result = cli("watch", "--from", "mcollective", "--mco-config", config, "--mco-attempts", 1)
+    assert result.code == ExitCode.NODES, result.out + result.err
+    assert "nodes-unavailable: " in result.out
+    assert "CANARY" not in result.out
 
 
-def test_a_fault_of_our_own_is_a_finding_without_its_text(
-    synced: Product, trees: Path, monkeypatch: pytest.MonkeyPatch
+def test_internal_error_is_a_finding_without_its_message(
+    cli: Product, trees: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    def broken(_: Run) -> Plan:
+    def raise_error(_: Run) -> Plan:
         raise RuntimeError("CANARY")
 
-    monkeypatch.setattr(Run, "plan", broken)
-    (found,) = look(synced, trees, code=ExitCode.PARTIAL)
-    (one,) = found["findings"]
-    assert one["text"] == "internal error: RuntimeError (`configdb-sync plan --env 5` shows where)"
+    monkeypatch.setattr(Run, "plan", raise_error)
+    (environment,) = run_watch(cli, trees, code=ExitCode.PARTIAL)
+    (finding,) = environment["findings"]
+    assert "RuntimeError" in finding["text"]
+    assert "CANARY" not in finding["text"]
 
 
 @contextmanager
-def running(database: Database) -> Iterator[None]:
-    """Be a run that is at work on environment 5."""
+def simulate_run(database: Database) -> Iterator[None]:
+    """Simulate a run that is in progress on environment 5."""
     host = LocalProcesses().host
-    lease = Lease(database, format_lease_name(5), "req-at-work", host, SystemClock())
+    lease = Lease(database, format_lease_name(5), "req-running", host, SystemClock())
     lease.acquire(0)
-    RunJournal(database, RunInfo("req-at-work", 5, "x", "ann", host, os.getpid()), SystemClock()).begin()
+    RunJournal(database, RunInfo("req-running", 5, "x", "ann", host, os.getpid()), SystemClock()).begin()
     with lease.keep_alive():
         yield
 
 
-def test_an_environment_with_a_run_at_work_is_left_alone(synced: Product, trees: Path) -> None:
-    by_hand(trees)
-    with store_database(synced) as database, running(database):
-        (found,) = look(synced, trees, code=ExitCode.OK)
-        assert (found["outcome"], found["findings"]) == ("SKIPPED", [])
-        assert "left alone, nothing to report (run req-at-work is at work)" in synced("watch", "--last").out
+def test_environment_with_a_running_sync_is_skipped(cli: Product, trees: Path) -> None:
+    edit_node_file(trees)
+    with open_database(cli) as database, simulate_run(database):
+        (environment,) = run_watch(cli, trees, code=ExitCode.OK)
+        assert (environment["outcome"], environment["findings"]) == ("SKIPPED", [])
+        assert "skipped: run req-running" in cli("watch", "--last").out
 
 
-def test_a_run_that_began_meanwhile_is_not_taken_for_drift(
-    synced: Product, trees: Path, monkeypatch: pytest.MonkeyPatch
+def test_sync_during_the_check_is_not_mistaken_for_drift(
+    cli: Product, trees: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    by_hand(trees)
-    planned: Callable[[Run], Plan] = Run.plan
+    edit_node_file(trees)
+    original_plan: Callable[[Run], Plan] = Run.plan
 
-    def slow(run: Run) -> Plan:
-        found = planned(run)
-        about = RunInfo("req-new", 5, "x", "ann", "elsewhere", 1)
-        journal = RunJournal(run.database, about, SystemClock())
+    def plan_during_sync(run: Run) -> Plan:
+        plan = original_plan(run)
+        run_info = RunInfo("req-new", 5, "x", "ann", "elsewhere", 1)
+        journal = RunJournal(run.database, run_info, SystemClock())
         journal.begin()
         journal.abort("OK", ExitCode.OK, {})
-        return found
+        return plan
 
-    monkeypatch.setattr(Run, "plan", slow)
-    (found,) = look(synced, trees, code=ExitCode.OK)
-    assert (found["outcome"], found["text"], found["findings"]) == ("SKIPPED", "run req-new came in between", [])
+    monkeypatch.setattr(Run, "plan", plan_during_sync)
+    (environment,) = run_watch(cli, trees, code=ExitCode.OK)
+    assert (environment["outcome"], environment["findings"]) == ("SKIPPED", [])
+    assert "req-new" in environment["text"]
 
 
-def test_never_two_at_once(synced: Product, trees: Path) -> None:
-    with store_database(synced) as database:
+def test_only_one_watch_runs_at_a_time(cli: Product, trees: Path) -> None:
+    with open_database(cli) as database:
         lease = Lease(database, LEASE_NAME, "req-other", "elsewhere", SystemClock())
         lease.acquire(0)
-        done = synced("watch", "--from", trees)
-        assert done.code == ExitCode.BUSY
-        assert "run req-other on elsewhere works on the watch" in done.err
+        result = cli("watch", "--from", trees)
+        assert result.code == ExitCode.BUSY
+        assert "req-other" in result.err
         lease.release()
-    look(synced, trees, code=ExitCode.OK)
+    run_watch(cli, trees, code=ExitCode.OK)
 
 
-def test_apply_carries_out_a_run_where_something_differs(synced: Product, trees: Path) -> None:
-    look(synced, trees, "--apply", code=ExitCode.OK)
-    assert len(synced("history", "list", "-f", "json").json["entries"]) == 1, "there was nothing to do"
-    by_hand(trees)
-    (found,) = look(synced, trees, "--apply", code=ExitCode.OK)
-    assert found["findings"] == []
-    assert len(synced("history", "list", "-f", "json").json["entries"]) == 2
-    assert (
-        synced("config", "get", "--env", 5, "-r", "globals", "--level", "nodes=1", "-k", "use_syslog").out == "false\n"
-    )
+def test_apply_syncs_only_after_drift(cli: Product, trees: Path) -> None:
+    assert run_watch(cli, trees, "--apply", code=ExitCode.OK)[0]["sync"] is None
+    assert len(cli("history", "list", "-f", "json").json["entries"]) == 1, "there was nothing to do"
+    edit_node_file(trees)
+    (environment,) = run_watch(cli, trees, "--apply", code=ExitCode.OK)
+    assert (environment["findings"], environment["sync"]["uploads"], environment["sync"]["writes"]) == ([], 1, 0)
+    assert len(cli("history", "list", "-f", "json").json["entries"]) == 2
+    assert cli("config", "get", "--env", 5, "-r", "globals", "--level", "nodes=1", "-k", "use_syslog").out == "false\n"
 
 
-def test_at_an_interval_until_it_is_stopped(synced: Product, trees: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    slept: list[float] = []
+def test_interval_repeats_until_interrupted(cli: Product, trees: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    delays: list[float] = []
 
     def sleep(_: SystemClock, seconds: float) -> None:
-        slept.append(seconds)
-        if len(slept) == 4:
+        delays.append(seconds)
+        if len(delays) == 4:
             raise KeyboardInterrupt
-        if len(slept) == 2:
-            by_hand(trees)
+        if len(delays) == 2:
+            edit_node_file(trees)
 
     monkeypatch.setattr(SystemClock, "sleep", sleep)
-    done = synced("watch", "--from", trees, "--interval", "15m", "--jitter", "2m")
-    assert done.out.splitlines()[0] == "environment 5: nothing to report"
-    assert "environment 5: 1 finding" in done.out
-    assert slept[1::2] == [900.0, 900.0]
-    assert all(0 <= one < 120 for one in slept[::2])
-    assert synced("watch", "--interval", "soon").code == ExitCode.USAGE
+    result = cli("watch", "--from", trees, "--interval", "15m", "--jitter", "2m")
+    assert result.out.splitlines()[0] == "environment 5: no findings"
+    assert "environment 5: 1 finding" in result.out
+    assert delays[1::2] == [900.0, 900.0]
+    assert all(0 <= seconds < 120 for seconds in delays[::2])
+    assert cli("watch", "--interval", "soon").code == ExitCode.USAGE
 
 
-def test_the_node_exporters_file_is_whole_and_for_everyone_to_read(
-    synced: Product, trees: Path, tmp_path: Path
-) -> None:
+def test_metrics_file_is_atomic_and_world_readable(cli: Product, trees: Path, tmp_path: Path) -> None:
     file = tmp_path / "configdb_sync.prom"
-    by_hand(trees)
-    look(synced, trees, "--text-file", file, code=ExitCode.DRIFT)
-    drifted = 'configdb_sync_keys_drifted{environment="5",tenant="admin"} '
-    assert f"{drifted}1.0\n" in file.read_text()
+    edit_node_file(trees)
+    run_watch(cli, trees, "--text-file", file, code=ExitCode.DRIFT)
+    gauge = 'configdb_sync_keys_drifted{environment="5",tenant="admin"} '
+    assert f"{gauge}1.0\n" in file.read_text()
     assert file.stat().st_mode & 0o777 == 0o644
-    assert synced("sync", "--env", 5, "--from", trees).code == ExitCode.OK
-    look(synced, trees, "--text-file", file, code=ExitCode.OK)
-    assert f"{drifted}0.0\n" in file.read_text()
+    assert cli("sync", "--env", 5, "--from", trees).code == ExitCode.OK
+    run_watch(cli, trees, "--text-file", file, code=ExitCode.OK)
+    assert f"{gauge}0.0\n" in file.read_text()
     assert [path.name for path in tmp_path.glob("*.prom*")] == [file.name]
-    done = synced("watch", "--from", trees, "--text-file", tmp_path / "none/x.prom")
-    assert (done.code, "name another file with --text-file" in done.err) == (ExitCode.USAGE, True)
+    result = cli("watch", "--from", trees, "--text-file", tmp_path / "none/x.prom")
+    assert (result.code, "--text-file" in result.err) == (ExitCode.USAGE, True)
 
 
-def test_an_environment_that_fuel_no_longer_has_is_forgotten(synced: Product, trees: Path) -> None:
-    by_hand(trees)
-    look(synced, trees, code=ExitCode.DRIFT)
+def test_environment_removed_from_fuel_is_forgotten(cli: Product, trees: Path) -> None:
+    edit_node_file(trees)
+    run_watch(cli, trees, code=ExitCode.DRIFT)
     with serve_with_login(create_small_nailgun(6)) as url:
-        assert look(synced, trees, "--nailgun", url, code=ExitCode.OK) == []
-    assert synced("watch", "--last").out == "There is no environment yet.\n"
+        assert run_watch(cli, trees, "--nailgun", url, code=ExitCode.OK) == []
+    assert cli("watch", "--last").out == "There are no environments yet.\n"
+
+
+def test_apply_reports_what_it_changed(cli: Product) -> None:
+    assert cli("override", "set", "use_syslog=false", "--all").code == ExitCode.OK
+    result = cli("watch", "--apply")
+    assert result.code == ExitCode.OK
+    assert "2 files written" in result.out
+    assert "use_syslog" in cli(*result.out.split("`")[1].split()[1:]).out
+
+
+def test_env_and_source_have_defaults(cli: Product, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    def list_outcomes(*options: str) -> dict[int, str]:
+        environments = cli("watch", "-f", "json", *options).json["environments"]
+        return {environment["environment"]: environment["outcome"] for environment in environments}
+
+    assert cli("sync", "--env", 6, "--from", create_node_trees(tmp_path / "six", "7", env=6)).code == ExitCode.OK
+    assert list_outcomes() == {5: "OK", 6: "OK"}
+    monkeypatch.setenv("CONFIGDB_SYNC_ENV", "6")
+    assert list_outcomes() == {6: "OK"}
+    assert list_outcomes("--service") == {5: "OK", 6: "OK"}

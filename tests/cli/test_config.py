@@ -1,4 +1,4 @@
-"""get, set, del, override, rm-override on an embedded ConfigDB (U16)."""
+"""U16: ``config get``, ``set``, ``del``, ``override`` and ``rm-override`` on an embedded ConfigDB."""
 
 from __future__ import annotations
 
@@ -8,11 +8,11 @@ from pathlib import Path
 import pytest
 import yaml
 
-from configdb_sync.errors import ConfigDBSyncError, NotFoundError, SettingsError
+from configdb_sync.errors import NotFoundError, SettingsError
 from tests.cli.support import ENV, Run
 
 
-def test_get_prints_what_the_node_gets(run: Run) -> None:
+def test_get_prints_effective_data(run: Run) -> None:
     assert json.loads(run("config get").stdout) == {
         "debug": False,
         "region": "é",
@@ -26,7 +26,7 @@ def test_get_prints_what_the_node_gets(run: Run) -> None:
     assert run("config get", "--key", "region", "-f", "json").stdout == '"é"\n'
 
 
-def test_get_shows_the_level_and_the_raw_documents(run: Run) -> None:
+def test_get_shows_levels_and_raw_documents(run: Run) -> None:
     assert run("config get", "--show-lookup", "--key", "region").stdout == '/\tregion\t"é"\n'
     assert json.loads(run("config get", "-s", "-f", "json").stdout)["debug"] == [False, "/nodes/46/"]
     assert json.loads(run("config get", "--values", node=None).stdout) == {"debug": True, "region": "é"}
@@ -35,7 +35,7 @@ def test_get_shows_the_level_and_the_raw_documents(run: Run) -> None:
         run("config get", "-s", "--values")
 
 
-def test_what_is_missing_is_named_with_what_there_is(run: Run) -> None:
+def test_errors_list_the_available_names(run: Run) -> None:
     with pytest.raises(SettingsError, match=r"no key nothing \(available keys: admin, block, debug, region\)"):
         run("config get", "--key", "nothing")
     with pytest.raises(NotFoundError, match=r"no data source nope \(it has globals, override/plugins\)"):
@@ -49,7 +49,7 @@ def test_what_is_missing_is_named_with_what_there_is(run: Run) -> None:
 
 
 @pytest.mark.parametrize("text", ['"\\ud800"', '"\\u0000"', '{"a\\udcff": 1}', '[["\\u0000"]]'])
-def test_what_no_file_can_hold_is_refused_when_it_is_given(run: Run, text: str) -> None:
+def test_unstorable_values_are_rejected(run: Run, text: str) -> None:
     for command in ("config set", "config override"):
         with pytest.raises(SettingsError, match="cannot be stored"):
             run(command, "--key", "new", "--type", "json", "--value", text)
@@ -58,13 +58,13 @@ def test_what_no_file_can_hold_is_refused_when_it_is_given(run: Run, text: str) 
     assert json.loads(run("config get", "--overrides").stdout) == {}
 
 
-def test_an_override_of_a_key_and_back(run: Run) -> None:
+def test_override_and_remove_a_key(run: Run) -> None:
     result = run("config override", "--key", "debug", "--value", "true", "--type", "bool")
     assert result.stdout.startswith("globals at /nodes/46/, environment 7: overridden: debug.\n")
     assert run("config get", "--key", "debug").stdout == "true\n"
     assert json.loads(run("config get", "--values", "--key", "debug").stdout) is False
-    again = run("config override", "--key", "debug", "--value", "true", "--type", "bool")
-    assert "nothing to do" in again.stdout
+    repeated_result = run("config override", "--key", "debug", "--value", "true", "--type", "bool")
+    assert "nothing to do" in repeated_result.stdout
     assert "no longer overridden: debug" in run("config rm-override", "--key", "debug").stdout
     assert run("config get", "--key", "debug").stdout == "false\n"
     with pytest.raises(
@@ -73,7 +73,7 @@ def test_an_override_of_a_key_and_back(run: Run) -> None:
         run("config rm-override", "--key", "debug")
 
 
-def test_an_override_below_a_key_pins_the_block_and_says_so(run: Run) -> None:
+def test_nested_override_pins_the_block_with_a_warning(run: Run) -> None:
     result = run("config override", "--key", "block.x", "--value", "9", "--type", "int")
     assert "overridden: block." in result.stdout
     assert "The whole block block keeps" in result.stderr
@@ -85,7 +85,7 @@ def test_an_override_below_a_key_pins_the_block_and_says_so(run: Run) -> None:
     assert json.loads(run("config get", "--overrides").stdout) == {}
 
 
-def test_all_overrides_go_only_when_asked(run: Run) -> None:
+def test_removing_all_overrides_needs_all_keys(run: Run) -> None:
     run("config override", "--type", "yaml", "--value-file", "-", stdin="debug: 1\nnew: {a: b}\n")
     assert json.loads(run("config get", "--overrides").stdout) == {"debug": 1, "new": {"a": "b"}}
     with pytest.raises(SettingsError, match="give either --key or --all-keys"):
@@ -97,13 +97,13 @@ def test_all_overrides_go_only_when_asked(run: Run) -> None:
         run("config rm-override", "--yes")
 
 
-def test_set_at_a_node_points_to_override(run: Run) -> None:
+def test_set_at_a_node_suggests_override(run: Run) -> None:
     result = run("config set", "--key", "block.x", "--value", "5", "--type", "int")
     assert "set: block.x" in result.stdout
     assert "configdb-sync override" in result.stderr
     assert json.loads(run("config get", "--values", "--key", "block").stdout) == {"x": 5, "y": [1, 2]}
-    at_root = run("config set", "--key", "new.deep", "--value", "v", "--type", "str", node=None)
-    assert at_root.stderr == ""
+    root_result = run("config set", "--key", "new.deep", "--value", "v", "--type", "str", node=None)
+    assert root_result.stderr == ""
     assert json.loads(run("config get", "--values", node=None).stdout) == {
         "debug": True,
         "region": "é",
@@ -111,7 +111,7 @@ def test_set_at_a_node_points_to_override(run: Run) -> None:
     }
 
 
-def test_an_override_above_the_nodes_says_that_they_hide_it(run: Run) -> None:
+def test_override_above_the_nodes_warns_about_precedence(run: Run) -> None:
     assert "takes precedence" in run("config override", "-k", "region", "-v", "x", "-t", "str", node=None).stderr
     assert run("config get", "--key", "region").stdout == "x\n"
 
@@ -133,15 +133,14 @@ def test_del(run: Run) -> None:
         ["--key", "list", "--value", "[{api_key: CANARY}]", "--type", "yaml"],
     ],
 )
-def test_a_secret_is_not_taken_from_the_command_line(run: Run, arguments: list[str]) -> None:
-    """Architecture, Masking: others see a command line."""
-    with pytest.raises(SettingsError, match=r"is a secret.*--value-file") as caught:
+def test_secrets_are_rejected_on_the_command_line(run: Run, arguments: list[str]) -> None:
+    with pytest.raises(SettingsError, match=r"is a secret.*--value-file") as error_info:
         run("config override", *arguments)
-    assert "CANARY" not in str(caught.value)
+    assert "CANARY" not in str(error_info.value)
     assert json.loads(run("config get", "--overrides").stdout) == {}
 
 
-def test_a_secret_comes_from_a_file_or_standard_input_and_is_not_printed(run: Run, tmp_path: Path) -> None:
+def test_secret_from_a_file_or_stdin_is_not_printed(run: Run, tmp_path: Path) -> None:
     result = run(
         "config override", "--key", "admin.password", "--type", "str", "--value-file", "-", stdin="CANARY pw\n"
     )
@@ -153,12 +152,12 @@ def test_a_secret_comes_from_a_file_or_standard_input_and_is_not_printed(run: Ru
     assert run("config get", "--key", "admin.password").stdout == "CANARY two\n"
 
 
-def test_values_that_are_none(run: Run, tmp_path: Path) -> None:
+def test_invalid_value_options_are_rejected(run: Run, tmp_path: Path) -> None:
     with pytest.raises(SettingsError, match="--type null"):
         run("config set", "--key", "a", "--value", "1")
     with pytest.raises(SettingsError, match="the value is missing"):
         run("config set", "--key", "a", "--type", "int")
-    with pytest.raises(SettingsError, match="exclude each other"):
+    with pytest.raises(SettingsError, match="cannot be combined"):
         run("config set", "--key", "a", "--type", "int", "--value", "1", "--value-file", "-")
     with pytest.raises(SettingsError, match=r"cannot read the value file .*No such file.*--value-file"):
         run("config set", "--key", "a", "--type", "int", "--value-file", str(tmp_path / "none"))
@@ -169,43 +168,21 @@ def test_values_that_are_none(run: Run, tmp_path: Path) -> None:
         run("config set", "--type", "int", "--value", "1")
 
 
-def test_without_a_level_or_a_data_source_get_tells_where_a_key_is(run: Run) -> None:
-    run("config override", "--new-node", "--new-key", "-k", "debug", "-t", "bool", "-v", "true")
-    run("config set", "-k", "debug", "-t", "int", "-v", "1", node=None, source="override/plugins")
-    run("config set", "--new-node", "-k", "debug", "-t", "bool", "-v", "false", node="47")
-    globals_ = [
-        "globals  debug = true  (values at the root)",
-        "globals  debug = false  (values at nodes 46, 47)",
-        "globals  debug = true  (overrides at nodes 46)",
-    ]
-    everywhere = [*globals_, "override/plugins  debug = 1  (values at the root)"]
-    env = ("--env", str(ENV), "-k", "debug")
-    assert run.bare("config get", *env).stdout.splitlines() == everywhere
-    assert run.bare("config get", *env, "-r", "globals").stdout.splitlines() == globals_
-    assert run.bare("config get", *env, "--overrides").stdout.splitlines() == globals_[2:]
-    # On the way to a level only what that level can read counts.
-    at_node = run.bare("config get", *env, "--level", "nodes=47").stdout.splitlines()
-    assert at_node == [globals_[0], "globals  debug = false  (values at nodes 47)", everywhere[3]]
-    found = json.loads(run.bare("config get", *env, "-r", "globals", "-f", "json").stdout)["places"]
-    assert found[1] == {"data_source": "globals", "level": "/nodes/46/", "kind": "values", "value": False}
-    # A level and a data source name one value; / is the root.
-    assert run("config get", "-k", "debug", "--level", "/", node=None).stdout == "true\n"
-    secret = run.bare("config get", "--env", str(ENV), "-k", "admin.password").stdout
-    assert "globals  admin.password = " in secret
-    assert "<masked" in secret
+def test_get_without_a_level_reads_the_root(run: Run) -> None:
+    assert run("config get", "-k", "debug", node=None).stdout == "true\n"
+    assert run("config get", "-k", "debug", "--level", "/", "-f", "plain", node=None).stdout == "true\n"
 
 
-@pytest.mark.parametrize(
-    ("arguments", "part"),
-    [
-        (("-k", "none"), "there is no key none in any data source at any level"),
-        (("-k", "none", "-r", "globals"), "there is no key none in globals at any level"),
-        (("-k", "block", "--level", "/"), "there is no key block in any data source at that level"),
-        ((), "the data source is not named"),
-        (("--show-lookup", "-k", "debug"), "the data source is not named"),
-        (("-k", "debug", "-r", "none"), "has no data source none"),
-    ],
-)
-def test_a_key_that_is_nowhere(run: Run, arguments: tuple[str, ...], part: str) -> None:
-    with pytest.raises(ConfigDBSyncError, match=part):
-        run.bare("config get", "--env", str(ENV), *arguments)
+def test_get_without_a_data_source_suggests_find(run: Run) -> None:
+    with pytest.raises(SettingsError, match="find KEY --stored"):
+        run.bare("config get", "--env", str(ENV), "-k", "debug")
+
+
+def test_raw_overrides_are_found_and_listed_without_any_sync(run: Run) -> None:
+    run("config override", "-k", "admin.password", "-t", "str", "--value-file", "-", stdin="CANARY")
+    run("config override", "-k", "region", "-t", "str", "-v", "x", node=None)
+    listing = run.bare("override list", "--env", str(ENV)).stdout
+    assert listing.index("region") < listing.index("admin")
+    matches = run.bare("find admin.password --stored", "--env", str(ENV)).stdout
+    assert matches.count("/nodes/46/") == 2
+    assert "CANARY" not in listing + matches

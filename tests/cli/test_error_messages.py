@@ -1,7 +1,7 @@
-"""Whatever a user mistypes: the error names the thing, the value (never a secret) and the way out, and nothing changes.
+"""Each error names the subject, the value (never a secret) and the fix, and changes nothing.
 
-A row is a command line as a shell would take it (variables first; ``TOP`` is a directory with ``FILES`` and the example
-cloud), its exit code, and the parts of its error.
+A case consists of a shell command line, its exit code, and three parts of its error. ``TOP`` stands for a directory
+that contains ``FILES`` and the example cloud.
 """
 
 from __future__ import annotations
@@ -24,65 +24,65 @@ CLOUD = Path(__file__).resolve().parents[2] / "examples/small-cloud"
 CANARY = "CANARY"
 USAGE, PARTIAL, ENVIRONMENT = ExitCode.USAGE, ExitCode.PARTIAL, ExitCode.ENVIRONMENT
 
-HEAD = "version: 2\nname: t\nenvironment: 1\noverrides:\n"
+HEADER = "version: 2\nname: t\nenvironment: 1\noverrides:\n"
 ENTRY = "- {node: 2, data_source: globals, key: debug, value: true}\n"
-OPEN = 0o644
+WORLD_READABLE = 0o644
 
 
-def entry(**fields: str) -> str:
-    """Return an overrides file with one override, some of its fields others."""
-    known = {"node": "2", "data_source": "globals", "key": "debug", "value": "true"} | fields
-    return f"{HEAD}- {{{', '.join(f'{name}: {value}' for name, value in known.items())}}}\n"
+def build_overrides_file(**fields: str) -> str:
+    """Return an overrides file with one override, in which the given fields are replaced."""
+    all_fields = {"node": "2", "data_source": "globals", "key": "debug", "value": "true"} | fields
+    return f"{HEADER}- {{{', '.join(f'{name}: {value}' for name, value in all_fields.items())}}}\n"
 
 
 FILES: dict[str, tuple[str, int]] = {
-    name: found if isinstance(found, tuple) else (found, 0o600)
-    for name, found in {
+    name: content if isinstance(content, tuple) else (content, 0o600)
+    for name, content in {
         "list.yaml": "- 1\n",
         "broken.yaml": "a: [\n",
         "version.yaml": "version: 1\noverrides: []\n",
-        "twice.yaml": f"{HEAD}{ENTRY}{ENTRY}",
+        "twice.yaml": f"{HEADER}{ENTRY}{ENTRY}",
         "key-twice.yaml": "version: 2\nname: a\nname: b\noverrides: []\n",
-        "loop.yaml": f"{HEAD}- {{data_source: globals, key: debug, value: &loop [*loop]}}\n",
-        "field.yaml": entry(untill="2099-01-01"),
-        "data-source.yaml": entry(data_source="global"),
-        "key.yaml": entry(key="debgu"),
-        "node.yaml": entry(node="22"),
-        "type.yaml": entry(value="many"),
-        "variable.yaml": entry(value="{env: NOT_SET}"),
-        "reference.yaml": entry(value="{file: none.txt}"),
-        "reference-type.yaml": entry(value="{env: HOME, type: int}"),
-        "secret.yaml": entry(key="db_password", value="{file: secret.txt}"),
-        "secret.txt": (f"{CANARY}\n", OPEN),
-        "until.yaml": entry(until="tomorrow"),
+        "loop.yaml": f"{HEADER}- {{data_source: globals, key: debug, value: &loop [*loop]}}\n",
+        "field.yaml": build_overrides_file(untill="2099-01-01"),
+        "data-source.yaml": build_overrides_file(data_source="global"),
+        "key.yaml": build_overrides_file(key="debgu"),
+        "node.yaml": build_overrides_file(node="22"),
+        "type.yaml": build_overrides_file(value="many"),
+        "variable.yaml": build_overrides_file(value="{env: NOT_SET}"),
+        "reference.yaml": build_overrides_file(value="{file: none.txt}"),
+        "reference-type.yaml": build_overrides_file(value="{env: HOME, type: int}"),
+        "secret.yaml": build_overrides_file(key="db_password", value="{file: secret.txt}"),
+        "secret.txt": (f"{CANARY}\n", WORLD_READABLE),
+        "until.yaml": build_overrides_file(until="tomorrow"),
         "no-name.yaml": "version: 2\noverrides: []\n",
-        "ok.yaml": f"{HEAD}{ENTRY}",
-        "settings-open.yaml": ("tenant: a\n", OPEN),
+        "ok.yaml": f"{HEADER}{ENTRY}",
+        "settings-open.yaml": ("tenant: a\n", WORLD_READABLE),
         "settings-twice.yaml": "tenant: a\ntenant: b\n",
         "settings-unknown.yaml": "paralel: 3\n",
         "settings-value.yaml": "keep_versions: many\n",
         "settings-login.yaml": f"login: {{passwort: {CANARY}}}\n",
-        "token-open": ("a" * 32, OPEN),
+        "token-open": ("a" * 32, WORLD_READABLE),
         "token-two-words": f"{CANARY} {CANARY}\n",
         "key-file": "no key\n",
-        "backup-open.tgz": ("", OPEN),
+        "backup-open.tgz": ("", WORLD_READABLE),
         "no-database": "text " * 1000,
         "dump/environment.json": "{",
         "client.cfg": "connector = activemq\n",
     }.items()
 }
 
-O = "config override --env 1 --level nodes=2 -r globals"  # noqa: E741 - the rows shall be short
+RAW = "config override --env 1 --level nodes=2 -r globals"
 RULE = "override set debug=true --env 1 --node 2"
 TRUE = "--type bool --value true"
 SERVER = "CONFIGDB_SYNC_CONFIGDB=http://127.0.0.1:9"
 STATUS = "status --env 1"
 
-MISTAKES: list[tuple[str, ExitCode, str, str, str]] = [
+ERROR_CASES: list[tuple[str, ExitCode, str, str, str]] = [
     # Names of commands and options
     ("overide --env 1", USAGE, "command", "overide", "Did you mean 'override'?"),
     ("override exprt --env 1", USAGE, "command", "exprt", "Did you mean 'export'?"),
-    (f"{O} --kee debug {TRUE}", USAGE, "option", "--kee", "--key"),
+    (f"{RAW} --kee debug {TRUE}", USAGE, "option", "--kee", "--key"),
     ("config get --env 1 --level nodes=2 -r globals --format xml", USAGE, "--format", "xml", "'yaml'"),
     ("lookup debug --env 1 --node 2 --merge deeper", USAGE, "--merge", "deeper", "'deep'"),
     ("plan --env 41", USAGE, "no source", "environment 41", "--from mcollective"),
@@ -101,8 +101,8 @@ MISTAKES: list[tuple[str, ExitCode, str, str, str]] = [
     ("config get --env 9 -r globals", USAGE, "environment", "9", "environments: 1"),
     ("lookup debug --env 9 --node 2", USAGE, "environment", "9", "environments: 1"),
     ("find debug --env 9", USAGE, "environment", "9", "environments: 1"),
-    ("compare --env one", USAGE, "--env", "'one'", "--env 1 or 1,2"),
-    ("compare --env 1,9", USAGE, "environment", "9", "environments: 1"),
+    ("diff --env one", USAGE, "--env", "'one'", "--env 1,2"),
+    ("diff --env 1,9", USAGE, "environment", "9", "environments: 1"),
     ("admin dump --env 9 TOP/new", USAGE, "environment", "9", "environments: 1"),
     ("override export --env 9", USAGE, "environment", "9", "--env"),
     ("status --env 9", USAGE, "environment", "9", "`configdb-sync status` lists all"),
@@ -120,24 +120,29 @@ MISTAKES: list[tuple[str, ExitCode, str, str, str]] = [
     (f"config override --env 1 --level nodes=node-22 -r globals -k debug {TRUE}", USAGE, "node", "'node-22'", "node-2"),
     (f"config override --env 1 --node node-22 -k debug {TRUE}", USAGE, "node", "'node-22'", "did you mean node-2"),
     (f"config override --env 1 --role computer -k debug {TRUE}", USAGE, "role", "'computer'", "did you mean compute?"),
-    (f"{O} --node 2 -k debug {TRUE}", USAGE, "--level", "--node", "name the nodes with"),
+    (f"{RAW} --node 2 -k debug {TRUE}", USAGE, "--level", "--node", "only one"),
     ("config get --env 1 --level nodes=22 -r globals -k debug", USAGE, "node", "'22'", "did you mean 2?"),
     ("lookup debug --env 1 --node node-22", USAGE, "node", "'node-22'", "did you mean node-2"),
     ("find debug --env 1 --node 22", USAGE, "node", "'22'", "did you mean 2?"),
     ("find debug --env 1 --node ''", USAGE, "--node", "names no node", "at least one name"),
-    ("compare --env 1 --node 2", USAGE, "--node", "2", "--node 1,2"),
+    ("diff --env 1 --node 2", USAGE, "--node", "2", "at least two"),
+    ("diff --env 1,2,3", USAGE, "--env", "'1,2,3'", "--env 1,2"),
+    ("diff --env 1,1 --node 1,2", USAGE, "--node", "two environments", "--role"),
+    ("diff --old 0", USAGE, "--old", "versions", "--data-source"),
+    ("diff -r globals --node 2", USAGE, "--node", "--data-source", "--level nodes="),
+    ("diff -r globals --env 1,2", USAGE, "second environment", "--data-source", "omit"),
     ("plan --env 1 --from TOP/cloud --node 22", USAGE, "node", "22", "did you mean 2?"),
     # Data sources and keys
     (f"config override --env 1 --level nodes=2 -r global -k debug {TRUE}", USAGE, "data source", "global", "globals?"),
     ("history list --env 1 --level nodes=2 -r global", USAGE, "data source", "global", "did you mean globals?"),
     ("config set --env 1 -r globls -k x --type int -v 1", USAGE, "data source", "globls", "did you mean globals?"),
-    (f"{O[:-10]} {TRUE}", USAGE, "data source", "not named", "--data-source"),
+    (f"{RAW[:-10]} {TRUE}", USAGE, "data source", "was given", "--data-source"),
     (f"config override --env 1 --level nodes=2 -k debgu {TRUE}", USAGE, "key", "debgu", "did you mean debug?"),
-    (f"{O} -k debug. {TRUE}", USAGE, "key", "'debug.'", 'a."b.c"'),
-    (f"{O} -k '[\"a' {TRUE}", USAGE, "key", '["a', 'a."b.c"'),
+    (f"{RAW} -k debug. {TRUE}", USAGE, "key", "'debug.'", 'a."b.c"'),
+    (f"{RAW} -k '[\"a' {TRUE}", USAGE, "key", '["a', 'a."b.c"'),
     ("config get --env 1 --level nodes=2 -r globals -k debgu", USAGE, "key", "debgu", "did you mean debug?"),
     ("lookup debgu --env 1 --node 2", USAGE, "key", "debgu", "did you mean debug?"),
-    ("compare --env 1 --key debgu", USAGE, "key", "debgu", "did you mean debug?"),
+    ("diff --env 1 --key debgu", USAGE, "key", "debgu", "did you mean debug?"),
     ("find a..b --env 1", USAGE, "key", "'a..b'", "write a.b"),
     (
         "config del --env 1 --level nodes=2 -r globals -k debgu",
@@ -155,7 +160,7 @@ MISTAKES: list[tuple[str, ExitCode, str, str, str]] = [
         "no raw override",
         "override list`",
     ),
-    ("config rm-override --env 1 --level nodes=2 --all-keys", USAGE, "data source", "not named", "--data-source"),
+    ("config rm-override --env 1 --level nodes=2 --all-keys", USAGE, "data source", "was given", "--data-source"),
     (
         "config rm-override --env 1 --level nodes=2 -r globals --all-keys",
         USAGE,
@@ -166,22 +171,22 @@ MISTAKES: list[tuple[str, ExitCode, str, str, str]] = [
     ("override unset debug --env 1 --all", USAGE, "rule", "debug", "override list"),
     # Values, types and times
     (f"{RULE} --all", USAGE, "scope", "--all", "exactly one"),
-    (f"{O} -k debug --type boolean -v true", USAGE, "--type", "boolean", "'bool'"),
-    (f"{O} -k debug --type bool -v yes", USAGE, "bool", "'yes'", "true or false"),
-    (f"{O} -k max_pool_size --type int -v 1.5", USAGE, "int", "'1.5'", "such as 5"),
-    (f"{O} -k max_pool_size --type str -v many", USAGE, "max_pool_size", "string", "--change-type"),
-    (f"{O} -k debug --type json -v '{{a'", USAGE, "json", "'{a'", "quotes around strings"),
-    (f"{O} -k debug -v true", USAGE, "type of the value", "missing", "--type null|int"),
-    (f"{O} -k debug --type bool", USAGE, "value", "missing", "--value-file"),
-    (f"{O} -k debug --type bool --value-file TOP/none", USAGE, "value file", "TOP/none", "--value-file"),
-    (f"{O} -k db_password --type str -v {CANARY}", USAGE, "secret", "db_password", "--value-file"),
-    (f"{O} -k db_password --type int -v {CANARY}", USAGE, "int", "--value", "such as 5"),
+    (f"{RAW} -k debug --type boolean -v true", USAGE, "--type", "boolean", "'bool'"),
+    (f"{RAW} -k debug --type bool -v yes", USAGE, "bool", "'yes'", "true or false"),
+    (f"{RAW} -k max_pool_size --type int -v 1.5", USAGE, "int", "'1.5'", "such as 5"),
+    (f"{RAW} -k max_pool_size --type str -v many", USAGE, "max_pool_size", "string", "--change-type"),
+    (f"{RAW} -k debug --type json -v '{{a'", USAGE, "json", "'{a'", "quotes around strings"),
+    (f"{RAW} -k debug -v true", USAGE, "type of the value", "missing", "--type null|int"),
+    (f"{RAW} -k debug --type bool", USAGE, "value", "missing", "--value-file"),
+    (f"{RAW} -k debug --type bool --value-file TOP/none", USAGE, "value file", "TOP/none", "--value-file"),
+    (f"{RAW} -k db_password --type str -v {CANARY}", USAGE, "secret", "db_password", "--value-file"),
+    (f"{RAW} -k db_password --type int -v {CANARY}", USAGE, "int", "--value", "such as 5"),
     (f"{RULE} --for '8 hours'", USAGE, "time span", "'8 hours'", "8h"),
     (f"{RULE} --until yesterday", USAGE, "expiry", "'yesterday'", "2027-03-01"),
     (f"{RULE} --until 2020-01-01", USAGE, "expiry", "2020-01-02 00:00 UTC is in the past", "later time"),
     (f"{RULE} --until 2099-01-01 --for 8h", USAGE, "expiry", "duration", "one of them"),
-    (f"{O} --set debug", USAGE, "argument", "KEY=VALUE", "debug=true"),
-    (f"{O} --set db_password={CANARY}", USAGE, "secret", "db_password", "--value-file"),
+    (f"{RAW} --set debug", USAGE, "argument", "KEY=VALUE", "debug=true"),
+    (f"{RAW} --set db_password={CANARY}", USAGE, "secret", "db_password", "--value-file"),
     ("override list --env 1 --expiring soon", USAGE, "time span", "'soon'", "7d"),
     # Files of overrides
     ("override apply TOP/none.yaml", USAGE, "overrides file", "TOP/none.yaml", "check the path"),
@@ -210,7 +215,7 @@ MISTAKES: list[tuple[str, ExitCode, str, str, str]] = [
         USAGE,
         "globals at /nodes/2/",
         "version 7",
-        "kept: 1",
+        "versions: 1",
     ),
     ("diff --env 1 --level nodes=2 -r globals --old x", USAGE, "--old", "'x'", "diff --help"),
     (
@@ -218,14 +223,14 @@ MISTAKES: list[tuple[str, ExitCode, str, str, str]] = [
         USAGE,
         "overrides of globals",
         "version 7",
-        "kept: none",
+        "versions: none",
     ),
     (
         "history undo last --env 1 --level nodes=2 -r globals",
         USAGE,
         "globals at /nodes/2/",
         "no versions",
-        "kept: none",
+        "versions: none",
     ),
     ("history show abc", USAGE, "run", "'abc'", "`configdb-sync history list`"),
     ("approve xyz", ExitCode.UNSAFE, "digest", "'xyz'", "12 hexadecimal digits"),
@@ -245,7 +250,7 @@ MISTAKES: list[tuple[str, ExitCode, str, str, str]] = [
     ("plan --env 1 --from TOP/cloud --report TOP/no/x.txt", USAGE, "report", "TOP/no/x.txt", "--report"),
     ("plan --env 1 --from nailgun", USAGE, "Nailgun's address", "not set", "--nailgun"),
     ("plan --env 1 --from mcollective --mco-config TOP/client.cfg", USAGE, "TOP/client.cfg", "'activemq'", "rabbitmq"),
-    ("status --html /dev/null/x.html", USAGE, "page", "/dev/null/x.html", "--html"),
+    ("status --html /dev/null/x.html", USAGE, "cannot write", "/dev/null/x.html", "--html"),
     ("admin dump --env 1 TOP/cloud", USAGE, "TOP/cloud", "is not empty", "new directory"),
     ("admin load TOP/cloud", USAGE, "TOP/cloud", "environment.json", "`configdb-sync admin dump`"),
     ("admin load TOP/dump", PARTIAL, "TOP/dump/environment.json", "JSON", "`configdb-sync admin dump`"),
@@ -278,7 +283,7 @@ MISTAKES: list[tuple[str, ExitCode, str, str, str]] = [
     (f"{STATUS} --settings TOP/settings-login.yaml", USAGE, "settings-login", "login", "password"),
     (f"{STATUS} --state TOP/cloud", USAGE, "state directory", "TOP/cloud", "chmod 0700 TOP/cloud"),
     (f"{STATUS} --state /dev/null/x", USAGE, "state directory", "/dev/null/x", "--state DIR"),
-    # The way to ConfigDB
+    # Connecting to ConfigDB
     (
         f"{SERVER} config get --env 1 -r globals",
         ExitCode.CONFIGDB,
@@ -312,60 +317,62 @@ MISTAKES: list[tuple[str, ExitCode, str, str, str]] = [
 
 
 @pytest.fixture(scope="module")
-def top(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """A directory with the files of the rows."""
-    found = tmp_path_factory.mktemp("mistakes")
-    shutil.copytree(CLOUD, found / "cloud")
-    (found / "cloud").chmod(0o755)
+def directory(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """A directory with the files that the cases refer to."""
+    directory = tmp_path_factory.mktemp("mistakes")
+    shutil.copytree(CLOUD, directory / "cloud")
+    (directory / "cloud").chmod(0o755)
     for name, (text, mode) in FILES.items():
-        path = found / name
+        path = directory / name
         path.parent.mkdir(exist_ok=True)
         path.write_text(text)
         path.chmod(mode)
-    return found
+    return directory
 
 
 @pytest.fixture(scope="module")
-def shared(top: Path) -> Iterator[Product]:
-    """Environment 1 with its three nodes, which no row changes."""
+def synced_product(directory: Path) -> Iterator[Product]:
+    """Environment 1 with its three nodes, which no case changes."""
     with pytest.MonkeyPatch.context() as patch:
-        product = create_product(top / "state", patch)
-        assert product("sync", "--env", 1, "--from", top / "cloud").code == ExitCode.OK
+        product = create_product(directory / "state", patch)
+        assert product("sync", "--env", 1, "--from", directory / "cloud").code == ExitCode.OK
         yield product
 
 
-def run(product: Product, top: Path, line: str) -> Result:
-    """Run a row's command line; its error is shown with ``TOP`` for the directory."""
-    words = shlex.split(line.replace("TOP", str(top)))
+def run(product: Product, directory: Path, line: str) -> Result:
+    """Run a case's command line. In the output, the directory is replaced with ``TOP``."""
+    words = shlex.split(line.replace("TOP", str(directory)))
     if "--state" in words:
-        place = words.index("--state")
-        product = dataclasses.replace(product, state=Path(words[place + 1]))
-        del words[place : place + 2]
+        index = words.index("--state")
+        product = dataclasses.replace(product, state=Path(words[index + 1]))
+        del words[index : index + 2]
     with pytest.MonkeyPatch.context() as patch:
         while "=" in words[0]:
             patch.setenv(*words.pop(0).split("=", 1))
-        done = product(*words, is_misspelled=line.startswith(("overide ", "override exprt ")))
-    return Result(done.code, done.out.replace(str(top), "TOP"), done.err.replace(str(top), "TOP"))
+        result = product(*words, is_misspelled=line.startswith(("overide ", "override exprt ")))
+    return Result(result.code, result.out.replace(str(directory), "TOP"), result.err.replace(str(directory), "TOP"))
 
 
-def check(done: Result, code: ExitCode, parts: tuple[str, ...]) -> None:
-    """Assert that an error has these parts, no secret, and the form of an error."""
-    said = done.out + done.err
-    assert done.code == code, said
-    assert [part for part in parts if part not in said] == [], said
-    assert CANARY not in said
-    assert code in {PARTIAL, ENVIRONMENT} or re.match("configdb-sync: .*\n$|Usage: (.*\n)*\nError: .*\n$", done.err), (
-        said
-    )
+def assert_error(result: Result, code: ExitCode, parts: tuple[str, ...]) -> None:
+    """Assert that an error has these parts, no secret, and the usual format."""
+    output = result.out + result.err
+    assert result.code == code, output
+    assert [part for part in parts if part not in output] == [], output
+    assert CANARY not in output
+    assert code in {PARTIAL, ENVIRONMENT} or re.match(
+        "configdb-sync: .*\n$|Usage: (.*\n)*\nError: .*\n$", result.err
+    ), output
 
 
-@pytest.mark.parametrize(("line", "code", "thing", "value", "hint"), MISTAKES, ids=[row[0][:70] for row in MISTAKES])
-def test_a_mistake_names_the_thing_the_value_and_the_way_out(
-    shared: Product, top: Path, line: str, code: ExitCode, thing: str, value: str, hint: str
+@pytest.mark.parametrize(
+    ("line", "code", "subject", "value", "hint"), ERROR_CASES, ids=[row[0][:70] for row in ERROR_CASES]
+)
+def test_error_names_subject_value_and_fix(
+    synced_product: Product, directory: Path, line: str, code: ExitCode, subject: str, value: str, hint: str
 ) -> None:
-    shared.pop_writes()
-    check(run(shared, top, line), code, (thing, value, hint))
-    assert shared.pop_writes() == []
+    synced_product.pop_writes()
+    assert_error(run(synced_product, directory, line), code, (subject, value, hint))
+    assert synced_product.pop_writes() == []
 
 
 @pytest.mark.parametrize(
@@ -375,20 +382,20 @@ def test_a_mistake_names_the_thing_the_value_and_the_way_out(
         (403, ExitCode.ACCESS, ("GET embedded:/environments/1", "403", "token")),
     ],
 )
-def test_a_refused_login_says_what_to_check(
-    shared: Product, top: Path, status: int, code: ExitCode, parts: tuple[str, ...]
+def test_rejected_login_suggests_checking_the_token(
+    synced_product: Product, directory: Path, status: int, code: ExitCode, parts: tuple[str, ...]
 ) -> None:
-    def refuse(_: HttpRequest) -> HttpResponse:
+    def reject(_: HttpRequest) -> HttpResponse:
         return HttpResponse(status, {"content-type": "text/plain"}, b"no")
 
-    shared.interceptor = refuse
+    synced_product.interceptor = reject
     try:
-        check(run(shared, top, "config get --env 1 -r globals"), code, parts)
+        assert_error(run(synced_product, directory, "config get --env 1 -r globals"), code, parts)
     finally:
-        shared.interceptor = None
+        synced_product.interceptor = None
 
 
-MEANT = [
+LIKELY_TYPOS = [
     ("--level nodes=2 -r globals -k debgu", "--new-key", "key debgu in globals", "did you mean debug?"),
     ("--level nodes=2 -r astute -k keystone.admin_tokn", "--new-key", "keystone.admin_tokn", "keystone.admin_token"),
     ("--level nodes=2 -r globals -k libvirt_type", "--new-key", "libvirt_type", "astute has it"),
@@ -399,20 +406,26 @@ MEANT = [
 ]
 
 
-@pytest.mark.parametrize(("where", "let_through", "thing", "hint"), MEANT, ids=[row[0] for row in MEANT])
-def test_an_override_that_looks_like_a_mistake_is_refused(
-    shared: Product, top: Path, where: str, let_through: str, thing: str, hint: str
+@pytest.mark.parametrize(
+    ("options", "bypass_flag", "subject", "hint"), LIKELY_TYPOS, ids=[row[0] for row in LIKELY_TYPOS]
+)
+def test_likely_typo_is_rejected(
+    synced_product: Product, directory: Path, options: str, bypass_flag: str, subject: str, hint: str
 ) -> None:
-    """U25: refused with exit code 2, nothing changes, close matches are named, and an option lets it through."""
-    others = {"--new-key", "--new-node", "--change-type"} - {let_through}
-    shared.pop_writes()
-    for more in ("", *sorted(others)):
-        check(run(shared, top, f"config override --env 1 {where} {TRUE} {more}"), USAGE, (thing, hint, let_through))
-    assert shared.pop_writes() == []
+    """U25: the error names close matches, and the one flag that bypasses the check."""
+    other_flags = {"--new-key", "--new-node", "--change-type"} - {bypass_flag}
+    synced_product.pop_writes()
+    for flag in ("", *sorted(other_flags)):
+        assert_error(
+            run(synced_product, directory, f"config override --env 1 {options} {TRUE} {flag}"),
+            USAGE,
+            (subject, hint, bypass_flag),
+        )
+    assert synced_product.pop_writes() == []
 
 
-def test_an_override_is_let_through_if_it_is_meant(product: Product, top: Path) -> None:
-    assert product("sync", "--env", 1, "--from", top / "cloud").code == ExitCode.OK
-    for where, let_through, *_ in MEANT:
-        done = run(product, top, f"config override --env 1 {where} {TRUE} {let_through}")
-        assert done.code == ExitCode.OK, done.err
+def test_likely_typo_is_accepted_with_its_flag(product: Product, directory: Path) -> None:
+    assert product("sync", "--env", 1, "--from", directory / "cloud").code == ExitCode.OK
+    for options, bypass_flag, *_ in LIKELY_TYPOS:
+        result = run(product, directory, f"config override --env 1 {options} {TRUE} {bypass_flag}")
+        assert result.code == ExitCode.OK, result.err

@@ -1,0 +1,100 @@
+"""F5: closed, full and broken standard streams, and arguments that are not valid UTF-8."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from configdb_sync.common.exit_codes import ExitCode
+from tests.support import processes
+from tests.support.product import SKIP_TYPO_CHECKS
+from tests.support.trees import create_node_trees
+
+
+@pytest.fixture
+def trees(tmp_path: Path) -> Path:
+    return create_node_trees(tmp_path / "trees", "1", "2")
+
+
+def run_in_shell(state: Path, line: str, *arguments: object, **variables: str) -> subprocess.CompletedProcess[str]:
+    """Run a shell command in which ``"$@"`` is ``configdb-sync`` with these arguments."""
+    return subprocess.run(
+        ["sh", "-c", line, "sh", *processes.build_command(*arguments)],
+        env=processes.build_environ(state, **variables),
+        stdin=subprocess.DEVNULL,
+        capture_output=True,
+        text=True,
+        timeout=processes.TIMEOUT_SECONDS,
+        check=False,
+    )
+
+
+@pytest.mark.parametrize(
+    ("command", "code", "redirection"),
+    [(("plan", "--exit-code"), ExitCode.DRIFT, ""), (("sync",), ExitCode.OK, "2>&1"), (("--help",), ExitCode.OK, "")],
+)
+def test_broken_pipe_does_not_change_the_exit_code(
+    tmp_path: Path, trees: Path, command: tuple[str, ...], code: ExitCode, redirection: str
+) -> None:
+    """As with ``| head -1``, but the reader exits before anything is printed."""
+    arguments = (*command, "--env", 5, "--from", trees) if command != ("--help",) else command
+    line = f'{{ "$@" {redirection}; echo $? >&3; }} 3>"$CODE" | true'
+    process = run_in_shell(tmp_path / "state", line, *arguments, CODE=str(tmp_path / "code"))
+    assert (tmp_path / "code").read_text() == f"{int(code)}\n"
+    assert process.stderr == ""
+
+
+@pytest.mark.parametrize("command", [("plan", "--env", 5, "--from", "trees"), ("--version",)])
+def test_full_disk_is_reported(tmp_path: Path, trees: Path, command: tuple[object, ...]) -> None:
+    arguments = [trees if argument == "trees" else argument for argument in command]
+    process = run_in_shell(tmp_path / "state", '"$@" >/dev/full', *arguments)
+    assert process.returncode == ExitCode.USAGE
+    (message,) = process.stderr.splitlines()
+    assert "No space left on device" in message
+
+
+@pytest.mark.parametrize("redirection", ["2>&-", "<&- >&- 2>&-"])
+def test_sync_works_with_closed_streams(tmp_path: Path, trees: Path, redirection: str) -> None:
+    """A database must not be opened as the file descriptor that messages are printed to."""
+    arguments = ("sync", "--env", 5, "--from", trees, "--report", tmp_path / "report.txt")
+    process = run_in_shell(tmp_path / "state", f'"$@" {redirection}', *arguments)
+    assert process.returncode == ExitCode.OK, process.stderr
+    assert "all in sync" in (tmp_path / "report.txt").read_text()
+
+
+def test_unencodable_characters_are_escaped(tmp_path: Path, trees: Path) -> None:
+    state = tmp_path / "state"
+    assert processes.run(state, "sync", "--env", 5, "--from", trees).returncode == ExitCode.OK
+    address = ("--env", 5, "-r", "astute", "--level", "nodes=2", "--key", "ключ")
+    assert (
+        processes.run(
+            state, "config", "override", *SKIP_TYPO_CHECKS, *address, "--value", "Ключ", "--type", "str"
+        ).returncode
+        == ExitCode.OK
+    )
+    process = processes.run(state, "config", "get", *address, PYTHONIOENCODING="latin-1")
+    assert (process.returncode, process.stdout) == (ExitCode.OK, "\\u041a\\u043b\\u044e\\u0447\n")
+    assert processes.run(state, "config", "get", *address, LC_ALL="C").stdout == "Ключ\n"
+
+
+def test_invalid_utf8_is_accepted_in_paths_only(tmp_path: Path, trees: Path) -> None:
+    undecodable_path = Path(os.fsdecode(os.fsencode(tmp_path) + b"/trees\xff"))
+    trees.rename(undecodable_path)
+    state = tmp_path / "state"
+    for command in ("plan", "sync"):
+        process = processes.run(state, command, "--env", 5, "--from", undecodable_path, LOGNAME="\udcff")
+        assert process.returncode == ExitCode.OK, process.stderr
+    assert r"trees\xff" in processes.run(state, "history", "show", "last", "--format", "json").stdout.replace(
+        r"\\", "\\"
+    )
+    for arguments in (
+        ("history", "show", "\udcff"),
+        ("config", "get", "--env", 5, "-r", "astute", "--level", "nodes=\udcff"),
+    ):
+        process = processes.run(state, *arguments)
+        assert process.returncode == ExitCode.USAGE
+        assert process.stderr.splitlines()[-1].startswith("configdb-sync: ")
+        assert r"\xff is not UTF-8 text" in process.stderr

@@ -1,0 +1,246 @@
+"""U24: lookups and overrides follow each node's hiera.yaml."""
+
+from __future__ import annotations
+
+import os
+from pathlib import Path
+from typing import Any
+
+import pytest
+import yaml
+
+from configdb_sync.common.exit_codes import ExitCode
+from configdb_sync.hiera.hierarchy import Hierarchy, from_json, to_json
+from tests.configdb.legacy import legacy_url
+from tests.hiera_backend.backend import require_programs, run_hiera3
+from tests.support.product import Product
+
+__all__ = ["legacy_url"]
+
+ASTUTE = {"debug": True, "list": [1], "only": "a", "fqdn": "", "deployment_id": 5}
+GLOBALS = {"debug": False, "list": [2], "more": "g"}
+REVERSED = {":backends": ["yaml"], ":hierarchy": ["astute", "globals"], ":yaml": {":datadir": "/etc/hiera"}}
+
+
+@pytest.fixture
+def trees(tmp_path: Path) -> Path:
+    """Two nodes of environment 5. The hierarchy of the second has astute first."""
+    root = tmp_path / "trees"
+    for node in ("1", "2"):
+        hiera = root / f"node-{node}/etc/hiera"
+        hiera.mkdir(parents=True)
+        astute = {**ASTUTE, "uid": node, "fqdn": f"node-{node}.example.com"}
+        (hiera / "astute.yaml").write_text(yaml.safe_dump(astute))
+        (hiera / "globals.yaml").write_text(yaml.safe_dump(GLOBALS))
+    write_hiera_yaml(root, REVERSED)
+    return root
+
+
+def write_hiera_yaml(trees: Path, config: object, node: str = "2") -> Path:
+    """Write a node's hiera.yaml and return its path."""
+    path = trees / f"node-{node}/etc/hiera.yaml"
+    path.write_text(yaml.safe_dump(config))
+    return path
+
+
+def sync(product: Product, trees: Path, *options: object) -> Any:
+    result = product("sync", "--env", 5, "--from", trees, "--format", "json", *options)
+    assert result.code == ExitCode.OK, result.err
+    return result.json
+
+
+def look_up_debug(product: Product, node: int, *options: object) -> str:
+    result = product("lookup", "debug", "--env", 5, "--node", node, *options)
+    assert result.code == ExitCode.OK, result.err
+    return result.out.strip()
+
+
+def get_notes(report: Any, node: str) -> str:
+    (node_report,) = [entry for entry in report["nodes"] if entry["node"] == node]
+    return " ".join(node_report["notes"])
+
+
+def test_each_node_uses_its_hierarchy(product: Product, trees: Path, tmp_path: Path) -> None:
+    sync(product, trees)
+    assert (look_up_debug(product, 1), look_up_debug(product, 2)) == ("false", "true")
+    assert (look_up_debug(product, 1, "--from", trees), look_up_debug(product, 2, "--from", trees)) == ("false", "true")
+    path = tmp_path / "given.yaml"
+    path.write_text(yaml.safe_dump({**REVERSED, ":hierarchy": ["globals", "astute"]}))
+    for options in ((), ("--from", trees)):
+        assert look_up_debug(product, 2, "--hiera-yaml", path, *options) == "false"
+    explanation = product("lookup", "debug", "--env", 5, "--node", 2, "--explain", "--format", "json").json
+    assert [(layer["data_source"], layer["outcome"]) for layer in explanation["layers"]] == [
+        ("astute", "wins"),
+        ("globals", "hidden"),
+    ]
+
+
+def test_find_and_diff_include_data_sources_outside_the_hierarchy(product: Product, trees: Path) -> None:
+    write_hiera_yaml(trees, {**REVERSED, ":hierarchy": ["astute"]})
+    sync(product, trees)
+    assert product("lookup", "more", "--env", 5, "--node", 2).code == ExitCode.USAGE
+    assert product("lookup", "more", "--env", 5, "--node", 1).out == "g\n"
+    (row,) = product("find", "more", "--env", 5, "--format", "json").json["keys"]
+    assert (row["data_source"], row["nodes"]) == ("globals", ["1", "2"])
+    assert product("diff", "--env", 5, "--key", "more", "--exit-code").code == ExitCode.OK
+    differences = product("diff", "--env", 5, "--node", "1,2", "--format", "json").json["differences"]
+    keys = {tuple(difference["key"]) for difference in differences}
+    assert keys == {("uid",), ("fqdn",)}
+
+
+def test_lookups_match_ruby_hiera(product: Product, trees: Path) -> None:
+    require_programs("ruby", "hiera")
+    sync(product, trees)
+    node = trees / "node-2/etc"
+    config = trees / "for-ruby.yaml"
+    config.write_text((node / "hiera.yaml").read_text().replace("/etc/hiera", str(node / "hiera")))
+    keys = ["debug", "list", "only", "more"]
+    (lookups,) = run_hiera3([{"config": str(config), "scope": {}, "keys": keys}])
+    merges = {"priority": "first", "array": "unique"}
+    assert len(lookups) > len(keys)
+    for key, kind, expected_value in lookups:
+        for options in ((), ("--from", trees)):
+            lookup_options = ("--env", 5, "--node", 2, "--merge", merges[kind], "--format", "json")
+            assert product("lookup", key, *lookup_options, *options).json == expected_value, (key, kind)
+
+
+def test_raw_override_uses_the_data_source_that_the_node_reads(product: Product, trees: Path) -> None:
+    sync(product, trees)
+    for node, data_source in ((1, "globals"), (2, "astute")):
+        address = ("--env", 5, "--level", f"nodes={node}", "--key", "debug", "--type", "bool", "--value", "false")
+        result = product("config", "override", *address)
+        assert result.code == ExitCode.OK, result.err
+        result = product(
+            "config", "get", "--env", 5, "--level", f"nodes={node}", "-r", data_source, "--overrides", "-f", "json"
+        )
+        assert result.json == {"debug": False}, result.err
+
+
+@pytest.mark.parametrize("is_tuning_box", [False, True])
+def test_hierarchy_is_stored_only_when_it_changes(product: Product, trees: Path, *, is_tuning_box: bool) -> None:
+    product.mimics_tuning_box = is_tuning_box
+    sync(product, trees)
+    assert any(request.method == "PUT" for request in product.pop_writes())
+    for _ in range(2):
+        assert sync(product, trees)["uploads"] == 0
+        assert product.pop_writes() == []
+    write_hiera_yaml(trees, {**REVERSED, ":hierarchy": ["globals", "astute"]})
+    assert product("plan", "--env", 5, "--from", trees).code == ExitCode.OK
+    assert product.pop_writes() == []
+    sync(product, trees)
+    assert [request.method for request in product.pop_writes()] == ["PUT"]
+    assert look_up_debug(product, 2) == "false"
+    for _ in range(2):
+        product.requests.clear()
+        sync(product, trees)
+        assert product.pop_writes() == []
+
+
+def test_hierarchy_is_added_by_a_later_sync_and_kept(product: Product, trees: Path) -> None:
+    path = trees / "node-2/etc/hiera.yaml"
+    text = path.read_text()
+    path.unlink()
+    sync(product, trees)
+    assert look_up_debug(product, 2) == "false"
+    path.write_text(text)
+    sync(product, trees)
+    assert look_up_debug(product, 2) == "true"
+    path.unlink()
+    sync(product, trees)
+    assert look_up_debug(product, 2) == "true"
+
+
+def test_records_and_hierarchy_are_independent(product: Product, trees: Path) -> None:
+    sync(product, trees)
+    file = trees / "node-2/etc/hiera/astute.yaml"
+    astute = yaml.safe_load(file.read_bytes())
+    address = ("--env", 5, "--level", "nodes=2", "-r", "astute", "--key", "debug")
+    assert product("config", "override", *address, "--type", "bool", "--value", "false").code == ExitCode.OK
+    sync(product, trees)
+    assert look_up_debug(product, 2) == "false"
+    assert yaml.safe_load(file.read_bytes())["debug"] is False
+    write_hiera_yaml(trees, {**REVERSED, ":hierarchy": ["globals", "astute"]})
+    sync(product, trees)
+    write_hiera_yaml(trees, REVERSED)
+    # Simulate another master, which has only the records in ConfigDB.
+    (product.state / "configdb-sync.sqlite").unlink()
+    sync(product, trees)
+    assert product("config", "rm-override", *address).code == ExitCode.OK
+    sync(product, trees)
+    assert yaml.safe_load(file.read_bytes()) == astute
+    assert look_up_debug(product, 2) == "true"
+
+
+@pytest.mark.parametrize(
+    ("content", "reason"),
+    [
+        ("[]", "mapping"),
+        ("a: [", "line"),
+        (":hierarchy: [a]\n:yaml:\n  :datadir: /srv/data", "/srv/data"),
+        ("version: 5", "no files of /etc/hiera"),
+        ("[" * 60_000, ""),
+        ("&a " * 10_000, ""),
+        ("\0\ufffe", ""),
+    ],
+    ids=["list", "syntax", "datadir", "version", "deep", "anchors", "binary"],
+)
+def test_invalid_hiera_yaml_is_ignored_with_a_note(product: Product, trees: Path, content: str, reason: str) -> None:
+    (trees / "node-2/etc/hiera.yaml").write_text(content)
+    report = sync(product, trees)
+    assert "lookups ignore the node's hiera.yaml" in get_notes(report, "2")
+    assert reason in get_notes(report, "2")
+    assert get_notes(report, "1") == ""
+    assert (look_up_debug(product, 1), look_up_debug(product, 2)) == ("false", "false")
+    result = product("lookup", "debug", "--env", 5, "--node", 2, "--from", trees)
+    assert (result.code, result.out) == (ExitCode.OK, "false\n")
+    assert "hiera.yaml of node 2" in result.err
+    product.requests.clear()
+    assert "lookups" in get_notes(sync(product, trees), "2")
+    assert product.pop_writes() == []
+
+
+@pytest.mark.parametrize("kind", ["huge", "fifo", "link"])
+def test_unsafe_hiera_yaml_is_ignored(product: Product, trees: Path, kind: str) -> None:
+    path = trees / "node-2/etc/hiera.yaml"
+    if kind == "huge":
+        path.write_text(path.read_text() + "#" * 65_536)
+    else:
+        outside_path = trees.parent / "outside.yaml"
+        path.rename(outside_path)
+        os.mkfifo(path) if kind == "fifo" else path.symlink_to(outside_path)
+    assert get_notes(sync(product, trees), "2") == ""
+    assert look_up_debug(product, 2) == look_up_debug(product, 2, "--from", trees) == "false"
+
+
+def test_ignored_backend_is_reported(product: Product, trees: Path) -> None:
+    write_hiera_yaml(trees, {**REVERSED, ":backends": ["eyaml", "yaml"]})
+    sync(product, trees)
+    for options in ((), ("--from", trees)):
+        result = product("lookup", "debug", "--env", 5, "--node", 2, *options)
+        assert result.out == "true\n"
+        assert "hiera.yaml of node 2: the backend eyaml is ignored" in result.err
+
+
+@pytest.mark.parametrize(
+    "value", [None, [], "a", {}, {"levels": []}, {"levels": [1]}, {"levels": ["a"], "notes": [1]}, {"levels": "a"}]
+)
+def test_invalid_stored_hierarchy_is_ignored(value: Any) -> None:
+    assert from_json(value) is None
+
+
+def test_stored_hierarchy_round_trips() -> None:
+    for hierarchy in (Hierarchy(("a", "b/%{fqdn}")), Hierarchy(("a",), ("a note",))):
+        assert from_json(to_json(hierarchy)) == hierarchy
+
+
+def test_sync_works_on_a_server_without_records(product: Product, trees: Path, legacy_url: str) -> None:
+    trees = trees.rename(trees.with_name("legacy"))
+    for node in ("1", "2"):
+        file = trees / f"node-{node}/etc/hiera/astute.yaml"
+        file.write_text(file.read_text().replace("deployment_id: 5", "deployment_id: 7501"))
+    lookup_options = ("--env", 7501, "--configdb", legacy_url)
+    for _ in range(2):
+        result = product("sync", *lookup_options, "--from", trees)
+        assert result.code == ExitCode.OK, result.err
+    assert get_notes(product("sync", *lookup_options, "--from", trees, "--format", "json").json, "2") == ""
+    assert product("lookup", "debug", "--env", 7501, "--node", 2, "--from", trees).out == "true\n"
