@@ -211,12 +211,6 @@ def env_option(
     return target_option("--env", name, type=id_type, required=required, multiple=multiple, metavar="N", help=text)
 
 
-def format_option(*forms: str) -> Callable[[F], F]:
-    """Return the option of the output format; the first is the default."""
-    names = ("--format", "-f", "form")
-    return click.option(*names, type=click.Choice(forms), default=forms[0], show_default=True, help="Output format.")
-
-
 def data_source_option(text: str = "The data source.", *, required: bool = False) -> Callable[[F], F]:
     """Return the option that names the data source of a raw document."""
     return target_option("--data-source", "--resource", "-r", required=required, metavar="NAME", help=text)

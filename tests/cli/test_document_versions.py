@@ -136,7 +136,7 @@ def test_undo_of_first_version_empties_the_document(document: Document) -> None:
 
 def test_undo_of_values_warns_that_a_sync_replaces_them(document: Document) -> None:
     document.run("config set", "-k", "debug", "-t", "bool", "-v", "true")
-    assert "replaces values" in document.run("history undo", "last", "--values").err
+    assert "next sync overwrites" in document.run("history undo", "last", "--values").err
     assert document.client.get_values(ENV, NODE, document.definition_id) == VALUES
 
 

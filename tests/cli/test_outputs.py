@@ -1,116 +1,150 @@
-"""U16, U20: what commands print for programs has a version and a schema, and is as the schema says."""
+"""U16, U20: JSON output matches its generated schema, and tables fit 80 columns."""
 
 from __future__ import annotations
 
+import csv
 import json
-from pathlib import Path
-from typing import Any
+import shlex
+from collections.abc import Iterator
+from importlib import resources
 
 import click
 import pytest
 from jsonschema import Draft202012Validator  # type: ignore[import-untyped]
 
+from configdb_sync.cli.schema import build_schema
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.common.jsonvalues import OUTPUT_VERSION
+from configdb_sync.configdb import typed
 from tests.cli.test_help import LEAVES
 from tests.support import outputs
-from tests.support.product import SKIP_TYPO_CHECKS, Product, create_product
+from tests.support.product import Product, Result, create_product
 from tests.support.trees import create_node_trees
 
-VALUES = {"config get", "lookup"}
-"""Commands that print a value of any type, which is no form of ours."""
+LONG_TEXT = "long-" * 40
+DOCUMENT = "-r globals --level nodes=1"
+
+VALUE_COMMANDS = [f"config get {DOCUMENT}", "lookup use_syslog --node 1"]
+"""These print a value of any type instead of a versioned object."""
+OBJECT_COMMANDS = [
+    "plan",
+    "sync",
+    "node forget",
+    "node show 1",
+    "lookup use_syslog --node 1 --explain",
+    "override apply {directory}/overrides.yaml --dry-run",
+    "doctor",
+    "admin hiera-backend remove --env 5 --from {directory}/trees --dry-run",
+    "tenant show admin",
+    "tenant show admin --env 5",
+    "tenant show admin --env 5 -r globals",
+]
+LIST_COMMANDS = [
+    "status",
+    "watch --last",
+    "find *",
+    "find * --stored",
+    "diff",
+    f"diff {DOCUMENT}",
+    "history list",
+    f"history list {DOCUMENT}",
+    "history show 1",
+    "history show {run_id}",
+    "node list",
+    "override list",
+    "tenant list",
+    "tenant audit",
+]
+TESTED_ELSEWHERE = {"tenant usage"}
 
 
-def choices(command: click.Command) -> tuple[str, ...]:
-    found = [one.type for one in command.params if "--format" in one.opts]
-    return tuple(found[0].choices) if found and isinstance(found[0], click.Choice) else ()
+def get_formats(command: click.Command) -> tuple[str, ...]:
+    types = [parameter.type for parameter in command.params if "--format" in parameter.opts]
+    return tuple(types[0].choices) if types and isinstance(types[0], click.Choice) else ()
 
 
-PRINTING = {" ".join(path) for path, command in LEAVES.items() if "json" in choices(command)}
+FORMATS = {" ".join(path): formats for path, command in LEAVES.items() if (formats := get_formats(command))}
 
 
 @pytest.fixture(scope="module")
-def filled(tmp_path_factory: pytest.TempPathFactory) -> Any:
-    """Two nodes with a run, a raw override and a rule behind them, which two tenants own."""
+def cli(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Product]:
+    """An environment with a run, overrides, findings and tenants, all with long texts."""
     directory = tmp_path_factory.mktemp("outputs")
     create_node_trees(directory / "trees", "1", "2")
-    with pytest.MonkeyPatch.context() as patch:
-        product = create_product(directory / "state", patch)
-        place = ("--env", 5, "-r", "globals", "--level", "nodes=1", "-k", "use_syslog", "-t", "bool", "-v", "false")
-        for command in (
-            ("sync", "--env", 5, "--from", directory / "trees"),
-            ("config", "override", *SKIP_TYPO_CHECKS, *place, "--reason", "why"),
-            ("override", "set", "debug=true", "--env", 5, "--all", "--reason", "why", "--for", "8h"),
-            ("tenant", "create", "acme"),
-        ):
-            assert product(*command).code == ExitCode.OK
-        yield product
-
-
-def commands(directory: Path) -> dict[str, tuple[object, ...]]:
-    run = ("--env", 5, "--from", directory / "trees")
-    document = ("--env", 5, "-r", "globals", "--level", "nodes=1")
-    return {
-        "plan": run,
-        "sync": run,
-        "watch": ("--last",),
-        "status": (),
-        "history list": (),
-        "history show": (1, "--env", 5),
-        "node forget": run,
-        "node list": ("--env", 5),
-        "node show": (1, "--env", 5),
-        "lookup": ("use_syslog", "--env", 5, "--node", 1),
-        "lookup --explain": ("use_syslog", "--env", 5, "--node", 1),
-        "find": ("use_syslog", "--env", 5),
-        "compare": ("--env", 5, "--key", "use_syslog"),
-        "config get": document,
-        "override list": ("--env", 5),
-        "override apply": (directory / "overrides.yaml",),
-        "diff": document,
-        "doctor": (),
-        "admin hiera-backend remove": ("--env", 5, "--from", directory / "trees", "--dry-run"),
-        "tenant list": (),
-        "tenant show": ("admin",),
-        "tenant audit": (),
-    }
-
-
-ELSEWHERE = {"tenant usage"}
-"""Commands that need more than this: their own tests check what they print."""
-
-
-def test_every_command_that_prints_json_has_a_schema() -> None:
-    Draft202012Validator.check_schema(outputs.get_schema())
-    assert PRINTING - outputs.get_schema()["$defs"].keys() == set()
-    assert PRINTING | {"lookup --explain"} == commands(Path()).keys() | ELSEWHERE
-
-
-@pytest.mark.parametrize("name", commands(Path()))
-def test_a_real_output_is_as_the_schema_says(filled: Product, name: str) -> None:
-    directory = filled.state.parent
     (directory / "overrides.yaml").write_text(
         "{version: 2, name: site, environment: 5, overrides: [{all: true, key: nova.debug, value: true}]}"
     )
-    done = filled(*name.split(), *commands(directory)[name], "--format", "json")
-    assert done.code == ExitCode.OK, done.err
-    assert name in VALUES or done.json["version"] == OUTPUT_VERSION
-    # It was checked already; that it is what the schema describes, and not anything, shows with one field less or more.
-    for wrong in ({**json.loads(done.out), "more": 1}, {}) if name not in VALUES else ():
-        assert not outputs.get_validator(name).is_valid(wrong)
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv("COLUMNS", "80")
+        product = create_product(directory / "state", patch)
+        for command in (
+            f"sync --env 5 --from {directory}/trees",
+            f"config override {DOCUMENT} --new-key --set motd={LONG_TEXT} --reason {LONG_TEXT}",
+            f"override set nova.scheduler={LONG_TEXT} --new-key --role compute --for 8h --reason {LONG_TEXT}",
+            "watch",
+            f"tenant create 0123456789abcdef0123456789abcdef --metadata note={LONG_TEXT}",
+        ):
+            result = product(*command.split())
+            assert result.code in {ExitCode.OK, ExitCode.DRIFT}, result.err
+        yield product
 
 
-def test_one_run_and_the_parts_of_a_tenant_are_as_the_schema_says(filled: Product) -> None:
-    run_id = filled("history", "list", "--format", "json").json["entries"][-1]["run"]
-    assert filled("history", "show", run_id, "--format", "json").json["report"]["version"] == OUTPUT_VERSION
-    assert filled("history", "list", "-r", "globals", "--level", "nodes=1", "--format", "json").json["versions"]
-    for more in (("--env", 5), ("--env", 5, "-r", "globals")):
-        assert filled("tenant", "show", "admin", *more, "--format", "json").code == ExitCode.OK
+def run(cli: Product, command: str, *options: str) -> Result:
+    run_id = cli("status", "-f", "json").json["environments"][0]["last_run"]["run"] if "{run_id}" in command else ""
+    result = cli(*shlex.split(command.format(directory=cli.state.parent, run_id=run_id)), *options)
+    assert result.code in {ExitCode.OK, ExitCode.DRIFT}, result.err
+    return result
 
 
-def test_yaml_has_the_same_fields(filled: Product) -> None:
-    from configdb_sync.configdb import typed
+def test_shipped_schema_is_current() -> None:
+    shipped_schema = json.loads(resources.files("configdb_sync.cli").joinpath("outputs.schema.json").read_text("utf-8"))
+    is_current = shipped_schema == json.loads(json.dumps(build_schema()))
+    assert is_current, "run: python -m configdb_sync.cli.schema > configdb_sync/cli/outputs.schema.json"
+    Draft202012Validator.check_schema(shipped_schema)
 
-    for name in ("history list", "override list"):
-        asked = (*name.split(), *commands(filled.state.parent)[name])
-        assert typed.load_yaml(filled(*asked, "-f", "yaml").out) == filled(*asked, "-f", "json").json
+
+def test_every_command_with_a_format_has_a_schema_and_is_tested() -> None:
+    def get_names(commands: list[str]) -> set[str]:
+        return {outputs.get_command_name(command.split()) for command in commands} | TESTED_ELSEWHERE
+
+    assert FORMATS.keys() <= outputs.get_schema()["$defs"].keys()
+    assert FORMATS.keys() == get_names(VALUE_COMMANDS + OBJECT_COMMANDS + LIST_COMMANDS)
+    assert {name for name, formats in FORMATS.items() if "csv" in formats} == get_names(LIST_COMMANDS)
+
+
+def test_every_format_option_defaults_to_text_and_offers_json() -> None:
+    assert [name for name, formats in FORMATS.items() if formats[0] != "text" or "json" not in formats] == []
+
+
+@pytest.mark.parametrize("command", LIST_COMMANDS)
+def test_table_fits_80_columns_with_one_line_per_row(cli: Product, command: str) -> None:
+    lines = run(cli, command, "-f", "table").out.splitlines()
+    assert len(lines) == len(list(csv.reader(run(cli, command, "-f", "csv").out.splitlines()))) > 1
+    assert [line for line in lines if len(line) > 80] == []
+
+
+def test_shortened_values_are_complete_in_other_formats(cli: Product) -> None:
+    assert LONG_TEXT not in run(cli, "override list").out
+    for options in (("-f", "json"), ("-f", "csv"), ("-c", "reason")):
+        assert LONG_TEXT in run(cli, "override list", *options).out
+
+
+def test_ids_in_the_history_table_can_be_shown(cli: Product) -> None:
+    for row in run(cli, "history list").out.splitlines()[1:]:
+        run(cli, "history show", row.split()[0])
+
+
+@pytest.mark.parametrize("command", LIST_COMMANDS + OBJECT_COMMANDS)
+def test_json_matches_a_strict_schema(cli: Product, command: str) -> None:
+    # Product validates all JSON, so this only has to show that the schema does not accept just anything.
+    output = run(cli, command, "-f", "json").json
+    assert output["version"] == OUTPUT_VERSION
+    if not command.startswith("lookup"):  # Without --explain, it prints any value.
+        validator = outputs.get_validator(outputs.get_command_name(command.split()))
+        assert not validator.is_valid(output | {"unexpected": 1})
+        assert not validator.is_valid({})
+
+
+@pytest.mark.parametrize("command", [*VALUE_COMMANDS, "history list", "override list"])
+def test_yaml_equals_json(cli: Product, command: str) -> None:
+    assert typed.load_yaml(run(cli, command, "-f", "yaml").out) == run(cli, command, "-f", "json").json

@@ -6,7 +6,6 @@ import functools
 import itertools
 import json
 from collections.abc import Sequence
-from importlib import resources
 from typing import Any
 
 import click
@@ -21,10 +20,7 @@ MAX_CHECKED_LENGTH = 500_000
 
 @functools.cache
 def get_schema() -> dict[str, Any]:
-    schema: dict[str, Any] = json.loads(
-        resources.files("configdb_sync.cli").joinpath("outputs.schema.json").read_text("utf-8")
-    )
-    return schema | {"$defs": schema["$defs"] | build_schema()["$defs"]}
+    return build_schema()
 
 
 def get_command_name(arguments: Sequence[str]) -> str:

@@ -63,8 +63,10 @@ class Product:
     is_remote: bool = False
     """Whether the current command uses an external server, whose retries need real delays."""
 
-    def __call__(self, *arguments: object, stdin: str = "", is_misspelled: bool = False) -> Result:
-        """Run a command with ``--state``, and validate any JSON that it prints.
+    def __call__(
+        self, *arguments: object, stdin: str = "", is_misspelled: bool = False, with_state: bool = True
+    ) -> Result:
+        """Run a command, by default with ``--state``, and validate any JSON that it prints.
 
         Unless it ``is_misspelled`` on purpose, an unknown command fails even a test that expects a usage error.
         """
@@ -73,7 +75,7 @@ class Product:
         code: Any = None
         with contextlib.redirect_stdout(out), contextlib.redirect_stderr(err), _redirect_stdin(stdin):
             try:
-                main([*map(str, arguments), "--state", str(self.state)])
+                main([*map(str, arguments), *(("--state", str(self.state)) if with_state else ())])
             except SystemExit as exit_request:
                 code = exit_request.code
         assert is_misspelled or not _UNKNOWN_COMMAND.search(err.getvalue()), err.getvalue()

@@ -1,0 +1,183 @@
+"""Every command line that a message, help text, alert, unit or page suggests works.
+
+The suggestions are collected from the source files. Placeholders, written as ``KEY`` or computed as ``{node_id}``, are
+replaced with values from the example cloud. A suggestion with a new kind of placeholder needs an entry in
+``PLACEHOLDERS``.
+"""
+
+from __future__ import annotations
+
+import ast
+import re
+import shlex
+import shutil
+from collections.abc import Iterator
+from pathlib import Path
+
+import click
+import pytest
+
+from configdb_sync.cli.main import cli
+from configdb_sync.common.exit_codes import ExitCode
+from tests.cli.test_help import ALL
+from tests.support.product import Product, create_product
+
+ROOT = Path(__file__).resolve().parents[2]
+SOURCE_PATTERNS = ("configdb_sync/**/*", "deployment_scripts/**/*", "services/**/*", "examples/*", "*.yaml", "*.sh")
+
+PLACEHOLDERS = {
+    r"digest": "0123456789ab",
+    r"run": "{run_id}",
+    r"revision|^ID$": "1",
+    r"env|^N$": "1",
+    r"data_source|^NAME$": "astute",
+    r"level": "nodes=2",
+    r"^KEY=VALUE$": "debug=true",
+    r"key": "debug",
+    r"node|^OLD$": "2",
+    r"^NEW$": "3",
+    r"tenant": "deleted-tenant",
+    r"file|path": "{directory}/file",
+    r"dir": "{directory}/directory",
+}
+"""The value for a placeholder, by the first pattern that its text matches."""
+
+PARSE_ONLY = ("serve", "admin services", "admin keystone", "admin dashboard-link", "admin encryption")
+"""These start servers, or need systemd, Keystone, Nailgun or a particular state of the key file."""
+
+SUGGESTION = re.compile(
+    r"""
+      `configdb-sync\ ([^`]+)`
+    | <code>configdb-sync\ (.+?)</code>
+    | \s"configdb-sync\ ([a-z][^"]+)"
+    | (?::\ |bin/)configdb-sync\ ([a-z][^\n)]*)
+    """,
+    re.VERBOSE,
+)
+GROUP_NAMES = "|".join(path[0] for path, command in ALL.items() if len(path) == 1 and isinstance(command, click.Group))
+ABBREVIATED_SUGGESTION = re.compile(rf"`((?:{GROUP_NAMES}) [a-z][^`]*)`")
+PLACEHOLDER = re.compile(r"\{\{.*?\}\}|[#$]?\{.*?\}|\b[A-Z]+(?:=[A-Z]+)?\b")
+
+
+def iter_strings(node: ast.AST) -> Iterator[str]:
+    """Yield the string literals in Python code, except docstrings. The fields of f-strings are kept in braces."""
+    if isinstance(node, ast.JoinedStr):
+        yield "".join(
+            f"{{{ast.unparse(part.value)}}}" if isinstance(part, ast.FormattedValue) else ast.literal_eval(part)
+            for part in node.values
+        )
+    elif isinstance(node, ast.Constant) and isinstance(node.value, str):
+        yield node.value
+    elif isinstance(node, ast.keyword) and node.arg == "example":
+        return  # test_help checks the examples.
+    elif not (isinstance(node, ast.Expr) and isinstance(node.value, ast.Constant)):
+        for child in ast.iter_child_nodes(node):
+            yield from iter_strings(child)
+
+
+def find_suggestions(text: str) -> Iterator[str]:
+    """Yield the arguments of each command line in a text."""
+    for match in (*SUGGESTION.finditer(text), *ABBREVIATED_SUGGESTION.finditer(text)):
+        yield " ".join(next(filter(None, match.groups())).split())
+    if match := re.fullmatch(r"configdb-sync ((\w+) .*--.*)", text):
+        yield match[1]
+
+
+def collect_suggestions() -> dict[str, str]:
+    """Return a file that contains it for each distinct suggestion."""
+    suggestions: dict[str, str] = {}
+    for path in sorted(path for pattern in SOURCE_PATTERNS for path in ROOT.glob(pattern)):
+        # The descriptions in the generated schema are docstrings.
+        if not path.is_file() or path.suffix == ".pyc" or path.name == "outputs.schema.json":
+            continue
+        source = path.read_text("utf-8", errors="replace")
+        for text in iter_strings(ast.parse(source)) if path.suffix == ".py" else [source]:
+            for suggestion in find_suggestions(text):
+                suggestions.setdefault(suggestion, str(path.relative_to(ROOT)))
+    return suggestions
+
+
+SUGGESTIONS = collect_suggestions()
+
+
+def fill_placeholders(suggestion: str, **values: object) -> list[str]:
+    def get_value(match: re.Match[str]) -> str:
+        for pattern, value in PLACEHOLDERS.items():
+            if re.search(pattern, match[0], re.IGNORECASE):
+                return value.format(**values)
+        pytest.fail(f"PLACEHOLDERS has no value for {match[0]}")
+
+    return shlex.split(PLACEHOLDER.sub(get_value, suggestion))
+
+
+def resolve_command(arguments: list[str]) -> tuple[click.Command, list[str]]:
+    """Return the command or group that the arguments name, and the remaining arguments."""
+    command: click.Command = cli
+    while isinstance(command, click.Group) and arguments:
+        _, subcommand, arguments = command.resolve_command(click.Context(command), arguments)
+        assert subcommand is not None
+        command = subcommand
+    return command, arguments
+
+
+@pytest.fixture(scope="module")
+def template(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """A directory with a synced cloud in ``live``, and a pristine copy of that in ``template``."""
+    directory = tmp_path_factory.mktemp("suggestions") / "live"
+    shutil.copytree(ROOT / "examples/small-cloud", directory / "cloud", symlinks=True)
+    with pytest.MonkeyPatch.context() as patch:
+        product = create_product(directory / "state", patch)
+        for command in (
+            f"sync --env 1 --from {directory}/cloud",
+            "override set debug=true --node 2",
+            "tenant create deleted-tenant",
+            "tenant delete deleted-tenant",
+        ):
+            result = product(*command.split())
+            assert result.code == ExitCode.OK, result.err
+    return shutil.copytree(directory, directory.with_name("template"), symlinks=True)
+
+
+@pytest.fixture
+def product(template: Path, monkeypatch: pytest.MonkeyPatch) -> Product:
+    # The state refers to the cloud by its absolute path, so it is restored in the same place.
+    directory = template.with_name("live")
+    shutil.rmtree(directory)
+    shutil.copytree(template, directory, symlinks=True)
+    monkeypatch.chdir(ROOT)
+    return create_product(directory / "state", monkeypatch)
+
+
+def test_suggestions_are_found_in_every_kind_of_file() -> None:
+    paths = (Path(path) for path in SUGGESTIONS.values())
+    assert {".py", ".html", ".yml", ".service", ".yaml"} <= {path.suffix for path in paths}
+
+
+@pytest.mark.parametrize("suggestion", SUGGESTIONS)
+def test_suggested_command_works(product: Product, suggestion: str) -> None:
+    origin = f"`configdb-sync {suggestion}` in {SUGGESTIONS[suggestion]}"
+    directory = product.state.parent
+    run_id = product("status", "-f", "json").json["environments"][0]["last_run"]["run"] if "show" in suggestion else ""
+    arguments = fill_placeholders(suggestion, directory=directory, run_id=run_id)
+    command, command_arguments = resolve_command(arguments)
+    assert not isinstance(command, click.Group), f"{origin} is incomplete"
+    try:
+        command.make_context(command.name, list(command_arguments))
+    except click.UsageError as error:
+        pytest.fail(f"{origin}: {error.format_message()}")
+    if suggestion.startswith(PARSE_ONLY):
+        return
+    if suggestion.startswith("override apply"):
+        shutil.copy(ROOT / "examples/overrides.yaml", directory / "file")
+    if suggestion.startswith("config rm-override"):
+        assert product("config", "override", "-r", "astute", "--node", 2, "--set", "debug=true").code == ExitCode.OK
+    result = product(*arguments, with_state=any("--state" in parameter.opts for parameter in command.params))
+    assert result.code in {ExitCode.OK, ExitCode.DRIFT}, f"{origin}: {result.out}{result.err}"
+
+
+@pytest.mark.parametrize("path", ALL, ids=" ".join)
+def test_help_mentions_only_existing_commands_and_options(path: tuple[str, ...]) -> None:
+    for suggestion in find_suggestions(ALL[path].help or ""):
+        command, arguments = resolve_command(suggestion.split())
+        flags = {flag for parameter in command.params for flag in parameter.opts}
+        assert {argument for argument in arguments if argument.startswith("-")} <= flags
