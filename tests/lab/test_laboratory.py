@@ -343,9 +343,11 @@ def test_doctor_names_the_missing_node(laboratory: Laboratory) -> None:
 
 def test_tls_settings_come_from_client_cfg(laboratory: Laboratory, tmp_path: Path) -> None:
     """U12: the configured CA is used. Verification is skipped only with ``fallback``, which prints a warning."""
-    plain = laboratory.config.read_text()
-    secure = plain.replace(f".port = {laboratory.broker.stomp_port}", f".port = {laboratory.broker.tls_port}")
-    secure += "\nplugin.rabbitmq.pool.1.ssl = 1\n"
+    plain_config = laboratory.config.read_text()
+    tls_config = plain_config.replace(
+        f".port = {laboratory.broker.stomp_port}", f".port = {laboratory.broker.tls_port}"
+    )
+    tls_config += "\nplugin.rabbitmq.pool.1.ssl = 1\n"
     cases = {
         "ca": (f"plugin.rabbitmq.pool.1.ssl.ca = {laboratory.broker.authority.certificate}\n", 0, "4 replied"),
         "none": ("", 8, "cannot be verified"),
@@ -353,7 +355,7 @@ def test_tls_settings_come_from_client_cfg(laboratory: Laboratory, tmp_path: Pat
     }
     for name, (lines, code, expected_text) in cases.items():
         file = tmp_path / f"{name}.cfg"
-        file.write_text(secure + lines)
+        file.write_text(tls_config + lines)
         process = subprocess.run(
             [*DOCTOR, str(file), "--node", ",".join(NODE_IDS)], capture_output=True, text=True, check=False, timeout=60
         )

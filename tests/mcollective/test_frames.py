@@ -32,7 +32,7 @@ frame_parts = st.builds(
 
 
 @given(
-    sent=st.lists(frame_parts, max_size=5), sizes=st.lists(st.integers(1, 50), max_size=5), with_length=st.booleans()
+    parts=st.lists(frame_parts, max_size=5), sizes=st.lists(st.integers(1, 50), max_size=5), with_length=st.booleans()
 )
 @settings(max_examples=200, deadline=None)
 def test_frames_are_reassembled_from_any_chunking(

@@ -27,6 +27,7 @@ def server(tmp_path: Path) -> Iterator[Server]:
         yield running_server
 
 
+@pytest.mark.needs("node-ruby")
 def test_removal_leaves_nothing_on_the_nodes(laboratory: Laboratory, server: Server, product: Product) -> None:
     """Nodes 1 and 2 have a complete and a partial installation, 3 is in another environment, and 4 has none."""
     # The daemons are shared, and have logged the files that earlier tests uploaded.

@@ -253,7 +253,7 @@ def test_node_size_limit_is_enforced(tmp_path: Path) -> None:
     snapshot = read(node, ReadLimits(node_bytes=240))
     assert len(snapshot.files) == 3
     assert set(get_error_messages(snapshot).values()) == {
-        "was not read, because the node's files exceed 240 bytes in total"
+        "the file was not read, because the node's files exceed 240 bytes in total"
     }
 
 

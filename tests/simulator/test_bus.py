@@ -239,28 +239,28 @@ def test_simulator_stops_on_sigterm_and_rejects_used_node_ids(lab: Laboratory) -
         try:
             assert process.stdout is not None
             assert "50 nodes are running on 127.0.0.1:" in process.stdout.readline()
-            found = run_command(
+            doctor_run = run_command(
                 [sys.executable, "-m", "configdb_sync", "doctor", *DOCTOR_OPTIONS, "--mco-config", str(lab.config)]
             )
-            assert list_silent_nodes(found.stdout) == ["51"], found.stderr
-            refused = run_command(build_simulator_command(lab, "--simulate", "3"))
-            assert refused.returncode == 2
-            assert "IDs are already in use on this bus: 1, 2, 3" in refused.stderr
+            assert list_silent_nodes(doctor_run.stdout) == ["51"], doctor_run.stderr
+            second_simulator = run_command(build_simulator_command(lab, "--simulate", "3"))
+            assert second_simulator.returncode == 2
+            assert "IDs are already in use on this bus: 1, 2, 3" in second_simulator.stderr
         finally:
             os.kill(process.pid, signal.SIGTERM)
         assert process.wait(60) == 0
 
 
 def test_simulator_starts_its_own_broker_by_default(lab: Laboratory) -> None:
-    own = [sys.executable, "-m", "tests.lab", "--simulate", "3", "--fault", "2=silent"]
-    with subprocess.Popen(own, stdout=subprocess.PIPE, text=True) as process:
+    command = [sys.executable, "-m", "tests.lab", "--simulate", "3", "--fault", "2=silent"]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as process:
         try:
             assert process.stdout is not None
             config = process.stdout.readline().split("--mco-config ")[1].strip()
             assert "3 nodes are running on 127.0.0.1:" in process.stdout.readline()
-            asked = ("--node", "1,2,3", "--mco-timeout", "3", "--format", "json", "--mco-config", config)
-            found = run_command([sys.executable, "-m", "configdb_sync", "doctor", *asked])
-            assert list_silent_nodes(found.stdout) == ["2"], found.stderr
+            options = ("--node", "1,2,3", "--mco-timeout", "3", "--format", "json", "--mco-config", config)
+            doctor_run = run_command([sys.executable, "-m", "configdb_sync", "doctor", *options])
+            assert list_silent_nodes(doctor_run.stdout) == ["2"], doctor_run.stderr
         finally:
             os.kill(process.pid, signal.SIGTERM)
         assert process.wait(60) == 0

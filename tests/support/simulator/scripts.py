@@ -314,7 +314,9 @@ WRITE_SCRIPTS: Mapping[str, Callable[[Tree, list[str]], None]] = {
 _FIXED_OUTPUTS = {
     "true": CommandOutput(b"", b"", 0),
     # The only Ruby program ever sent removes the Hiera backend, which simulated nodes do not have.
-    "ruby": CommandOutput(b'configdb-sync 1 {"environment":null,"found":[],"own":null,"error":null}\n', b"", 0),
+    "ruby": CommandOutput(
+        b'configdb-sync 1 {"environment":null,"paths":[],"operator_config":null,"error":null}\n', b"", 0
+    ),
 }
 _NOT_FOUND = CommandOutput(b"", b"sh: 1: not found\n", 127)
 
