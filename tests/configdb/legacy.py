@@ -1,4 +1,4 @@
-"""PyPI's tuning-box 0.1.0 as a fixture; a directory's conftest that wants it imports it."""
+"""A fixture for tuning-box 0.1.0 from PyPI. Import it in a conftest to use it."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from tests.peers import tuning_box
 
 @pytest.fixture(scope="session")
 def legacy_url(needs_tuning_box: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
-    """The address of PyPI's tuning-box 0.1.0, mounted as in Nailgun."""
+    """The URL of tuning-box 0.1.0, mounted under the same prefix as in Nailgun."""
     reason = tuning_box.get_skip_reason()
     if reason:
         pytest.skip(reason)

@@ -1,4 +1,4 @@
-"""Parts that the client's tests share."""
+"""Test doubles for the HTTP and ConfigDB clients."""
 
 from __future__ import annotations
 
@@ -16,14 +16,14 @@ NODE = (("nodes", "46"),)
 
 
 def fake_timing(waits: list[float] | None = None) -> Timing:
-    """Return surroundings that note waits in place of waiting, and draw the middle."""
-    noted: list[float] = [] if waits is None else waits
-    return Timing(sleep=noted.append, jitter=lambda: 0.5, now=lambda: datetime(2026, 1, 1, tzinfo=UTC))
+    """Return a ``Timing`` that appends delays to ``waits`` instead of sleeping, and has a fixed jitter of 0.5."""
+    delays: list[float] = [] if waits is None else waits
+    return Timing(sleep=delays.append, jitter=lambda: 0.5, now=lambda: datetime(2026, 1, 1, tzinfo=UTC))
 
 
 @dataclass
 class FakeTransport:
-    """Answers from a script; the last item is used for all that follow."""
+    """Responds from a script. The last step is repeated for all further requests."""
 
     script: list[ScriptStep]
     base_url: str = "http://configdb.example"
@@ -31,10 +31,10 @@ class FakeTransport:
 
     def send(self, request: HttpRequest) -> HttpResponse:
         self.requests.append(request)
-        item = self.script.pop(0) if len(self.script) > 1 else self.script[0]
-        if isinstance(item, ConfigDBError):
-            raise item
-        return item if isinstance(item, HttpResponse) else item(request)
+        step = self.script.pop(0) if len(self.script) > 1 else self.script[0]
+        if isinstance(step, ConfigDBError):
+            raise step
+        return step if isinstance(step, HttpResponse) else step(request)
 
     def close(self) -> None:
         self.script = []
@@ -45,9 +45,9 @@ class FakeTransport:
 
 
 def json_response(status: int, body: str, **headers: str) -> HttpResponse:
-    """Return an answer with a JSON body; underscores in header names stand for hyphens."""
-    named = {name.replace("_", "-"): value for name, value in headers.items()}
-    return HttpResponse(status, {"content-type": "application/json", **named}, body.encode())
+    """Return a JSON response. Underscores in header names become hyphens."""
+    extra_headers = {name.replace("_", "-"): value for name, value in headers.items()}
+    return HttpResponse(status, {"content-type": "application/json", **extra_headers}, body.encode())
 
 
 def html_response(status: int) -> HttpResponse:

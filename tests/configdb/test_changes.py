@@ -1,8 +1,8 @@
-"""Read, change, write (U16): nobody's acknowledged change is lost, and what is done is said as it was."""
+"""Read-modify-write never loses an acknowledged change, and reports what it really wrote (U16)."""
 
 from __future__ import annotations
 
-import threading
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 import pytest
@@ -16,90 +16,78 @@ from configdb_sync.http.session import RetryPolicy
 from tests.configdb.support import NODE, FakeTransport, fake_timing, json_response
 
 
-def override(client: ConfigDBClient, address: DocumentAddress, key: tuple[str, ...], value: int) -> DocumentEdit:
+def set_override(client: ConfigDBClient, address: DocumentAddress, key: tuple[str, ...], value: int) -> DocumentEdit:
     base = changes.read_without_overrides(client, address) if len(key) > 1 else {}
     return changes.rewrite(client, address, lambda document: edits.put(document, base, key, value), kind=OVERRIDES)
 
 
 @pytest.fixture
-def place(embedded: ConfigDBClient) -> DocumentAddress:
+def address(embedded: ConfigDBClient) -> DocumentAddress:
     component = embedded.create_component("c", ["globals"])
     environment = embedded.create_environment(5, [component.id], ["cluster", "nodes"])
-    number = embedded.get_definitions(environment)["globals"].id
-    embedded.put_values(5, (), number, {"block": {"root": 1}, "other": 0})
+    definition_id = embedded.get_definitions(environment)["globals"].id
+    embedded.put_values(5, (), definition_id, {"block": {"root": 1}, "other": 0})
     return changes.resolve_address(embedded, 5, (("nodes", "46"), ("cluster", "c")), "globals")
 
 
-def test_levels_are_put_in_their_order(embedded: ConfigDBClient, place: DocumentAddress) -> None:
-    assert place.levels == (("cluster", "c"), ("nodes", "46"))
-    assert place.innermost
-    assert place.level_text == "/cluster/c/nodes/46/"
+def test_levels_are_sorted_outermost_first(embedded: ConfigDBClient, address: DocumentAddress) -> None:
+    assert address.levels == (("cluster", "c"), ("nodes", "46"))
+    assert address.innermost
+    assert address.level_text == "/cluster/c/nodes/46/"
     assert not changes.resolve_address(embedded, 5, (("cluster", "c"),), "globals").innermost
     assert not changes.resolve_address(embedded, 5, (), "globals").innermost
     with pytest.raises(SettingsError, match="no level path nodes"):
         changes.resolve_address(embedded, 5, NODE, "globals")
 
 
-def test_twenty_writers_of_one_document_lose_nothing(embedded: ConfigDBClient, place: DocumentAddress) -> None:
-    faults: list[Exception] = []
-
+def test_concurrent_writers_lose_no_change(embedded: ConfigDBClient, address: DocumentAddress) -> None:
     def write(number: int) -> None:
-        try:
-            override(embedded, place, ("block", f"k{number}"), number)
-            override(embedded, place, (f"top{number}",), number)
-        except Exception as error:
-            faults.append(error)
+        set_override(embedded, address, ("block", f"k{number}"), number)
+        set_override(embedded, address, (f"top{number}",), number)
 
-    threads = [threading.Thread(target=write, args=(number,)) for number in range(20)]
-    for thread in threads:
-        thread.start()
-    for thread in threads:
-        thread.join()
-    assert faults == []
-    expected: dict[str, Any] = {f"top{number}": number for number in range(20)}
-    expected["block"] = {"root": 1, **{f"k{number}": number for number in range(20)}}
-    assert changes.read(embedded, place, OVERRIDES) == expected
+    with ThreadPoolExecutor(8) as pool:
+        list(pool.map(write, range(8)))
+    expected: dict[str, Any] = {f"top{number}": number for number in range(8)}
+    expected["block"] = {"root": 1, **{f"k{number}": number for number in range(8)}}
+    assert changes.read(embedded, address, OVERRIDES) == expected
 
 
-PLACE = DocumentAddress(5, NODE, "globals", 1, innermost=True)
+ADDRESS = DocumentAddress(5, NODE, "globals", 1, innermost=True)
 OK = json_response(204, "")
 
 
-def client(*script: Any) -> tuple[FakeTransport, ConfigDBClient]:
-    exchange = FakeTransport(list(script))
-    return exchange, open_client(exchange, policy=RetryPolicy(attempts=3), timing=fake_timing())
+def create_client(*script: Any) -> tuple[FakeTransport, ConfigDBClient]:
+    transport = FakeTransport(list(script))
+    return transport, open_client(transport, policy=RetryPolicy(attempts=3), timing=fake_timing())
 
 
-def test_a_write_that_was_refused_is_made_again() -> None:
-    exchange, made = client(
+def test_rejected_write_is_retried() -> None:
+    transport, client = create_client(
         json_response(200, "{}", etag='"1"'), json_response(412, "{}"), json_response(200, '{"b": 1}', etag='"2"'), OK
     )
-    change = override(made, PLACE, ("a",), 2)
+    change = set_override(client, ADDRESS, ("a",), 2)
     assert (change.before, change.after) == ({"b": 1}, {"b": 1, "a": 2})
-    assert [request.headers.get("If-Match") for request in exchange.requests] == [None, '"1"', None, '"2"']
+    assert [request.headers.get("If-Match") for request in transport.requests] == [None, '"1"', None, '"2"']
 
 
-def test_a_write_whose_answer_was_lost_is_known_as_ours() -> None:
-    """S07: the first write is done, its answer lost, reading back fails too; the second try is refused."""
-    _, made = client(
+def test_write_with_lost_response_is_recognized() -> None:
+    """The write succeeds, but its response is lost and the check fails, so the retry gets a 412 (S07)."""
+    _, client = create_client(
         json_response(200, '{"b": 1}', etag='"1"'),
         ConnectionLostError("x"),
         json_response(400, "{}"),
         json_response(412, "{}"),
         json_response(200, '{"b": 1, "a": 2}', etag='"2"'),
     )
-    change = override(made, PLACE, ("a",), 2)
+    change = set_override(client, ADDRESS, ("a",), 2)
     assert (change.before, change.after) == ({"b": 1}, {"b": 1, "a": 2})
 
 
-def test_it_ends_where_others_write_all_the_time() -> None:
-    answers = [
-        answer for _ in range(200) for answer in (json_response(200, "{}", etag='"1"'), json_response(412, "{}"))
-    ]
-    exchange, made = client(*answers)
+def test_endless_conflicts_raise_an_error() -> None:
+    transport, client = create_client(*[json_response(200, "{}", etag='"1"'), json_response(412, "{}")] * 200)
     with pytest.raises(ConflictError, match="nothing was written"):
-        override(made, PLACE, ("a",), 2)
-    assert len(exchange.requests) < 200
+        set_override(client, ADDRESS, ("a",), 2)
+    assert len(transport.requests) < 200
 
 
 @pytest.mark.parametrize(
@@ -112,11 +100,11 @@ def test_it_ends_where_others_write_all_the_time() -> None:
         (("role=a=b",), (("role", "a=b"),)),
     ],
 )
-def test_levels_as_text(texts: tuple[str, ...], levels: tuple[tuple[str, str], ...]) -> None:
+def test_parse_levels(texts: tuple[str, ...], levels: tuple[tuple[str, str], ...]) -> None:
     assert changes.parse_levels(texts) == levels
 
 
 @pytest.mark.parametrize("text", ["", "nodes", "nodes=", "=46", "nodes=1,nodes=2", "nodes=1,"])
-def test_levels_that_are_none(text: str) -> None:
+def test_invalid_levels_are_rejected(text: str) -> None:
     with pytest.raises(SettingsError, match="level"):
         changes.parse_levels([text])

@@ -45,7 +45,7 @@ def sample(client: ConfigDBClient) -> tuple[int, dict[str, int]]:
 
 def test_capabilities_are_detected(client: ConfigDBClient, request: pytest.FixtureRequest) -> None:
     server = request.node.callspec.id.partition("-")[0]
-    expected = {"legacy": TUNING_BOX_0_1, "embedded": EMBEDDED, "given": client.get_capabilities()}[server]
+    expected = {"legacy": TUNING_BOX_0_1, "embedded": EMBEDDED, "external": client.get_capabilities()}[server]
     assert client.get_capabilities() == client.probe_capabilities() == expected
 
 

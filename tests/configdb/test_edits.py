@@ -1,4 +1,4 @@
-"""What a user's change makes of a document (U16)."""
+"""Setting and removing single keys of a document (U16)."""
 
 from __future__ import annotations
 
@@ -26,17 +26,17 @@ DOCUMENTS = st.dictionaries(KEYS, VALUES, max_size=3)
 PATHS = st.lists(KEYS, min_size=1, max_size=3).map(tuple)
 
 
-def seen(values: dict[str, Any], overrides: dict[str, Any]) -> dict[str, Any]:
+def merge(values: dict[str, Any], overrides: dict[str, Any]) -> dict[str, Any]:
     return level_merge.merge_levels([(values, overrides)])
 
 
 @given(PATHS.filter(all))  # Puppet's syntax cannot express an empty segment.
-def test_a_path_is_read_as_it_is_shown(path: tuple[str, ...]) -> None:
+def test_formatted_key_is_parsed_back(path: tuple[str, ...]) -> None:
     assert parse_key(format_key(path)) == path
 
 
 @given(st.text(max_size=12))
-def test_a_key_is_read_or_refused(text: str) -> None:
+def test_any_text_is_parsed_or_rejected(text: str) -> None:
     try:
         path = parse_key(text)
     except SettingsError:
@@ -49,25 +49,24 @@ def test_a_key_is_read_or_refused(text: str) -> None:
     ("text", "path"),
     [("a", ("a",)), ("a.b.0", ("a", "b", "0")), ('DEFAULT/x."a.b"', ("DEFAULT/x", "a.b"))],
 )
-def test_keys(text: str, path: tuple[str, ...]) -> None:
+def test_parse_key(text: str, path: tuple[str, ...]) -> None:
     assert parse_key(text) == path
 
 
 @pytest.mark.parametrize("text", ["", ".", "a.", "a..b", '"', '""', '["a", null]', "a." * 5000 + "a"])
-def test_keys_that_are_none(text: str) -> None:
+def test_invalid_keys_are_rejected(text: str) -> None:
     with pytest.raises(SettingsError, match="key"):
         parse_key(text)
 
 
 @given(DOCUMENTS, DOCUMENTS, PATHS, VALUES)
-def test_an_override_is_seen_and_only_it(
+def test_override_changes_only_its_key(
     values: dict[str, Any], overrides: dict[str, Any], path: tuple[str, ...], value: Any
 ) -> None:
-    """After an override of a leaf, the node sees it there, and everything else as before."""
-    before = seen(values, overrides)
-    untouched = copy.deepcopy((values, overrides))
+    before = merge(values, overrides)
+    original_inputs = copy.deepcopy((values, overrides))
     try:
-        after = seen(values, edits.put(overrides, before, path, value))
+        after = merge(values, edits.put(overrides, before, path, value))
     except NoSuchKeyError:
         assert any(
             not isinstance(edits.get(before, path[:end]), dict)
@@ -77,47 +76,46 @@ def test_an_override_is_seen_and_only_it(
         return
     assert is_json_equal(edits.get(after, path), value)
     assert all(leaf[: len(path)] == path or path[: len(leaf)] == leaf for leaf in find_changed_paths(before, after))
-    assert is_json_equal(list(untouched), [values, overrides])
+    assert is_json_equal(list(original_inputs), [values, overrides])
 
 
 @given(DOCUMENTS, PATHS, VALUES)
-def test_an_override_that_is_freed_leaves_nothing(values: dict[str, Any], path: tuple[str, ...], value: Any) -> None:
-    """rm-override after override: the overrides are empty again, whatever the leaf was."""
+def test_removing_an_override_undoes_setting_it(values: dict[str, Any], path: tuple[str, ...], value: Any) -> None:
     try:
         overrides = edits.put({}, values, path, value)
     except NoSuchKeyError:
         return
-    if is_json_equal(seen(values, overrides), values):
+    if is_json_equal(merge(values, overrides), values):
         return
     assert edits.remove_override(overrides, values, path) == {}
 
 
 @given(DOCUMENTS, DOCUMENTS, PATHS)
-def test_a_freed_leaf_is_as_the_values_have_it(
+def test_removing_an_override_restores_the_base_value(
     values: dict[str, Any], overrides: dict[str, Any], path: tuple[str, ...]
 ) -> None:
     try:
-        after = seen(values, edits.remove_override(overrides, values, path))
+        after = merge(values, edits.remove_override(overrides, values, path))
     except NotOverriddenError:
         return
     if edits.has_key(values, path):
         assert is_json_equal(edits.get(after, path), edits.get(values, path))
     else:
-        assert not edits.has_key(after, path) or isinstance(edits.get(seen(values, overrides), path[:-1]), list)
-    before = seen(values, overrides)
+        assert not edits.has_key(after, path) or isinstance(edits.get(merge(values, overrides), path[:-1]), list)
+    before = merge(values, overrides)
     for leaf in find_changed_paths(before, after):
-        # Nothing is lost beside it: what changed is the leaf, on its way, or beneath it.
+        # Only the key itself, its parents and its children may change.
         assert leaf[: len(path)] == path[: len(leaf)]
 
 
-def test_the_leaves_of_a_block_are_freed_one_by_one() -> None:
+def test_nested_overrides_are_removed_one_at_a_time() -> None:
     values = {"block": {"x": 1, "y": 2}, "other": 0}
     overrides = edits.put({}, values, ("block", "x"), 9)
-    overrides = edits.put(overrides, seen(values, overrides), ("block", "new", "deep"), True)
+    overrides = edits.put(overrides, merge(values, overrides), ("block", "new", "deep"), True)
     assert overrides == {"block": {"x": 9, "y": 2, "new": {"deep": True}}}
     overrides = edits.remove_override(overrides, values, ("block", "new", "deep"))
     assert overrides == {"block": {"x": 9, "y": 2}}
-    with pytest.raises(NotOverriddenError, match=r"leaves block\.y as it is \(overridden there: block\.x\)"):
+    with pytest.raises(NotOverriddenError, match=r"does not change block\.y.*block\.x"):
         edits.remove_override(overrides, values, ("block", "y"))
     assert edits.remove_override(overrides, values, ("block", "x")) == {}
 
@@ -128,21 +126,21 @@ def test_an_override_that_changes_nothing_is_removed_by_the_key_it_was_set_with(
     assert edits.remove_override(overrides, values, ("block", "x")) == {}
 
 
-def test_a_leaf_that_the_override_left_out_comes_back() -> None:
+def test_removing_an_override_restores_a_key_that_it_omitted() -> None:
     values = {"block": {"x": 1, "y": 2}}
     assert edits.remove_override({"block": {"x": 9}}, values, ("block", "y")) == {"block": {"y": 2, "x": 9}}
 
 
-def test_what_is_overridden_is_named() -> None:
-    with pytest.raises(NotOverriddenError, match=r"z isn't overridden \(overridden there: a, b\)"):
+def test_error_lists_the_overridden_keys() -> None:
+    with pytest.raises(NotOverriddenError, match=r"z is not overridden.*a, b"):
         edits.remove_override({"b": 1, "a": 2}, {}, ("z",))
-    with pytest.raises(NotOverriddenError, match="nothing is overridden there"):
+    with pytest.raises(NotOverriddenError, match="nothing is overridden"):
         edits.remove_override({}, {}, ("z", "y"))
-    with pytest.raises(NotOverriddenError, match=r"overridden as a whole.*rm-override --key a"):
+    with pytest.raises(NotOverriddenError, match=r"overridden as a whole.*key a"):
         edits.remove_override({"a": None}, {"a": {"b": 1}}, ("a", "b"))
 
 
-def test_items_of_lists_are_reached_by_index() -> None:
+def test_list_items_are_addressed_by_index() -> None:
     document = {"nodes": [{"ip": "a"}, {"ip": "b"}]}
     assert edits.get(document, ("nodes", "1", "ip")) == "b"
     assert edits.put({}, document, ("nodes", "1", "ip"), "c") == {"nodes": [{"ip": "a"}, {"ip": "c"}]}
@@ -152,15 +150,15 @@ def test_items_of_lists_are_reached_by_index() -> None:
             edits.put({}, document, ("nodes", index, "ip"), "c")
 
 
-def test_a_missing_key_offers_those_that_are_there() -> None:
-    with pytest.raises(NoSuchKeyError, match=r"no key a\.z \(the keys there: x, y\)"):
+def test_missing_key_error_lists_the_available_keys() -> None:
+    with pytest.raises(NoSuchKeyError, match=r"no key a\.z.*x, y"):
         edits.get({"a": {"y": 1, "x": 2}}, ("a", "z", "deep"))
-    with pytest.raises(NoSuchKeyError, match=r"no mapping"):
+    with pytest.raises(NoSuchKeyError, match="not a mapping"):
         edits.put({}, {"a": "text"}, ("a", "b"), 1)
 
 
 @given(DOCUMENTS, PATHS)
-def test_a_dropped_key_is_gone_and_only_it(document: dict[str, Any], path: tuple[str, ...]) -> None:
+def test_drop_removes_exactly_one_key(document: dict[str, Any], path: tuple[str, ...]) -> None:
     if not edits.has_key(document, path):
         with pytest.raises(NoSuchKeyError):
             edits.drop(document, path)

@@ -1,55 +1,46 @@
-"""One first request at a time (U6, R1)."""
+"""First requests are serialized, and later ones run concurrently (U6, R1)."""
 
 from __future__ import annotations
 
 import threading
+from concurrent.futures import ThreadPoolExecutor, wait
 
 import pytest
 
 from configdb_sync.configdb.connection import FirstRequestLock
 
 
-def test_the_first_goes_alone_and_the_others_together() -> None:
-    gates = FirstRequestLock()
-    inside: list[int] = []
-    most: list[int] = []
-    first = threading.Event()
-    together = threading.Barrier(3, timeout=60)
+def test_other_requests_wait_for_the_first() -> None:
+    lock = FirstRequestLock()
 
-    def go(number: int) -> None:
-        with gates.hold("node"):
-            inside.append(number)
-            most.append(len(inside))
-            if not first.is_set():
-                first.set()
-                threading.Event().wait(0.05)
-                assert len(inside) == 1
-            inside.remove(number)
+    def send_request() -> None:
+        with lock.hold("node"):
+            pass
 
-    threads = [threading.Thread(target=go, args=(number,)) for number in range(5)]
-    for thread in threads:
-        thread.start()
-    for thread in threads:
-        thread.join()
-    assert max(most) == 1
-
-    def meet() -> None:
-        with gates.hold("node"):
-            together.wait()
-
-    others = [threading.Thread(target=meet) for _ in range(3)]
-    for thread in others:
-        thread.start()
-    for thread in others:
-        thread.join()
-    assert not together.broken
+    with ThreadPoolExecutor(1) as pool:
+        with lock.hold("node"):
+            second_request = pool.submit(send_request)
+            assert wait([second_request], timeout=0.05).not_done
+        second_request.result(timeout=60)
 
 
-def test_a_failure_leaves_the_gate_shut_and_its_holder_may_come_again() -> None:
-    gates = FirstRequestLock()
-    with pytest.raises(RuntimeError), gates.hold(1):
-        raise RuntimeError
-    with gates.hold(1), gates.hold(1):
+def test_requests_run_concurrently_after_the_first() -> None:
+    lock = FirstRequestLock()
+    barrier = threading.Barrier(3, timeout=60)
+
+    def send_request(_: int) -> None:
+        with lock.hold("node"):
+            barrier.wait()
+
+    with lock.hold("node"):
         pass
-    with gates.hold(1):
+    with ThreadPoolExecutor(3) as pool:
+        list(pool.map(send_request, range(3)))
+
+
+def test_lock_is_reentrant_after_a_failed_request() -> None:
+    lock = FirstRequestLock()
+    with pytest.raises(RuntimeError), lock.hold(1):
+        raise RuntimeError
+    with lock.hold(1), lock.hold(1):
         pass

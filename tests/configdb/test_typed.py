@@ -1,4 +1,4 @@
-"""Values as text (U16): types in, formats out."""
+"""Parsing of typed input, and rendering of values (U16)."""
 
 from __future__ import annotations
 
@@ -37,9 +37,9 @@ JSON = st.recursive(
         ("yaml", "a: [yes, 012, '1']", {"a": [True, 10, "1"]}),
     ],
 )
-def test_types(kind: str, text: str, value: Any) -> None:
-    found = typed.parse(text, kind)
-    assert is_json_equal(found, value)
+def test_parse(kind: str, text: str, value: Any) -> None:
+    parsed_value = typed.parse(text, kind)
+    assert is_json_equal(parsed_value, value)
 
 
 @pytest.mark.parametrize(
@@ -67,37 +67,38 @@ def test_types(kind: str, text: str, value: Any) -> None:
         ("yaml", "a: &x [*x]"),
         ("yaml", "--- 1\n--- CANARY"),
     ],
+    ids=lambda text: text[:20],
 )
-def test_what_is_not_of_the_type_is_refused_and_not_shown(kind: str, text: str) -> None:
-    with pytest.raises(SettingsError, match=f"can't be read as {kind}") as caught:
+def test_invalid_input_is_rejected_and_not_shown(kind: str, text: str) -> None:
+    with pytest.raises(SettingsError, match=f"cannot parse the value as {kind}") as exc_info:
         typed.parse(text, kind)
-    assert "CANARY" not in str(caught.value)
+    assert "CANARY" not in str(exc_info.value)
 
 
 @given(JSON)
-def test_json_and_yaml_are_read_back(value: Any) -> None:
+def test_json_round_trips_and_yaml_is_valid_utf8(value: Any) -> None:
     assert is_json_equal(json.loads(typed.render(value, "json")), value)
     assert typed.render(value, "yaml").encode("utf-8", "strict") is not None
     if not isinstance(value, float):
         assert is_json_equal(typed.parse(typed.render(value, "json"), "json"), value)
 
 
-def test_yaml_is_read_back() -> None:
+def test_yaml_round_trips_without_anchors() -> None:
     value = {"a": [1, 2.5, None, True, "yes", "1", "é\u2028"], "b": {"x": {}}, "c": []}
-    shared = [value["a"], value["a"]]
+    repeated_values = [value["a"], value["a"]]
     assert yaml.safe_load(typed.render(value, "yaml")) == value
-    assert "&" not in typed.render(shared, "yaml")
+    assert "&" not in typed.render(repeated_values, "yaml")
 
 
 @pytest.mark.parametrize(
     ("value", "plain"),
     [("text", "text"), (1, "1"), (None, "null"), (True, "true"), ({}, "{}"), ("\ud800", '"\\ud800"')],
 )
-def test_plain_is_the_text_itself_and_json_of_all_else(value: Any, plain: str) -> None:
+def test_plain_format_prints_strings_unquoted(value: Any, plain: str) -> None:
     assert typed.render(value, "plain") == plain
 
 
-def test_a_lookup_is_a_line_a_key() -> None:
-    found = {"a": ({"x": 1}, "/nodes/46/"), "b": ("é", "/")}
-    assert typed.render_lookup(found, "plain") == '/nodes/46/\ta\t{"x": 1}\n/\tb\t"é"'
-    assert json.loads(typed.render_lookup(found, "json")) == {"a": [{"x": 1}, "/nodes/46/"], "b": ["é", "/"]}
+def test_lookup_is_rendered_as_one_line_per_key() -> None:
+    entries = {"a": ({"x": 1}, "/nodes/46/"), "b": ("é", "/")}
+    assert typed.render_lookup(entries, "plain") == '/nodes/46/\ta\t{"x": 1}\n/\tb\t"é"'
+    assert json.loads(typed.render_lookup(entries, "json")) == {"a": [{"x": 1}, "/nodes/46/"], "b": ["é", "/"]}

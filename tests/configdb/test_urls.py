@@ -1,4 +1,4 @@
-"""Addresses of the API (``docs/configdb-api.md``, Documents' URLs)."""
+"""Base URLs and paths of the ConfigDB API (``docs/configdb-api.md``, Documents' URLs)."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ from configdb_sync.http import urls
         ("http://[::1]:80//", "http://[::1]:80"),
     ],
 )
-def test_base(text: str, base: str) -> None:
+def test_base_url_is_normalized(text: str, base: str) -> None:
     assert CONFIGDB.parse_base_url(text) == base
 
 
@@ -43,21 +43,21 @@ def test_base(text: str, base: str) -> None:
         "http:///x",
     ],
 )
-def test_what_is_no_base(text: str) -> None:
-    with pytest.raises(SettingsError) as caught:
+def test_invalid_base_url_is_rejected(text: str) -> None:
+    with pytest.raises(SettingsError) as exc_info:
         CONFIGDB.parse_base_url(text)
-    assert "CANARY" not in str(caught.value)
+    assert "CANARY" not in str(exc_info.value)
 
 
-def test_credentials_in_an_address_are_refused_and_not_shown() -> None:
-    """U3: they would show in every log."""
-    with pytest.raises(SettingsError, match="h holds credentials") as caught:
+def test_url_with_credentials_is_rejected() -> None:
+    """They would appear in every log (U3)."""
+    with pytest.raises(SettingsError, match="must not contain credentials") as exc_info:
         CONFIGDB.parse_base_url("http://user:CANARY@h/")
-    assert "CANARY" not in str(caught.value)
+    assert "CANARY" not in str(exc_info.value)
 
 
 @given(st.text(max_size=200))
-def test_nothing_makes_it_fail_otherwise(text: str) -> None:
+def test_any_text_is_parsed_or_rejected(text: str) -> None:
     try:
         base = CONFIGDB.parse_base_url(text)
     except SettingsError:
@@ -65,32 +65,32 @@ def test_nothing_makes_it_fail_otherwise(text: str) -> None:
     assert urlsplit(base).scheme in {"http", "https"}
 
 
-def test_what_is_shown() -> None:
+def test_redact_url_hides_credentials_and_query_values() -> None:
     assert urls.redact_url("http://u:p@h/a?effective&key=CANARY") == "http://h/a?effective&key"
     assert "CANARY" not in urls.redact_url("u:CANARY@h/a")
     assert "CANARY" not in urls.redact_url("http:/u:CANARY@h/a")
 
 
-def test_loopback() -> None:
+def test_is_loopback() -> None:
     assert all(map(urls.is_loopback, ["http://127.0.0.1:1", "https://localhost", "http://[::1]:8"]))
     assert not any(map(urls.is_loopback, ["http://127.0.0.1.example", "http://10.0.0.1", "http://localhost.example"]))
 
 
 @given(st.text(max_size=130))
-def test_a_segment_is_read_back_or_refused(text: str) -> None:
+def test_segment_round_trips_or_is_rejected(text: str) -> None:
     try:
-        found = api_paths.quote_segment(text, "x")
+        segment = api_paths.quote_segment(text, "x")
     except SettingsError:
         return
-    assert unquote(found, errors="strict") == text
-    assert set(found).isdisjoint("/?#%[]@:;\\ ") or "%" in found
-    assert found not in {".", ".."}
-    assert found.isascii()
+    assert unquote(segment, errors="strict") == text
+    assert set(segment).isdisjoint("/?#%[]@:;\\ ") or "%" in segment
+    assert segment not in {".", ".."}
+    assert segment.isascii()
 
 
-def test_paths() -> None:
+def test_document_paths() -> None:
     assert api_paths.build_document_path(5, (), 3, "values") == "/environments/5/resources/3/values"
-    levels = (("cluster", "c 1"), ("nodes", "n/1".replace("/", "-")))
+    levels = (("cluster", "c 1"), ("nodes", "n-1"))
     assert api_paths.build_document_path(5, levels, 3, "overrides") == (
         "/environments/5/cluster/c%201/nodes/n-1/resources/3/overrides"
     )
@@ -98,7 +98,7 @@ def test_paths() -> None:
         api_paths.build_environment_path(-1)
 
 
-HERE = "/environments/5/nodes/a%20b/resources/astute/values?effective"
+REQUEST_PATH = "/environments/5/nodes/a%20b/resources/astute/values?effective"
 
 
 @pytest.mark.parametrize(
@@ -109,11 +109,11 @@ HERE = "/environments/5/nodes/a%20b/resources/astute/values?effective"
         "https://h/environments/5/nodes/a%20b/resources/30/values?effective",
     ],
 )
-def test_the_redirect_of_a_name_to_its_id(location: str) -> None:
-    found = api_paths.resolve_redirect(HERE, location)
-    assert found is not None
-    assert found.endswith("/resources/30/values?effective")
-    assert found.startswith("/environments/5/nodes/a")
+def test_redirect_from_name_to_id_is_followed(location: str) -> None:
+    path = api_paths.resolve_redirect(REQUEST_PATH, location)
+    assert path is not None
+    assert path.endswith("/resources/30/values?effective")
+    assert path.startswith("/environments/5/nodes/a")
 
 
 @pytest.mark.parametrize(
@@ -130,12 +130,12 @@ def test_the_redirect_of_a_name_to_its_id(location: str) -> None:
         "/environments/5/nodes/a%20b/resources/x/values",
     ],
 )
-def test_other_redirects_lead_nowhere(location: str) -> None:
-    assert api_paths.resolve_redirect(HERE, location) is None
+def test_other_redirects_are_not_followed(location: str) -> None:
+    assert api_paths.resolve_redirect(REQUEST_PATH, location) is None
 
 
 @given(st.text(max_size=60), st.text(max_size=60))
-def test_who_writes_stands_in_headers_that_carry_anything(author: str, comment: str) -> None:
+def test_author_headers_encode_any_text(author: str, comment: str) -> None:
     for name, value in api_paths.build_author_headers(ChangeAuthor("req-1", author, comment)).items():
         assert value.isascii()
         assert value.isprintable()

@@ -1,4 +1,4 @@
-"""When a request is sent again (U13)."""
+"""The retry policy (U13)."""
 
 from __future__ import annotations
 
@@ -14,48 +14,50 @@ POLICY = RetryPolicy(attempts=5, initial_delay=0.2, max_delay=5.0, max_retry_aft
 NOW = datetime(2026, 1, 1, tzinfo=UTC)
 
 
-def wait(
+def get_delay(
     status: int | None,
-    asked: float | None = None,
+    retry_after: float | None = None,
     *,
-    tried: int = 1,
+    attempt: int = 1,
     elapsed: float = 0.0,
-    draw: float = 0.5,
-    conflict: bool = False,
+    jitter: float = 0.5,
+    retry_on_conflict: bool = False,
 ) -> float | None:
-    return POLICY.compute_delay(status, asked, attempt=tried, elapsed=elapsed, jitter=draw, retry_on_conflict=conflict)
+    return POLICY.compute_delay(
+        status, retry_after, attempt=attempt, elapsed=elapsed, jitter=jitter, retry_on_conflict=retry_on_conflict
+    )
 
 
 @pytest.mark.parametrize("status", [None, 429, 500, 502, 503, 504])
-def test_what_passes_is_tried_again(status: int | None) -> None:
-    assert wait(status) is not None
+def test_transient_failures_are_retried(status: int | None) -> None:
+    assert get_delay(status) is not None
 
 
 @pytest.mark.parametrize("status", [200, 301, 308, 400, 401, 403, 404, 405, 409, 412, 422, 501, 505, 600])
-def test_what_stays_is_not(status: int) -> None:
-    assert wait(status) is None
+def test_permanent_failures_are_not_retried(status: int) -> None:
+    assert get_delay(status) is None
 
 
-def test_a_conflict_passes_only_where_another_writer_is_meant() -> None:
-    assert wait(409, conflict=True) is not None
+def test_conflict_is_retried_on_request() -> None:
+    assert get_delay(409, retry_on_conflict=True) is not None
 
 
-def test_the_wait_grows_to_its_cap() -> None:
+def test_delay_grows_up_to_the_maximum() -> None:
     policy = RetryPolicy(attempts=99)
-    waits = [policy.compute_delay(500, attempt=tried, elapsed=0, jitter=0.999) for tried in range(1, 9)]
-    assert waits == sorted(waits, key=lambda seconds: seconds or 0)
-    assert all(seconds is not None and seconds <= 5 for seconds in waits)
+    delays = [policy.compute_delay(500, attempt=attempt, elapsed=0, jitter=0.999) for attempt in range(1, 9)]
+    assert delays == sorted(delays, key=lambda seconds: seconds or 0)
+    assert all(seconds is not None and seconds <= 5 for seconds in delays)
 
 
-def test_it_ends() -> None:
-    assert wait(500, tried=5) is None
-    assert wait(500, elapsed=99.95) is None
+def test_retries_stop_at_the_attempt_and_time_limits() -> None:
+    assert get_delay(500, attempt=5) is None
+    assert get_delay(500, elapsed=99.95) is None
 
 
-def test_what_the_server_asks_for() -> None:
-    assert wait(429, 7.0) == 7.0
-    assert wait(503, 0.0) == wait(503)
-    assert wait(429, 61.0) is None
+def test_retry_after_sets_the_delay() -> None:
+    assert get_delay(429, 7.0) == 7.0
+    assert get_delay(503, 0.0) == get_delay(503)
+    assert get_delay(429, 61.0) is None
 
 
 @given(
@@ -65,14 +67,14 @@ def test_what_the_server_asks_for() -> None:
     st.none() | st.floats(0, 1e9),
     st.floats(0, 200),
 )
-def test_a_wait_is_never_negative_nor_beyond_the_whole(
-    tried: int, draw: float, status: int | None, asked: float | None, elapsed: float
+def test_delay_is_positive_and_within_the_limits(
+    attempt: int, jitter: float, status: int | None, retry_after: float | None, elapsed: float
 ) -> None:
-    found = wait(status, asked, tried=tried, draw=draw, elapsed=elapsed, conflict=True)
-    assert found is None or (0 < found <= 60 and elapsed + found <= 100)
+    delay = get_delay(status, retry_after, attempt=attempt, jitter=jitter, elapsed=elapsed, retry_on_conflict=True)
+    assert delay is None or (0 < delay <= 60 and elapsed + delay <= 100)
 
 
-def test_only_a_lost_answer_leaves_open_what_happened() -> None:
+def test_only_lost_responses_are_ambiguous() -> None:
     assert [status for status in (None, 409, 429, 500, 502, 503, 504) if is_ambiguous(status)] == [None, 502, 504]
 
 
@@ -92,11 +94,11 @@ def test_only_a_lost_answer_leaves_open_what_happened() -> None:
         ("٣", None),
     ],
 )
-def test_retry_after(header: str | None, seconds: float | None) -> None:
+def test_parse_retry_after(header: str | None, seconds: float | None) -> None:
     assert parse_retry_after(header, NOW) == seconds
 
 
 @given(st.text(max_size=40))
-def test_any_header_is_read(header: str) -> None:
-    found = parse_retry_after(header, NOW)
-    assert found is None or found >= 0
+def test_any_retry_after_header_is_handled(header: str) -> None:
+    seconds = parse_retry_after(header, NOW)
+    assert seconds is None or seconds >= 0

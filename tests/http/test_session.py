@@ -1,4 +1,4 @@
-"""Attempts, tokens and headers of a call (U13, U17, S06, S07), without a network."""
+"""Retries, tokens and headers of API calls, without a network (U13, U17, S06, S07)."""
 
 from __future__ import annotations
 
@@ -29,94 +29,98 @@ GET = ApiCall("GET", "/components", idempotent=True)
 PUT = ApiCall("PUT", "/x", b"{}", idempotent=True, retry_on_conflict=True)
 
 
-def caller(
+def create_session(
     *script: ScriptStep, waits: list[float] | None = None, attempts: int = 4
 ) -> tuple[FakeTransport, ApiSession]:
-    exchange = FakeTransport(list(script))
+    transport = FakeTransport(list(script))
     policy = RetryPolicy(attempts=attempts)
-    changing = api_paths.build_author_headers(ChangeAuthor("req-1", "Zoë", "a\nb"))
-    return exchange, ApiSession(exchange, CONFIGDB, write_headers=changing, policy=policy, timing=fake_timing(waits))
+    headers = api_paths.build_author_headers(ChangeAuthor("req-1", "Zoë", "a\nb"))
+    return transport, ApiSession(transport, CONFIGDB, write_headers=headers, policy=policy, timing=fake_timing(waits))
 
 
-def test_a_get_is_tried_again_with_growing_waits() -> None:
+def test_get_is_retried_with_backoff() -> None:
     waits: list[float] = []
-    exchange, made = caller(ConnectionLostError("x"), json_response(500, "{}"), html_response(503), OK, waits=waits)
-    assert made.call(GET) == OK
-    assert len(exchange.requests) == 4
+    transport, session = create_session(
+        ConnectionLostError("x"), json_response(500, "{}"), html_response(503), OK, waits=waits
+    )
+    assert session.call(GET) == OK
+    assert len(transport.requests) == 4
     assert waits == [0.2 * 0.75, 0.4 * 0.75, 0.8 * 0.75]
 
 
-def test_it_gives_up_with_the_last_fault() -> None:
-    exchange, made = caller(json_response(500, '{"message": "broken"}', x_openstack_request_id="req-9"))
+def test_last_error_is_raised_after_all_attempts() -> None:
+    transport, session = create_session(json_response(500, '{"message": "broken"}', x_openstack_request_id="req-9"))
     with pytest.raises(
         UnavailableError, match=r"GET http://configdb\.example/components returned 500: broken"
-    ) as caught:
-        made.call(GET)
-    assert len(exchange.requests) == 4
-    assert caught.value.request_id == "req-9"
+    ) as exc_info:
+        session.call(GET)
+    assert len(transport.requests) == 4
+    assert exc_info.value.request_id == "req-9"
 
 
 @pytest.mark.parametrize(
-    "failure", [ConnectionLostError("x"), *(json_response(s, "{}") for s in (429, 500, 502, 503, 504))]
+    "failure", [ConnectionLostError("x"), *(json_response(status, "{}") for status in (429, 500, 502, 503, 504))]
 )
-def test_a_post_is_sent_once(failure: ScriptStep) -> None:
-    exchange, made = caller(failure)
+def test_post_is_not_retried(failure: ScriptStep) -> None:
+    transport, session = create_session(failure)
     with pytest.raises(UnavailableError):
-        made.call(ApiCall("POST", "/components", b"{}"))
-    assert len(exchange.requests) == 1
+        session.call(ApiCall("POST", "/components", b"{}"))
+    assert len(transport.requests) == 1
 
 
-def test_a_conflict_is_tried_again_for_documents_alone() -> None:
-    exchange, made = caller(json_response(409, "{}"), json_response(204, ""))
-    assert made.call(PUT).status == 204
-    exchange, made = caller(json_response(409, '{"msg": "there already"}'))
-    with pytest.raises(ConflictError, match="there already"):
-        made.call(ApiCall("PATCH", "/x", b"{}"))
-    assert len(exchange.requests) == 1
+def test_conflict_is_retried_only_on_request() -> None:
+    transport, session = create_session(json_response(409, "{}"), json_response(204, ""))
+    assert session.call(PUT).status == 204
+    transport, session = create_session(json_response(409, '{"msg": "already exists"}'))
+    with pytest.raises(ConflictError, match="already exists"):
+        session.call(ApiCall("PATCH", "/x", b"{}"))
+    assert len(transport.requests) == 1
 
 
-def test_retry_after_is_kept_to_and_too_long_a_wait_is_refused() -> None:
+def test_retry_after_is_honored_unless_it_is_too_long() -> None:
     waits: list[float] = []
-    _, made = caller(json_response(429, "{}", retry_after="9"), OK, waits=waits)
-    made.call(GET)
+    _, session = create_session(json_response(429, "{}", retry_after="9"), OK, waits=waits)
+    session.call(GET)
     assert waits == [9.0]
-    exchange, made = caller(json_response(503, "{}", retry_after="3600"))
+    transport, session = create_session(json_response(503, "{}", retry_after="3600"))
     with pytest.raises(ThrottledError):
-        made.call(GET)
-    assert len(exchange.requests) == 1
+        session.call(GET)
+    assert len(transport.requests) == 1
 
 
-def test_a_lost_put_that_was_done_is_done() -> None:
-    """S07."""
-    exchange, made = caller(ConnectionLostError("x"), OK)
+def test_applied_put_with_lost_response_succeeds() -> None:
+    """The PUT is not sent again (S07)."""
+    transport, session = create_session(ConnectionLostError("x"), OK)
     call = ApiCall("PUT", "/x", b"{}", idempotent=True, is_applied=lambda: True)
-    assert made.call(call).status == 204
-    assert len(exchange.requests) == 1
+    assert session.call(call).status == 204
+    assert len(transport.requests) == 1
 
 
-def test_a_failed_put_that_was_surely_not_done_asks_nothing() -> None:
-    def ask() -> bool:
-        raise AssertionError("asked")
+def test_unambiguous_failure_does_not_call_is_applied() -> None:
+    def is_applied() -> bool:
+        raise AssertionError("is_applied was called")
 
-    _, made = caller(json_response(409, "{}"), json_response(503, "{}"), OK)
-    assert made.call(ApiCall("PUT", "/x", b"{}", idempotent=True, retry_on_conflict=True, is_applied=ask)) == OK
+    _, session = create_session(json_response(409, "{}"), json_response(503, "{}"), OK)
+    assert (
+        session.call(ApiCall("PUT", "/x", b"{}", idempotent=True, retry_on_conflict=True, is_applied=is_applied)) == OK
+    )
 
 
-def test_who_writes_is_named_on_changes_alone() -> None:
-    """U17."""
-    exchange, made = caller(OK)
-    made.call(GET)
-    made.call(PUT)
-    reading, writing = (dict(request.headers) for request in exchange.requests)
-    assert not any(name.startswith("X-Configdb") for name in reading)
-    assert writing["X-Configdb-Run"] == "req-1"
-    assert writing["X-Configdb-Author"] == "Zo%C3%AB"
-    assert writing["X-Configdb-Comment"] == "a%0Ab"
-    assert writing["Content-Type"] == "application/json"
+def test_author_headers_are_sent_only_with_writes() -> None:
+    """Reads do not identify an author (U17)."""
+    transport, session = create_session(OK)
+    session.call(GET)
+    session.call(PUT)
+    get_headers, put_headers = (dict(request.headers) for request in transport.requests)
+    assert not any(name.startswith("X-Configdb") for name in get_headers)
+    assert put_headers["X-Configdb-Run"] == "req-1"
+    assert put_headers["X-Configdb-Author"] == "Zo%C3%AB"
+    assert put_headers["X-Configdb-Comment"] == "a%0Ab"
+    assert put_headers["Content-Type"] == "application/json"
 
 
 @pytest.mark.parametrize(
-    ("answer", "kind"),
+    ("response", "error_class"),
     [
         (json_response(403, "{}"), AccessError),
         (json_response(404, "{}"), NotFoundError),
@@ -126,58 +130,60 @@ def test_who_writes_is_named_on_changes_alone() -> None:
         (html_response(405), RequestRejectedError),
     ],
 )
-def test_statuses_and_their_meanings(answer: HttpResponse, kind: type[Exception]) -> None:
-    _, made = caller(answer)
-    with pytest.raises(kind):
-        made.call(GET)
+def test_status_is_mapped_to_error_class(response: HttpResponse, error_class: type[Exception]) -> None:
+    _, session = create_session(response)
+    with pytest.raises(error_class):
+        session.call(GET)
 
 
-def authorised(*script: ScriptStep, given: list[str]) -> tuple[FakeTransport, ApiSession]:
-    exchange = FakeTransport(list(script))
-    return exchange, ApiSession(exchange, CONFIGDB, RenewableToken(lambda: given.pop(0)), timing=fake_timing())
+def create_session_with_tokens(*script: ScriptStep, tokens: list[str]) -> tuple[FakeTransport, ApiSession]:
+    transport = FakeTransport(list(script))
+    return transport, ApiSession(transport, CONFIGDB, RenewableToken(lambda: tokens.pop(0)), timing=fake_timing())
 
 
-def test_a_refused_token_is_renewed_once_and_the_call_repeated_once() -> None:
-    """S06."""
-    exchange, made = authorised(json_response(401, "{}"), OK, given=["CANARY-1", "CANARY-2"])
-    assert made.call(PUT) == OK
-    assert [request.headers["X-Auth-Token"] for request in exchange.requests] == ["CANARY-1", "CANARY-2"]
-    assert exchange.requests[0].body == exchange.requests[1].body
+def test_rejected_token_is_renewed_and_the_call_repeated() -> None:
+    """The repeated request has the same body (S06)."""
+    transport, session = create_session_with_tokens(json_response(401, "{}"), OK, tokens=["CANARY-1", "CANARY-2"])
+    assert session.call(PUT) == OK
+    assert [request.headers["X-Auth-Token"] for request in transport.requests] == ["CANARY-1", "CANARY-2"]
+    assert transport.requests[0].body == transport.requests[1].body
 
 
-def test_a_second_401_ends_it(caplog: pytest.LogCaptureFixture) -> None:
-    """S06: no loop; and no token anywhere."""
+def test_second_401_is_an_error(caplog: pytest.LogCaptureFixture) -> None:
+    """There is no renewal loop, and no token appears in the error or the log (S06)."""
     caplog.set_level(logging.DEBUG)
-    exchange, made = authorised(
-        json_response(401, '{"message": "CANARY-2 is bad"}'), given=["CANARY-1", "CANARY-2", "CANARY-3"]
+    transport, session = create_session_with_tokens(
+        json_response(401, '{"message": "CANARY-2 is bad"}'), tokens=["CANARY-1", "CANARY-2", "CANARY-3"]
     )
-    with pytest.raises(AccessError) as caught:
-        made.call(GET)
-    assert len(exchange.requests) == 2
-    assert "CANARY" not in f"{caught.value!r}{caught.value}{caplog.text}{exchange.requests!r}"
+    with pytest.raises(AccessError) as exc_info:
+        session.call(GET)
+    assert len(transport.requests) == 2
+    assert "CANARY" not in f"{exc_info.value!r}{exc_info.value}{caplog.text}{transport.requests!r}"
 
 
 def test_debug_lines_have_no_token_and_no_body(caplog: pytest.LogCaptureFixture) -> None:
     caplog.set_level(logging.DEBUG, "configdb_sync")
-    _, made = authorised(ConnectionLostError("x"), json_response(200, '"CANARY-answer"'), given=["CANARY-1"])
-    made.call(ApiCall("PUT", "/x?a=b", b'"CANARY-body"', idempotent=True))
+    _, session = create_session_with_tokens(
+        ConnectionLostError("x"), json_response(200, '"CANARY-result"'), tokens=["CANARY-1"]
+    )
+    session.call(ApiCall("PUT", "/x?a=b", b'"CANARY-body"', idempotent=True))
     lines = [record.getMessage() for record in caplog.records if record.levelno == logging.DEBUG]
     assert [line.rpartition(",")[0] for line in lines] == [
-        "PUT http://configdb.example/x?a: no answer",
+        "PUT http://configdb.example/x?a: no response",
         "PUT http://configdb.example/x?a: 200, 15 bytes",
     ]
     assert "CANARY" not in caplog.text
 
 
-def test_each_call_may_renew_its_token() -> None:
-    """S06: a token that lives 2 s, many calls."""
+def test_each_call_may_renew_the_token() -> None:
+    """A token that is valid for only two requests still serves many calls (S06)."""
 
-    def expiring(request: HttpRequest) -> HttpResponse:
-        seen.append(request.headers["X-Auth-Token"])
-        return json_response(401, "{}") if seen.count(seen[-1]) > 2 else OK
+    def respond(request: HttpRequest) -> HttpResponse:
+        tokens.append(request.headers["X-Auth-Token"])
+        return json_response(401, "{}") if tokens.count(tokens[-1]) > 2 else OK
 
-    seen: list[str] = []
-    exchange, made = authorised(expiring, given=[f"t{number}" for number in range(50)])
+    tokens: list[str] = []
+    transport, session = create_session_with_tokens(respond, tokens=[f"t{number}" for number in range(50)])
     for _ in range(40):
-        assert made.call(GET) == OK
-    assert len(exchange.requests) < 80
+        assert session.call(GET) == OK
+    assert len(transport.requests) < 80

@@ -1,4 +1,7 @@
-"""No token and no body goes to a plain http address that leads to https (U12); off loopback, so by ``responses``."""
+"""No token or body is sent to an HTTP URL that redirects to HTTPS (U12).
+
+The rule does not apply to loopback addresses, so these tests mock a remote host with ``responses``.
+"""
 
 from __future__ import annotations
 
@@ -13,61 +16,61 @@ from configdb_sync.errors import UnexpectedResponseError
 from configdb_sync.http.session import RetryPolicy
 from tests.configdb.support import fake_timing
 
-PLAIN, SECURE = "http://master.example:8000/api/v1/config", "https://master.example:8443/api/v1/config"
-OURS = {"Server-Product": "configdb-sync/1"}
+HTTP_URL, HTTPS_URL = "http://master.example:8000/api/v1/config", "https://master.example:8443/api/v1/config"
+EMBEDDED_HEADERS = {"Server-Product": "configdb-sync/1"}
 
 
 @pytest.fixture
-def peer() -> Iterator[responses.RequestsMock]:
+def server() -> Iterator[responses.RequestsMock]:
     with responses.RequestsMock(assert_all_requests_are_fired=False) as mock:
         yield mock
 
 
-def configdb() -> ConfigDBClient:
-    return connect(PLAIN, token="CANARY", policy=RetryPolicy(attempts=1), timing=fake_timing())
+def create_client() -> ConfigDBClient:
+    return connect(HTTP_URL, token="CANARY", policy=RetryPolicy(attempts=1), timing=fake_timing())
 
 
-def told(peer: responses.RequestsMock) -> list[tuple[str, str | None, bytes | str | None]]:
-    """What was sent: method and server, token, body."""
+def list_requests(server: responses.RequestsMock) -> list[tuple[str, str | None, bytes | str | None]]:
+    """Return the method with the origin, the token and the body of each request."""
     return [
         (
             f"{call.request.method} {str(call.request.url).split('/api')[0]}",
             call.request.headers.get("X-Auth-Token"),
             call.request.body,
         )
-        for call in peer.calls
+        for call in server.calls
     ]
 
 
-def test_the_token_goes_to_https_alone(peer: responses.RequestsMock) -> None:
-    peer.get(f"{PLAIN}/components", status=301, headers={"Location": f"{SECURE}/components"})
-    peer.get(f"{SECURE}/components", json=[], headers=OURS)
-    with configdb() as client:
+def test_token_is_sent_only_over_https(server: responses.RequestsMock) -> None:
+    server.get(f"{HTTP_URL}/components", status=301, headers={"Location": f"{HTTPS_URL}/components"})
+    server.get(f"{HTTPS_URL}/components", json=[], headers=EMBEDDED_HEADERS)
+    with create_client() as client:
         assert client.list_components() == []
         assert client.list_components() == []
-    secure = ("GET https://master.example:8443", "CANARY", None)
-    assert told(peer) == [("GET http://master.example:8000", None, None), secure, secure]
+    https_request = ("GET https://master.example:8443", "CANARY", None)
+    assert list_requests(server) == [("GET http://master.example:8000", None, None), https_request, https_request]
 
 
-def test_where_no_https_is_offered_it_is_as_before(peer: responses.RequestsMock) -> None:
-    peer.get(f"{PLAIN}/components", json=[], headers=OURS)
-    with configdb() as client:
+def test_http_is_used_without_a_redirect(server: responses.RequestsMock) -> None:
+    server.get(f"{HTTP_URL}/components", json=[], headers=EMBEDDED_HEADERS)
+    with create_client() as client:
         assert client.list_components() == []
         assert client.list_components() == []
-    assert [token for _, token, _ in told(peer)] == [None, "CANARY", "CANARY"]
+    assert [token for _, token, _ in list_requests(server)] == [None, "CANARY", "CANARY"]
 
 
-@pytest.mark.parametrize("elsewhere", ["https://elsewhere.example/api/v1/config/components", f"{SECURE}/login"])
-def test_https_elsewhere_is_not_followed_and_gets_nothing(peer: responses.RequestsMock, elsewhere: str) -> None:
-    peer.get(f"{PLAIN}/components", status=302, headers={"Location": elsewhere})
-    with configdb() as client, pytest.raises(UnexpectedResponseError, match="isn't followed: nothing secret was sent"):
+@pytest.mark.parametrize("location", ["https://elsewhere.example/api/v1/config/components", f"{HTTPS_URL}/login"])
+def test_redirect_to_another_url_is_not_followed(server: responses.RequestsMock, location: str) -> None:
+    server.get(f"{HTTP_URL}/components", status=302, headers={"Location": location})
+    with create_client() as client, pytest.raises(UnexpectedResponseError, match="was not followed"):
         client.list_components()
-    assert [token for _, token, _ in told(peer)] == [None]
+    assert [token for _, token, _ in list_requests(server)] == [None]
 
 
-def test_on_loopback_nothing_is_asked_before() -> None:
-    with responses.RequestsMock() as peer:
-        peer.get("http://127.0.0.1:8000/components", json=[], headers=OURS)
+def test_loopback_is_not_probed() -> None:
+    with responses.RequestsMock() as server:
+        server.get("http://127.0.0.1:8000/components", json=[], headers=EMBEDDED_HEADERS)
         with connect("http://127.0.0.1:8000", token="CANARY", timing=fake_timing()) as client:
             client.list_components()
-        assert len(peer.calls) == 1
+        assert len(server.calls) == 1

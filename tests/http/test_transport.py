@@ -1,4 +1,4 @@
-"""The way over HTTP: TLS (S15, U12), kept connections, proxies."""
+"""The HTTP transport: TLS (S15, U12), connection pooling and proxies."""
 
 from __future__ import annotations
 
@@ -21,12 +21,12 @@ from tests.configdb.support import fake_timing
 
 
 class Handler(BaseHTTPRequestHandler):
-    """Answers every GET with an empty list."""
+    """Responds to every GET with an empty list, and records the client's port and token."""
 
     protocol_version = "HTTP/1.1"
 
     def do_GET(self) -> None:
-        self.server.seen.append((self.client_address[1], self.headers.get("X-Auth-Token")))  # type: ignore[attr-defined]
+        self.server.requests.append((self.client_address[1], self.headers.get("X-Auth-Token")))  # type: ignore[attr-defined]
         self.send_response(200)
         self.send_header("Content-Type", "application/json")
         self.send_header("Content-Length", "2")
@@ -39,17 +39,17 @@ class Handler(BaseHTTPRequestHandler):
 
 
 @contextlib.contextmanager
-def serving(context: ssl.SSLContext | None = None) -> Iterator[tuple[int, list[tuple[int, str]]]]:
+def run_server(context: ssl.SSLContext | None = None) -> Iterator[tuple[int, list[tuple[int, str]]]]:
     with ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
         server.daemon_threads = True
-        server.seen = []  # type: ignore[attr-defined]
+        server.requests = []  # type: ignore[attr-defined]
         server.handle_error = lambda *_: None  # type: ignore[method-assign]
         if context is not None:
             server.socket = context.wrap_socket(server.socket, server_side=True)
         thread = threading.Thread(target=server.serve_forever, kwargs={"poll_interval": 0.05})
         thread.start()
         try:
-            yield server.server_port, server.seen  # type: ignore[attr-defined]
+            yield server.server_port, server.requests  # type: ignore[attr-defined]
         finally:
             server.shutdown()
             thread.join()
@@ -76,54 +76,55 @@ def certificate(tmp_path_factory: pytest.TempPathFactory) -> tuple[Path, Path]:
 
 
 @pytest.fixture
-def secure(certificate: tuple[Path, Path]) -> Iterator[tuple[str, list[tuple[int, str]]]]:
+def https_server(certificate: tuple[Path, Path]) -> Iterator[tuple[str, list[tuple[int, str]]]]:
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(*certificate)
-    with serving(context) as (port, seen):
-        yield f"https://127.0.0.1:{port}", seen
+    with run_server(context) as (port, requests):
+        yield f"https://127.0.0.1:{port}", requests
 
 
-def test_an_unknown_authority_stops_it_before_the_token_is_sent(secure: tuple[str, list[tuple[int, str]]]) -> None:
-    """S15."""
-    url, seen = secure
+def test_unknown_ca_fails_before_the_token_is_sent(https_server: tuple[str, list[tuple[int, str]]]) -> None:
+    """The server receives no request (S15)."""
+    url, requests = https_server
     with connect(url, token="CANARY", timing=fake_timing()) as client:
-        with pytest.raises(TLSError, match="certificate can't be verified"):
+        with pytest.raises(TLSError, match="certificate cannot be verified"):
             client.list_components()
-        assert seen == []
+        assert requests == []
 
 
-def test_the_named_authority_is_used(secure: tuple[str, list[tuple[int, str]]], certificate: tuple[Path, Path]) -> None:
-    url, seen = secure
+def test_configured_ca_is_trusted(
+    https_server: tuple[str, list[tuple[int, str]]], certificate: tuple[Path, Path]
+) -> None:
+    url, requests = https_server
     with connect(url, token="CANARY", ca_file=certificate[0]) as client:
         assert client.list_components() == []
-    assert [token for _, token in seen] == ["CANARY"]
+    assert [token for _, token in requests] == ["CANARY"]
 
 
-def test_a_name_that_is_not_the_certificates_is_refused(
-    secure: tuple[str, list[tuple[int, str]]], certificate: tuple[Path, Path]
+def test_host_name_mismatch_is_rejected(
+    https_server: tuple[str, list[tuple[int, str]]], certificate: tuple[Path, Path]
 ) -> None:
-    url = secure[0].replace("127.0.0.1", "localhost")
+    url = https_server[0].replace("127.0.0.1", "localhost")
     with connect(url, ca_file=certificate[0]) as client, pytest.raises(TLSError):
         client.list_components()
 
 
-def test_verification_is_turned_off_only_when_asked(secure: tuple[str, list[tuple[int, str]]]) -> None:
-    """U12."""
-    with connect(secure[0], insecure=True) as client:
+def test_insecure_disables_verification(https_server: tuple[str, list[tuple[int, str]]]) -> None:
+    with connect(https_server[0], insecure=True) as client:
         assert client.list_components() == []
 
 
-def test_plain_text_is_refused_where_tls_is_required() -> None:
-    """S15."""
+def test_http_is_rejected_if_tls_is_required() -> None:
+    """Loopback addresses are exempt (S15)."""
     with pytest.raises(SettingsError, match="not https"):
         connect("http://configdb.example", token="x", require_tls=True)
     connect("http://127.0.0.1:1", token="x", require_tls=True).close()
-    with pytest.raises(SettingsError, match="isn't there"):
+    with pytest.raises(SettingsError, match="does not exist"):
         connect("https://configdb.example", ca_file=Path("/nonexistent/ca.pem"))
 
 
-def test_https_to_a_server_without_tls_is_a_clear_error() -> None:
-    with serving() as (port, seen):
+def test_https_to_a_plain_server_fails_without_sending_the_token() -> None:
+    with run_server() as (port, requests):
         policy = RetryPolicy(attempts=1)
         limits = TransferLimits(connect=2, read=2, total=3)
         with (
@@ -131,24 +132,24 @@ def test_https_to_a_server_without_tls_is_a_clear_error() -> None:
             pytest.raises((TLSError, ConnectionLostError)),
         ):
             client.list_components()
-        assert seen == []
+        assert requests == []
 
 
-def test_connections_are_kept_and_cookies_are_not() -> None:
-    with serving() as (port, seen), connect(f"http://127.0.0.1:{port}", workers=2) as client:
+def test_connections_are_reused() -> None:
+    with run_server() as (port, requests), connect(f"http://127.0.0.1:{port}", workers=2) as client:
         for _ in range(5):
             client.list_components()
-        assert len({source for source, _ in seen}) == 1
+        assert len({client_port for client_port, _ in requests}) == 1
         threads = [threading.Thread(target=client.list_components) for _ in range(8)]
         for thread in threads:
             thread.start()
         for thread in threads:
             thread.join()
-        assert len(seen) == 13
+        assert len(requests) == 13
 
 
 def test_loopback_is_reached_without_a_proxy(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("http_proxy", "http://127.0.0.1:1")
     monkeypatch.delenv("no_proxy", raising=False)
-    with serving() as (port, _), connect(f"http://127.0.0.1:{port}") as client:
+    with run_server() as (port, _), connect(f"http://127.0.0.1:{port}") as client:
         assert client.list_components() == []

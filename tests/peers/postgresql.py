@@ -1,4 +1,4 @@
-"""A private PostgreSQL: Debian's programs, a cluster in a temporary directory, reached by a socket in it alone."""
+"""A temporary PostgreSQL cluster that listens only on a Unix socket in its own directory."""
 
 from __future__ import annotations
 
@@ -20,18 +20,18 @@ USER = "postgres"
 
 @dataclass(frozen=True)
 class Cluster:
-    """A running cluster. Its only user is ``postgres``, without a password: the socket's directory is closed."""
+    """A running cluster. The user ``postgres`` needs no password, because the socket's directory is private."""
 
     directory: Path
     bin_directory: Path
 
     def create(self, name: str) -> str:
-        """Make an empty database and return its URL, as SQLAlchemy and libpq take it."""
+        """Create an empty database and return its URL, which both SQLAlchemy and libpq accept."""
         run([self.bin_directory / "createdb", "-h", self.directory, "-U", USER, "-T", "template0", "-E", "UTF8", name])
         return self.get_url(name)
 
     def drop(self, name: str) -> None:
-        """Drop a database, with whoever is connected to it."""
+        """Drop a database, disconnecting its clients."""
         run([self.bin_directory / "dropdb", "-h", self.directory, "-U", USER, "--force", name])
 
     def get_url(self, name: str) -> str:
@@ -40,16 +40,16 @@ class Cluster:
 
 
 def find_bin_directory() -> Path | None:
-    """Return the directory of PostgreSQL's server programs, the newest; None where there are none."""
-    found = shutil.which("initdb")
-    if found:
-        return Path(found).resolve().parent
+    """Return the directory of the newest PostgreSQL server programs, or None if there are none."""
+    initdb = shutil.which("initdb")
+    if initdb:
+        return Path(initdb).resolve().parent
     versions = sorted(Path("/usr/lib/postgresql").glob("*/bin/initdb"), key=lambda path: int(path.parts[-3]))
     return versions[-1].parent if versions else None
 
 
 def get_skip_reason() -> str | None:
-    """Return why there can be no PostgreSQL here, or None."""
+    """Return the reason why PostgreSQL cannot run on this machine, or None if it can."""
     if find_bin_directory() is None:
         return "PostgreSQL is not installed here"
     if os.geteuid() == 0:
@@ -66,12 +66,15 @@ def get_skip_reason() -> str | None:
 def run_cluster(
     *, durable: bool = False, parent_directory: str = "/tmp", tls: tuple[int, Path, Path] | None = None
 ) -> Iterator[Cluster]:
-    """Yield a cluster of one's own in a directory ``below``, gone afterwards. ``durable`` has it wait for the disk as real
-    ones do. ``tls``: port, certificate and key with which it also answers on loopback, where it admits nobody."""
+    """Run a cluster in a temporary directory under ``parent_directory``.
+
+    ``durable`` enables fsync, as in production. ``tls`` is a port, certificate and key with which the cluster also
+    listens on loopback, where it rejects every login.
+    """
     check_declared("postgresql")
     binaries = find_bin_directory()
     assert binaries is not None
-    # A socket's path may have 107 characters: pytest's directories are too deep.
+    # A socket path is limited to 107 characters, and pytest's directories are too deep.
     directory = Path(tempfile.mkdtemp(prefix="pg-", dir=parent_directory))
     try:
         data = directory / "data"
@@ -101,12 +104,12 @@ def run_cluster(
 
 
 def run(command: Sequence[str | Path], *, as_postgres: bool = False) -> None:
-    words = [str(word) for word in command]
+    arguments = [str(argument) for argument in command]
     if as_postgres and os.geteuid() == 0:
-        words = ["setpriv", f"--reuid={USER}", f"--regid={USER}", "--init-groups", *words]
+        arguments = ["setpriv", f"--reuid={USER}", f"--regid={USER}", "--init-groups", *arguments]
     environ = {name: value for name, value in os.environ.items() if not name.startswith("PG")}
-    done = subprocess.run(
-        words, capture_output=True, text=True, timeout=2 * START_TIMEOUT_SECONDS, check=False, env=environ, cwd="/"
+    process = subprocess.run(
+        arguments, capture_output=True, text=True, timeout=2 * START_TIMEOUT_SECONDS, check=False, env=environ, cwd="/"
     )
-    if done.returncode:
-        raise RuntimeError(f"{Path(words[-1]).name}: {' '.join(words)}: {done.stderr[-1000:]}")
+    if process.returncode:
+        raise RuntimeError(f"{Path(arguments[-1]).name}: {' '.join(arguments)}: {process.stderr[-1000:]}")

@@ -1,4 +1,4 @@
-"""A server of raw bytes on loopback: each request gets the next scripted answer, however wrong."""
+"""A loopback server that responds to each request with the next script, even if that is not valid HTTP."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ Script = Callable[[socket.socket], None] | bytes
 
 @dataclass
 class ScriptedServer:
-    """A running server. ``requests`` are the raw requests so far; the last script is used for all that follow."""
+    """A running server. ``requests`` has the raw requests so far. The last script is repeated for further requests."""
 
     port: int
     scripts: list[Script]
@@ -39,7 +39,7 @@ class ScriptedServer:
 def build_response(
     status: int, body: bytes | str = b"", content_type: str = "application/json", **headers: str
 ) -> bytes:
-    """Return the bytes of an honest answer; underscores in header names stand for hyphens."""
+    """Return a valid HTTP response. Underscores in header names become hyphens."""
     content = body.encode() if isinstance(body, str) else body
     lines = [f"HTTP/1.1 {status} X", f"Content-Type: {content_type}", f"Content-Length: {len(content)}"]
     lines += [f"{name.replace('_', '-')}: {value}" for name, value in headers.items()]
@@ -47,80 +47,80 @@ def build_response(
 
 
 def drip(content: bytes, pause: float, stopped: threading.Event | None = None) -> Script:
-    """Return a script that sends a byte now and then."""
-    ended = stopped or threading.Event()
+    """Return a script that sends one byte every ``pause`` seconds."""
+    stop_event = stopped or threading.Event()
 
     def send(connection: socket.socket) -> None:
         for byte in content:
             connection.sendall(bytes([byte]))
-            if ended.wait(pause):
+            if stop_event.wait(pause):
                 return
 
     return send
 
 
 def reset(connection: socket.socket) -> None:
-    """Break the connection without a word."""
+    """Close the connection with a TCP reset."""
     connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, b"\1\0\0\0\0\0\0\0")
     connection.close()
 
 
 @contextlib.contextmanager
 def run_server(*scripts: Script) -> Iterator[ScriptedServer]:
-    """Yield a server with these scripts."""
+    """Run a server with these scripts."""
     with socket.create_server(("127.0.0.1", 0)) as listener:
         listener.settimeout(0.05)
-        liar = ScriptedServer(listener.getsockname()[1], list(scripts))
+        server = ScriptedServer(listener.getsockname()[1], list(scripts))
         threads: list[threading.Thread] = []
 
         def accept() -> None:
-            while not liar.stopped.is_set():
+            while not server.stopped.is_set():
                 try:
                     connection, _ = listener.accept()
                 except TimeoutError:
                     continue
-                thread = threading.Thread(target=_serve, args=(liar, connection))
+                thread = threading.Thread(target=_serve, args=(server, connection))
                 thread.start()
                 threads.append(thread)
 
-        accepting = threading.Thread(target=accept)
-        accepting.start()
+        accept_thread = threading.Thread(target=accept)
+        accept_thread.start()
         try:
-            yield liar
+            yield server
         finally:
-            liar.stopped.set()
-            accepting.join()
+            server.stopped.set()
+            accept_thread.join()
             for thread in threads:
                 thread.join(5)
 
 
-def _serve(liar: ScriptedServer, connection: socket.socket) -> None:
+def _serve(server: ScriptedServer, connection: socket.socket) -> None:
     connection.settimeout(0.05)
     with connection, contextlib.suppress(OSError):
-        while not liar.stopped.is_set():
-            request = _read_request(liar, connection)
+        while not server.stopped.is_set():
+            request = _read_request(server, connection)
             if not request:
                 return
-            script = liar.take_script(request)
+            script = server.take_script(request)
             if isinstance(script, bytes):
                 connection.sendall(script)
             else:
                 script(connection)
 
 
-def _read_request(liar: ScriptedServer, connection: socket.socket) -> bytes:
+def _read_request(server: ScriptedServer, connection: socket.socket) -> bytes:
     content = b""
-    while not liar.stopped.is_set():
-        head, found, body = content.partition(b"\r\n\r\n")
-        if found:
+    while not server.stopped.is_set():
+        head, separator, body = content.partition(b"\r\n\r\n")
+        if separator:
             lengths = [line for line in head.lower().split(b"\r\n") if line.startswith(b"content-length:")]
             if len(body) >= (int(lengths[0].split(b":")[1]) if lengths else 0):
                 return content
         try:
-            received = connection.recv(65536)
+            chunk = connection.recv(65536)
         except TimeoutError:
             continue
-        if not received:
+        if not chunk:
             return b""
-        content += received
+        content += chunk
     return b""

@@ -1,4 +1,4 @@
-"""Two PostgreSQL servers on one machine: a primary, and a standby that every commit waits for (R2)."""
+"""A PostgreSQL primary with a synchronous standby, on one machine (R2)."""
 
 from __future__ import annotations
 
@@ -18,66 +18,64 @@ SERVER_OPTIONS = "-c listen_addresses= -c max_connections=100 -c full_page_write
 
 @dataclass(frozen=True)
 class ReplicatedPair:
-    """``directory`` holds both servers' data and sockets. Nothing needs a password: the directory is closed."""
+    """``directory`` contains both servers' data and sockets. It is private, so no password is needed."""
 
     directory: Path
     bin_directory: Path
 
     def create(self, name: str) -> str:
-        """Make an empty database and return the URL that names both servers, the standby first."""
-        run([self.bin_directory / "createdb", "-h", self._place("primary"), "-U", USER, "-T", "template0", name])
-        return f"postgresql://{USER}@/{name}?host={self._place('standby')}&host={self._place('primary')}"
+        """Create an empty database and return a URL that lists both servers, the standby first."""
+        primary, standby = self.directory / "primary", self.directory / "standby"
+        run([self.bin_directory / "createdb", "-h", primary, "-U", USER, "-T", "template0", name])
+        return f"postgresql://{USER}@/{name}?host={standby}&host={primary}"
 
     def kill_primary(self) -> None:
-        """Kill the primary, all its processes at once, as a power cut does."""
-        pid = int((self._place("primary") / "data/postmaster.pid").read_text().split()[0])
+        """Kill all processes of the primary at once, like a power failure."""
+        pid = int((self.directory / "primary/data/postmaster.pid").read_text().split()[0])
         children = Path(f"/proc/{pid}/task/{pid}/children").read_text().split()
         for process in (pid, *map(int, children)):
             with contextlib.suppress(ProcessLookupError):
                 os.kill(process, signal.SIGKILL)
 
     def promote(self) -> None:
-        """Make the standby the primary; it waits for no other then."""
-        control: list[str | Path] = [self.bin_directory / "pg_ctl", "-D", self._place("standby") / "data"]
+        """Promote the standby to a primary without a standby of its own."""
+        control: list[str | Path] = [self.bin_directory / "pg_ctl", "-D", self.directory / "standby/data"]
         run([*control, "-w", "-t", str(START_TIMEOUT_SECONDS), "promote"], as_postgres=True)
-
-    def _place(self, name: str) -> Path:
-        return self.directory / name
 
 
 @contextlib.contextmanager
 def run_pair() -> Iterator[ReplicatedPair]:
-    """Yield a pair of one's own, gone afterwards."""
+    """Run a temporary pair of servers."""
     binaries = find_bin_directory()
     assert binaries is not None
     directory = Path(tempfile.mkdtemp(prefix="pg-", dir="/tmp"))
     try:
         primary, standby = directory / "primary", directory / "standby"
-        for place in (directory, primary, standby):
-            place.mkdir(exist_ok=True)
+        for path in (directory, primary, standby):
+            path.mkdir(exist_ok=True)
             if os.geteuid() == 0:
-                shutil.chown(place, USER)
-        make = ("-U", USER, "-A", "trust", "-E", "UTF8", "--locale=C", "--no-sync")
-        run((binaries / "initdb", "-D", primary / "data", *make), as_postgres=True)
+                shutil.chown(path, USER)
+        initdb_options = ("-U", USER, "-A", "trust", "-E", "UTF8", "--locale=C", "--no-sync")
+        run((binaries / "initdb", "-D", primary / "data", *initdb_options), as_postgres=True)
         with contextlib.ExitStack() as stack:
             stack.enter_context(_run_server(binaries, primary))
-            copy = ("-h", primary, "-U", USER, "-R", "--no-sync", "-c", "fast", "-X", "stream")
-            run((binaries / "pg_basebackup", "-D", standby / "data", *copy), as_postgres=True)
+            backup_options = ("-h", primary, "-U", USER, "-R", "--no-sync", "-c", "fast", "-X", "stream")
+            run((binaries / "pg_basebackup", "-D", standby / "data", *backup_options), as_postgres=True)
             stack.enter_context(_run_server(binaries, standby))
-            sql = (binaries / "psql", "-h", primary, "-U", USER, "-d", "postgres", "-qc")
-            # Only now: until there is a standby, no commit could come to its end.
-            run((*sql, "ALTER SYSTEM SET synchronous_standby_names = '*'"))
-            run((*sql, "SELECT pg_reload_conf()"))
+            psql = (binaries / "psql", "-h", primary, "-U", USER, "-d", "postgres", "-qc")
+            # Enable this last, because commits would block until the standby exists.
+            run((*psql, "ALTER SYSTEM SET synchronous_standby_names = '*'"))
+            run((*psql, "SELECT pg_reload_conf()"))
             yield ReplicatedPair(directory, binaries)
     finally:
         shutil.rmtree(directory, ignore_errors=True)
 
 
 @contextlib.contextmanager
-def _run_server(binaries: Path, place: Path) -> Iterator[None]:
-    control: list[str | Path] = [binaries / "pg_ctl", "-D", place / "data", "-w", "-t", str(START_TIMEOUT_SECONDS)]
-    options = f"{SERVER_OPTIONS} -c fsync=off -c unix_socket_directories={place}"
-    run([*control, "-l", place / "log", "-o", options, "start"], as_postgres=True)
+def _run_server(binaries: Path, directory: Path) -> Iterator[None]:
+    control: list[str | Path] = [binaries / "pg_ctl", "-D", directory / "data", "-w", "-t", str(START_TIMEOUT_SECONDS)]
+    options = f"{SERVER_OPTIONS} -c fsync=off -c unix_socket_directories={directory}"
+    run([*control, "-l", directory / "log", "-o", options, "start"], as_postgres=True)
     try:
         yield
     finally:

@@ -1,8 +1,6 @@
-"""PyPI's tuning-box 0.1.0, started for real on loopback: its own virtual environment under ``.cache``, made
-on demand.
+"""Runs tuning-box 0.1.0 from PyPI on loopback, in a virtual environment under ``.cache``.
 
-Run as a script by that environment's Python it is the server itself: ``tuning_box.py SQLALCHEMY_URL PORT
-PREFIX``.
+That environment's Python runs this file as the server: ``tuning_box.py SQLALCHEMY_URL PORT PREFIX``.
 """
 
 from __future__ import annotations
@@ -36,14 +34,14 @@ START_TIMEOUT_SECONDS = 60.0
 
 
 def get_skip_reason() -> str | None:
-    """Return why the peer can't run here, or None."""
+    """Return the reason why tuning-box cannot run on this machine, or None if it can."""
     if sys.version_info >= (3, 13):
         return "tuning-box 0.1.0 and its libraries don't run on Python 3.13"
     return None
 
 
 def install() -> Path:
-    """Return the Python of the peer's environment, made if it isn't there."""
+    """Create the virtual environment if necessary, and return its Python."""
 
     from tests.peers import virtualenvs
 
@@ -52,23 +50,23 @@ def install() -> Path:
 
 @contextlib.contextmanager
 def run_server(database_url: str, prefix: str = "") -> Iterator[str]:
-    """Yield the address of a running server on this database (SQLAlchemy 1.3 URL), below ``prefix``."""
-    # Late: as a script, by another environment's Python, this module finds none of the project.
+    """Run a server on a database (an SQLAlchemy 1.3 URL), mounted under ``prefix``, and yield its URL."""
+    # Imported here because tuning-box's Python also runs this file, and cannot import the project.
     from tests.support.ports import find_free_port
 
     port = find_free_port()
     command = [str(install()), "-P", "-W", "ignore", __file__, database_url, str(port), prefix]
     environ = {name: value for name, value in os.environ.items() if not name.startswith("PYTHON")}
-    with tempfile.TemporaryFile() as log:  # a pipe that nobody reads would stop it when full
+    with tempfile.TemporaryFile() as log:  # an unread pipe would block the server once it is full
         server = subprocess.Popen(command, env=environ, stderr=log, stdout=subprocess.DEVNULL)
         try:
-            address = f"http://127.0.0.1:{port}{prefix}"
+            url = f"http://127.0.0.1:{port}{prefix}"
             try:
-                _wait_until_ready(server, f"{address}/components")
+                _wait_until_ready(server, f"{url}/components")
             except RuntimeError as error:
                 log.seek(0)
                 raise RuntimeError(f"{error}: {log.read().decode()[-2000:]}") from None
-            yield address
+            yield url
         finally:
             server.terminate()
             server.wait(timeout=10)
@@ -78,33 +76,35 @@ def _wait_until_ready(server: subprocess.Popen[bytes], url: str) -> None:
     deadline = time.monotonic() + START_TIMEOUT_SECONDS
     while time.monotonic() < deadline:
         if server.poll() is not None:
-            raise RuntimeError("tuning-box ended")
+            raise RuntimeError("tuning-box exited")
         try:
             with urllib.request.urlopen(url, timeout=2):
                 return
         except (urllib.error.URLError, OSError):
             time.sleep(0.1)
-    raise RuntimeError("tuning-box didn't answer in time")
+    raise RuntimeError("tuning-box did not respond in time")
 
 
 def _serve(database_url: str, port: int, prefix: str) -> None:
-    from tuning_box import app as box  # type: ignore[import-not-found]
+    from tuning_box import app as tuning_box_app  # type: ignore[import-not-found]
     from tuning_box import db
     from werkzeug.serving import run_simple
     from werkzeug.wsgi import DispatcherMiddleware  # type: ignore[attr-defined]
 
-    app = box.build_app()
+    app = tuning_box_app.build_app()
     app.config["SQLALCHEMY_DATABASE_URI"] = database_url
     app.config["PROPAGATE_EXCEPTIONS"] = False
     with app.app_context():
         if database_url.startswith("sqlite"):
             db.fix_sqlite()
         db.db.create_all()
-    mounted = DispatcherMiddleware(lambda _environ, start: _outside(start), {prefix: app}) if prefix else app
-    run_simple("127.0.0.1", port, mounted, threaded=True)
+    application = (
+        DispatcherMiddleware(lambda _environ, start: _respond_not_found(start), {prefix: app}) if prefix else app
+    )
+    run_simple("127.0.0.1", port, application, threaded=True)
 
 
-def _outside(start: object) -> list[bytes]:
+def _respond_not_found(start: object) -> list[bytes]:
     start("404 Not Found", [("Content-Type", "text/html")])  # type: ignore[operator]
     return [b"<html>outside of the mount</html>"]
 

@@ -1,4 +1,4 @@
-"""The product's own database, on SQLite and on PostgreSQL; a clock that stands still."""
+"""Fixtures for the state database on SQLite and PostgreSQL."""
 
 from __future__ import annotations
 
@@ -18,17 +18,17 @@ from tests.support.clocks import ManualClock
 def store_url(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[str]:
     """The URL of an empty database."""
     if request.param == "sqlite":
-        yield f"sqlite:///{tmp_path}/own.sqlite"
+        yield f"sqlite:///{tmp_path}/store.sqlite"
         return
-    found: postgresql.Cluster = request.getfixturevalue("cluster")
-    name = f"own_{abs(hash(request.node.nodeid)):x}"
-    yield found.create(name)
-    found.drop(name)
+    cluster: postgresql.Cluster = request.getfixturevalue("cluster")
+    name = f"store_{abs(hash(request.node.nodeid)):x}"
+    yield cluster.create(name)
+    cluster.drop(name)
 
 
 @pytest.fixture
 def store_database(store_url: str) -> Iterator[Database]:
-    """The product's own database, its tables made."""
+    """A migrated state database."""
     with closing(open_store(store_url)) as database:
         yield database
 

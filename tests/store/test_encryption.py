@@ -1,4 +1,4 @@
-"""U30: a database is encrypted in place, while it is used, on SQLite and PostgreSQL."""
+"""A database is encrypted in place while it is in use, on SQLite and PostgreSQL (U30)."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ CANARY = "canary-Passw0rd-in-no-file"
 
 
 @pytest.fixture
-def keys(tmp_path: Path) -> Path:
+def key_file(tmp_path: Path) -> Path:
     keyring.create_key_file(tmp_path / "keys")
     return tmp_path / "keys"
 
@@ -39,7 +39,7 @@ def url(request: pytest.FixtureRequest, tmp_path: Path) -> str:
     if request.param == "sqlite":
         return f"sqlite:///{tmp_path / 'db' / 'configdb.sqlite'}"
     cluster: Cluster = request.getfixturevalue("cluster")
-    return cluster.create(f"sealing_{hashlib.sha256(request.node.name.encode()).hexdigest()[:12]}")
+    return cluster.create(f"encryption_{hashlib.sha256(request.node.name.encode()).hexdigest()[:12]}")
 
 
 @pytest.fixture(autouse=True)
@@ -62,31 +62,33 @@ def fill(api: Api) -> None:
     api.put(f"{NODE}/overrides", {"password": f"{CANARY}-2"})
 
 
-def seen(api: Api) -> list[tuple[Any, str | None]]:
-    """All that clients see."""
+def read_everything(api: Api) -> list[tuple[Any, str | None]]:
+    """Return the body and ETag of everything that clients can read."""
     paths = [
-        f"{place}/{kind}" for place in (ROOT, CLUSTER, NODE) for kind in ("values", "overrides", "values?effective")
+        f"{level_path}/{kind}"
+        for level_path in (ROOT, CLUSTER, NODE)
+        for kind in ("values", "overrides", "values?effective")
     ]
     paths += [f"{ROOT}/values/history", f"{ROOT}/values?version=1", "/environments/5/overrides"]
     paths.append("/environments/5/cluster/c1/nodes/n1/etags")
-    answers = [api.get(path) for path in paths]
-    assert {answer.status_code for answer in answers} == {200}, [answer.text for answer in answers]
-    return [(answer.json, answer.headers.get("ETag")) for answer in answers]
+    responses = [api.get(path) for path in paths]
+    assert {response.status_code for response in responses} == {200}, [response.text for response in responses]
+    return [(response.json, response.headers.get("ETag")) for response in responses]
 
 
-def converted(url: str, *, clear: bool = False) -> int:
+def convert(url: str, *, decrypt: bool = False) -> int:
     with closing(open_configdb(url)) as database:
-        return conversion.convert(database, SCHEMA, decrypt=clear)
+        return conversion.convert(database, SCHEMA, decrypt=decrypt)
 
 
-def used(url: str) -> set[str | None]:
-    with closing(Database(url, description="it")) as database:
+def list_keys_in_use(url: str) -> set[str | None]:
+    with closing(Database(url, description="the test database")) as database:
         return {key for key, count in conversion.count_values_by_key(database, SCHEMA).items() if count}
 
 
-def bodies_hold(url: str, needle: str) -> bool:
-    """Return whether a digest or an address is to be found in clear in any row."""
-    with closing(Database(url, description="it")) as database, database.connect() as connection:
+def contains_plaintext(url: str, needle: str) -> bool:
+    """Return whether any row contains ``needle`` in plaintext."""
+    with closing(Database(url, description="the test database")) as database, database.connect() as connection:
         rows = [
             str(tuple(row))
             for table in ("contents", "documents", "versions")
@@ -96,58 +98,58 @@ def bodies_hold(url: str, needle: str) -> bool:
 
 
 @pytest.fixture
-def running(url: str, keys: Path) -> Iterator[Api]:
-    """A server with keys on a database in clear."""
-    plain = serve(url)
-    fill(plain)
-    plain.application.close()
-    api = serve(with_key_file(url, keys))
+def server(url: str, key_file: Path) -> Iterator[Api]:
+    """A server with a key file, on a database that is not encrypted yet."""
+    keyless_server = serve(url)
+    fill(keyless_server)
+    keyless_server.application.close()
+    api = serve(with_key_file(url, key_file))
     yield api
     api.application.close()
 
 
-def test_a_clear_database_is_converted_while_servers_use_it(
-    url: str, keys: Path, running: Api, caplog: pytest.LogCaptureFixture
+def test_database_is_encrypted_while_a_server_uses_it(
+    url: str, key_file: Path, server: Api, caplog: pytest.LogCaptureFixture
 ) -> None:
-    warned = [record.getMessage() for record in caplog.get_records("setup")]
-    assert any("isn't encrypted, though key_file is set" in message for message in warned)
-    before = seen(running)
-    etag = running.get(f"{NODE}/values").headers["ETag"].strip('"')
-    assert bodies_hold(url, etag)
-    assert used(url) == {None}
-    keyed, key = with_key_file(url, keys), keyring.read_key_file(keys)[0].id
-    assert converted(keyed) > 0
-    assert used(url) == {key}
-    assert not bodies_hold(url, etag)
-    assert seen(running) == before
-    assert converted(keyed) == 0
-    # The server of before learns by the refusal, and goes on.
-    assert running.put(f"{NODE}/values", {"same": f"{CANARY}-3"}).status_code == 204
-    assert running.put(f"{CLUSTER}/values", {"same": f"{CANARY}-3"}).status_code == 204
-    assert running.post(f"{ROOT}/values/history/1/revert").status_code == 204
-    assert running.request_ok("GET", f"{ROOT}/values")["number"] == 0
-    assert used(url) == {key}
-    with closing(open_configdb(keyed)) as database, database.connect() as connection:
+    warnings = [record.getMessage() for record in caplog.get_records("setup")]
+    assert any("is not encrypted" in message for message in warnings)
+    before = read_everything(server)
+    etag = server.get(f"{NODE}/values").headers["ETag"].strip('"')
+    assert contains_plaintext(url, etag)
+    assert list_keys_in_use(url) == {None}
+    keyed_url, key = with_key_file(url, key_file), keyring.read_key_file(key_file)[0].id
+    assert convert(keyed_url) > 0
+    assert list_keys_in_use(url) == {key}
+    assert not contains_plaintext(url, etag)
+    assert read_everything(server) == before
+    assert convert(keyed_url) == 0
+    # The running server notices the change when a trigger rejects its write, and retries.
+    assert server.put(f"{NODE}/values", {"same": f"{CANARY}-3"}).status_code == 204
+    assert server.put(f"{CLUSTER}/values", {"same": f"{CANARY}-3"}).status_code == 204
+    assert server.post(f"{ROOT}/values/history/1/revert").status_code == 204
+    assert server.request_ok("GET", f"{ROOT}/values")["number"] == 0
+    assert list_keys_in_use(url) == {key}
+    with closing(open_configdb(keyed_url)) as database, database.connect() as connection:
         assert connection.exec_driver_sql("SELECT count(*) FROM contents").scalar() == 6
 
 
-def test_the_database_refuses_what_is_in_clear_by_whatever_process(url: str, keys: Path, running: Api) -> None:
-    without = serve(url)
-    converted(with_key_file(url, keys))
-    present = seen(running)
-    answer = without.put(f"{NODE}/values", {"same": "in clear"})
-    assert (answer.status_code, "no key file is set" in answer.text) == (503, True)
-    assert without.get(f"{NODE}/values").status_code == 503
-    without.application.close()
+def test_encrypted_database_rejects_plaintext_from_any_process(url: str, key_file: Path, server: Api) -> None:
+    keyless_server = serve(url)
+    convert(with_key_file(url, key_file))
+    responses = read_everything(server)
+    response = keyless_server.put(f"{NODE}/values", {"same": "in clear"})
+    assert (response.status_code, "no key file is set" in response.text) == (503, True)
+    assert keyless_server.get(f"{NODE}/values").status_code == 503
+    keyless_server.application.close()
     with (
-        closing(Database(url, description="it")) as database,
+        closing(Database(url, description="the test database")) as database,
         pytest.raises(sa.exc.IntegrityError, match=TRIGGER_MESSAGE),
         database.transaction() as connection,
     ):
         connection.exec_driver_sql("UPDATE contents SET digest = 'clear'")
-    # Encrypted, but found by a digest of the text: a transaction that began before and ended after.
+    # An encrypted body under a plain address, as a transaction that overlapped the conversion would write.
     with (
-        closing(Database(url, description="it")) as database,
+        closing(Database(url, description="the test database")) as database,
         pytest.raises(sa.exc.IntegrityError, match=TRIGGER_MESSAGE),
         database.transaction() as connection,
     ):
@@ -156,67 +158,67 @@ def test_the_database_refuses_what_is_in_clear_by_whatever_process(url: str, key
         )
     with pytest.raises(StateError, match=r"the ConfigDB database is encrypted with key .*, and no key file is set"):
         create_app(url)
-    assert seen(running) == present
+    assert read_everything(server) == responses
 
 
-def test_another_key_is_an_error_that_names_the_one_that_is_missing(
-    url: str, keys: Path, running: Api, tmp_path: Path
-) -> None:
-    converted(with_key_file(url, keys))
+def test_wrong_key_file_error_names_the_missing_key(url: str, key_file: Path, server: Api, tmp_path: Path) -> None:
+    convert(with_key_file(url, key_file))
     keyring.create_key_file(tmp_path / "other")
-    with pytest.raises(StateError, match=f"key {keyring.read_key_file(keys)[0].id}, which is not in {tmp_path}/other"):
+    with pytest.raises(
+        StateError, match=f"key {keyring.read_key_file(key_file)[0].id}, which is not in {tmp_path}/other"
+    ):
         create_app(with_key_file(url, tmp_path / "other"))
 
 
-def test_the_key_is_changed_while_a_server_runs(url: str, keys: Path, running: Api) -> None:
-    keyed = with_key_file(url, keys)
-    converted(keyed)
-    before, first = seen(running), keyring.read_key_file(keys)[0].id
-    second = keyring.add_key(keys)
-    running.put(f"{NODE}/overrides", {"password": f"{CANARY}-4"})
-    assert used(url) == {first, second.id}  # both are read side by side
-    present = seen(running)
-    assert present != before
-    with closing(open_configdb(keyed)) as database, database.transaction() as connection:
-        assert not conversion.is_key_unused(connection, SCHEMA, keyring.read_key_file(keys)[1])
-    converted(keyed)
-    assert used(url) == {second.id}
-    with closing(open_configdb(keyed)) as database, database.transaction() as connection:
-        assert conversion.is_key_unused(connection, SCHEMA, keyring.read_key_file(keys)[1])
-        assert not conversion.is_key_unused(connection, SCHEMA, keyring.read_key_file(keys)[0])
-    keyring.drop_key(keys, first, lambda: None)
-    assert seen(running) == present
-    assert running.put(f"{ROOT}/values", {"password": CANARY}).status_code == 204
+def test_key_is_rotated_while_a_server_runs(url: str, key_file: Path, server: Api) -> None:
+    keyed_url = with_key_file(url, key_file)
+    convert(keyed_url)
+    before, old_key_id = read_everything(server), keyring.read_key_file(key_file)[0].id
+    new_key = keyring.add_key(key_file)
+    server.put(f"{NODE}/overrides", {"password": f"{CANARY}-4"})
+    assert list_keys_in_use(url) == {old_key_id, new_key.id}  # both keys are in use
+    after = read_everything(server)
+    assert after != before
+    with closing(open_configdb(keyed_url)) as database, database.transaction() as connection:
+        assert not conversion.is_key_unused(connection, SCHEMA, keyring.read_key_file(key_file)[1])
+    convert(keyed_url)
+    assert list_keys_in_use(url) == {new_key.id}
+    with closing(open_configdb(keyed_url)) as database, database.transaction() as connection:
+        assert conversion.is_key_unused(connection, SCHEMA, keyring.read_key_file(key_file)[1])
+        assert not conversion.is_key_unused(connection, SCHEMA, keyring.read_key_file(key_file)[0])
+    keyring.drop_key(key_file, old_key_id, lambda: None)
+    assert read_everything(server) == after
+    assert server.put(f"{ROOT}/values", {"password": CANARY}).status_code == 204
 
 
-def test_back_to_clear_while_a_server_runs(url: str, keys: Path, running: Api) -> None:
-    keyed = with_key_file(url, keys)
-    before = seen(running)
-    converted(keyed)
-    running.put(f"{NODE}/overrides", {"password": f"{CANARY}-2"})
-    converted(keyed, clear=True)
-    assert used(url) == {None}
-    assert running.put(f"{ROOT}/values", {"password": "new"}).status_code == 204
-    assert used(url) == {None}
-    plain = serve(url)
-    assert plain.get(f"{ROOT}/values").json == {"password": "new"}
-    assert plain.post(f"{ROOT}/values/history/3/revert").status_code == 204
-    assert [value for value, _ in seen(plain)[:2]] == [value for value, _ in before[:2]]
-    plain.application.close()
+def test_database_is_decrypted_while_a_server_runs(url: str, key_file: Path, server: Api) -> None:
+    keyed_url = with_key_file(url, key_file)
+    before = read_everything(server)
+    convert(keyed_url)
+    server.put(f"{NODE}/overrides", {"password": f"{CANARY}-2"})
+    convert(keyed_url, decrypt=True)
+    assert list_keys_in_use(url) == {None}
+    assert server.put(f"{ROOT}/values", {"password": "new"}).status_code == 204
+    assert list_keys_in_use(url) == {None}
+    keyless_server = serve(url)
+    assert keyless_server.get(f"{ROOT}/values").json == {"password": "new"}
+    assert keyless_server.post(f"{ROOT}/values/history/3/revert").status_code == 204
+    assert [value for value, _ in read_everything(keyless_server)[:2]] == [value for value, _ in before[:2]]
+    keyless_server.application.close()
 
 
-def test_an_empty_database_is_encrypted_from_the_first_value_on(url: str, keys: Path) -> None:
-    api = serve(with_key_file(url, keys))
+def test_new_database_is_encrypted_from_the_start(url: str, key_file: Path) -> None:
+    api = serve(with_key_file(url, key_file))
     fill(api)
-    assert used(url) == {keyring.read_key_file(keys)[0].id}
+    assert list_keys_in_use(url) == {keyring.read_key_file(key_file)[0].id}
     api.application.close()
 
 
-def test_rows_of_both_kinds_are_read_and_a_call_that_was_stopped_is_gone_on_with(
-    url: str, keys: Path, running: Api, monkeypatch: pytest.MonkeyPatch
+def test_interrupted_conversion_is_readable_and_can_be_resumed(
+    url: str, key_file: Path, server: Api, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    before = seen(running)
-    keyed = with_key_file(url, keys)
+    before = read_everything(server)
+    keyed_url = with_key_file(url, key_file)
     monkeypatch.setattr(conversion, "_BATCH_ROWS", 2)
 
     def stop(name: str) -> None:
@@ -226,33 +228,33 @@ def test_rows_of_both_kinds_are_read_and_a_call_that_was_stopped_is_gone_on_with
     with monkeypatch.context() as patch:
         patch.setattr("configdb_sync.common.failpoints.hit", stop)
         with pytest.raises(InterruptedError):
-            converted(keyed)
-    assert used(url) == {None, keyring.read_key_file(keys)[0].id}
-    assert seen(running) == before
-    assert running.put(f"{NODE}/values", {"same": CANARY}).status_code == 204
-    assert converted(keyed) > 2
-    assert used(url) == {keyring.read_key_file(keys)[0].id}
-    assert seen(running) == before
+            convert(keyed_url)
+    assert list_keys_in_use(url) == {None, keyring.read_key_file(key_file)[0].id}
+    assert read_everything(server) == before
+    assert server.put(f"{NODE}/values", {"same": CANARY}).status_code == 204
+    assert convert(keyed_url) > 2
+    assert list_keys_in_use(url) == {keyring.read_key_file(key_file)[0].id}
+    assert read_everything(server) == before
 
 
 @pytest.mark.parametrize("url", ["sqlite"], indirect=True)
-def test_no_file_of_sqlite_holds_what_was_in_clear(url: str, keys: Path, running: Api, directory: Path) -> None:
-    """Neither the rows' bytes (compressed, so no password is to be seen in them) nor digests and addresses."""
+def test_sqlite_files_keep_no_plaintext(url: str, key_file: Path, server: Api, directory: Path) -> None:
+    """Bodies are compressed, so look for their stored bytes, digests and addresses instead of a password."""
 
-    def files() -> bytes:
+    def read_files() -> bytes:
         return b"".join(path.read_bytes() for path in directory.iterdir())
 
-    with closing(Database(url, description="it")) as database, database.connect() as connection:
+    with closing(Database(url, description="the test database")) as database, database.connect() as connection:
         rows = connection.exec_driver_sql("SELECT body, address, digest FROM contents WHERE length(body) < 200").all()
-    clear = [part if isinstance(part, bytes) else part.encode() for row in rows for part in row]
-    running.put(f"{ROOT}/values", {})  # and what was deleted
-    assert len(clear) > 5
-    assert all(part in files() for part in clear)
-    converted(with_key_file(url, keys))
-    assert not any(part in files() for part in clear)
-    running.put(f"{NODE}/values", {"same": f"{CANARY}-5"})
-    assert running.get(f"{NODE}/values").headers["ETag"].strip('"').encode() not in files()
-    assert zlib.compress(f'{{"same":"{CANARY}-5"}}'.encode(), 1) not in files()
+    plaintexts = [part if isinstance(part, bytes) else part.encode() for row in rows for part in row]
+    server.put(f"{ROOT}/values", {})  # deleted rows must be erased too
+    assert len(plaintexts) > 5
+    assert all(part in read_files() for part in plaintexts)
+    convert(with_key_file(url, key_file))
+    assert not any(part in read_files() for part in plaintexts)
+    server.put(f"{NODE}/values", {"same": f"{CANARY}-5"})
+    assert server.get(f"{NODE}/values").headers["ETag"].strip('"').encode() not in read_files()
+    assert zlib.compress(f'{{"same":"{CANARY}-5"}}'.encode(), 1) not in read_files()
 
 
 def test_a_lookup_of_sealed_columns_is_refused() -> None:
@@ -260,7 +262,7 @@ def test_a_lookup_of_sealed_columns_is_refused() -> None:
         Lookup(sa.select(RECORDS.c.body))
 
 
-def test_convert_without_keys_says_how_to_get_them(tmp_path: Path) -> None:
+def test_convert_without_a_key_file_suggests_creating_one(tmp_path: Path) -> None:
     with (
         closing(bootstrap.open_store(f"sqlite:///{tmp_path}/own.sqlite")) as database,
         pytest.raises(EncryptionKeyError, match="encryption create-key"),
@@ -268,28 +270,27 @@ def test_convert_without_keys_says_how_to_get_them(tmp_path: Path) -> None:
         conversion.convert(database, bootstrap.STORE_TABLES)
 
 
-SHOWN = {("withheld", "digest"), ("runs", "digest"), ("tenant_ended_sessions", "digest")}
-"""Short digests of plans and of withheld changes, which runs print: by them a person approves. Digests of cookies that
-nobody can use any more say nothing of a document."""
+PUBLIC_DIGESTS = {("withheld", "digest"), ("runs", "digest"), ("tenant_ended_sessions", "digest")}
+"""Digests that need no encryption. Runs print those of plans and withheld changes, and cookies' reveal no document."""
 
 
-def test_no_column_of_contents_or_digests_is_left_out(tmp_path: Path) -> None:
-    """A new table with contents must be one of those that are sealed."""
+def test_all_content_and_digest_columns_are_encrypted(tmp_path: Path) -> None:
+    """A new table that stores content must be added to the encrypted tables."""
     url = f"sqlite:///{tmp_path}/all.sqlite"
-    for opened in (bootstrap.open_store, open_registry, open_configdb):
-        opened(url).close()
-    with closing(Database(url, description="it")) as database, database.connect() as connection:
+    for open_database in (bootstrap.open_store, open_registry, open_configdb):
+        open_database(url).close()
+    with closing(Database(url, description="the test database")) as database, database.connect() as connection:
         inspector = sa.inspect(connection)
-        secret = {
+        sensitive_columns = {
             (table, column["name"])
             for table in inspector.get_table_names()
             for column in inspector.get_columns(table)
             if isinstance(column["type"], sa.LargeBinary) or column["name"].endswith("digest")
         }
-    sealed = {
+    encrypted_columns = {
         (table.name, column.name)
         for schema in (SCHEMA, bootstrap.STORE_TABLES)
         for table in schema.encrypted_tables
         for column in table.encrypted_columns
     }
-    assert secret - SHOWN == sealed
+    assert sensitive_columns - PUBLIC_DIGESTS == encrypted_columns

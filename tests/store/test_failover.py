@@ -1,4 +1,4 @@
-"""The primary is killed under load and the standby promoted: what was acknowledged is there, and all goes on (R2)."""
+"""If the primary is killed under load and the standby is promoted, no acknowledged write is lost or repeated (R2)."""
 
 from __future__ import annotations
 
@@ -12,14 +12,13 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing, contextmanager
 from dataclasses import dataclass, field
-from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
 import pytest
 import requests
 import sqlalchemy as sa
-from psycopg import OperationalError as Lost
+from psycopg import OperationalError
 
 from configdb_sync.common.failpoints import VARIABLE
 from configdb_sync.configdb_server.schema import open_configdb
@@ -30,12 +29,13 @@ from configdb_sync.store.database import Database
 from configdb_sync.tenants.registry import open_registry
 from tests.peers import postgresql, standby
 from tests.support import processes
+from tests.support.clocks import ManualClock
 from tests.support.product import snapshot_contents
 from tests.support.service import create_sample_environment, run_configdb_server
 from tests.support.trees import create_node_trees
 
 WRITERS = 3
-DEADLINE_S = 120
+TIMEOUT_SECONDS = 120
 COUNTERS = sa.Table("counters", sa.MetaData(), sa.Column("name", sa.Text, primary_key=True), sa.Column("n", sa.Integer))
 
 
@@ -44,76 +44,79 @@ def pair(needs_postgresql: None) -> Iterator[standby.ReplicatedPair]:
     reason = postgresql.get_skip_reason()
     if reason:
         pytest.skip(reason)
-    with standby.run_pair() as found:
-        yield found
+    with standby.run_pair() as servers:
+        yield servers
 
 
 @dataclass
-class Load:
-    """Writers at work while the primary dies: each ``step`` gets the number of the writer and of its write."""
+class Workload:
+    """Concurrent writers. ``write`` is called with the writer's index and the number of its write, from 1."""
 
-    step: Callable[[int, int], None]
-    done: list[int] = field(default_factory=lambda: [0] * WRITERS)
-    enough: threading.Event = field(default_factory=threading.Event)
+    write: Callable[[int, int], None]
+    write_counts: list[int] = field(default_factory=lambda: [0] * WRITERS)
+    stop: threading.Event = field(default_factory=threading.Event)
 
     def run(self, writer: int) -> None:
         for turn in itertools.count(1):
-            self.step(writer, turn)
-            self.done[writer] = turn
-            if self.enough.is_set():
+            self.write(writer, turn)
+            self.write_counts[writer] = turn
+            if self.stop.is_set():
                 return
 
-    def wait(self, more: int) -> None:
-        """Return when each writer has done so many more."""
-        wanted = [done + more for done in self.done]
-        end = time.monotonic() + DEADLINE_S
-        while any(done < want for done, want in zip(self.done, wanted, strict=True)):
-            assert time.monotonic() < end, (self.done, wanted)
+    def wait_for_writes(self, count: int) -> None:
+        """Block until each writer has completed ``count`` more writes."""
+        targets = [write_count + count for write_count in self.write_counts]
+        deadline = time.monotonic() + TIMEOUT_SECONDS
+        while any(write_count < target for write_count, target in zip(self.write_counts, targets, strict=True)):
+            assert time.monotonic() < deadline, (self.write_counts, targets)
             time.sleep(0.02)
 
 
 @contextmanager
-def at_work(*loads: Load) -> Iterator[None]:
-    """Have the loads written; each has written before this begins, and goes on to write after it."""
-    with ThreadPoolExecutor(WRITERS * len(loads)) as pool:
-        writers = [pool.submit(load.run, number) for load in loads for number in range(WRITERS)]
+def run_workloads(*workloads: Workload) -> Iterator[None]:
+    """Run the workloads during the block. Every writer also writes before and after it."""
+    with ThreadPoolExecutor(WRITERS * len(workloads)) as pool:
+        writers = [pool.submit(workload.run, number) for workload in workloads for number in range(WRITERS)]
         try:
-            for load in loads:
-                load.wait(3)
+            for workload in workloads:
+                workload.wait_for_writes(3)
             yield
-            for load in loads:
-                load.wait(3)
+            for workload in workloads:
+                workload.wait_for_writes(3)
         finally:
-            for load in loads:
-                load.enough.set()
+            for workload in workloads:
+                workload.stop.set()
         for writer in writers:
             writer.result()
 
 
-class Served(Load):
-    """Conditional writes to a service: each writer has a document of its own."""
+class HttpWorkload(Workload):
+    """Conditional PUTs to a ConfigDB service. Each writer has its own document."""
 
     def __init__(self, url: str) -> None:
         super().__init__(self._put)
         self.path = f"{url}/environments/5/cluster/c/nodes/{{}}/resources/globals/overrides"
-        self.tags = ["*"] * WRITERS
+        self.etags = ["*"] * WRITERS
 
     def _put(self, writer: int, turn: int) -> None:
-        condition = "If-None-Match" if self.tags[writer] == "*" else "If-Match"
-        headers = {condition: self.tags[writer]}
-        answer = requests.put(self.path.format(writer), json={"turn": turn}, headers=headers, timeout=60)
-        # None is refused because of what it did itself before its connection was lost.
-        assert (answer.status_code, answer.headers.get("X-Configdb-Version")) == (204, str(turn)), answer.text
-        self.tags[writer] = answer.headers["ETag"]
+        condition = "If-None-Match" if self.etags[writer] == "*" else "If-Match"
+        headers = {condition: self.etags[writer]}
+        response = requests.put(self.path.format(writer), json={"turn": turn}, headers=headers, timeout=60)
+        # A write that is retried after a lost connection must not fail because of its own first attempt.
+        assert (response.status_code, response.headers.get("X-Configdb-Version")) == (204, str(turn)), response.text
+        self.etags[writer] = response.headers["ETag"]
 
     def check(self) -> None:
         for writer in range(WRITERS):
-            found = requests.get(self.path.format(writer), timeout=20)
-            assert (found.json(), found.headers["ETag"]) == ({"turn": self.done[writer]}, self.tags[writer])
+            response = requests.get(self.path.format(writer), timeout=20)
+            assert (response.json(), response.headers["ETag"]) == (
+                {"turn": self.write_counts[writer]},
+                self.etags[writer],
+            )
 
 
-class Counted(Load):
-    """Counts in a database: a change that is done twice, or lost, shows."""
+class CounterWorkload(Workload):
+    """Increments counters in a database, so that a lost or repeated write is visible."""
 
     def __init__(self, database: Database) -> None:
         super().__init__(self._count)
@@ -123,60 +126,60 @@ class Counted(Load):
         database.write(lambda connection: connection.execute(sa.insert(COUNTERS), rows))
 
     def _count(self, writer: int, turn: int) -> None:
-        here = COUNTERS.c.name == str(writer)
-        one_more = sa.update(COUNTERS).where(here).values(n=COUNTERS.c.n + 1).returning(COUNTERS.c.n)
-        assert self.database.write(lambda connection: connection.scalar(one_more)) == turn
-        asked = sa.select(COUNTERS.c.n).where(here)
-        assert self.database.read(lambda connection: connection.scalar(asked)) == turn
+        is_own_row = COUNTERS.c.name == str(writer)
+        increment = sa.update(COUNTERS).where(is_own_row).values(n=COUNTERS.c.n + 1).returning(COUNTERS.c.n)
+        assert self.database.write(lambda connection: connection.scalar(increment)) == turn
+        query = sa.select(COUNTERS.c.n).where(is_own_row)
+        assert self.database.read(lambda connection: connection.scalar(query)) == turn
 
 
 def fail_over(pair: standby.ReplicatedPair, directory: Path, point: str) -> None:
-    """Have a service, the three kinds of database and a run at work while the primary dies."""
+    """Kill the primary while a service, all three kinds of database and a run suspended at ``point`` are using it."""
     trees = create_node_trees(directory / "trees", *map(str, range(1, 5)))
     before = snapshot_contents(trees)
     state = directory / "state"
-    places = ("--configdb-database", pair.create("configdb"), "--database", pair.create("own"))
-    arguments = ("--env", 5, "--from", trees, *places)
+    database_flags = ("--configdb-database", pair.create("configdb"), "--database", pair.create("own"))
+    arguments = ("--env", 5, "--from", trees, *database_flags)
     if point == "after-write":
         assert processes.run(state, "sync", *arguments).returncode == 0
         override = ("-r", "astute", "--level", "nodes=2", "--key", "nova.debug", "--type", "bool", "--value", "true")
-        done = processes.run(state, "config", "override", "--env", 5, *override, *places)
-        assert done.returncode == 0, done.stderr
+        override_process = processes.run(state, "config", "override", "--env", 5, *override, *database_flags)
+        assert override_process.returncode == 0, override_process.stderr
     with ExitStack() as stack:
         url, _ = stack.enter_context(
             run_configdb_server("--auth", "none", "--configdb-database", pair.create("served"))
         )
         create_sample_environment(url)
-        served = Served(url)
-        kinds = (open_configdb, open_registry, open_store)
-        databases = [opened(pair.create(f"counted_{number}")) for number, opened in enumerate(kinds)]
-        counted = [Counted(stack.enter_context(closing(database))) for database in databases]
-        run = stack.enter_context(stopped(state, point, "sync", *arguments, "--parallel", 1))
-        with at_work(served, *counted):
+        http_workload = HttpWorkload(url)
+        openers = (open_configdb, open_registry, open_store)
+        databases = [open_database(pair.create(f"counted_{number}")) for number, open_database in enumerate(openers)]
+        counter_workloads = [CounterWorkload(stack.enter_context(closing(database))) for database in databases]
+        run = stack.enter_context(start_suspended(state, point, "sync", *arguments, "--parallel", 1))
+        with run_workloads(http_workload, *counter_workloads):
             pair.kill_primary()
             run.send_signal(signal.SIGCONT)
             pair.promote()
-        served.check()
-        out, err = run.communicate(timeout=DEADLINE_S)
+        http_workload.check()
+        out, err = run.communicate(timeout=TIMEOUT_SECONDS)
         assert run.returncode == 0, out + err
-        again = processes.run(state, "plan", "--exit-code", *arguments)
-        assert again.returncode == 0, again.stdout + again.stderr
+        plan_process = processes.run(state, "plan", "--exit-code", *arguments)
+        assert plan_process.returncode == 0, plan_process.stdout + plan_process.stderr
         assert (snapshot_contents(trees) == before) is (point != "after-write")
 
 
-def test_nothing_is_lost_or_done_twice_and_all_go_on(pair: standby.ReplicatedPair, tmp_path: Path) -> None:
+def test_failover_loses_and_repeats_no_write(pair: standby.ReplicatedPair, tmp_path: Path) -> None:
     fail_over(pair, tmp_path, "before-record")
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("point", ["run-started", "before-upload", "after-upload", "after-record", "after-write"])
-def test_nor_at_other_steps_of_a_run(pair: standby.ReplicatedPair, tmp_path: Path, point: str) -> None:
+def test_failover_at_other_steps_of_a_run(pair: standby.ReplicatedPair, tmp_path: Path, point: str) -> None:
     fail_over(pair, tmp_path, point)
 
 
 @contextmanager
-def stopped(state: Path, point: str, *arguments: object) -> Iterator[subprocess.Popen[str]]:
-    """A command that stands still at a step; it goes on when it gets SIGCONT."""
+def start_suspended(state: Path, point: str, *arguments: object) -> Iterator[subprocess.Popen[str]]:
+    """Start a command and wait until it is suspended at a failpoint. SIGCONT resumes it."""
     process = processes.start(state, *arguments, **{VARIABLE: f"{point}:1:STOP"})
     try:
         _, status = os.waitpid(process.pid, os.WUNTRACED)
@@ -187,92 +190,72 @@ def stopped(state: Path, point: str, *arguments: object) -> Iterator[subprocess.
         process.communicate()
 
 
-@dataclass
-class Sleeper:
-    """A clock that goes on only when something sleeps."""
-
-    seconds: float = 0.0
-    sleeps: list[float] = field(default_factory=list)
-
-    def now(self) -> datetime:
-        return datetime.fromtimestamp(self.seconds, UTC)
-
-    def monotonic(self) -> float:
-        return self.seconds
-
-    def sleep(self, seconds: float) -> None:
-        self.sleeps.append(seconds)
-        self.seconds += seconds
-
-
-def test_who_finds_a_database_away_waits_and_those_who_come_later_do_not(cluster: postgresql.Cluster) -> None:
-    clock = Sleeper()
-    name = "goes_away"
-    database = Database(cluster.create(name), description="it", clock=clock)
-    one = sa.select(sa.literal(1))
-    assert database.read(lambda connection: connection.scalar(one)) == 1
+def test_only_the_first_caller_waits_for_an_unavailable_database(cluster: postgresql.Cluster) -> None:
+    clock = ManualClock()
+    name = "outage"
+    database = Database(cluster.create(name), description="the test database", clock=clock)
+    query = sa.select(sa.literal(1))
+    assert database.read(lambda connection: connection.scalar(query)) == 1
     cluster.drop(name)
     with pytest.raises(StateError):
-        database.read(lambda connection: connection.scalar(one))
-    assert 18 < clock.seconds <= 20
-    waited = len(clock.sleeps)
-    for ask in (database.read, database.write):
+        database.read(lambda connection: connection.scalar(query))
+    assert 18 < clock.elapsed <= 20
+    first_wait = clock.elapsed
+    for method in (database.read, database.write):
         with pytest.raises(StateError):
-            ask(lambda connection: connection.scalar(one))
-    assert len(clock.sleeps) == waited
+            method(lambda connection: connection.scalar(query))
+    assert clock.elapsed == first_wait
     cluster.create(name)
-    assert database.read(lambda connection: connection.scalar(one)) == 1
+    assert database.read(lambda connection: connection.scalar(query)) == 1
     database.close()
 
 
-def test_a_database_that_never_was_there_is_told_at_once(cluster: postgresql.Cluster) -> None:
-    clock = Sleeper()
-    with closing(Database(cluster.get_url("never_made"), description="it", clock=clock)) as database:
+def test_database_that_never_responded_fails_at_once(cluster: postgresql.Cluster) -> None:
+    clock = ManualClock()
+    with closing(Database(cluster.get_url("never_created"), description="the test database", clock=clock)) as database:
         with pytest.raises(StateError):
             database.read(lambda connection: connection.scalar(sa.select(sa.literal(1))))
-        assert clock.sleeps == []
+        assert clock.elapsed == 0
 
 
-class Broken:
-    """Has the next COMMITs fail as a lost connection does: before the server does them, or after."""
+def lose_commits(database: Database, monkeypatch: pytest.MonkeyPatch, *outcomes: bool) -> None:
+    """Drop the connection at the next COMMITs. Each of ``outcomes`` says whether that commit succeeds first."""
+    pending_outcomes = list(outcomes)
+    dialect: Any = database._engine.dialect
+    commit = dialect.do_commit
 
-    def __init__(self, database: Database, monkeypatch: pytest.MonkeyPatch, *done: bool) -> None:
-        self._done = list(done)
-        dialect: Any = database._engine.dialect
-        commit = dialect.do_commit
+    def commit_and_disconnect(connection: Any) -> None:
+        if not pending_outcomes:
+            commit(connection)
+            return
+        if pending_outcomes.pop(0):
+            commit(connection)
+        connection.dbapi_connection.close()
+        raise OperationalError("the connection is lost")
 
-        def broken(connection: Any) -> None:
-            if not self._done:
-                commit(connection)
-                return
-            if self._done.pop(0):
-                commit(connection)
-            connection.dbapi_connection.close()
-            raise Lost("the connection is lost")
-
-        monkeypatch.setattr(dialect, "do_commit", broken)
+    monkeypatch.setattr(dialect, "do_commit", commit_and_disconnect)
 
 
-@pytest.mark.parametrize("done", [(True,), (False,), (False, True), (False, False, True)])
-def test_a_change_whose_commit_was_lost_is_done_once(
-    cluster: postgresql.Cluster, monkeypatch: pytest.MonkeyPatch, done: tuple[bool, ...]
+@pytest.mark.parametrize("outcomes", [(True,), (False,), (False, True), (False, False, True)])
+def test_write_with_a_lost_commit_is_applied_once(
+    cluster: postgresql.Cluster, monkeypatch: pytest.MonkeyPatch, outcomes: tuple[bool, ...]
 ) -> None:
-    name = f"lost_commit_{''.join(str(int(one)) for one in done)}"
+    name = f"lost_commit_{''.join(str(int(outcome)) for outcome in outcomes)}"
     with closing(open_store(cluster.create(name))) as database:
         database.write(COUNTERS.metadata.create_all)
-        Broken(database, monkeypatch, *done)
-        made = sa.insert(COUNTERS).values(name="a", n=1).returning(COUNTERS.c.n)
-        assert database.write(lambda connection: connection.scalar(made)) == 1
+        lose_commits(database, monkeypatch, *outcomes)
+        insert = sa.insert(COUNTERS).values(name="a", n=1).returning(COUNTERS.c.n)
+        assert database.write(lambda connection: connection.scalar(insert)) == 1
         assert database.read(lambda connection: connection.execute(sa.select(COUNTERS)).all()) == [("a", 1)]
 
 
-def test_without_a_mark_a_lost_commit_is_no_success_and_not_repeated(
+def test_untracked_write_with_a_lost_commit_fails_and_is_not_repeated(
     cluster: postgresql.Cluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    with closing(Database(cluster.create("unmarked"), description="it")) as database:
+    with closing(Database(cluster.create("unmarked"), description="the test database")) as database:
         database.write(COUNTERS.metadata.create_all)
         database.write(lambda connection: connection.execute(sa.insert(COUNTERS).values(name="a", n=1)))
-        Broken(database, monkeypatch, True)
+        lose_commits(database, monkeypatch, True)
         with pytest.raises(StateError):
             database.write(lambda connection: connection.execute(sa.update(COUNTERS).values(n=COUNTERS.c.n + 1)))
         assert database.read(lambda connection: connection.scalar(sa.select(COUNTERS.c.n))) == 2
@@ -288,20 +271,22 @@ def test_without_a_mark_a_lost_commit_is_no_success_and_not_repeated(
         ("postgresql://u@/name?host=/a&host=/b", "/a,/b", ","),
     ],
 )
-def test_several_servers_in_a_url(text: str, host: str, port: str) -> None:
-    url = engine.parse_database_url(text, "it")
-    _, told = url.get_dialect()().create_connect_args(url)
-    assert (told["host"], told["port"]) == (host, port)
+def test_multi_host_url_is_parsed(text: str, host: str, port: str) -> None:
+    url = engine.parse_database_url(text, "the test database")
+    _, connect_args = url.get_dialect()().create_connect_args(url)
+    assert (connect_args["host"], connect_args["port"]) == (host, port)
     assert engine.has_multiple_hosts(url)
     assert engine.build_connect_args(url)["target_session_attrs"] == "read-write"
 
 
-def test_the_urls_own_parameters_have_the_last_word() -> None:
-    url = engine.parse_database_url("postgresql://a,b/name?target_session_attrs=primary&connect_timeout=2", "it")
+def test_url_parameters_override_the_defaults() -> None:
+    url = engine.parse_database_url(
+        "postgresql://a,b/name?target_session_attrs=primary&connect_timeout=2", "the test database"
+    )
     assert {"target_session_attrs", "connect_timeout"}.isdisjoint(engine.build_connect_args(url))
-    one = engine.parse_database_url("postgresql://a/name", "it")
-    assert not engine.has_multiple_hosts(one)
-    assert "target_session_attrs" not in engine.build_connect_args(one)
+    single_host_url = engine.parse_database_url("postgresql://a/name", "the test database")
+    assert not engine.has_multiple_hosts(single_host_url)
+    assert "target_session_attrs" not in engine.build_connect_args(single_host_url)
 
 
 @pytest.mark.parametrize(
@@ -313,7 +298,7 @@ def test_the_urls_own_parameters_have_the_last_word() -> None:
         "mysql://a,b/n",
     ],
 )
-def test_a_url_that_cannot_be_read_shows_no_password(text: str) -> None:
-    with pytest.raises((StateError, ConfigDBError)) as caught:
+def test_invalid_url_error_hides_the_password(text: str) -> None:
+    with pytest.raises((StateError, ConfigDBError)) as exc_info:
         engine.build_connect_args(engine.parse_database_url(text, "the database"))
-    assert "secret" not in str(caught.value)
+    assert "secret" not in str(exc_info.value)

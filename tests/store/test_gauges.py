@@ -1,4 +1,4 @@
-"""U29: what Prometheus reads of environments, from the product's own database."""
+"""The Prometheus gauges of environments (U29)."""
 
 from __future__ import annotations
 
@@ -18,18 +18,18 @@ from configdb_sync.store.tenant_schema import HOLDINGS, TENANTS
 from tests.support.clocks import ManualClock
 
 
-def values(database: Database, clock: ManualClock) -> dict[str, float]:
-    """All samples with a value above 0, by their names and labels but those of the environment."""
-    found = {}
+def read_samples(database: Database, clock: ManualClock) -> dict[str, float]:
+    """Return the samples by ``<environment><tenant> <name> <kind>``, omitting kinds without findings."""
+    samples = {}
     for family in text_string_to_metric_families(render_gauges(database, clock).decode()):
         assert family.name.removeprefix("configdb_sync_") in GAUGES
         for sample in family.samples:
             labels = sample.labels
             kind = f" {labels['kind']}" if "kind" in labels else ""
-            found[f"{labels['environment']}{labels['tenant']} {sample.name.removeprefix('configdb_sync_')}{kind}"] = (
+            samples[f"{labels['environment']}{labels['tenant']} {sample.name.removeprefix('configdb_sync_')}{kind}"] = (
                 sample.value
             )
-    return {name: value for name, value in found.items() if value or " findings " not in name}
+    return {name: value for name, value in samples.items() if value or " findings " not in name}
 
 
 @pytest.fixture
@@ -37,35 +37,35 @@ def findings(store_database: Database, clock: ManualClock) -> FindingStore:
     return FindingStore(store_database, clock)
 
 
-def run(database: Database, clock: ManualClock, identity: str, outcome: str) -> None:
-    journal = RunJournal(database, RunInfo(identity, 5, "nodes", "ann", "elsewhere", 1), clock)
+def record_run(database: Database, clock: ManualClock, run_id: str, outcome: str) -> None:
+    journal = RunJournal(database, RunInfo(run_id, 5, "nodes", "ann", "elsewhere", 1), clock)
     journal.begin()
-    journal.record_node(RunNode("3", "failed", 0, 0, 1), [Problem(None, "no answer")])
+    journal.record_node(RunNode("3", "failed", 0, 0, 1), [Problem(None, "timed out")])
     journal.abort(outcome, ExitCode.PARTIAL, {})
 
 
-def test_an_environment_with_runs_and_no_round(store_database: Database, clock: ManualClock) -> None:
-    assert values(store_database, clock) == {}
-    run(store_database, clock, "req-1", "PARTIAL")
-    assert values(store_database, clock) == {
+def test_environment_without_a_watch_round_has_only_run_gauges(store_database: Database, clock: ManualClock) -> None:
+    assert read_samples(store_database, clock) == {}
+    record_run(store_database, clock, "req-1", "PARTIAL")
+    assert read_samples(store_database, clock) == {
         "5 last_run_timestamp_seconds": clock.now().timestamp(),
         "5 last_run_success": 0,
         "5 last_run_nodes_failed": 1,
     }
 
 
-def test_counts_of_the_round_and_of_what_is_so(
+def test_round_and_open_findings_are_exported(
     findings: FindingStore, store_database: Database, clock: ManualClock
 ) -> None:
     now = clock.now()
     drift = Finding(5, FindingKind.DRIFT, "x", node="3", data_source="globals", count=4)
-    found = [
+    open_findings = [
         *(drift, replace(drift, node="4", count=1)),
         Finding(5, FindingKind.OVERRIDE_WITHOUT_EFFECT, "x", key="a"),
         Finding(5, FindingKind.OVERRIDE_EXPIRED, "x", key="b"),
         Finding(5, FindingKind.NODE_FAILED, "x", node="9", count=7),
     ]
-    findings.save(5, found, lambda _: True)
+    findings.save(5, open_findings, lambda _: True)
     findings.save_round(WatchRound(5, now, now, "DRIFT", last_completed=now, nodes=12, overrides=8, expiring=2))
     expected = {
         "5 watch_timestamp_seconds": now.timestamp(),
@@ -83,24 +83,24 @@ def test_counts_of_the_round_and_of_what_is_so(
         "5 findings override-expired": 1,
         "5 findings node-failed": 1,
     }
-    assert values(store_database, clock) == expected
+    assert read_samples(store_database, clock) == expected
     clock.sleep(60)
     findings.resolve(5, {FindingKind.DRIFT}, {"3", "4"})
-    findings.save_round(WatchRound(5, now, clock.now(), "CONFIGDB", "away"))
-    after = values(store_database, clock)
-    assert (after["5 keys_drifted"], after["5 watch_success"]) == (0, 0), "at once, before the next round"
+    findings.save_round(WatchRound(5, now, clock.now(), "CONFIGDB", "unavailable"))
+    after = read_samples(store_database, clock)
+    assert (after["5 keys_drifted"], after["5 watch_success"]) == (0, 0), (
+        "resolved findings disappear before the next round"
+    )
     assert after["5 watch_complete_timestamp_seconds"] == now.timestamp()
-    findings.save_round(WatchRound(5, now, clock.now() + timedelta(1), SKIPPED, "a run is at work"))
-    assert values(store_database, clock)["5 watch_success"] == 1
+    findings.save_round(WatchRound(5, now, clock.now() + timedelta(1), SKIPPED, "a run is active"))
+    assert read_samples(store_database, clock)["5 watch_success"] == 1
 
 
-def test_the_environments_home_is_its_tenant(
-    findings: FindingStore, store_database: Database, clock: ManualClock
-) -> None:
-    findings.save_round(WatchRound(5, clock.now(), clock.now(), "CONFIGDB", "away"))
-    with store_database.transaction() as one:
-        row = {"created": 1, "updated": 1}
-        one.execute(sa.insert(TENANTS).values(id='ac"me', **row))
-        number = one.execute(sa.select(TENANTS.c.number)).scalar_one()
-        one.execute(sa.insert(HOLDINGS).values(tenant=number, environment=5, home=True, **row))
-    assert values(store_database, clock)['5ac"me watch_success'] == 0
+def test_tenant_label_is_the_home_tenant(findings: FindingStore, store_database: Database, clock: ManualClock) -> None:
+    findings.save_round(WatchRound(5, clock.now(), clock.now(), "CONFIGDB", "unavailable"))
+    with store_database.transaction() as connection:
+        timestamps = {"created": 1, "updated": 1}
+        connection.execute(sa.insert(TENANTS).values(id='ac"me', **timestamps))
+        tenant_number = connection.execute(sa.select(TENANTS.c.number)).scalar_one()
+        connection.execute(sa.insert(HOLDINGS).values(tenant=tenant_number, environment=5, home=True, **timestamps))
+    assert read_samples(store_database, clock)['5ac"me watch_success'] == 0

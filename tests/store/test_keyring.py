@@ -1,4 +1,4 @@
-"""U30: the key file, and what its keys seal."""
+"""The key file, and encryption with its keys (U30)."""
 
 from __future__ import annotations
 
@@ -13,151 +13,151 @@ from configdb_sync.errors import SettingsError
 from configdb_sync.store import keyring
 from configdb_sync.store.keyring import MAGIC, EncryptionKeyError, Keyring, get_key_id, is_encrypted
 
-WHAT = "the database"
+DESCRIPTION = "the database"
 
 
 @pytest.fixture
-def path(tmp_path: Path) -> Path:
+def key_file(tmp_path: Path) -> Path:
     keyring.create_key_file(tmp_path / "keys")
     return tmp_path / "keys"
 
 
 @pytest.fixture(scope="session")
-def shared(tmp_path_factory: pytest.TempPathFactory) -> Keyring:
-    path = tmp_path_factory.mktemp("keys") / "keys"
-    keyring.create_key_file(path)
-    return Keyring(path)
+def shared_keyring(tmp_path_factory: pytest.TempPathFactory) -> Keyring:
+    key_file = tmp_path_factory.mktemp("keys") / "keys"
+    keyring.create_key_file(key_file)
+    return Keyring(key_file)
 
 
 @given(st.binary(max_size=300))
-def test_what_is_sealed_is_opened_again(shared: Keyring, content: bytes) -> None:
-    sealed = shared.encrypt(content)
-    assert is_encrypted(sealed)
-    assert get_key_id(sealed) == shared.primary.id
-    assert shared.decrypt(sealed, WHAT) == content
-    assert len(content) < 8 or content not in sealed
-    assert shared.encrypt(content) != sealed
+def test_encrypt_and_decrypt_round_trip(shared_keyring: Keyring, content: bytes) -> None:
+    ciphertext = shared_keyring.encrypt(content)
+    assert is_encrypted(ciphertext)
+    assert get_key_id(ciphertext) == shared_keyring.primary.id
+    assert shared_keyring.decrypt(ciphertext, DESCRIPTION) == content
+    assert len(content) < 8 or content not in ciphertext
+    assert shared_keyring.encrypt(content) != ciphertext
 
 
 @given(st.binary(min_size=1, max_size=80), st.data())
-def test_no_changed_byte_is_taken_for_content(shared: Keyring, content: bytes, data: st.DataObject) -> None:
-    sealed = bytearray(shared.encrypt(content))
-    place = data.draw(st.integers(len(MAGIC), len(sealed) - 1))
-    sealed[place] ^= data.draw(st.integers(1, 255))
+def test_modified_ciphertext_is_rejected(shared_keyring: Keyring, content: bytes, data: st.DataObject) -> None:
+    ciphertext = bytearray(shared_keyring.encrypt(content))
+    position = data.draw(st.integers(len(MAGIC), len(ciphertext) - 1))
+    ciphertext[position] ^= data.draw(st.integers(1, 255))
     with pytest.raises(EncryptionKeyError, match="key"):
-        shared.decrypt(bytes(sealed), WHAT)
+        shared_keyring.decrypt(bytes(ciphertext), DESCRIPTION)
 
 
 @given(st.integers(0, 200))
-def test_a_cut_one_is_no_content(shared: Keyring, length: int) -> None:
-    sealed = shared.encrypt(b"x" * 60)
+def test_truncated_ciphertext_is_rejected(shared_keyring: Keyring, length: int) -> None:
+    ciphertext = shared_keyring.encrypt(b"x" * 60)
     with pytest.raises(EncryptionKeyError, match="key"):
-        shared.decrypt(sealed[: min(len(MAGIC) + 4 + length, len(sealed) - 1)], WHAT)
+        shared_keyring.decrypt(ciphertext[: min(len(MAGIC) + 4 + length, len(ciphertext) - 1)], DESCRIPTION)
 
 
-def test_a_new_file_is_its_owners_alone_and_takes_no_other_ones_place(path: Path) -> None:
-    assert stat.S_IMODE(path.stat().st_mode) == 0o600
-    before = path.read_bytes()
+def test_new_key_file_is_private_and_never_overwrites(key_file: Path) -> None:
+    assert stat.S_IMODE(key_file.stat().st_mode) == 0o600
+    before = key_file.read_bytes()
     with pytest.raises(SettingsError, match="exists"):
-        keyring.create_key_file(path)
-    assert path.read_bytes() == before
+        keyring.create_key_file(key_file)
+    assert key_file.read_bytes() == before
 
 
-def test_a_file_in_a_directory_that_is_not_there_is_not_said_to_be_there(tmp_path: Path) -> None:
-    with pytest.raises(SettingsError, match="directory that is there") as caught:
+def test_missing_directory_hint_does_not_suggest_add_key(tmp_path: Path) -> None:
+    with pytest.raises(SettingsError, match="existing directory") as exc_info:
         keyring.create_key_file(tmp_path / "none" / "keys")
-    assert "encryption add-key" not in str(caught.value)
+    assert "encryption add-key" not in str(exc_info.value)
 
 
-def test_a_file_that_is_open_to_others_is_refused(path: Path) -> None:
-    path.chmod(0o640)
-    with pytest.raises(SettingsError, match="open to others"):
-        Keyring(path)
+def test_key_file_must_be_private(key_file: Path) -> None:
+    key_file.chmod(0o640)
+    with pytest.raises(SettingsError, match="chmod 0600"):
+        Keyring(key_file)
 
 
 @pytest.mark.parametrize(
-    ("content", "words"), [("", "no key"), ("# none\n", "no key"), ("SECRET-LINE\n", "line 1.*your copy")]
+    ("content", "pattern"), [("", "no key"), ("# none\n", "no key"), ("SECRET-LINE\n", "line 1.*your copy")]
 )
-def test_a_file_without_keys_is_refused_and_not_shown(path: Path, content: str, words: str) -> None:
-    path.write_text(content)
-    with pytest.raises(SettingsError, match=words) as caught:
-        Keyring(path)
-    assert "SECRET" not in str(caught.value)
+def test_invalid_key_file_is_rejected_and_not_shown(key_file: Path, content: str, pattern: str) -> None:
+    key_file.write_text(content)
+    with pytest.raises(SettingsError, match=pattern) as exc_info:
+        Keyring(key_file)
+    assert "SECRET" not in str(exc_info.value)
 
 
-def test_a_lost_file_is_named(tmp_path: Path) -> None:
+def test_missing_key_file_suggests_create_key(tmp_path: Path) -> None:
     with pytest.raises(SettingsError, match="encryption create-key"):
         Keyring(tmp_path / "lost")
 
 
-def test_a_key_that_was_added_seals_at_once(path: Path) -> None:
-    running = Keyring(path)
-    old = running.encrypt(b"old")
-    new = keyring.add_key(path)
-    assert stat.S_IMODE(path.stat().st_mode) == 0o600
-    assert get_key_id(running.encrypt(b"new")) == new.id
-    assert running.decrypt(old, WHAT) == b"old"
+def test_added_key_is_used_at_once(key_file: Path) -> None:
+    live_keyring = Keyring(key_file)
+    old_ciphertext = live_keyring.encrypt(b"old")
+    new_key = keyring.add_key(key_file)
+    assert stat.S_IMODE(key_file.stat().st_mode) == 0o600
+    assert get_key_id(live_keyring.encrypt(b"new")) == new_key.id
+    assert live_keyring.decrypt(old_ciphertext, DESCRIPTION) == b"old"
 
 
-def test_a_key_that_was_dropped_is_named_where_it_is_missed(path: Path) -> None:
-    first = Keyring(path).primary
-    old = Keyring(path).encrypt(b"old")
-    keyring.add_key(path)
-    keyring.drop_key(path, first.id, lambda: None)
+def test_error_names_a_dropped_key(key_file: Path) -> None:
+    old_key = Keyring(key_file).primary
+    ciphertext = Keyring(key_file).encrypt(b"old")
+    keyring.add_key(key_file)
+    keyring.drop_key(key_file, old_key.id, lambda: None)
     with pytest.raises(
-        EncryptionKeyError, match=f"the database is encrypted with key {first.id}, which is not in {path}"
+        EncryptionKeyError, match=f"the database is encrypted with key {old_key.id}, which is not in {key_file}"
     ):
-        Keyring(path).decrypt(old, WHAT)
+        Keyring(key_file).decrypt(ciphertext, DESCRIPTION)
 
 
-def test_the_first_key_is_not_dropped_nor_one_in_use(path: Path) -> None:
-    first = Keyring(path).primary
-    with pytest.raises(SettingsError, match="the one that encrypts"):
-        keyring.drop_key(path, first.id, lambda: None)
-    keyring.add_key(path)
-    before = path.read_bytes()
+def test_primary_key_and_used_key_cannot_be_dropped(key_file: Path) -> None:
+    first_key = Keyring(key_file).primary
+    with pytest.raises(SettingsError, match="primary key"):
+        keyring.drop_key(key_file, first_key.id, lambda: None)
+    keyring.add_key(key_file)
+    before = key_file.read_bytes()
 
-    def in_use() -> None:
+    def report_in_use() -> None:
         raise EncryptionKeyError("in use", hint="wait")
 
     with pytest.raises(EncryptionKeyError, match="in use"):
-        keyring.drop_key(path, first.id, in_use)
+        keyring.drop_key(key_file, first_key.id, report_in_use)
     with pytest.raises(SettingsError, match="no key 'unknown'"):
-        keyring.drop_key(path, "unknown", lambda: None)
-    assert path.read_bytes() == before
-    assert [one.name for one in path.parent.iterdir()] == ["keys"]
+        keyring.drop_key(key_file, "unknown", lambda: None)
+    assert key_file.read_bytes() == before
+    assert [entry.name for entry in key_file.parent.iterdir()] == ["keys"]
 
 
-def test_a_file_that_is_away_for_a_moment_takes_no_key_away(path: Path) -> None:
-    running = Keyring(path)
-    sealed = running.encrypt(b"x")
-    path.unlink()
-    assert running.decrypt(sealed, WHAT) == b"x"
-    assert running.decrypt(running.encrypt(b"y"), WHAT) == b"y"
+def test_keys_stay_loaded_while_the_file_is_missing(key_file: Path) -> None:
+    live_keyring = Keyring(key_file)
+    ciphertext = live_keyring.encrypt(b"x")
+    key_file.unlink()
+    assert live_keyring.decrypt(ciphertext, DESCRIPTION) == b"x"
+    assert live_keyring.decrypt(live_keyring.encrypt(b"y"), DESCRIPTION) == b"y"
 
 
-def test_addresses_are_the_same_for_a_text_under_a_key_alone(path: Path) -> None:
-    running = Keyring(path)
-    plain = "0" * 64
-    address = running.derive_address(plain)
-    assert (address, len(address), address[0]) == (running.derive_address(plain), 64, "k")
-    assert address != running.derive_address("1" * 64)
-    keyring.add_key(path)
-    assert running.derive_address(plain) != address
+def test_address_depends_on_the_digest_and_the_key(key_file: Path) -> None:
+    live_keyring = Keyring(key_file)
+    digest = "0" * 64
+    address = live_keyring.derive_address(digest)
+    assert (address, len(address), address[0]) == (live_keyring.derive_address(digest), 64, "k")
+    assert address != live_keyring.derive_address("1" * 64)
+    keyring.add_key(key_file)
+    assert live_keyring.derive_address(digest) != address
 
 
-def test_no_key_is_shown(path: Path) -> None:
-    assert Keyring(path).primary.text.decode() not in repr(Keyring(path).primary)
+def test_repr_hides_the_key(key_file: Path) -> None:
+    assert Keyring(key_file).primary.text.decode() not in repr(Keyring(key_file).primary)
 
 
-def test_a_link_to_a_key_file_stays_one(tmp_path: Path) -> None:
-    file, link = tmp_path / "there/keys", tmp_path / "keys"
+def test_symlink_to_the_key_file_is_preserved(tmp_path: Path) -> None:
+    file, link = tmp_path / "target/keys", tmp_path / "keys"
     file.parent.mkdir()
-    old = keyring.create_key_file(file)
+    old_key = keyring.create_key_file(file)
     link.symlink_to(file)
-    new = keyring.add_key(link)
+    new_key = keyring.add_key(link)
     assert link.is_symlink()
-    assert [key.id for key in keyring.read_key_file(file)] == [new.id, old.id]
-    keyring.drop_key(link, old.id, lambda: None)
+    assert [key.id for key in keyring.read_key_file(file)] == [new_key.id, old_key.id]
+    keyring.drop_key(link, old_key.id, lambda: None)
     assert link.is_symlink()
-    assert [key.id for key in keyring.read_key_file(file)] == [new.id]
+    assert [key.id for key in keyring.read_key_file(file)] == [new_key.id]

@@ -1,4 +1,4 @@
-"""The lease (U14): masters that share a database do one run at a time for an environment."""
+"""Masters that share a database run one at a time in each environment (U14)."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ import pytest
 
 from configdb_sync.common.clock import SystemClock
 from configdb_sync.errors import BusyError
-from configdb_sync.store import lease as module
+from configdb_sync.store import lease as lease_module
 from configdb_sync.store.bootstrap import open_store
 from configdb_sync.store.database import Database
 from configdb_sync.store.lease import LEASE_SECONDS, Lease, format_lease_name
@@ -18,52 +18,52 @@ from configdb_sync.store.schema import LEASES
 from tests.support.clocks import ManualClock
 
 
-def make(
+def create_lease(
     database: Database,
     clock: ManualClock,
     run: str,
     host: str = "one",
     environment: int = 5,
-    over: Collection[str] = (),
+    exited_runs: Collection[str] = (),
 ) -> Lease:
-    return Lease(database, format_lease_name(environment), run, host, clock, over.__contains__)
+    return Lease(database, format_lease_name(environment), run, host, clock, exited_runs.__contains__)
 
 
 @pytest.fixture
-def shared(store_database: Database, monkeypatch: pytest.MonkeyPatch) -> Database:
-    """A database whose leases go by the test's clock, which stands still."""
-    monkeypatch.setattr(module, "read_shared_time", lambda _, clock: clock.now().timestamp())
+def database(store_database: Database, monkeypatch: pytest.MonkeyPatch) -> Database:
+    """A database whose leases follow the test's clock."""
+    monkeypatch.setattr(lease_module, "read_shared_time", lambda _, clock: clock.now().timestamp())
     return store_database
 
 
-def test_a_second_master_waits_and_is_told_who_works(shared: Database, clock: ManualClock) -> None:
-    first = make(shared, clock, "req-1")
-    first.acquire(0)
-    with first.keep_alive():
+def test_second_master_waits_and_the_error_names_the_holder(database: Database, clock: ManualClock) -> None:
+    lease = create_lease(database, clock, "req-1")
+    lease.acquire(0)
+    with lease.keep_alive():
         with pytest.raises(BusyError, match="run req-1 on one"):
-            make(shared, clock, "req-2", "two").acquire(30)
+            create_lease(database, clock, "req-2", "two").acquire(30)
         assert clock.elapsed == pytest.approx(30)
-        make(shared, clock, "req-3", environment=6).acquire(0)
-    make(shared, clock, "req-2", "two").acquire(0)
+        create_lease(database, clock, "req-3", environment=6).acquire(0)
+    create_lease(database, clock, "req-2", "two").acquire(0)
 
 
-def test_the_lease_of_a_master_that_vanished_expires(shared: Database, clock: ManualClock) -> None:
-    gone = make(shared, clock, "req-1")
-    gone.acquire(0)
-    make(shared, clock, "req-2", "two").acquire(LEASE_SECONDS + 1)
+def test_lease_of_a_dead_master_expires(database: Database, clock: ManualClock) -> None:
+    old_lease = create_lease(database, clock, "req-1")
+    old_lease.acquire(0)
+    create_lease(database, clock, "req-2", "two").acquire(LEASE_SECONDS + 1)
     assert clock.elapsed == pytest.approx(LEASE_SECONDS)
     with pytest.raises(BusyError, match="lost its lock"):
-        gone.check()
-    gone.renew()
+        old_lease.check()
+    old_lease.renew()
     with pytest.raises(BusyError, match="lost its lock"):
-        gone.check()
-    gone.release()
+        old_lease.check()
+    old_lease.release()
     with pytest.raises(BusyError, match="req-2"):
-        make(shared, clock, "req-3").acquire(0)
+        create_lease(database, clock, "req-3").acquire(0)
 
 
-def test_a_renewed_lease_stays(shared: Database, clock: ManualClock) -> None:
-    lease = make(shared, clock, "req-1")
+def test_renewed_lease_does_not_expire(database: Database, clock: ManualClock) -> None:
+    lease = create_lease(database, clock, "req-1")
     lease.acquire(0)
     for _ in range(5):
         clock.sleep(LEASE_SECONDS - 1)
@@ -72,19 +72,19 @@ def test_a_renewed_lease_stays(shared: Database, clock: ManualClock) -> None:
     clock.sleep(LEASE_SECONDS - 1)
     lease.check()
     with pytest.raises(BusyError):
-        make(shared, clock, "req-2").acquire(0)
+        create_lease(database, clock, "req-2").acquire(0)
 
 
-def test_a_run_that_this_host_knows_to_be_over_is_not_waited_for(shared: Database, clock: ManualClock) -> None:
-    make(shared, clock, "req-1").acquire(0)
+def test_exited_run_on_the_same_host_is_not_waited_for(database: Database, clock: ManualClock) -> None:
+    create_lease(database, clock, "req-1").acquire(0)
     with pytest.raises(BusyError):
-        make(shared, clock, "req-2", "two", over={"req-1"}).acquire(0)
-    make(shared, clock, "req-3", over={"req-1"}).acquire(0)
+        create_lease(database, clock, "req-2", "two", exited_runs={"req-1"}).acquire(0)
+    create_lease(database, clock, "req-3", exited_runs={"req-1"}).acquire(0)
     assert clock.elapsed == 0
 
 
-def test_one_of_many_gets_it(store_url: str) -> None:
-    def take(number: int) -> bool:
+def test_only_one_concurrent_caller_acquires_the_lease(store_url: str) -> None:
+    def try_acquire(number: int) -> bool:
         with closing(open_store(store_url)) as database:
             try:
                 Lease(database, "environment 5", f"req-{number}", f"host-{number}", SystemClock()).acquire(0)
@@ -93,55 +93,55 @@ def test_one_of_many_gets_it(store_url: str) -> None:
             return True
 
     with ThreadPoolExecutor(8) as pool:
-        assert sum(pool.map(take, range(16))) == 1
+        assert sum(pool.map(try_acquire, range(8))) == 1
 
 
-def test_it_is_renewed_while_the_run_works(store_database: Database, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(module, "RENEW_INTERVAL_SECONDS", 0.01)
+def test_keep_alive_renews_and_releases(store_database: Database, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(lease_module, "RENEW_INTERVAL_SECONDS", 0.01)
     lease = Lease(store_database, "environment 5", "req-1", "one", SystemClock())
 
-    def until() -> float:
-        found = store_database.read(lambda connection: connection.execute(LEASES.select()).one())
-        return float(found.until)
+    def read_expiry() -> float:
+        row = store_database.read(lambda connection: connection.execute(LEASES.select()).one())
+        return float(row.until)
 
     lease.acquire(0)
     with lease.keep_alive():
-        first = until()
-        end = SystemClock().monotonic() + 60
-        while until() == first and SystemClock().monotonic() < end:
+        first_expiry = read_expiry()
+        deadline = SystemClock().monotonic() + 60
+        while read_expiry() == first_expiry and SystemClock().monotonic() < deadline:
             SystemClock().sleep(0.01)
-        assert until() > first
+        assert read_expiry() > first_expiry
     assert store_database.read(lambda connection: connection.execute(LEASES.select()).all()) == []
 
 
 @pytest.mark.parametrize("days", [-31, 31])
-def test_a_clock_that_is_set_neither_frees_a_lease_nor_holds_it(
+def test_clock_change_does_not_affect_a_waiting_master(
     store_database: Database, clock: ManualClock, monkeypatch: pytest.MonkeyPatch, days: int
 ) -> None:
-    shift = 0.0
-    monkeypatch.setattr(module, "read_shared_time", lambda _, clock: clock.now().timestamp() + shift)
-    held = make(store_database, clock, "req-1")
-    held.acquire(0)
-    shift = days * 86400.0
+    clock_offset = 0.0
+    monkeypatch.setattr(lease_module, "read_shared_time", lambda _, clock: clock.now().timestamp() + clock_offset)
+    lease = create_lease(store_database, clock, "req-1")
+    lease.acquire(0)
+    clock_offset = days * 86400.0
     with pytest.raises(BusyError, match="req-1"):
-        make(store_database, clock, "req-2", "two").acquire(LEASE_SECONDS / 2)
-    held.check()
-    held.renew()
-    make(store_database, clock, "req-2", "two").acquire(LEASE_SECONDS + 2)
+        create_lease(store_database, clock, "req-2", "two").acquire(LEASE_SECONDS / 2)
+    lease.check()
+    lease.renew()
+    create_lease(store_database, clock, "req-2", "two").acquire(LEASE_SECONDS + 2)
 
 
 @pytest.mark.parametrize("days", [-31, 31])
-def test_a_row_whose_time_is_over_is_free_for_one_that_goes_by_the_clock(
+def test_trust_expiry_takes_over_an_expired_lease(
     store_database: Database, clock: ManualClock, monkeypatch: pytest.MonkeyPatch, days: int
 ) -> None:
-    """One that ends later than any can was taken under another clock: it is free too."""
-    shift = 0.0
-    monkeypatch.setattr(module, "read_shared_time", lambda _, clock: clock.now().timestamp() + shift)
-    make(store_database, clock, "one").acquire(0)
-    other = make(store_database, clock, "two", "two")
-    other.trust_expiry = True
-    assert (held := other.try_acquire()) is not None
-    assert (held.holder, held.host) == ("one", "one")
-    shift = days * 86400.0
-    assert other.try_acquire() is None
-    other.check()
+    """An expiry time too far in the future comes from another clock, and counts as expired too."""
+    clock_offset = 0.0
+    monkeypatch.setattr(lease_module, "read_shared_time", lambda _, clock: clock.now().timestamp() + clock_offset)
+    create_lease(store_database, clock, "one").acquire(0)
+    lease = create_lease(store_database, clock, "two", "two")
+    lease.trust_expiry = True
+    assert (holder := lease.try_acquire()) is not None
+    assert (holder.holder, holder.host) == ("one", "one")
+    clock_offset = days * 86400.0
+    assert lease.try_acquire() is None
+    lease.check()

@@ -1,4 +1,4 @@
-"""Clocks that a test turns or puts forward by hand."""
+"""Clocks that tests control."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ _START = datetime(2026, 1, 1, tzinfo=UTC)
 
 @dataclass
 class ManualClock:
-    """Stands still but when it is turned."""
+    """A clock that moves only when it is advanced or something sleeps."""
 
     elapsed: float = 0.0
 
@@ -31,18 +31,18 @@ class ManualClock:
 
 
 class FastForwardClock(SystemClock):
-    """The machine's clock, put forward when a peer has said all that it has to say.
+    """The real clock, which a test can also jump forward.
 
-    So a limit may be long, whatever else the machine has to do, and nobody waits for its end.
+    A test can use a timeout that is long enough for a busy machine, and skip the wait once its peer has finished.
     """
 
     def __init__(self) -> None:
         self.offset = 0.0
 
     def monotonic(self) -> float:
-        """Return the machine's monotonic seconds and those that went by at once."""
+        """Return the real monotonic time plus the skipped seconds."""
         return time.monotonic() + self.offset
 
     def advance(self, seconds: float = 1000.0) -> None:
-        """Let so many seconds go by at once."""
+        """Skip ``seconds``."""
         self.offset += seconds

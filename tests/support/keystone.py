@@ -1,7 +1,7 @@
-"""A Keystone as far as a login goes, where a real one is too much: v3 and v2.0, users, projects, roles, versions.
+"""A Keystone stub that supports version discovery and password logins, for v3 and v2.0.
 
-It refuses in Keystone's own words, which don't tell what was wrong. As behind the Fuel Master's web server it says that
-its versions are at another address than the one that was asked; nobody may go there.
+Its errors use Keystone's own unspecific messages. Like Keystone behind the Fuel Master's web server, it advertises its
+versions at a different URL, which clients must not follow.
 """
 
 from __future__ import annotations
@@ -16,18 +16,19 @@ from werkzeug.wrappers import Request, Response
 
 USER, PASSWORD, PROJECT = "admin", "CANARY-fuel", "admin"
 DOMAIN = "fuel"
-"""The domain of all users and projects, as on a master."""
+"""The domain of all users and projects, as on a Fuel Master."""
 EXISTING_TOKEN = "CANARY-issued-before"
-"""A token that every one of them gave to ``USER`` before."""
+"""A token of ``USER`` that every stub accepts from the start."""
 _UNAUTHORIZED_MESSAGE = "The request you have made requires authentication."
 _EXPIRES_AT = "2099-01-01T00:00:00.000000Z"
 
 
 @dataclass
 class StubKeystone:
-    """``users``: passwords and roles by project. ``issued``: the roles that each token stands for, by token.
+    """A Keystone stub.
 
-    ``logins``: what was posted, with its path. ``told``: where it says that it is.
+    ``users`` maps each name to a password and to roles by project. ``issued`` maps tokens to their roles. ``logins``
+    records the path and body of each login request.
     """
 
     users: dict[str, tuple[str, dict[str, list[str]]]] = field(
@@ -40,22 +41,22 @@ class StubKeystone:
     _lock: threading.Lock = field(default_factory=threading.Lock)
 
     def respond(self, request: Request, path: str) -> Response:
-        """Answer a request; ``path`` is the one below where Keystone is."""
+        """Handle a request. ``path`` is relative to Keystone's base URL."""
         version = path.strip("/")
         if request.method == "GET" and not version:
             return _json_response(
-                {"versions": {"values": [self._describe_version(each) for each in self.versions]}}, 300
+                {"versions": {"values": [self._describe_version(name) for name in self.versions]}}, 300
             )
         if request.method == "GET" and version in self.versions:
             return _json_response({"version": self._describe_version(version)})
-        found = re.fullmatch(r"/(v3)/auth/tokens|/(v2\.0)/tokens", path)
-        if found is None or (found[1] or found[2]) not in self.versions:
+        match = re.fullmatch(r"/(v3)/auth/tokens|/(v2\.0)/tokens", path)
+        if match is None or (match[1] or match[2]) not in self.versions:
             return _error_response(404, "The resource could not be found.", "Not Found")
         if request.method != "POST":
             return _error_response(401, _UNAUTHORIZED_MESSAGE, "Unauthorized")
         body = request.get_json()
         self.logins.append((path, body))
-        return self._log_in_v3(body) if found[1] else self._log_in_v2(body)
+        return self._log_in_v3(body) if match[1] else self._log_in_v2(body)
 
     def _describe_version(self, name: str) -> dict[str, Any]:
         number = {"v3": "v3.6", "v2.0": "v2.0"}[name]
@@ -74,27 +75,33 @@ class StubKeystone:
         token = self._issue_token(user["name"], user["password"], project.get("name"))
         if token is None:
             return _error_response(401, _UNAUTHORIZED_MESSAGE, "Unauthorized")
-        found = {
+        token_body = {
             "methods": ["password"],
             "expires_at": _EXPIRES_AT,
             "issued_at": _EXPIRES_AT,
             "user": {"id": "u", "name": user["name"]},
         }
-        answer = _json_response({"token": found | ({"catalog": []} if project else {})}, 201)
-        answer.headers["X-Subject-Token"] = token
-        return answer
+        response = _json_response({"token": token_body | ({"catalog": []} if project else {})}, 201)
+        response.headers["X-Subject-Token"] = token
+        return response
 
     def _log_in_v2(self, body: Any) -> Response:
         user = body["auth"]["passwordCredentials"]
         token = self._issue_token(user["username"], user["password"], body["auth"].get("tenantName"))
         if token is None:
             return _error_response(401, _UNAUTHORIZED_MESSAGE, "Unauthorized")
-        found = {"id": token, "expires": _EXPIRES_AT.replace(".000000", ""), "issued_at": "2026-01-01T00:00:00.000000"}
-        return _json_response({"access": {"token": found, "serviceCatalog": [], "user": {"id": "u"}, "metadata": {}}})
+        token_body = {
+            "id": token,
+            "expires": _EXPIRES_AT.replace(".000000", ""),
+            "issued_at": "2026-01-01T00:00:00.000000",
+        }
+        return _json_response(
+            {"access": {"token": token_body, "serviceCatalog": [], "user": {"id": "u"}, "metadata": {}}}
+        )
 
     def _issue_token(self, user: str, password: str, project: str | None) -> str | None:
-        known, roles = self.users.get(user, ("", {}))
-        if not known or password != known or (project is not None and project not in roles):
+        expected_password, roles = self.users.get(user, ("", {}))
+        if not expected_password or password != expected_password or (project is not None and project not in roles):
             return None
         with self._lock:
             token = f"CANARY-token-{len(self.issued)}"

@@ -1,4 +1,4 @@
-"""Ports of loopback for the servers of tests: each worker of a parallel run takes them from a range of its own."""
+"""Loopback ports for test servers. Each worker of a parallel run has its own range."""
 
 from __future__ import annotations
 
@@ -7,14 +7,14 @@ import os
 import socket
 
 _FIRST_PORT, _LAST_PORT = 10_000, 32_000
-"""Below the range from which Linux gives ports to outgoing connections: none of these can take one meanwhile."""
+"""These are below Linux's ephemeral range, so an outgoing connection cannot take one."""
 _MAX_WORKERS = 11
 
 _counter = itertools.count(os.getpid())
 
 
 def find_free_port() -> int:
-    """Return a port of loopback that nobody has now and that no other worker of this run is given."""
+    """Return a free loopback port from this worker's range."""
     size = (_LAST_PORT - _FIRST_PORT) // _MAX_WORKERS
     start = _FIRST_PORT + size * (int(os.environ.get("PYTEST_XDIST_WORKER", "gw0").removeprefix("gw")) % _MAX_WORKERS)
     for number in itertools.islice(_counter, size):
@@ -25,4 +25,4 @@ def find_free_port() -> int:
             except OSError:
                 continue
             return port
-    raise RuntimeError(f"no port of {start} to {start + size - 1} is free")
+    raise RuntimeError(f"no port from {start} to {start + size - 1} is free")

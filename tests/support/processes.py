@@ -1,4 +1,4 @@
-"""The command line as a process of its own: what only a real process shows, such as being killed."""
+"""Runs the command line in a subprocess, for tests that need a real process, such as those that kill it."""
 
 from __future__ import annotations
 
@@ -10,24 +10,24 @@ from pathlib import Path
 TIMEOUT_SECONDS = 120
 
 
-def build_environ(state: Path, **more: str) -> dict[str, str]:
-    """Return the variables for a process: none of this one's settings, no HOME, as Fuel's deployment calls it (F5)."""
-    kept = {name: value for name, value in os.environ.items() if not name.startswith(("OS_", "CONFIGDB_SYNC_"))}
+def build_environ(state: Path, **variables: str) -> dict[str, str]:
+    """Return an environment like that of Fuel's deployment, without HOME or inherited settings (F5)."""
+    environ = {name: value for name, value in os.environ.items() if not name.startswith(("OS_", "CONFIGDB_SYNC_"))}
     for name in ("HOME", "USER", "LOGNAME"):
-        kept.pop(name, None)
-    return kept | {"CONFIGDB_SYNC_STATE": str(state)} | more
+        environ.pop(name, None)
+    return environ | {"CONFIGDB_SYNC_STATE": str(state)} | variables
 
 
 def build_command(*arguments: object) -> list[str]:
-    """Return the command line of ``configdb-sync`` with these arguments."""
+    """Return the command line that runs ``configdb-sync`` with these arguments."""
     return [sys.executable, "-m", "configdb_sync", *map(str, arguments)]
 
 
-def run(state: Path, *arguments: object, **more: str) -> subprocess.CompletedProcess[str]:
-    """Run ``configdb-sync`` to its end; ``more`` are environment variables."""
+def run(state: Path, *arguments: object, **variables: str) -> subprocess.CompletedProcess[str]:
+    """Run ``configdb-sync`` with additional environment ``variables``, and wait for it to exit."""
     return subprocess.run(
         build_command(*arguments),
-        env=build_environ(state, **more),
+        env=build_environ(state, **variables),
         capture_output=True,
         text=True,
         check=False,
@@ -36,11 +36,11 @@ def run(state: Path, *arguments: object, **more: str) -> subprocess.CompletedPro
     )
 
 
-def start(state: Path, *arguments: object, **more: str) -> subprocess.Popen[str]:
-    """Start it."""
+def start(state: Path, *arguments: object, **variables: str) -> subprocess.Popen[str]:
+    """Like ``run``, but return without waiting."""
     return subprocess.Popen(
         build_command(*arguments),
-        env=build_environ(state, **more),
+        env=build_environ(state, **variables),
         stdout=subprocess.PIPE,
         stderr=subprocess.PIPE,
         text=True,

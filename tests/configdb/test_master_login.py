@@ -1,4 +1,4 @@
-"""U5, U12, F6: a served ConfigDB is reached with the master's login and certificate."""
+"""A ConfigDB server is reached with the master's login and certificate (U5, U12, F6)."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ def mount_configdb(nailgun: Nailgun, challenge: str = "Keystone uri='http://10.2
     nailgun.handlers |= {f"/config/{name}": respond for name in ("components", "environments", "resource_definitions")}
 
 
-def test_an_address_that_asks_for_a_keystone_token_gets_one(product: Product) -> None:
+def test_server_that_asks_for_a_keystone_token_gets_one(product: Product) -> None:
     nailgun = create_small_nailgun()
     mount_configdb(nailgun)
     with serve_with_login(nailgun) as url:

@@ -1,4 +1,4 @@
-"""JSON as ConfigDB holds it: strict, compared type for type, digests that agree with equality."""
+"""Strict parsing, type-exact comparison and hashing of JSON values."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from configdb_sync.common.jsonvalues import (
     loads,
 )
 
-leaf = st.one_of(
+LEAVES = st.one_of(
     st.none(),
     st.booleans(),
     st.integers(),
@@ -30,25 +30,25 @@ leaf = st.one_of(
     st.text(st.characters(exclude_categories=()), max_size=5),
     st.sampled_from([0, 1, 0.0, 1.0, -0.0, True, False, "", "1"]),
 )
-values = st.recursive(
-    leaf,
+VALUES = st.recursive(
+    LEAVES,
     lambda inner: st.one_of(st.lists(inner, max_size=3), st.dictionaries(st.text(max_size=3), inner, max_size=3)),
     max_leaves=8,
 )
 
 
-@given(values)
-def test_what_is_written_reads_back_the_same(value: Any) -> None:
+@given(VALUES)
+def test_dumps_and_loads_round_trip(value: Any) -> None:
     assert is_json_equal(loads(dumps(value)), value)
 
 
-@given(values, values)
-def test_digests_agree_with_equality(one: Any, other: Any) -> None:
-    assert (hash_value(one) == hash_value(other)) == is_json_equal(one, other)
+@given(VALUES, VALUES)
+def test_digests_agree_with_equality(first: Any, second: Any) -> None:
+    assert (hash_value(first) == hash_value(second)) == is_json_equal(first, second)
 
 
-@given(st.dictionaries(st.text(max_size=3), values, max_size=4), st.randoms())
-def test_a_documents_digest_is_made_of_its_keys_in_any_order(document: dict[str, Any], random: Any) -> None:
+@given(st.dictionaries(st.text(max_size=3), VALUES, max_size=4), st.randoms())
+def test_document_digest_ignores_key_order(document: dict[str, Any], random: Any) -> None:
     items = list(document.items())
     random.shuffle(items)
     assert hash_document(dict(items)) == hash_document(document)
@@ -57,9 +57,11 @@ def test_a_documents_digest_is_made_of_its_keys_in_any_order(document: dict[str,
 
 
 @pytest.mark.parametrize(
-    "text", ["NaN", "[Infinity]", '{"a": -Infinity}', "1e400", "[1,]", "", "{'a': 1}", "[" * 100_000, '"\ud800']
+    "text",
+    ["NaN", "[Infinity]", '{"a": -Infinity}', "1e400", "[1,]", "", "{'a': 1}", "[" * 100_000, '"\ud800'],
+    ids=lambda text: ascii(text[:20]),
 )
-def test_what_is_not_json_is_refused(text: str) -> None:
+def test_invalid_json_is_rejected(text: str) -> None:
     with pytest.raises(ValueError, match=r".*"):
         loads(text)
 
@@ -71,12 +73,12 @@ def test_bytes_are_utf8_with_or_without_bom() -> None:
 
 
 def test_depth_is_bounded() -> None:
-    def nested(depth: int) -> str:
+    def nest(depth: int) -> str:
         return "[" * depth + "]" * depth
 
-    loads(nested(MAX_DEPTH))
+    loads(nest(MAX_DEPTH))
     with pytest.raises(ValueError, match="deep"):
-        loads(nested(MAX_DEPTH + 2))
+        loads(nest(MAX_DEPTH + 2))
 
 
 def test_big_integers_are_exact() -> None:
@@ -84,72 +86,72 @@ def test_big_integers_are_exact() -> None:
     assert loads(json.dumps(number)) == number
 
 
-def members_or_fault(text: str) -> Any:
+def try_iter_members(text: str) -> Any:
     try:
         return {key: value for key, value, _ in iter_members(text)}
     except ValueError:
         return ValueError
 
 
-def loads_or_fault(text: str) -> Any:
+def try_loads(text: str) -> Any:
     try:
         return loads(text)
     except ValueError:
         return ValueError
 
 
-@given(st.dictionaries(st.text(max_size=3), values, max_size=4), st.sampled_from([None, 1]), st.booleans(), st.data())
-def test_members_read_what_loads_reads(
+@given(st.dictionaries(st.text(max_size=3), VALUES, max_size=4), st.sampled_from([None, 1]), st.booleans(), st.data())
+def test_iter_members_agrees_with_loads(
     document: dict[str, Any], indent: int | None, only_ascii: bool, data: Any
 ) -> None:
     text = json.dumps(document, indent=indent, ensure_ascii=only_ascii)
-    found = list(iter_members(text))
-    assert is_json_equal({key: value for key, value, _ in found}, document)
-    assert all(is_json_equal(loads(own), value) for _, value, own in found)
-    # Broken in one place, they refuse what loads refuses.
-    place = data.draw(st.integers(1, len(text)))
-    piece = data.draw(st.sampled_from(["", "}", "{", ",", ":", '"', " ", "]", "0", "\\", "NaN", "\x00"]))
-    broken = text[:place] + piece + text[place + data.draw(st.integers(0, 1)) :]
-    assert str(members_or_fault(broken)) == str(loads_or_fault(broken))
+    members = list(iter_members(text))
+    assert is_json_equal({key: value for key, value, _ in members}, document)
+    assert all(is_json_equal(loads(value_text), value) for _, value, value_text in members)
+    # After one corruption, both accept or both reject the text.
+    position = data.draw(st.integers(1, len(text)))
+    insertion = data.draw(st.sampled_from(["", "}", "{", ",", ":", '"', " ", "]", "0", "\\", "NaN", "\x00"]))
+    corrupt_text = text[:position] + insertion + text[position + data.draw(st.integers(0, 1)) :]
+    assert str(try_iter_members(corrupt_text)) == str(try_loads(corrupt_text))
 
 
-def loads_each(texts: list[str]) -> list[str]:
+def read_series(texts: list[str]) -> list[str]:
     reader = ObjectReader()
-    return [str(reading_fault(reader, text)) for text in texts]
+    return [str(try_reader_loads(reader, text)) for text in texts]
 
 
-def reading_fault(reader: ObjectReader, text: str) -> Any:
+def try_reader_loads(reader: ObjectReader, text: str) -> Any:
     try:
         return reader.loads(text.encode(errors="surrogatepass"))
     except ValueError:
         return ValueError
 
 
-@given(st.lists(st.dictionaries(st.sampled_from("abc"), values, max_size=3), max_size=5), st.sampled_from([None, 1]))
-def test_a_reader_of_objects_reads_what_loads_reads(documents: list[dict[str, Any]], indent: int | None) -> None:
+@given(st.lists(st.dictionaries(st.sampled_from("abc"), VALUES, max_size=3), max_size=5), st.sampled_from([None, 1]))
+def test_object_reader_agrees_with_loads(documents: list[dict[str, Any]], indent: int | None) -> None:
     texts = [json.dumps(document, indent=indent) for document in documents]
-    assert loads_each(texts) == [str(loads(text)) for text in texts]
+    assert read_series(texts) == [str(loads(text)) for text in texts]
 
 
 @pytest.mark.parametrize(
-    "then",
+    "text",
     ['{"a":12}', '{"a":1.0}', '{"a":1', '{"a":1]', '{"a":1,}', '{"a":1 , "b":1}', '{"a":1}x', '{"a":1,"a":2}', "1"],
 )
-def test_a_value_that_begins_as_one_before_is_not_taken_for_it(then: str) -> None:
-    assert loads_each(['{"a":1}', then])[1] == str(loads_or_fault(then))
+def test_object_reader_does_not_mistake_a_prefix_for_a_cached_value(text: str) -> None:
+    assert read_series(['{"a":1}', text])[1] == str(try_loads(text))
 
 
-def test_equal_members_of_two_objects_are_the_same_value() -> None:
+def test_object_reader_shares_equal_members() -> None:
     reader = ObjectReader()
-    one, other = reader.loads('{"a":{"x":[1]},"b":[1]}'), reader.loads('{"b": [2], "a":{"x":[1]} }')
-    assert (one, other) == ({"a": {"x": [1]}, "b": [1]}, {"b": [2], "a": {"x": [1]}})
-    assert one["a"] is other["a"]
-    nested = '{"a":' + "[" * MAX_DEPTH + "]" * MAX_DEPTH + "}"
+    first, second = reader.loads('{"a":{"x":[1]},"b":[1]}'), reader.loads('{"b": [2], "a":{"x":[1]} }')
+    assert (first, second) == ({"a": {"x": [1]}, "b": [1]}, {"b": [2], "a": {"x": [1]}})
+    assert first["a"] is second["a"]
+    deep_text = '{"a":' + "[" * MAX_DEPTH + "]" * MAX_DEPTH + "}"
     with pytest.raises(ValueError, match="deep"):
-        reader.loads(nested)
+        reader.loads(deep_text)
 
 
-def test_members_give_a_key_each_time_it_is_there() -> None:
+def test_iter_members_yields_duplicate_keys() -> None:
     assert list(iter_members(' {"a" : [1, 2] ,"a":{"b":1.0}}\n')) == [
         ("a", [1, 2], "[1, 2]"),
         ("a", {"b": 1.0}, '{"b":1.0}'),

@@ -1,4 +1,4 @@
-"""A server that lies or breaks off, over a real socket: no wrong conclusion, no hang, no token given away (U13)."""
+"""With a faulty server on a real socket, the client never misreads data, hangs or leaks its token (U13)."""
 
 from __future__ import annotations
 
@@ -30,25 +30,26 @@ from tests.peers.scripted_http import Script, ScriptedServer, build_response
 
 TOKEN = "CANARY-token-7f3"
 LIMITS = TransferLimits(connect=30, read=30, total=60, max_response_bytes=100_000)
-HASTY = replace(LIMITS, read=0.5, total=0.9)
+SHORT_DEADLINE = replace(LIMITS, read=0.5, total=0.3)
 PATH = "/environments/5/nodes/46/resources/1/values"
 
 
-def _wait(stop: threading.Event) -> None:
-    stop.wait(20)
 
 
 @contextlib.contextmanager
-def lying(*scripts: Script, limits: TransferLimits = LIMITS) -> Iterator[tuple[ScriptedServer, ConfigDBClient]]:
+def lying(
+    *scripts: Script, limits: TransferLimits = LIMITS, attempts: int = 3
+) -> Iterator[tuple[ScriptedServer, ConfigDBClient]]:
+    policy = RetryPolicy(attempts=attempts)
     with (
         scripted_http.run_server(*scripts) as server,
-        connect(server.url, token=TOKEN, limits=limits, policy=RetryPolicy(attempts=3), timing=fake_timing()) as client,
+        connect(server.url, token=TOKEN, limits=limits, policy=policy, timing=fake_timing()) as client,
     ):
         yield server, client
 
 
 @pytest.mark.parametrize("status", [200, 404, 500])
-def test_html_for_json_is_never_data_nor_missing(status: int) -> None:
+def test_html_is_neither_data_nor_not_found(status: int) -> None:
     with lying(build_response(status, "<html>login</html>", "text/html")) as (_, client):
         with pytest.raises(UnavailableError if status == 500 else UnexpectedResponseError, match=f"returned {status}"):
             client.get_environment(5)
@@ -71,9 +72,10 @@ def test_html_for_json_is_never_data_nor_missing(status: int) -> None:
         '{"a": 1}trailing',
         b"\xff\xfe",
     ],
+    ],
+    ids=lambda body: repr(body[:20]),
 )
-def test_a_success_that_is_none(body: str | bytes) -> None:
-    """200 with an error body, with something else than a document, or with what isn't JSON."""
+def test_success_status_without_a_document_is_rejected(body: str | bytes) -> None:
     with (
         lying(build_response(200, body)) as (_, client),
         pytest.raises(UnexpectedResponseError, match="returned 200, but"),
@@ -92,18 +94,18 @@ def test_a_success_that_is_none(body: str | bytes) -> None:
         "[]",
     ],
 )
-def test_an_environment_that_is_none(body: str) -> None:
+def test_malformed_environment_is_rejected(body: str) -> None:
     with lying(build_response(200, body)) as (_, client), pytest.raises(UnexpectedResponseError):
         client.get_environment(5)
 
 
 @pytest.mark.parametrize("body", ["{}", "[1]", '[{"id": 1}]', '[{"id": 1, "name": "x", "resource_definitions": [{}]}]'])
-def test_components_that_are_none(body: str) -> None:
+def test_malformed_components_are_rejected(body: str) -> None:
     with lying(build_response(200, body)) as (_, client), pytest.raises(UnexpectedResponseError):
         client.list_components()
 
 
-def test_a_cut_body_is_asked_for_again() -> None:
+def test_truncated_body_is_requested_again() -> None:
     cut = build_response(200, '{"a": 1, "b": 2}')[:-5]
 
     def send(connection: socket.socket) -> None:
@@ -115,18 +117,18 @@ def test_a_cut_body_is_asked_for_again() -> None:
         assert server.request_lines == [f"GET {PATH}"] * 2
 
 
-def test_a_body_without_a_length_that_is_cut_is_no_document() -> None:
+def test_truncated_body_without_content_length_is_rejected() -> None:
     def send(connection: socket.socket) -> None:
         connection.sendall(b'HTTP/1.0 200 OK\r\nContent-Type: application/json\r\n\r\n{"a": 1, "b"')
         connection.close()
 
-    with lying(send) as (_, client), pytest.raises(UnexpectedResponseError, match="isn't whole JSON"):
+    with lying(send) as (_, client), pytest.raises(UnexpectedResponseError, match="not valid JSON"):
         client.get_values(5, NODE, 1)
 
 
 @pytest.mark.parametrize("part", ["head", "body"])
-def test_a_slow_drip_ends_with_the_total(part: str) -> None:
-    """Each byte comes within the read limit; only the total ends it."""
+def test_slow_response_hits_the_total_timeout(part: str) -> None:
+    """Each byte arrives within the read timeout, so only the total timeout can end the request."""
     whole = build_response(200, '{"a": "' + "x" * 400 + '"}')
     stop = threading.Event()
     start = 0 if part == "head" else whole.index(b"\r\n\r\n") + 4
@@ -138,27 +140,33 @@ def test_a_slow_drip_ends_with_the_total(part: str) -> None:
             if stop.wait(0.05):
                 return
 
-    with lying(send, limits=HASTY) as (server, client):
+    with lying(send, limits=SHORT_DEADLINE, attempts=2) as (server, client):
         try:
-            with pytest.raises(ConnectionLostError, match="no answer in time"):
+            with pytest.raises(ConnectionLostError, match="timed out"):
                 client.get_values(5, NODE, 1)
         finally:
             stop.set()
-        assert len(server.requests) == 3
+        assert len(server.requests) == 2
 
 
-def test_a_silent_server_ends_with_the_read_limit() -> None:
+def test_silent_server_hits_the_read_timeout() -> None:
     stop = threading.Event()
-    with lying(lambda _: (stop.wait(20) and None) or None, limits=replace(LIMITS, read=0.2)) as (_, client):
+
+    def stay_silent(_connection: socket.socket) -> None:
+        stop.wait(20)
+
+    with lying(stay_silent, limits=replace(LIMITS, read=0.1), attempts=1) as (_, client):
         try:
-            with pytest.raises(ConnectionLostError, match="no answer in time"):
+            with pytest.raises(ConnectionLostError, match="timed out"):
                 client.list_components()
         finally:
             stop.set()
 
 
-def _reading_late(wait: threading.Event, seconds: float) -> Iterator[tuple[int, list[int]]]:
-    """A server that reads a request only after some seconds, and then says 204."""
+@contextlib.contextmanager
+def serve_with_delayed_read(delay: float) -> Iterator[tuple[int, list[int]]]:
+    """Serve one request after ``delay`` seconds. Yield the port and a list that receives the request's size."""
+    stop = threading.Event()
     with socket.create_server(("127.0.0.1", 0)) as listener:
         listener.settimeout(60)
         sizes: list[int] = []
@@ -166,10 +174,10 @@ def _reading_late(wait: threading.Event, seconds: float) -> Iterator[tuple[int, 
         def serve() -> None:
             connection, _ = listener.accept()
             with connection, contextlib.suppress(OSError):
-                wait.wait(seconds)
+                stop.wait(delay)
                 connection.settimeout(60)
                 size = 0
-                while not wait.is_set() and size < 20_000_000:
+                while not stop.is_set() and size < 20_000_000:
                     size += len(connection.recv(1 << 20))
                 sizes.append(size)
                 connection.sendall(b"HTTP/1.1 204 X\r\nContent-Length: 0\r\n\r\n")
@@ -179,24 +187,24 @@ def _reading_late(wait: threading.Event, seconds: float) -> Iterator[tuple[int, 
         try:
             yield listener.getsockname()[1], sizes
         finally:
-            wait.set()
+            stop.set()
             thread.join(60)
 
 
-def test_a_large_body_may_take_longer_than_a_connection() -> None:
+def test_upload_may_take_longer_than_the_connect_timeout() -> None:
     limits = TransferLimits(connect=0.2, read=60, total=120)
     document = b'{"a": "' + b"x" * 20_000_000 + b'"}'
-    with contextlib.contextmanager(_reading_late)(threading.Event(), 0.5) as (port, sizes):
+    with serve_with_delayed_read(0.4) as (port, sizes):
         policy = RetryPolicy(attempts=1)
         with connect(f"http://127.0.0.1:{port}", limits=limits, policy=policy, timing=fake_timing()) as client:
             client.put_values(5, NODE, 1, document)
         assert sizes[0] >= 20_000_000
 
 
-def test_a_server_that_never_reads_ends_with_the_total() -> None:
-    limits = TransferLimits(connect=0.2, read=0.3, total=0.6)
+def test_server_that_never_reads_hits_the_total_timeout() -> None:
+    limits = TransferLimits(connect=0.2, read=0.1, total=0.3)
     document = b'{"a": "' + b"x" * 20_000_000 + b'"}'
-    with contextlib.contextmanager(_reading_late)(threading.Event(), 20) as (port, _):
+    with serve_with_delayed_read(20) as (port, _):
         policy = RetryPolicy(attempts=1)
         with (
             connect(f"http://127.0.0.1:{port}", limits=limits, policy=policy, timing=fake_timing()) as client,
@@ -205,16 +213,16 @@ def test_a_server_that_never_reads_ends_with_the_total() -> None:
             client.put_values(5, NODE, 1, document)
 
 
-def test_more_than_the_limit_is_not_read() -> None:
+def test_oversized_response_is_rejected() -> None:
     with (
         lying(build_response(200, '{"a": "' + "x" * 200_000 + '"}')) as (_, client),
-        pytest.raises(UnexpectedResponseError, match="more than the 100000 bytes"),
+        pytest.raises(UnexpectedResponseError, match="larger than 100000 bytes"),
     ):
         client.get_values(5, NODE, 1)
 
 
-def test_an_encoding_that_was_not_asked_for_is_refused() -> None:
-    """A small body can't unpack into a large one."""
+def test_unrequested_encoding_is_rejected() -> None:
+    """A small compressed body could expand beyond the size limit."""
     with (
         lying(build_response(200, b"\x1f\x8b", Content_Encoding="gzip")) as (_, client),
         pytest.raises(UnexpectedResponseError, match="encoding"),
@@ -222,44 +230,44 @@ def test_an_encoding_that_was_not_asked_for_is_refused() -> None:
         client.get_values(5, NODE, 1)
 
 
-def test_a_reset_after_the_write_was_done_is_a_success() -> None:
-    """S07: the lost answer is settled by reading back."""
+def test_reset_after_a_successful_write_is_not_an_error() -> None:
+    """The client reads the document back to learn the outcome (S07)."""
     with lying(scripted_http.reset, build_response(200, '{"a": 1}')) as (server, client):
         client.put_values(5, NODE, 1, {"a": 1})
         assert server.request_lines == [f"PUT {PATH}", f"GET {PATH}"]
 
 
-def test_a_reset_before_the_write_was_done_is_sent_again() -> None:
-    """S07."""
+def test_write_is_retried_after_an_early_reset() -> None:
+    """The read shows that the write did not take effect (S07)."""
     with lying(scripted_http.reset, build_response(200, '{"a": 0}'), build_response(204)) as (server, client):
         client.put_values(5, NODE, 1, {"a": 1})
         assert server.request_lines == [f"PUT {PATH}", f"GET {PATH}", f"PUT {PATH}"]
 
 
-def test_a_gateway_that_gave_up_says_nothing_of_the_write() -> None:
-    """S07: 504 after the write was done."""
+def test_write_is_checked_after_a_gateway_timeout() -> None:
+    """A 504 can arrive after the write has succeeded (S07)."""
     with lying(build_response(504, "<html>", "text/html"), build_response(200, '{"a": 1}')) as (server, client):
         client.put_values(5, NODE, 1, b'{"a":1}')
         assert server.request_lines == [f"PUT {PATH}", f"GET {PATH}"]
 
 
-def test_a_reset_after_a_component_was_made_makes_no_second() -> None:
+def test_reset_after_creating_a_component_creates_no_duplicate() -> None:
     listed = '[{"id": 3, "name": "c", "resource_definitions": []}]'
     with lying(scripted_http.reset, build_response(200, listed)) as (server, client):
         assert client.create_component("c", []).id == 3
         assert server.request_lines == ["POST /components", "GET /components"]
 
 
-def test_a_reset_before_a_component_was_made_is_an_error() -> None:
-    """POST isn't repeated by itself: running again is safe, two definitions of one name aren't."""
+def test_reset_before_creating_a_component_is_an_error() -> None:
+    """POST is not retried, because it could create a duplicate. Running the command again is safe."""
     with lying(scripted_http.reset, build_response(200, "[]")) as (server, client):
         with pytest.raises(ConnectionLostError, match=r"POST .*/components"):
             client.create_component("c", [])
         assert server.request_lines == ["POST /components", "GET /components"]
 
 
-def test_what_the_server_failed_to_make_is_asked_for_and_made_again() -> None:
-    """U13, S04: 0.1.0 on SQLite answers 500 to what comes together. Whether that was true or not, it is made once."""
+def test_failed_creation_is_checked_before_it_is_retried() -> None:
+    """tuning-box 0.1.0 on SQLite returns 500 for concurrent requests, even if they succeeded (U13, S04)."""
     made = '{"id": 3, "name": "c", "resource_definitions": []}'
     with lying(build_response(500, "{}"), build_response(200, "[]"), build_response(201, made)) as (server, client):
         assert client.create_component("c", []).id == 3
@@ -273,13 +281,13 @@ def test_what_the_server_failed_to_make_is_asked_for_and_made_again() -> None:
         assert server.request_lines == ["POST /components", "GET /components"]
 
 
-def test_a_503_in_the_middle_is_waited_for() -> None:
+def test_503_is_retried() -> None:
     with lying(build_response(503, "", Retry_After="1"), build_response(200, '{"a": 1}')) as (_, client):
         assert client.get_values(5, NODE, 1) == {"a": 1}
 
 
-def test_a_409_that_is_a_validation_error_is_not_success() -> None:
-    """S04: the server's text is shown."""
+def test_409_from_validation_is_an_error() -> None:
+    """The error includes the server's message (S04)."""
     text = '{"msg": "(sqlite3.IntegrityError) CHECK constraint failed: level"}'
     with lying(build_response(409, text), build_response(404, '{"message": "no"}')) as (server, client):
         with pytest.raises(ConflictError, match="CHECK constraint failed"):
@@ -287,8 +295,8 @@ def test_a_409_that_is_a_validation_error_is_not_success() -> None:
         assert server.request_lines == ["POST /environments", "GET /environments/5"]
 
 
-def test_a_401_for_ever_ends_at_once() -> None:
-    """S06: nothing renews a fixed token; one request, no loop, the token isn't shown."""
+def test_401_with_a_fixed_token_is_not_retried() -> None:
+    """A fixed token cannot be renewed, and must not appear in the error (S06)."""
     text = f'{{"error": {{"code": 401, "message": "token {TOKEN} is bad"}}}}'
     with lying(build_response(401, text)) as (server, client):
         with pytest.raises(AccessError) as caught:
@@ -297,8 +305,8 @@ def test_a_401_for_ever_ends_at_once() -> None:
         assert TOKEN not in f"{caught.value}{caught.value!r}"
 
 
-def test_redirects_to_elsewhere_are_not_followed() -> None:
-    """S05: 301, 302, 303 and 307 are errors; no second host is asked."""
+def test_redirects_to_another_host_are_not_followed() -> None:
+    """The other host never receives a request (S05)."""
     with scripted_http.run_server(build_response(200, '{"a": 1}')) as other:
         for status in (301, 302, 303, 307, 308):
             location = f"{other.url}/configdb{PATH}X"
@@ -311,8 +319,8 @@ def test_redirects_to_elsewhere_are_not_followed() -> None:
         assert other.requests == []
 
 
-def test_the_308_of_a_proxied_server_stays_with_the_known_host() -> None:
-    """0.1.0 guesses scheme, host and prefix; method, body and token are kept, and stay with the known host."""
+def test_308_is_followed_on_the_original_host() -> None:
+    """Behind a proxy, tuning-box 0.1.0 guesses the scheme, host and prefix. The client ignores them."""
     with scripted_http.run_server(build_response(200, "{}")) as other:
         redirect = build_response(308, "<html>", "text/html", Location=f"{other.url}/api/v1/config{PATH}")
         with lying(redirect, build_response(204)) as (server, client):
@@ -324,15 +332,15 @@ def test_the_308_of_a_proxied_server_stays_with_the_known_host() -> None:
         assert other.requests == []
 
 
-def test_a_loop_of_308_ends() -> None:
+def test_redirect_loop_is_an_error() -> None:
     with lying(build_response(308, "", Location=PATH)) as (server, client):
         with pytest.raises(UnexpectedResponseError, match="more than 3 times"):
             client.get_values(5, NODE, 1)
         assert len(server.requests) == 4
 
 
-def test_what_a_server_repeats_of_a_document_is_not_shown() -> None:
-    """Y20: a secret that was sent doesn't come back in an error's text."""
+def test_echoed_secret_is_not_shown() -> None:
+    """A secret from the request must not appear in the error (Y20)."""
     text = '{"message": "can\'t store \\"CANARY-pw 8a1\\" at admin.password [parameters: (CANARY-pw)]"}'
     with lying(build_response(422, text)) as (_, client):
         with pytest.raises(RequestRejectedError, match=r"can't store .*admin\.password") as caught:
@@ -341,18 +349,16 @@ def test_what_a_server_repeats_of_a_document_is_not_shown() -> None:
         assert "8a1" not in str(caught.value)
 
 
-def test_control_characters_of_a_server_do_not_reach_the_terminal() -> None:
-    with lying(build_response(400, '{"message": "\\u001b[2Jgone\\r\\nnext"}', X_Openstack_Request_Id="req-\x7f1")) as (
-        _,
-        client,
-    ):
+def test_control_characters_are_removed_from_errors() -> None:
+    response = build_response(400, '{"message": "\\u001b[2Jtext\\r\\nnext"}', X_Openstack_Request_Id="req-\x7f1")
+    with lying(response) as (_, client):
         with pytest.raises(RequestRejectedError) as caught:
             client.list_components()
         assert all(character.isprintable() for character in str(caught.value))
         assert "request req-1" in str(caught.value)
 
 
-def test_headers_without_end_and_other_noise() -> None:
+def test_invalid_http_raises_configdb_error() -> None:
     noise: list[bytes] = [
         b"SSH-2.0-OpenSSH_9.2\r\n\r\n",
         b"HTTP/1.1 200 OK\r\n" + b"X-A: b\r\n" * 500 + b"\r\n",
@@ -370,7 +376,7 @@ def test_headers_without_end_and_other_noise() -> None:
             client.list_components()
 
 
-def test_a_404_within_json_of_a_document_asks_what_is_missing() -> None:
+def test_404_is_kept_if_its_cause_cannot_be_determined() -> None:
     with (
         lying(build_response(404, '{"message": "no"}'), build_response(503)) as (_, client),
         pytest.raises(NotFoundError, match="returned 404"),

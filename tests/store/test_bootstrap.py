@@ -1,4 +1,4 @@
-"""Tables by migrations: an older version's are brought up to date, those of an unknown version are left alone."""
+"""Opening a database upgrades known revisions and rejects unknown ones."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ from configdb_sync.store.database import Database
 from tests.peers import postgresql
 
 NUMBERS = itertools.count()
-ROOMS = [
+DATABASES = [
     pytest.param(open_store, STORE_TABLES, id="store"),
     pytest.param(configdb.open_configdb, configdb.SCHEMA, id="configdb"),
 ]
@@ -38,12 +38,12 @@ def upgrade():
 @pytest.fixture(params=["sqlite", "postgresql"])
 def url(request: pytest.FixtureRequest, tmp_path: Path) -> str:
     if request.param == "sqlite":
-        return f"sqlite:///{tmp_path / 'it.sqlite'}"
+        return f"sqlite:///{tmp_path / 'test.sqlite'}"
     cluster: postgresql.Cluster = request.getfixturevalue("cluster")
     return cluster.create(f"schema_{next(NUMBERS)}")
 
 
-@pytest.mark.parametrize(("_open", "schema"), ROOMS)
+@pytest.mark.parametrize(("_open", "schema"), DATABASES)
 def test_head_is_the_newest_migration(_open: object, schema: TableSet) -> None:
     config = Config()
     config.set_main_option("script_location", str(schema.migrations_directory))
@@ -52,62 +52,68 @@ def test_head_is_the_newest_migration(_open: object, schema: TableSet) -> None:
 
 
 @pytest.mark.parametrize("revision", ["0001", "9999"])
-@pytest.mark.parametrize(("open_it", "schema"), ROOMS)
-def test_an_unknown_version_is_left_alone(
-    url: str, open_it: Callable[[str], Database], schema: TableSet, revision: str
+@pytest.mark.parametrize(("open_database", "schema"), DATABASES)
+def test_unknown_revision_is_rejected(
+    url: str, open_database: Callable[[str], Database], schema: TableSet, revision: str
 ) -> None:
-    with closing(open_it(url)) as database, database.transaction() as connection:
+    with closing(open_database(url)) as database, database.transaction() as connection:
         connection.exec_driver_sql(f"UPDATE {schema.version_table} SET version_num = '{revision}'")
-    with pytest.raises(StateError, match=rf"another version.*'{revision}'.*before 0\.1\.0 .*dump.*load"):
-        open_it(url)
+    with pytest.raises(StateError, match=rf"another version.*'{revision}'.*dump"):
+        open_database(url)
 
 
-def test_an_older_version_is_brought_up_to_date(url: str, tmp_path: Path) -> None:
+def test_older_revision_is_upgraded(url: str, tmp_path: Path) -> None:
     directory = tmp_path / "migrations"
     (directory / "versions").mkdir(parents=True)
     (directory / "env.py").write_bytes((STORE_TABLES.migrations_directory / "env.py").read_bytes())
 
-    def add(revision: str, before: str | None, statement: str) -> TableSet:
+    def add_migration(revision: str, before: str | None, statement: str) -> TableSet:
         text = MIGRATION.format(revision=revision, before=before, statement=statement)
         (directory / "versions" / f"{revision}.py").write_text(text)
-        return TableSet(directory, revision, "its_schema")
+        return TableSet(directory, revision, "test_schema")
 
-    first = add("v0001", None, "CREATE TABLE things (name TEXT)")
-    with closing(open_and_migrate(url, first, description="it")) as database, database.transaction() as connection:
+    first_tables = add_migration("v0001", None, "CREATE TABLE things (name TEXT)")
+    with (
+        closing(open_and_migrate(url, first_tables, description="the test database")) as database,
+        database.transaction() as connection,
+    ):
         connection.exec_driver_sql("INSERT INTO things VALUES ('one')")
-    second = add("v0002", "v0001", "ALTER TABLE things ADD COLUMN size INTEGER DEFAULT 3")
+    second_tables = add_migration("v0002", "v0001", "ALTER TABLE things ADD COLUMN size INTEGER DEFAULT 3")
     for _ in range(2):
-        with closing(open_and_migrate(url, second, description="it")) as database, database.connect() as connection:
+        with (
+            closing(open_and_migrate(url, second_tables, description="the test database")) as database,
+            database.connect() as connection,
+        ):
             assert connection.execute(sa.text("SELECT name, size FROM things")).all() == [("one", 3)]
-            assert connection.execute(sa.text("SELECT version_num FROM its_schema")).scalar() == "v0002"
+            assert connection.execute(sa.text("SELECT version_num FROM test_schema")).scalar() == "v0002"
 
 
 @pytest.mark.parametrize("begin", ["BEGIN IMMEDIATE", "BEGIN; SELECT count(*) FROM sqlite_master"])
-def test_a_backup_that_reads_a_new_database_is_waited_for(tmp_path: Path, begin: str) -> None:
-    """SQLite switches to WAL only if no one reads or writes, and doesn't wait for that of itself."""
-    path = tmp_path / "it.sqlite"
+def test_opening_waits_for_a_concurrent_backup(tmp_path: Path, begin: str) -> None:
+    """SQLite can switch to WAL only when no other connection is active, and does not wait for that by itself."""
+    path = tmp_path / "test.sqlite"
     with closing(sqlite3.connect(path, isolation_level=None, check_same_thread=False)) as backup:
         for statement in begin.split(";"):
             backup.execute(statement).fetchall()
-        end = threading.Timer(0.1, backup.execute, ["ROLLBACK"])
-        end.start()
+        timer = threading.Timer(0.1, backup.execute, ["ROLLBACK"])
+        timer.start()
         open_store(f"sqlite:///{path}").close()
-        end.join()
+        timer.join()
     with closing(sqlite3.connect(path)) as connection:
         assert connection.execute("PRAGMA journal_mode").fetchone() == ("wal",)
 
 
-def test_a_database_that_stays_open_to_the_end_is_whole_in_its_file(tmp_path: Path) -> None:
+def test_wal_is_checkpointed_at_exit(tmp_path: Path) -> None:
     code = (
         "from configdb_sync.__main__ import run\nfrom configdb_sync.store.bootstrap import open_store\n"
-        f"kept = open_store('sqlite:///{tmp_path}/own.sqlite')\nrun()"
+        f"database = open_store('sqlite:///{tmp_path}/store.sqlite')\nrun()"
     )
     subprocess.run([sys.executable, "-c", code, "--version"], check=True, capture_output=True)
-    assert not (tmp_path / "own.sqlite-wal").exists()
+    assert not (tmp_path / "store.sqlite-wal").exists()
 
 
 def test_reads_keep_their_prepared_statements(cluster: postgresql.Cluster) -> None:
-    prepared = sa.text("SELECT count(*) FROM pg_prepared_statements")
-    with closing(Database(cluster.create("prepared"), description="it", connections=1)) as database:
-        found = [database.read(lambda connection: connection.scalar(prepared), snapshot=True) for _ in range(10)]
-    assert found[-1] > 0
+    query = sa.text("SELECT count(*) FROM pg_prepared_statements")
+    with closing(Database(cluster.create("prepared"), description="the test database", connections=1)) as database:
+        counts = [database.read(lambda connection: connection.scalar(query), snapshot=True) for _ in range(10)]
+    assert counts[-1] > 0

@@ -1,4 +1,4 @@
-"""The state directory (architecture, State)."""
+"""The state directory, and the ownership checks for private files."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from configdb_sync.settings.state_directory import SYSTEM_STATE_PATH, locate_sta
 from configdb_sync.tenant_service.usage import open_usage_log
 
 
-def test_where_it_is() -> None:
+def test_default_location() -> None:
     assert locate_state("/x", {"CONFIGDB_SYNC_STATE": "/y"}, is_root=True) == Path("/x")
     assert locate_state(None, {"CONFIGDB_SYNC_STATE": "/y"}, is_root=True) == Path("/y")
     assert locate_state(None, {}, is_root=True) == SYSTEM_STATE_PATH
@@ -26,7 +26,7 @@ def test_where_it_is() -> None:
         locate_state(None, {}, is_root=False)
 
 
-def test_it_is_for_its_owner_alone(tmp_path: Path) -> None:
+def test_directory_must_be_private(tmp_path: Path) -> None:
     state = open_state(tmp_path / "a" / "state")
     assert stat.S_IMODE(state.path.stat().st_mode) == 0o700
     state.path.chmod(0o750)
@@ -34,7 +34,7 @@ def test_it_is_for_its_owner_alone(tmp_path: Path) -> None:
         open_state(state.path)
 
 
-def test_secrets_are_made_once_even_by_many_at_a_time(tmp_path: Path) -> None:
+def test_concurrent_callers_get_the_same_generated_secret(tmp_path: Path) -> None:
     state = open_state(tmp_path / "state")
     with ThreadPoolExecutor(8) as pool:
         tokens = {future.result() for future in [pool.submit(state.read_token) for _ in range(16)]}
@@ -44,7 +44,7 @@ def test_secrets_are_made_once_even_by_many_at_a_time(tmp_path: Path) -> None:
     assert state.read_mask_key() == state.read_mask_key() != state.read_token().encode()
 
 
-def test_an_open_or_empty_secret_is_refused(tmp_path: Path) -> None:
+def test_readable_or_empty_secret_is_rejected(tmp_path: Path) -> None:
     state = open_state(tmp_path / "state")
     state.read_token()
     state.token_file.chmod(0o640)
@@ -56,33 +56,33 @@ def test_an_open_or_empty_secret_is_refused(tmp_path: Path) -> None:
         state.read_token()
 
 
-def test_a_file_in_its_place_is_an_error_that_names_it(tmp_path: Path) -> None:
+def test_regular_file_is_rejected_as_state_directory(tmp_path: Path) -> None:
     (tmp_path / "state").write_text("")
-    with pytest.raises(StateError, match=r"state can't be used.*--state"):
+    with pytest.raises(StateError, match=r"cannot use the state directory.*--state"):
         open_state(tmp_path / "state")
 
 
 needs_root = pytest.mark.skipif(os.geteuid() != 0, reason="no root")
-OTHER = 12345
+OTHER_ID = 12345
 
 
 @needs_root
-def test_a_link_of_another_user_leads_nowhere(tmp_path: Path) -> None:
-    """Neither one in the directory's own place, nor one on the way to it; this user's own are followed."""
+def test_symlink_of_another_user_is_rejected(tmp_path: Path) -> None:
+    """This applies to the directory itself and to its parents. The user's own symlinks are followed."""
     (tmp_path / "real").mkdir(mode=0o700)
-    (tmp_path / "way").symlink_to(".")
+    (tmp_path / "parent").symlink_to(".")
     (tmp_path / "link").symlink_to("real")
-    for path in (tmp_path / "link", tmp_path / "way/real", tmp_path / "way/new/state"):
+    for path in (tmp_path / "link", tmp_path / "parent/real", tmp_path / "parent/new/state"):
         assert open_state(path).path == path
-    for link in ("way", "link"):
-        os.lchown(tmp_path / link, OTHER, 0)
-    for path in (tmp_path / "link", tmp_path / "way/real", tmp_path / "way/newer/state"):
-        with pytest.raises(StateError, match=rf"link of user {OTHER}.*--state"):
+    for link in ("parent", "link"):
+        os.lchown(tmp_path / link, OTHER_ID, 0)
+    for path in (tmp_path / "link", tmp_path / "parent/real", tmp_path / "parent/newer/state"):
+        with pytest.raises(StateError, match=rf"symlink owned by user {OTHER_ID}.*--state"):
             open_state(path)
     assert not (tmp_path / "newer").exists()
 
 
-def test_links_in_a_circle_are_an_error(tmp_path: Path) -> None:
+def test_symlink_loop_is_an_error(tmp_path: Path) -> None:
     (tmp_path / "a").symlink_to("b")
     (tmp_path / "b").symlink_to("a")
     with pytest.raises(StateError, match="link"):
@@ -91,24 +91,24 @@ def test_links_in_a_circle_are_an_error(tmp_path: Path) -> None:
 
 @needs_root
 @pytest.mark.parametrize(
-    ("owner", "group", "mode", "safe"),
+    ("owner", "group", "mode", "is_safe"),
     [
         (0, 0, 0o775, True),
         (0, 0, 0o1777, True),
-        (0, OTHER, 0o755, True),
+        (0, OTHER_ID, 0o755, True),
         (0, 0, 0o777, False),
-        (0, OTHER, 0o775, False),
-        (OTHER, 0, 0o755, False),
+        (0, OTHER_ID, 0o775, False),
+        (OTHER_ID, 0, 0o755, False),
     ],
 )
-def test_nobody_else_may_put_another_directory_in_its_place(
-    tmp_path: Path, owner: int, group: int, mode: int, safe: bool
+def test_parent_must_not_be_writable_by_others(
+    tmp_path: Path, owner: int, group: int, mode: int, is_safe: bool
 ) -> None:
     parent = tmp_path / "parent"
     (parent / "state").mkdir(mode=0o700, parents=True)
     os.chown(parent, owner, group)
     parent.chmod(mode)
-    if safe:
+    if is_safe:
         assert open_state(parent / "state")
     else:
         with pytest.raises(StateError, match=r"parent.*--state"):
@@ -119,32 +119,34 @@ def test_nobody_else_may_put_another_directory_in_its_place(
 
 
 @needs_root
-def test_a_file_of_secrets_is_this_users_or_roots(tmp_path: Path) -> None:
-    """A settings file, a token, a password or a backup of another user is no word of ours."""
+def test_private_file_must_belong_to_this_user_or_root(tmp_path: Path) -> None:
+    """Another user's settings file, token, password or backup is not trusted."""
     path, link = tmp_path / "file", tmp_path / "link"
     path.touch(mode=0o600)
     link.symlink_to(path)
-    for given in (path, link):
-        assert read_private_file(given, "the file", hint="another") == b""
-    os.lchown(link, OTHER, 0)
+    for candidate in (path, link):
+        assert read_private_file(candidate, "the file", hint="another") == b""
+    os.lchown(link, OTHER_ID, 0)
     with pytest.raises(SettingsError, match="another user"):
         read_private_file(link, "the file", hint="another")
-    os.chown(path, OTHER, 0)
+    os.chown(path, OTHER_ID, 0)
     with pytest.raises(SettingsError, match="belongs to"):
         read_private_file(path, "the file", hint="another")
 
 
 @needs_root
-def test_other_files_that_root_goes_by(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """The usage log is appended to, and `clouds.yaml` of the working directory says where a password goes."""
+def test_usage_log_and_clouds_yaml_of_another_user_are_rejected(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Root appends to the usage log, and `clouds.yaml` in the working directory decides where a password is sent."""
     (tmp_path / "link").symlink_to("elsewhere.log")
-    os.lchown(tmp_path / "link", OTHER, 0)
-    with pytest.raises(SettingsError, match=f"link of user {OTHER}"):
+    os.lchown(tmp_path / "link", OTHER_ID, 0)
+    with pytest.raises(SettingsError, match=f"symlink owned by user {OTHER_ID}"):
         open_usage_log(tmp_path / "link")
     assert not (tmp_path / "elsewhere.log").exists()
     (tmp_path / "clouds.yaml").write_text("clouds: {here: {auth: {auth_url: http://127.0.0.1:9}}}")
     monkeypatch.chdir(tmp_path)
     assert clouds.read({"OS_CLOUD": "here"}).auth["auth_url"]
-    os.chown(tmp_path / "clouds.yaml", OTHER, 0)
+    os.chown(tmp_path / "clouds.yaml", OTHER_ID, 0)
     with pytest.raises(SettingsError, match=r"clouds\.yaml belongs to another user"):
         clouds.read({"OS_CLOUD": "here"})

@@ -1,4 +1,4 @@
-"""U12: the hint for a refused certificate fits the reason."""
+"""The hint for a rejected certificate matches the reason (U12)."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from configdb_sync.common import tls_errors
         (92, "CA cert does not include key usage extension", "RFC 5280"),
     ],
 )
-def test_only_an_unknown_ca_is_fixed_by_naming_it(code: int, message: str, hint: str) -> None:
+def test_ca_option_is_suggested_only_for_an_unknown_ca(code: int, message: str, hint: str) -> None:
     error = ssl.SSLCertVerificationError()
     error.verify_code, error.verify_message = code, message
     assert hint in tls_errors.explain(error, "--configdb-ca")[1]
