@@ -291,7 +291,8 @@ def _convert_round_column(name: str, value: Any) -> Any:
 
 
 def _row_to_finding(row: sa.Row[Any]) -> Finding:
-    return msgspec.convert(row._asdict(), Finding)
+    values = {name: getattr(row, name) for name in _FINDING_COLUMNS}
+    return Finding(**values | {"kind": FindingKind(row.kind)})
 
 
 def _save_changes(connection: Connection, findings_by_id: Mapping[str, Finding]) -> None:

@@ -34,10 +34,8 @@ SHORT_DEADLINE = replace(LIMITS, read=0.5, total=0.3)
 PATH = "/environments/5/nodes/46/resources/1/values"
 
 
-
-
 @contextlib.contextmanager
-def lying(
+def connect_to_script(
     *scripts: Script, limits: TransferLimits = LIMITS, attempts: int = 3
 ) -> Iterator[tuple[ScriptedServer, ConfigDBClient]]:
     policy = RetryPolicy(attempts=attempts)
@@ -50,7 +48,7 @@ def lying(
 
 @pytest.mark.parametrize("status", [200, 404, 500])
 def test_html_is_neither_data_nor_not_found(status: int) -> None:
-    with lying(build_response(status, "<html>login</html>", "text/html")) as (_, client):
+    with connect_to_script(build_response(status, "<html>login</html>", "text/html")) as (_, client):
         with pytest.raises(UnavailableError if status == 500 else UnexpectedResponseError, match=f"returned {status}"):
             client.get_environment(5)
         with pytest.raises(ConfigDBError):
@@ -72,12 +70,11 @@ def test_html_is_neither_data_nor_not_found(status: int) -> None:
         '{"a": 1}trailing',
         b"\xff\xfe",
     ],
-    ],
     ids=lambda body: repr(body[:20]),
 )
 def test_success_status_without_a_document_is_rejected(body: str | bytes) -> None:
     with (
-        lying(build_response(200, body)) as (_, client),
+        connect_to_script(build_response(200, body)) as (_, client),
         pytest.raises(UnexpectedResponseError, match="returned 200, but"),
     ):
         client.get_values(5, NODE, 1)
@@ -95,24 +92,24 @@ def test_success_status_without_a_document_is_rejected(body: str | bytes) -> Non
     ],
 )
 def test_malformed_environment_is_rejected(body: str) -> None:
-    with lying(build_response(200, body)) as (_, client), pytest.raises(UnexpectedResponseError):
+    with connect_to_script(build_response(200, body)) as (_, client), pytest.raises(UnexpectedResponseError):
         client.get_environment(5)
 
 
 @pytest.mark.parametrize("body", ["{}", "[1]", '[{"id": 1}]', '[{"id": 1, "name": "x", "resource_definitions": [{}]}]'])
 def test_malformed_components_are_rejected(body: str) -> None:
-    with lying(build_response(200, body)) as (_, client), pytest.raises(UnexpectedResponseError):
+    with connect_to_script(build_response(200, body)) as (_, client), pytest.raises(UnexpectedResponseError):
         client.list_components()
 
 
 def test_truncated_body_is_requested_again() -> None:
-    cut = build_response(200, '{"a": 1, "b": 2}')[:-5]
+    truncated_response = build_response(200, '{"a": 1, "b": 2}')[:-5]
 
     def send(connection: socket.socket) -> None:
-        connection.sendall(cut)
+        connection.sendall(truncated_response)
         connection.close()
 
-    with lying(send, build_response(200, '{"a": 1}')) as (server, client):
+    with connect_to_script(send, build_response(200, '{"a": 1}')) as (server, client):
         assert client.get_values(5, NODE, 1) == {"a": 1}
         assert server.request_lines == [f"GET {PATH}"] * 2
 
@@ -122,25 +119,25 @@ def test_truncated_body_without_content_length_is_rejected() -> None:
         connection.sendall(b'HTTP/1.0 200 OK\r\nContent-Type: application/json\r\n\r\n{"a": 1, "b"')
         connection.close()
 
-    with lying(send) as (_, client), pytest.raises(UnexpectedResponseError, match="not valid JSON"):
+    with connect_to_script(send) as (_, client), pytest.raises(UnexpectedResponseError, match="not valid JSON"):
         client.get_values(5, NODE, 1)
 
 
 @pytest.mark.parametrize("part", ["head", "body"])
 def test_slow_response_hits_the_total_timeout(part: str) -> None:
     """Each byte arrives within the read timeout, so only the total timeout can end the request."""
-    whole = build_response(200, '{"a": "' + "x" * 400 + '"}')
+    response = build_response(200, '{"a": "' + "x" * 400 + '"}')
     stop = threading.Event()
-    start = 0 if part == "head" else whole.index(b"\r\n\r\n") + 4
+    start = 0 if part == "head" else response.index(b"\r\n\r\n") + 4
 
     def send(connection: socket.socket) -> None:
-        connection.sendall(whole[:start])
-        for byte in whole[start:]:
+        connection.sendall(response[:start])
+        for byte in response[start:]:
             connection.sendall(bytes([byte]))
             if stop.wait(0.05):
                 return
 
-    with lying(send, limits=SHORT_DEADLINE, attempts=2) as (server, client):
+    with connect_to_script(send, limits=SHORT_DEADLINE, attempts=2) as (server, client):
         try:
             with pytest.raises(ConnectionLostError, match="timed out"):
                 client.get_values(5, NODE, 1)
@@ -155,7 +152,7 @@ def test_silent_server_hits_the_read_timeout() -> None:
     def stay_silent(_connection: socket.socket) -> None:
         stop.wait(20)
 
-    with lying(stay_silent, limits=replace(LIMITS, read=0.1), attempts=1) as (_, client):
+    with connect_to_script(stay_silent, limits=replace(LIMITS, read=0.1), attempts=1) as (_, client):
         try:
             with pytest.raises(ConnectionLostError, match="timed out"):
                 client.list_components()
@@ -215,7 +212,7 @@ def test_server_that_never_reads_hits_the_total_timeout() -> None:
 
 def test_oversized_response_is_rejected() -> None:
     with (
-        lying(build_response(200, '{"a": "' + "x" * 200_000 + '"}')) as (_, client),
+        connect_to_script(build_response(200, '{"a": "' + "x" * 200_000 + '"}')) as (_, client),
         pytest.raises(UnexpectedResponseError, match="larger than 100000 bytes"),
     ):
         client.get_values(5, NODE, 1)
@@ -224,7 +221,7 @@ def test_oversized_response_is_rejected() -> None:
 def test_unrequested_encoding_is_rejected() -> None:
     """A small compressed body could expand beyond the size limit."""
     with (
-        lying(build_response(200, b"\x1f\x8b", Content_Encoding="gzip")) as (_, client),
+        connect_to_script(build_response(200, b"\x1f\x8b", Content_Encoding="gzip")) as (_, client),
         pytest.raises(UnexpectedResponseError, match="encoding"),
     ):
         client.get_values(5, NODE, 1)
@@ -232,35 +229,41 @@ def test_unrequested_encoding_is_rejected() -> None:
 
 def test_reset_after_a_successful_write_is_not_an_error() -> None:
     """The client reads the document back to learn the outcome (S07)."""
-    with lying(scripted_http.reset, build_response(200, '{"a": 1}')) as (server, client):
+    with connect_to_script(scripted_http.reset, build_response(200, '{"a": 1}')) as (server, client):
         client.put_values(5, NODE, 1, {"a": 1})
         assert server.request_lines == [f"PUT {PATH}", f"GET {PATH}"]
 
 
 def test_write_is_retried_after_an_early_reset() -> None:
     """The read shows that the write did not take effect (S07)."""
-    with lying(scripted_http.reset, build_response(200, '{"a": 0}'), build_response(204)) as (server, client):
+    with connect_to_script(scripted_http.reset, build_response(200, '{"a": 0}'), build_response(204)) as (
+        server,
+        client,
+    ):
         client.put_values(5, NODE, 1, {"a": 1})
         assert server.request_lines == [f"PUT {PATH}", f"GET {PATH}", f"PUT {PATH}"]
 
 
 def test_write_is_checked_after_a_gateway_timeout() -> None:
     """A 504 can arrive after the write has succeeded (S07)."""
-    with lying(build_response(504, "<html>", "text/html"), build_response(200, '{"a": 1}')) as (server, client):
+    with connect_to_script(build_response(504, "<html>", "text/html"), build_response(200, '{"a": 1}')) as (
+        server,
+        client,
+    ):
         client.put_values(5, NODE, 1, b'{"a":1}')
         assert server.request_lines == [f"PUT {PATH}", f"GET {PATH}"]
 
 
 def test_reset_after_creating_a_component_creates_no_duplicate() -> None:
-    listed = '[{"id": 3, "name": "c", "resource_definitions": []}]'
-    with lying(scripted_http.reset, build_response(200, listed)) as (server, client):
+    components_body = '[{"id": 3, "name": "c", "resource_definitions": []}]'
+    with connect_to_script(scripted_http.reset, build_response(200, components_body)) as (server, client):
         assert client.create_component("c", []).id == 3
         assert server.request_lines == ["POST /components", "GET /components"]
 
 
 def test_reset_before_creating_a_component_is_an_error() -> None:
     """POST is not retried, because it could create a duplicate. Running the command again is safe."""
-    with lying(scripted_http.reset, build_response(200, "[]")) as (server, client):
+    with connect_to_script(scripted_http.reset, build_response(200, "[]")) as (server, client):
         with pytest.raises(ConnectionLostError, match=r"POST .*/components"):
             client.create_component("c", [])
         assert server.request_lines == ["POST /components", "GET /components"]
@@ -268,28 +271,30 @@ def test_reset_before_creating_a_component_is_an_error() -> None:
 
 def test_failed_creation_is_checked_before_it_is_retried() -> None:
     """tuning-box 0.1.0 on SQLite returns 500 for concurrent requests, even if they succeeded (U13, S04)."""
-    made = '{"id": 3, "name": "c", "resource_definitions": []}'
-    with lying(build_response(500, "{}"), build_response(200, "[]"), build_response(201, made)) as (server, client):
+    component_body = '{"id": 3, "name": "c", "resource_definitions": []}'
+    with connect_to_script(
+        build_response(500, "{}"), build_response(200, "[]"), build_response(201, component_body)
+    ) as (server, client):
         assert client.create_component("c", []).id == 3
         assert server.request_lines == ["POST /components", "GET /components", "POST /components"]
-    with lying(build_response(500, "{}"), build_response(200, f"[{made}]")) as (server, client):
+    with connect_to_script(build_response(500, "{}"), build_response(200, f"[{component_body}]")) as (server, client):
         assert client.create_component("c", []).id == 3
         assert server.request_lines == ["POST /components", "GET /components"]
-    with lying(build_response(500, "{}"), build_response(403, "{}")) as (server, client):
+    with connect_to_script(build_response(500, "{}"), build_response(403, "{}")) as (server, client):
         with pytest.raises(UnavailableError, match=r"POST .*/components returned 500"):
             client.create_component("c", [])
         assert server.request_lines == ["POST /components", "GET /components"]
 
 
 def test_503_is_retried() -> None:
-    with lying(build_response(503, "", Retry_After="1"), build_response(200, '{"a": 1}')) as (_, client):
+    with connect_to_script(build_response(503, "", Retry_After="1"), build_response(200, '{"a": 1}')) as (_, client):
         assert client.get_values(5, NODE, 1) == {"a": 1}
 
 
 def test_409_from_validation_is_an_error() -> None:
     """The error includes the server's message (S04)."""
     text = '{"msg": "(sqlite3.IntegrityError) CHECK constraint failed: level"}'
-    with lying(build_response(409, text), build_response(404, '{"message": "no"}')) as (server, client):
+    with connect_to_script(build_response(409, text), build_response(404, '{"message": "no"}')) as (server, client):
         with pytest.raises(ConflictError, match="CHECK constraint failed"):
             client.create_environment(5, [1], ["nodes"])
         assert server.request_lines == ["POST /environments", "GET /environments/5"]
@@ -298,42 +303,42 @@ def test_409_from_validation_is_an_error() -> None:
 def test_401_with_a_fixed_token_is_not_retried() -> None:
     """A fixed token cannot be renewed, and must not appear in the error (S06)."""
     text = f'{{"error": {{"code": 401, "message": "token {TOKEN} is bad"}}}}'
-    with lying(build_response(401, text)) as (server, client):
-        with pytest.raises(AccessError) as caught:
+    with connect_to_script(build_response(401, text)) as (server, client):
+        with pytest.raises(AccessError) as exc_info:
             client.get_values(5, NODE, 1)
         assert len(server.requests) == 1
-        assert TOKEN not in f"{caught.value}{caught.value!r}"
+        assert TOKEN not in f"{exc_info.value}{exc_info.value!r}"
 
 
 def test_redirects_to_another_host_are_not_followed() -> None:
     """The other host never receives a request (S05)."""
-    with scripted_http.run_server(build_response(200, '{"a": 1}')) as other:
+    with scripted_http.run_server(build_response(200, '{"a": 1}')) as other_server:
         for status in (301, 302, 303, 307, 308):
-            location = f"{other.url}/configdb{PATH}X"
-            with lying(build_response(status, "", Location=location)) as (server, client):
+            location = f"{other_server.url}/configdb{PATH}X"
+            with connect_to_script(build_response(status, "", Location=location)) as (server, client):
                 with pytest.raises(UnexpectedResponseError, match=f"returned {status}"):
                     client.get_values(5, NODE, 1)
                 with pytest.raises(UnexpectedResponseError, match=f"returned {status}"):
                     client.put_values(5, NODE, 1, {"a": 1})
                 assert len(server.requests) == 2
-        assert other.requests == []
+        assert other_server.requests == []
 
 
 def test_308_is_followed_on_the_original_host() -> None:
     """Behind a proxy, tuning-box 0.1.0 guesses the scheme, host and prefix. The client ignores them."""
-    with scripted_http.run_server(build_response(200, "{}")) as other:
-        redirect = build_response(308, "<html>", "text/html", Location=f"{other.url}/api/v1/config{PATH}")
-        with lying(redirect, build_response(204)) as (server, client):
+    with scripted_http.run_server(build_response(200, "{}")) as other_server:
+        redirect = build_response(308, "<html>", "text/html", Location=f"{other_server.url}/api/v1/config{PATH}")
+        with connect_to_script(redirect, build_response(204)) as (server, client):
             client.put_values(5, NODE, 1, {"a": 1})
-            first, second = server.requests
-            assert second == first
-            assert TOKEN.encode() in second
-            assert second.endswith(b'{"a":1}')
-        assert other.requests == []
+            first_request, second_request = server.requests
+            assert second_request == first_request
+            assert TOKEN.encode() in second_request
+            assert second_request.endswith(b'{"a":1}')
+        assert other_server.requests == []
 
 
 def test_redirect_loop_is_an_error() -> None:
-    with lying(build_response(308, "", Location=PATH)) as (server, client):
+    with connect_to_script(build_response(308, "", Location=PATH)) as (server, client):
         with pytest.raises(UnexpectedResponseError, match="more than 3 times"):
             client.get_values(5, NODE, 1)
         assert len(server.requests) == 4
@@ -342,43 +347,43 @@ def test_redirect_loop_is_an_error() -> None:
 def test_echoed_secret_is_not_shown() -> None:
     """A secret from the request must not appear in the error (Y20)."""
     text = '{"message": "can\'t store \\"CANARY-pw 8a1\\" at admin.password [parameters: (CANARY-pw)]"}'
-    with lying(build_response(422, text)) as (_, client):
-        with pytest.raises(RequestRejectedError, match=r"can't store .*admin\.password") as caught:
+    with connect_to_script(build_response(422, text)) as (_, client):
+        with pytest.raises(RequestRejectedError, match=r"can't store .*admin\.password") as exc_info:
             client.put_overrides(5, NODE, 1, {"admin": {"password": "CANARY-pw 8a1"}})
-        assert "CANARY" not in f"{caught.value}{caught.value!r}"
-        assert "8a1" not in str(caught.value)
+        assert "CANARY" not in f"{exc_info.value}{exc_info.value!r}"
+        assert "8a1" not in str(exc_info.value)
 
 
 def test_control_characters_are_removed_from_errors() -> None:
     response = build_response(400, '{"message": "\\u001b[2Jtext\\r\\nnext"}', X_Openstack_Request_Id="req-\x7f1")
-    with lying(response) as (_, client):
-        with pytest.raises(RequestRejectedError) as caught:
+    with connect_to_script(response) as (_, client):
+        with pytest.raises(RequestRejectedError) as exc_info:
             client.list_components()
-        assert all(character.isprintable() for character in str(caught.value))
-        assert "request req-1" in str(caught.value)
+        assert all(character.isprintable() for character in str(exc_info.value))
+        assert "request req-1" in str(exc_info.value)
 
 
 def test_invalid_http_raises_configdb_error() -> None:
-    noise: list[bytes] = [
+    invalid_responses: list[bytes] = [
         b"SSH-2.0-OpenSSH_9.2\r\n\r\n",
         b"HTTP/1.1 200 OK\r\n" + b"X-A: b\r\n" * 500 + b"\r\n",
         b"HTTP/1.1 200 OK\r\nContent-Length: -5\r\nContent-Type: application/json\r\n\r\n{}",
         b"HTTP/1.1 99 X\r\n\r\n",
         b"\0" * 5000,
     ]
-    for script in noise:
+    for script in invalid_responses:
 
         def send(connection: socket.socket, script: bytes = script) -> None:
             connection.sendall(script)
             connection.close()
 
-        with lying(send) as (_, client), pytest.raises(ConfigDBError):
+        with connect_to_script(send) as (_, client), pytest.raises(ConfigDBError):
             client.list_components()
 
 
 def test_404_is_kept_if_its_cause_cannot_be_determined() -> None:
     with (
-        lying(build_response(404, '{"message": "no"}'), build_response(503)) as (_, client),
+        connect_to_script(build_response(404, '{"message": "no"}'), build_response(503)) as (_, client),
         pytest.raises(NotFoundError, match="returned 404"),
     ):
         client.get_values(5, NODE, 1)

@@ -25,7 +25,7 @@ def test_notes_belong_to_one_environment_of_one_server(
     body = compress_json({"notes": [{**NOTE, "key": ["a"]}, {**NOTE, "key": ["b"]}, {**NOTE, "key": []}, "malformed"]})
     rows = [{"server": server, "environment": id_, "body": body} for server, id_ in owners]
     store_database.write(lambda connection: connection.execute(OVERRIDE_NOTES.insert(), rows))
-    stores = [LegacyStore(OverrideStorage(Mock(base=server), id_, {}), store_database) for server, id_ in owners]
+    stores = [LegacyStore(OverrideStorage(Mock(base_url=server), id_, {}), store_database) for server, id_ in owners]
 
     stores[0].delete(lambda note: note.key == ("a",))
     assert [[note.key[0] for note in store.read()] for store in stores] == [["b"], ["a", "b"], ["a", "b"]]
