@@ -30,7 +30,7 @@ T = TypeVar("T")
 
 FORMAT_VERSION = 1
 MANIFEST_FILE = "environment.json"
-_DUMP_HINT = "use a directory written by `configdb-sync admin dump`"
+_DUMP_HINT = "use a directory written by `configdb-sync admin dump DIRECTORY`"
 
 
 class DumpComponent(msgspec.Struct, frozen=True):

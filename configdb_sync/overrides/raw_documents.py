@@ -249,7 +249,8 @@ class RawDocuments:
             notes.append("A value or override of the same key at a deeper level takes precedence.")
         if any(edit.kind == VALUES and edit.address.innermost for edit in edits):
             notes.append(
-                "The next sync overwrites a node's values. Use `configdb-sync override set` for a lasting change."
+                "The next sync overwrites a node's values."
+                " For a lasting change, use `configdb-sync override set KEY=VALUE --node NODE`."
             )
         return RawResult(
             change,
@@ -273,7 +274,7 @@ def check_not_records(data_source: str | None) -> None:
     if data_source == RECORDS_DATA_SOURCE:
         raise SettingsError(
             f"{RECORDS_DATA_SOURCE} is reserved for override rules and sync records",
-            hint="`configdb-sync override` changes the rules, and `configdb-sync history list` shows their changes",
+            hint="see the rules with `configdb-sync override list`, their changes with `configdb-sync history list`",
         )
 
 

@@ -100,7 +100,7 @@ def set_keys(
         if kind == OVERRIDES and len(key) > 1:
             notes.append(
                 f"The rest of {format_key(key[:1])} is frozen at its current content, because ConfigDB replaces entire"
-                " top-level keys. `configdb-sync override set` changes only the key."
+                " top-level keys. `configdb-sync override set KEY=VALUE --node NODE` changes only the key."
             )
         for levels in level_paths:
             address = documents.locate(levels, source)
@@ -188,7 +188,7 @@ def _find_overridden(
     if any(rendered and edits.has_key(rendered, key[:1]) for _, rendered in stored.values()):
         raise edits.NotOverriddenError(
             f"{format_key(key[:1]) or 'the data source'} is overridden by a rule, not by a raw override",
-            hint="remove the rule with `configdb-sync override unset`",
+            hint="remove the rule, for example with `configdb-sync override unset KEY --node NODE`",
         )
     if len({address.data_source for address in stored}) == 1:
         raise errors[0]

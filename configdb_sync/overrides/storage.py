@@ -90,7 +90,7 @@ class OverrideStorage:
             raise SettingsError(
                 f"environment {self.environment_id} cannot hold override rules yet",
                 hint="run `configdb-sync sync` first; on tuning-box 0.1.0, an environment that another tool"
-                " created supports only `configdb-sync config override`",
+                " created supports only raw overrides",
             )
         return self.client.get_with_etag(self.environment_id, (), self.definitions[RECORDS_DATA_SOURCE], OVERRIDES)
 

@@ -196,7 +196,7 @@ def fit_to_nodes(
     if failures and all(failures):
         raise InvalidRuleError(
             f"{name} cannot be overridden because of {failures[0]}",
-            hint="check the key with `configdb-sync lookup`; a list can only be replaced entirely",
+            hint="check the key with `configdb-sync find KEY`; a list can only be replaced entirely",
         )
     if nodes and not replaced_values and not proposal.new_key:
         suggestions = " or ".join(suggest_keys(samples, rule.key))

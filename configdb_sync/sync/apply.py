@@ -441,7 +441,7 @@ def _add_override(overrides: dict[str, Json], move: OverrideMove) -> dict[str, J
     if conflicting_keys:
         raise AmbiguousError(
             f"{', '.join(conflicting_keys)}: someone just set an override that conflicts with {_format_origin(move)}",
-            hint="remove one of the two overrides with `configdb-sync config rm-override`",
+            hint="remove one with `configdb-sync config rm-override --node NODE -r NAME --key KEY`",
         )
     return {**overrides, **move.content}
 

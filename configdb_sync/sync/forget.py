@@ -163,7 +163,7 @@ class NodeCollector:
         if names and skipped_ids:
             raise SettingsError(
                 f"node {format_names(skipped_ids)} still has overrides",
-                hint="move them with `configdb-sync node replace`, or pass `remove_overrides`",
+                hint="move them with `configdb-sync node replace OLD NEW`, or pass `remove_overrides`",
             )
         nodes = [removed_node for removed_node in result.nodes if removed_node.node.id not in skipped_ids]
         # Remove the rules first. Without the node's data, they would look like rules for a future node.

@@ -22,7 +22,7 @@ from configdb_sync.overrides.storage import OverrideStorage, check_rules_exist
 from configdb_sync.overrides.warnings import OverrideWarning, WarningKind, find_held_back
 from configdb_sync.store.records import Record
 
-_ORPHAN_HINT = "use `configdb-sync node replace` or `configdb-sync node forget`"
+_ORPHAN_HINT = "use `configdb-sync node replace OLD NEW` or `configdb-sync node forget`"
 
 
 class RunRules:

@@ -356,7 +356,7 @@ class TakeoverNode(RemoteNode):
                 raise AmbiguousError(
                     f"{', '.join(keys)}: overridden at {move.target_path}, and with a different value in the directory"
                     f" document {move.directory} (key {move.stem}, at {move.source_path}); nothing was changed",
-                    hint="remove one of the two overrides with `configdb-sync config rm-override`",
+                    hint="remove one with `configdb-sync config rm-override --node NODE -r NAME --key KEY`",
                     data_source=data_source,
                 )
 

@@ -30,20 +30,36 @@ PLACEHOLDERS = {
     r"run": "{run_id}",
     r"revision|^ID$": "1",
     r"env|^N$": "1",
+    r"records": "records",
     r"data_source|^NAME$": "astute",
     r"level": "nodes=2",
     r"^KEY=VALUE$": "debug=true",
     r"key": "debug",
     r"node|^OLD$": "2",
     r"^NEW$": "3",
-    r"tenant": "deleted-tenant",
+    r"tenant|owner": "acme",
     r"file|path": "{directory}/file",
     r"dir": "{directory}/directory",
 }
 """The value for a placeholder, by the first pattern that its text matches."""
 
-PARSE_ONLY = ("serve", "admin services", "admin keystone", "admin dashboard-link", "admin encryption")
-"""These start servers, or need systemd, Keystone, Nailgun or a particular state of the key file."""
+PARSE_ONLY = (
+    "serve",
+    "admin services",
+    "admin keystone",
+    "admin dashboard-link",
+    "admin encryption",
+    "admin hiera-backend",
+)
+"""These start servers, or need systemd, Keystone, Nailgun, MCollective or a particular state of the key file."""
+
+PREPARATIONS = {
+    "override apply FILE": "override export --output {directory}/file",
+    "config rm-override": "config override -r astute --node 2 --set debug=true",
+    "tenant recover": "tenant delete acme",
+    "admin load": "admin dump {directory}/directory",
+}
+"""A command that creates the situation in which a suggestion is made, by the beginning of the suggestion."""
 
 SUGGESTION = re.compile(
     r"""
@@ -130,8 +146,7 @@ def template(tmp_path_factory: pytest.TempPathFactory) -> Path:
         for command in (
             f"sync --env 1 --from {directory}/cloud",
             "override set debug=true --node 2",
-            "tenant create deleted-tenant",
-            "tenant delete deleted-tenant",
+            "tenant create acme",
         ):
             result = product(*command.split())
             assert result.code == ExitCode.OK, result.err
@@ -167,10 +182,9 @@ def test_suggested_command_works(product: Product, suggestion: str) -> None:
         pytest.fail(f"{origin}: {error.format_message()}")
     if suggestion.startswith(PARSE_ONLY):
         return
-    if suggestion.startswith("override apply"):
-        shutil.copy(ROOT / "examples/overrides.yaml", directory / "file")
-    if suggestion.startswith("config rm-override"):
-        assert product("config", "override", "-r", "astute", "--node", 2, "--set", "debug=true").code == ExitCode.OK
+    for prefix, preparation in PREPARATIONS.items():
+        if suggestion.startswith(prefix):
+            assert product(*preparation.format(directory=directory).split()).code == ExitCode.OK
     result = product(*arguments, with_state=any("--state" in parameter.opts for parameter in command.params))
     assert result.code in {ExitCode.OK, ExitCode.DRIFT}, f"{origin}: {result.out}{result.err}"
 
