@@ -8,7 +8,7 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Iterator
-from typing import Any, TypeVar
+from typing import TypeVar
 
 import msgspec
 
@@ -74,33 +74,6 @@ def convert(body: Json, target_type: type[T]) -> T:
 def describe_type(value: Json) -> str:
     """Return the JSON type of a value for use in a message, such as ``a list``."""
     return _TYPE_NAMES.get(type(value), "a number")
-
-
-def kind_of(value: Json) -> str:
-    """Return the kind of a value in words."""
-    return describe_type(value)
-
-
-def an_object(value: Any, what: str) -> dict[str, Json]:
-    """Return an object; the ``ValueError`` of anything else calls it ``what``."""
-    if not isinstance(value, dict):
-        raise ValueError(f"{what} is an object, this is {kind_of(value)}")
-    return value
-
-
-def a_list(value: Any, what: str) -> list[Json]:
-    """Return a list; the ``ValueError`` of anything else calls it ``what``."""
-    if not isinstance(value, list):
-        raise ValueError(f"{what} is {kind_of(value)}, not a list")
-    return value
-
-
-def texts(value: Any, what: str) -> tuple[str, ...]:
-    """Return a list of texts; the ``ValueError`` of anything else calls it ``what``."""
-    found = a_list(value, what)
-    if not all(isinstance(one, str) for one in found):
-        raise ValueError(f"{what} holds something else than texts")
-    return tuple(found)
 
 
 def extract_error_message(response: HttpResponse, *, secrets: bytes | None = None, token: str | None = None) -> str:

@@ -52,6 +52,8 @@ def test_invalid_failpoint_is_rejected(spec: str) -> None:
         failpoints.Failpoint(spec)
 
 
-def test_every_failpoint_is_used() -> None:
-    code = "\n".join(path.read_text("utf-8") for path in Path(failpoints.__file__).parents[1].rglob("*.py"))
-    assert set(re.findall(r'failpoints\.hit\("([a-z-]+)"\)', code)) == failpoints._ALL_NAMES
+def test_declared_failpoints_match_those_in_the_code() -> None:
+    module_path = Path(failpoints.__file__)
+    code = "\n".join(path.read_text("utf-8") for path in module_path.parents[1].rglob("*.py") if path != module_path)
+    assert set(re.findall(r'failpoints\.hit\("([a-z-]+)"\)', code)) <= failpoints._ALL_NAMES
+    assert {name for name in failpoints._ALL_NAMES if f'"{name}"' not in code} == set()

@@ -7,6 +7,7 @@ reveals no secret.
 from __future__ import annotations
 
 import datetime as dt
+import functools
 import re
 import tempfile
 from collections.abc import Callable, Mapping
@@ -147,6 +148,7 @@ def read_plugin_setting(name: str, value: Any) -> tuple[Any, str]:
     return (PLUGIN_FIELDS | PLUGIN_METADATA)[name](settings), PLUGIN_ORIGIN
 
 
+@functools.cache
 def get_origin(read: SettingReader, name: str) -> str:
     return read(name, get_sample(name))[1]
 

@@ -1,4 +1,4 @@
-"""The notes that an earlier version kept in our own database, on both kinds of database (U27)."""
+"""Override notes that an earlier version stored in the state database (U27)."""
 
 from __future__ import annotations
 
@@ -23,9 +23,12 @@ def test_notes_belong_to_one_environment_of_one_server(
     monkeypatch.setattr(changes, "rewrite", Mock())
     owners = [("http://a.example", 1), ("http://a.example", 2), ("http://b.example", 1)]
     body = compress_json({"notes": [{**NOTE, "key": ["a"]}, {**NOTE, "key": ["b"]}, {**NOTE, "key": []}, "malformed"]})
-    rows = [{"server": server, "environment": id_, "body": body} for server, id_ in owners]
+    rows = [{"server": server, "environment": environment_id, "body": body} for server, environment_id in owners]
     store_database.write(lambda connection: connection.execute(OVERRIDE_NOTES.insert(), rows))
-    stores = [LegacyStore(OverrideStorage(Mock(base_url=server), id_, {}), store_database) for server, id_ in owners]
+    stores = [
+        LegacyStore(OverrideStorage(Mock(base_url=server), environment_id, {}), store_database)
+        for server, environment_id in owners
+    ]
 
     stores[0].delete(lambda note: note.key == ("a",))
     assert [[note.key[0] for note in store.read()] for store in stores] == [["b"], ["a", "b"], ["a", "b"]]
