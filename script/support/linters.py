@@ -32,10 +32,11 @@ class Linter:
 
     def wait(self) -> bool:
         """Wait for the linter, print its output if it failed, and return whether it passed."""
-        if self.process.wait() == 0:
-            return True
-        self.output.seek(0)
-        print(f"{self.name}:\n{self.output.read().decode(errors='replace')}", flush=True)
+        with self.output:
+            if self.process.wait() == 0:
+                return True
+            self.output.seek(0)
+            print(f"{self.name}:\n{self.output.read().decode(errors='replace')}", flush=True)
         return False
 
 

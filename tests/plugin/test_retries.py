@@ -67,7 +67,7 @@ def test_retry_uploads_only_the_remaining_documents(master: Jail, bus: Bus, tree
         master, FILE, ENVIRONMENT, serialize_environment(ENVIRONMENT, trees), configdb="embedded", parallel="4"
     )
     with bus(trees):
-        for point in ("run-begun:1", "environment-made:1"):
+        for point in ("run-started:1", "environment-created:1"):
             kill_at(master, point)
         kill_at(master, "after-upload:15")
         # There are 40 documents. At each kill, up to three other threads may have finished an upload too.

@@ -37,21 +37,12 @@ def read_tree(root: Path) -> dict[str, bytes | str]:
     }
 
 
-def find_environments() -> list[str]:
-    """Return every directory of node trees in the fixtures; without fixtures, one name for the test to skip on."""
-    data = fixtures.find_data_directory()
-    if data is None:
-        return ["no-fixtures"]
-    return sorted({str(path.parents[2].relative_to(data)) for path in data.glob("**/node-*/etc/hiera")})
-
-
-def check_demo(source: Path, scratch: Path, *, with_hiera: bool) -> None:
+def check_demo(source: Path, scratch: Path) -> None:
     """Run the demo, and compare what it claims with the files in ``source`` and with Hiera's output."""
-    if with_hiera:
-        require_programs("ruby", "hiera")
+    require_programs("ruby", "hiera")
     scratch.mkdir()
     original = read_tree(source)
-    result = run_demo(source, TMPDIR=str(scratch), PATH=os.environ["PATH"] if with_hiera else str(scratch))
+    result = run_demo(source, TMPDIR=str(scratch))
     assert (result.returncode, result.stderr) == (0, ""), result.stdout + result.stderr
     assert read_tree(source) == original
     assert list(scratch.iterdir()) == []
@@ -67,7 +58,7 @@ def check_demo(source: Path, scratch: Path, *, with_hiera: bool) -> None:
     (node,) = find_lines(r"Now `debug` is set to \w+ for node (\d+) only.*")
     before, after = find_lines(rf"debug on node {node}: (\w+)")
     assert {before, after} == {"true", "false"}
-    assert find_lines(r"\$ .* hiera --config hiera.yaml debug.*\n(.*)") == ([before, after] if with_hiera else [])
+    assert find_lines(r"\$ .* hiera --config hiera.yaml debug.*\n(.*)") == [before, after]
     changed = find_lines(rf"nodes/(node-{node}/\S+)\n  - +debug: {before}\n  \+ +debug: {after}")
     assert changed
     assert find_lines(rf"\({len(original) - len(changed)} other files.*")
@@ -79,15 +70,20 @@ def check_demo(source: Path, scratch: Path, *, with_hiera: bool) -> None:
     assert "byte for byte the same as at the start" in result.stdout
 
 
-@pytest.mark.parametrize("with_hiera", [True, pytest.param(False, marks=pytest.mark.long)])
-@pytest.mark.parametrize("name", find_environments())
-def test_real_environments(name: str, tmp_path: Path, *, with_hiera: bool) -> None:
+@pytest.mark.parametrize(
+    "name",
+    [
+        "recorded/newton",
+        pytest.param("recorded/fuel-9.2", marks=pytest.mark.long),
+        *(pytest.param(f"clusters/env-{number}", marks=pytest.mark.long) for number in (7, 13, 16, 37)),
+    ],
+)
+def test_real_environments(name: str, tmp_path: Path) -> None:
     """U25: on the files as they are stored, with YAML aliases, and with links that may have become text files."""
-    check_demo(fixtures.require_data() / name, tmp_path / "scratch", with_hiera=with_hiera)
+    check_demo(fixtures.require_data() / name, tmp_path / "scratch")
 
 
-@pytest.mark.parametrize("with_hiera", [True, False])
-def test_absolute_links_and_the_nodes_own_hierarchy(tmp_path: Path, *, with_hiera: bool) -> None:
+def test_absolute_links_and_the_nodes_own_hierarchy(tmp_path: Path) -> None:
     """U24: links are absolute in a copy of a real node, and a disabled plugin leaves a file that Hiera ignores."""
     source = shutil.copytree(ROOT / "examples/small-cloud", tmp_path / "cloud", symlinks=True)
     for link in list(source.glob("node-*/etc/hiera/astute.yaml")):
@@ -95,11 +91,11 @@ def test_absolute_links_and_the_nodes_own_hierarchy(tmp_path: Path, *, with_hier
         link.symlink_to("/etc/astute.yaml")
     (source / "node-2/etc/hiera/plugins").mkdir()
     (source / "node-2/etc/hiera/plugins/disabled.yaml").write_text("debug: false\n", encoding="utf-8")
-    check_demo(source, tmp_path / "scratch", with_hiera=with_hiera)
+    check_demo(source, tmp_path / "scratch")
 
 
-def test_the_copy_can_be_kept(tmp_path: Path) -> None:
-    process = run_demo("--keep", TMPDIR=str(tmp_path))
+def test_copy_can_be_kept_and_hiera_is_optional(tmp_path: Path) -> None:
+    process = run_demo("--keep", TMPDIR=str(tmp_path), PATH=str(tmp_path))
     assert process.returncode == 0, process.stdout + process.stderr
     (copy,) = tmp_path.iterdir()
     assert copy.stat().st_mode & 0o077 == 0
