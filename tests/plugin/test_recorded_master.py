@@ -48,8 +48,10 @@ def test_a_disabled_plugin_is_recognised(tmp_path: Path, data_file: Path, plugin
 def test_the_double_generates_what_nailgun_generated(release: str) -> None:
     recorded = yaml.safe_load(read_recording(release))
     values = {name: value for name, value in recorded[PLUGIN_NAME].items() if name != "metadata"}
-    # The plugin declared these two keys when the data was recorded.
-    generated = serialize_plugin(values, {"enabled": False, "default_domain": "Default"})
+    # The plugin declared this metadata when the data was recorded.
+    generated = serialize_plugin(
+        values, {"enabled": False, "default_domain": "Default", "label": "ConfigDB synchronisation"}
+    )
     assert {name: generated[name] for name in recorded[PLUGIN_NAME]} == recorded[PLUGIN_NAME]
     environment = serialize_environment(1)
     assert environment["plugins"][0].items() <= recorded["plugins"][0].items()
