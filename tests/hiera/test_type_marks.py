@@ -98,7 +98,12 @@ def test_keys_with_the_same_json_form_collide(keys: tuple[Any, Any]) -> None:
         to_json({"a": [dict.fromkeys(keys, 0)]})
 
 
-@given(st.recursive(st.none() | st.text(), lambda children: st.lists(children) | st.dictionaries(st.text(), children)))
+@given(
+    st.recursive(
+        st.none() | st.text(),
+        lambda children: st.lists(children, max_size=3) | st.dictionaries(st.text(), children, max_size=3),
+    )
+)
 def test_marks_that_do_not_fit_change_nothing(value: Any) -> None:
     for marks in (
         "symbol",

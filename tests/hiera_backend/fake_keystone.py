@@ -122,7 +122,7 @@ def run_fake_keystone() -> Iterator[FakeKeystone]:
     keystone = FakeKeystone()
     server = make_server("127.0.0.1", 0, keystone, threaded=True)
     keystone.url = f"http://127.0.0.1:{server.server_port}"
-    thread = threading.Thread(target=server.serve_forever, kwargs={"poll_interval": 0.05})
+    thread = threading.Thread(target=server.serve_forever, kwargs={"poll_interval": 0.01})
     thread.start()
     try:
         yield keystone

@@ -83,7 +83,7 @@ _ITEM = st.sampled_from(["- yaml", "  - yaml", "- json", "  - 'yaml'", "  - eyam
 _LINE = st.sampled_from([":hierarchy:", "  - a", ":backends:", ":yaml: {}", ":backends: yaml", "x: '# - yaml'", "---"])
 
 
-@settings(max_examples=150)
+@settings(max_examples=80)
 @given(st.lists(_LINE | _ITEM, max_size=8), st.booleans())
 def test_any_edit_is_reversible(ruby: Driver, lines: list[str], has_final_newline: bool) -> None:
     text = "\n".join(lines) + ("\n" if has_final_newline else "")

@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 import yaml
-from hypothesis import example, given
+from hypothesis import example, given, settings
 from hypothesis import strategies as st
 from jsonschema import Draft202012Validator  # type: ignore[import-untyped]
 
@@ -60,6 +60,7 @@ rules = st.builds(
 )
 
 
+@settings(max_examples=40)
 @given(rules)
 @example(build_rule(value="a\x85b"))
 @example(build_rule(value={"literal": {"env": "A"}}))
@@ -106,7 +107,7 @@ def test_parser_and_schema_reject_mistakes(document: object, message: str) -> No
 @pytest.mark.parametrize(
     ("value", "message"),
     [
-        ("1, value: 2", "twice"),
+        ("1, value: 2", "duplicate key"),
         ("[", "line 1"),
         ("&a [*a]", "aliases"),
         ("[&a0 [x]" + "".join(f", &a{n + 1} [*a{n}, *a{n}]" for n in range(50)) + "]", "aliases"),

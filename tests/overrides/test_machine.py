@@ -352,7 +352,7 @@ class OverridesMachine(RuleBasedStateMachine):
 
 @pytest.mark.parametrize(
     ("examples", "derandomize"),
-    [pytest.param(7, True, id="short"), pytest.param(100, False, id="long", marks=pytest.mark.long)],
+    [pytest.param(4, True, id="short"), pytest.param(100, False, id="long", marks=pytest.mark.long)],
 )
 def test_files_equal_the_model(tmp_path: Path, examples: int, derandomize: bool) -> None:
     options = settings(

@@ -127,7 +127,7 @@ def test_all_commands_work_with_a_role_level(empty_cloud: Cloud) -> None:
     assert "4  (1 node: 2)" in run(cloud, "diff", "--key", "workers")
     assert run(cloud, "config", "get", "-r", "astute", "-k", "workers", "--level", "nodes=node-2") == "4\n"
     assert "synced" in run(cloud, "override", "list", "--node", 2)
-    assert "/role/compute/nodes/2/" in run(cloud, "node", "list")
+    assert "/role/compute/nodes/2/" in run(cloud, "node", "list", "--column", "level")
     assert "nova.port" in run(cloud, "node", "show", 2)
     assert "nova.port" in run(cloud, "override", "export")
 

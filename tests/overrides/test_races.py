@@ -99,12 +99,16 @@ def test_lock_or_lease_is_held_at_every_request(cloud: Cloud, names: tuple[str, 
 
 
 def list_races() -> Iterator[Any]:
-    """Yield every pair on every server. Each request costs two syncs, so most of them need ``--long``."""
+    """Yield every pair on every server.
+
+    Each request costs two syncs, so the default suite has three races, the integration suite has the other pairs, and
+    the remaining combinations need ``--long``.
+    """
+    default_pairs = [("renew", "set"), ("unset", "sync"), ("sync", "renew")]
     quick_races = [
-        ("sqlite", ("renew", "sync"), "GET"),
-        ("sqlite", ("sync", "set"), "GET"),
-        ("postgresql", ("set", "renew"), "PUT"),
-        *(("sqlite", names, "PUT") for names in PAIRS),
+        *(("sqlite" if names in default_pairs else "postgresql", names, "PUT") for names in PAIRS),
+        ("postgresql", ("renew", "sync"), "GET"),
+        ("postgresql", ("sync", "set"), "GET"),
     ]
     for race in product(("sqlite", "postgresql", "tuning-box"), PAIRS, ("GET", "PUT")):
         server, names, method = race

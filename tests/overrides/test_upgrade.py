@@ -150,6 +150,6 @@ def test_note_in_our_database_on_a_list_item(cloud: Cloud) -> None:
     assert (status.key, status.value, status.to_record().expires_at) == (
         ("nova", "hosts"),
         ["a", "b"],
-        datetime.fromisoformat(note["until"]),
+        datetime(2030, 1, 1, tzinfo=UTC),
     )
     assert not cloud.sync().warnings
