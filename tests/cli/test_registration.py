@@ -153,7 +153,7 @@ def test_invalid_request_changes_nothing(product: Product, keystone: peer.Keysto
         (*USER, "--domain", "none"): (ExitCode.CONFIGDB, "no domain 'none'"),
         ("--password-file", "-"): (ExitCode.USAGE, "--user"),
         ("--user", "configdb", "--password-file", open_file): (ExitCode.USAGE, "chmod 0600"),
-        ("--user", "configdb", "--password-file", tmp_path / "none"): (ExitCode.USAGE, "can't be read"),
+        ("--user", "configdb", "--password-file", tmp_path / "none"): (ExitCode.USAGE, "No such file"),
         ("--url", "https://u:CANARY@h"): (ExitCode.USAGE, "credentials"),
     }
     for arguments, (code, expected) in cases.items():
