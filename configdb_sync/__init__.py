@@ -2,7 +2,8 @@
 
 from typing import TYPE_CHECKING
 
-__version__ = "0.1.0"
+from configdb_sync.common.package import __version__
+
 __all__ = ["Workspace", "__version__"]
 
 if TYPE_CHECKING:
@@ -10,8 +11,8 @@ if TYPE_CHECKING:
 else:
 
     def __getattr__(name: str) -> object:
-        # Imported on first use: the API loads SQLAlchemy, which `configdb-sync --help` does not need.
         if name == "Workspace":
+            # Deferred: the API loads SQLAlchemy, which `configdb-sync --help` does not need.
             from configdb_sync.api import Workspace
 
             return Workspace

@@ -44,13 +44,18 @@ from configdb_sync.overrides.validation import (
 )
 from configdb_sync.overrides.warnings import OverrideWarning, WarningKind
 from configdb_sync.queries.results import Comparison, LookupResult, MissingKeyError, SearchResult
+from configdb_sync.store.approvals import APPROVAL_LIFETIME_RUNS
+from configdb_sync.store.findings import SKIPPED, FindingKind, StoredFinding
+from configdb_sync.store.runs import RunNode, StoredRun
 from configdb_sync.sync.plan import Plan
 from configdb_sync.sync.report import Report
 from configdb_sync.tenants.errors import TenantError
 
 __all__ = [
     "ABSENT",
+    "APPROVAL_LIFETIME_RUNS",
     "REMOVE",
+    "SKIPPED",
     "AdoptionResult",
     "AmbiguousNodeError",
     "ApplyResult",
@@ -66,6 +71,7 @@ __all__ = [
     "Environment",
     "ExitCode",
     "ExportResult",
+    "FindingKind",
     "InvalidFileError",
     "InvalidRuleError",
     "Log",
@@ -89,11 +95,14 @@ __all__ = [
     "Rule",
     "RuleConflictError",
     "RunDetails",
+    "RunNode",
     "Scope",
     "SearchResult",
     "Secret",
     "SettingsError",
     "State",
+    "StoredFinding",
+    "StoredRun",
     "TakeoverError",
     "TenantError",
     "Tenants",

@@ -8,12 +8,12 @@ from typing import Literal
 
 import msgspec
 
-import configdb_sync
 from configdb_sync.api import sources
 from configdb_sync.api.arguments import Names, parse_selection
 from configdb_sync.api.node_selection import list_nailgun_nodes, select_node_ids
 from configdb_sync.api.session import Session
 from configdb_sync.common.names import natural_sort_key
+from configdb_sync.common.package import PACKAGE_DIRECTORY
 from configdb_sync.errors import NodeError
 from configdb_sync.nodes.directory import DirectoryNodes
 from configdb_sync.nodes.hiera_backend import (
@@ -56,7 +56,7 @@ def remove_hiera_backend(
     ``source`` is ``"mcollective"`` or a directory of node trees. Raises ``SettingsError``, ``BusError`` or
     ``NailgunError``.
     """
-    program = build_removal_program(Path(configdb_sync.__file__).resolve().parents[1])
+    program = build_removal_program(PACKAGE_DIRECTORY.resolve().parent)
     uses_bus = source == sources.MCOLLECTIVE
     source = source if uses_bus else Path(source)
     node_ids = select_node_ids(session, environment_id, source, parse_selection(node, role), prefer_stored=uses_bus)

@@ -12,10 +12,10 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-import configdb_sync
 from configdb_sync.api.embedded import EMBEDDED, connect_embedded
 from configdb_sync.common.clock import Clock, SystemClock, generate_run_id
 from configdb_sync.common.masking import Masker
+from configdb_sync.common.package import PACKAGE_DIRECTORY
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.connect import CATALOG, connect
 from configdb_sync.configdb.model import ChangeAuthor
@@ -163,6 +163,7 @@ class Session:
         settings = self.settings
         if settings.nailgun is None:
             return None
+        # Deferred: it loads requests.
         from configdb_sync.nailgun.connect import DEFAULT_LIMITS, connect
 
         limits, policy = (_SHORT_TIMEOUTS, RetryPolicy(attempts=1)) if fail_fast else (DEFAULT_LIMITS, None)
@@ -212,6 +213,7 @@ class Session:
 
     def get_default_trust(self, url: str) -> Trust:
         """Return the TLS trust settings for a server that has no CA file configured (U12)."""
+        # Deferred: it loads requests.
         from configdb_sync.nailgun.connect import get_nailgun_trust, is_master_web_server
 
         nailgun_url = self.settings.nailgun
@@ -272,7 +274,7 @@ def _load_settings(
 
     layers = load_plugin_layers(
         MASTER,
-        Path(configdb_sync.__file__).parent,
+        PACKAGE_DIRECTORY,
         env,
         staged=staged,
         fetch_from_nailgun=fetch_from_nailgun if ask_nailgun else None,

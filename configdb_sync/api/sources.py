@@ -134,6 +134,7 @@ def _open_nailgun_source(nailgun: NailgunClient | None, roster: Roster | None) -
 
 def open_bus(settings: Settings) -> BusRpc:
     """Return a client of the message bus, which connects on first use. Raises ``SettingsError``."""
+    # Deferred: it loads stomp.py.
     from configdb_sync.mcollective.client import BusRpc
 
     return BusRpc(load_bus_settings(settings))
@@ -144,6 +145,7 @@ def load_bus_settings(settings: Settings) -> BusSettings:
 
     Raises ``SettingsError``, also for unusable TLS files: a retry would not help.
     """
+    # Deferred: it loads stomp.py.
     from configdb_sync.mcollective import transport
     from configdb_sync.mcollective.bus_settings import BusLimits, read_config
 

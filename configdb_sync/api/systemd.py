@@ -21,6 +21,16 @@ from configdb_sync.settings.loader import SERVICES, read_settings
 from configdb_sync.settings.state_directory import locate_state
 from configdb_sync.store.engine import parse_database_url
 
+__all__ = [
+    "ENABLED_KEY",
+    "ServiceDefinition",
+    "ServiceStatus",
+    "ServiceUpdate",
+    "UnitStep",
+    "apply_services",
+    "get_service_statuses",
+]
+
 SYSTEMD = Systemd()
 
 ENABLED_KEY = "enabled"

@@ -16,10 +16,10 @@ from dataclasses import dataclass
 from datetime import datetime
 from pathlib import Path
 
-from configdb_sync import __version__
 from configdb_sync.backup import archive
 from configdb_sync.backup.archive import CONFIGDB_DATABASE_NAME, SECRET_NAMES, STATE_DATABASE_NAME, Manifest
 from configdb_sync.common.clock import Clock
+from configdb_sync.common.package import __version__
 from configdb_sync.configdb_server.schema import SCHEMA as CONFIGDB_SCHEMA
 from configdb_sync.configdb_server.schema import open_configdb
 from configdb_sync.errors import StateError

@@ -9,6 +9,7 @@ from datetime import datetime
 import click
 import msgspec
 
+from configdb_sync.api import RunNode, StoredRun
 from configdb_sync.cli.output import DATA_FORMATS, show_json, show_lines
 from configdb_sync.cli.override_output import format_assignment, format_origin, show_wrapped
 from configdb_sync.cli.tables import Table, TableOutput
@@ -20,7 +21,6 @@ from configdb_sync.history.entries import ChangeDetails, ChangeEntry, Log, RunDe
 from configdb_sync.history.versions import VersionDiff
 from configdb_sync.overrides.expiry import format_time
 from configdb_sync.overrides.rules import Change, Rule
-from configdb_sync.store.runs import RunNode, StoredRun
 from configdb_sync.sync.diff import LeafChange
 from configdb_sync.sync.render.outputs import LeafChangeOutput, ReportOutput, convert_leaf_change
 from configdb_sync.sync.render.wording import format_count

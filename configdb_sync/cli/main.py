@@ -9,13 +9,13 @@ from typing import Any
 
 import click
 
-from configdb_sync import __version__
 from configdb_sync.cli import output, shell
 from configdb_sync.cli.help import CommandTable, LazyGroup
 from configdb_sync.common.exit_codes import ExitCode, get_exit_code
 from configdb_sync.common.jsonvalues import is_valid_unicode
+from configdb_sync.common.names import sanitize_line
+from configdb_sync.common.package import __version__
 from configdb_sync.errors import ConfigDBSyncError
-from configdb_sync.nodes.node_files import escape_name
 
 COMMANDS: CommandTable = {
     "Runs": {
@@ -74,7 +74,8 @@ def main(arguments: list[str] | None = None) -> None:
         invalid_arguments = [argument for argument in all_arguments if not is_valid_unicode(argument)]
         if not invalid_arguments:
             raise
-        _fail(f"{escape_name(invalid_arguments[0])} is not UTF-8 text; nothing was changed", ExitCode.USAGE)
+        argument = sanitize_line(os.fsencode(invalid_arguments[0]).decode("utf-8", "backslashreplace"))
+        _fail(f"{argument} is not UTF-8 text; nothing was changed", ExitCode.USAGE)
     except (click.Abort, KeyboardInterrupt):
         _fail("interrupted; nothing was left half written, so you can run the command again", ExitCode.INTERNAL)
     sys.exit(exit_code if isinstance(exit_code, int) else ExitCode.OK)

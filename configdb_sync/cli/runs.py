@@ -9,6 +9,7 @@ from typing import Any
 
 import click
 
+from configdb_sync.api import APPROVAL_LIFETIME_RUNS
 from configdb_sync.api.environment import Environment, Side
 from configdb_sync.api.session import Session
 from configdb_sync.api.workspace import Workspace
@@ -26,7 +27,6 @@ from configdb_sync.cli.options import (
 from configdb_sync.cli.output import create_progress, output_option
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.errors import SettingsError
-from configdb_sync.store.approvals import APPROVAL_LIFETIME_RUNS
 from configdb_sync.sync.render.outputs import PlanOutput, ReportOutput
 from configdb_sync.sync.render.wording import format_count
 from configdb_sync.sync.report import get_plan_exit_code

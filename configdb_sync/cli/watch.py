@@ -12,6 +12,7 @@ from typing import Any
 import click
 import msgspec
 
+from configdb_sync.api import SKIPPED, FindingKind, StoredFinding
 from configdb_sync.api.session import Session
 from configdb_sync.api.watch import EnvironmentCheck, Watcher, WatchReport
 from configdb_sync.cli.help import command, replace_parameter_names
@@ -23,7 +24,6 @@ from configdb_sync.cli.tables import Table, TableOutput, table_options
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.common.names import sanitize_line
 from configdb_sync.overrides.expiry import format_time, parse_duration
-from configdb_sync.store.findings import SKIPPED, FindingKind, StoredFinding
 from configdb_sync.sync.render.wording import format_count
 from configdb_sync.watch.round import WatchLimits
 

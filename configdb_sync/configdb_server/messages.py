@@ -16,9 +16,9 @@ from sqlalchemy import Connection
 from werkzeug.datastructures import Headers, MultiDict
 from werkzeug.wrappers import Request
 
-from configdb_sync import __version__
 from configdb_sync.common import jsonvalues
 from configdb_sync.common.jsonvalues import Json
+from configdb_sync.common.package import __version__
 from configdb_sync.configdb_server.api_types import ErrorBody
 from configdb_sync.configdb_server.contents import ContentReader, DocumentContent, check_value_count
 from configdb_sync.configdb_server.errors import InvalidDataError, RequestError

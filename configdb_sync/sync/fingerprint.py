@@ -14,8 +14,8 @@ from typing import Any
 
 import msgspec
 
-from configdb_sync import __version__
 from configdb_sync.common.jsonvalues import EMPTY_DIGEST, compress_json, decompress_json, dumps_canonical
+from configdb_sync.common.package import __version__
 from configdb_sync.configdb.model import Etags
 from configdb_sync.inventory.nodes import Node
 from configdb_sync.nodes.node_files import NodeSnapshot

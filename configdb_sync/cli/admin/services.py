@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import click
 
-from configdb_sync.api.systemd import apply_services, get_service_statuses
+from configdb_sync.api.systemd import UnitStep, apply_services, get_service_statuses
 from configdb_sync.cli.help import CommandGroup
 from configdb_sync.cli.output import show_wrapped
 from configdb_sync.cli.serve.configdb import serve_configdb
@@ -12,7 +12,6 @@ from configdb_sync.cli.serve.tenants import serve_tenants
 from configdb_sync.cli.service_options import build_service_definition
 from configdb_sync.cli.watch import watch
 from configdb_sync.common.exit_codes import ExitCode
-from configdb_sync.plugin.units import UnitStep
 
 _DEFINITIONS = {
     name: build_service_definition(name, command)

@@ -18,8 +18,8 @@ from typing import Any
 from jinja2 import Environment, FileSystemLoader, StrictUndefined
 from markupsafe import Markup
 
-from configdb_sync import __version__
 from configdb_sync.common.names import format_names, parse_level_path, sanitize_line
+from configdb_sync.common.package import __version__
 from configdb_sync.sync.render.wording import format_printable_key
 from configdb_sync.tenant_service.status_page.links import Links, format_level, quote_level
 

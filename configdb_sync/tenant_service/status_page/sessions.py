@@ -248,6 +248,7 @@ def log_in(environ: Mapping[str, str]) -> str:
 
 def revoke(environ: Mapping[str, str], token: str) -> None:
     """Have the Keystone of ``OS_*`` variables revoke a token (``Revoke``)."""
+    # Deferred: it loads keystoneauth.
     from configdb_sync.keystone.login import read_login
 
     read_login(environ, limits=TransferLimits(read=5.0, total=10.0)).revoke(token)

@@ -1,0 +1,46 @@
+"""Imports belong at the top of a module. The few exceptions defer a heavy optional library, and say so."""
+
+from __future__ import annotations
+
+import ast
+from pathlib import Path
+
+import pytest
+
+from configdb_sync.common.package import PACKAGE_DIRECTORY
+
+MAX_DEFERRED_IMPORTS = 40
+
+
+def find_deferred_imports(path: Path) -> list[ast.stmt]:
+    """Return the import statements inside the functions of a module, in source order."""
+    tree = ast.parse(path.read_text(encoding="utf-8"))
+    functions = [node for node in ast.walk(tree) if isinstance(node, ast.FunctionDef)]
+    imports = {
+        node for function in functions for node in ast.walk(function) if isinstance(node, ast.Import | ast.ImportFrom)
+    }
+    return sorted(imports, key=lambda statement: statement.lineno)
+
+
+@pytest.fixture(scope="module")
+def deferred_imports() -> dict[Path, list[ast.stmt]]:
+    return {path: find_deferred_imports(path) for path in PACKAGE_DIRECTORY.rglob("*.py")}
+
+
+def test_few_imports_are_deferred(deferred_imports: dict[Path, list[ast.stmt]]) -> None:
+    assert sum(map(len, deferred_imports.values())) <= MAX_DEFERRED_IMPORTS
+
+
+def test_deferred_imports_have_a_comment(deferred_imports: dict[Path, list[ast.stmt]]) -> None:
+    unexplained = []
+    for path, statements in deferred_imports.items():
+        lines = path.read_text(encoding="utf-8").splitlines()
+        previous_end = 0
+        for statement in statements:
+            # One comment covers consecutive imports, which may be separated by a blank line.
+            continues_group = statement.lineno <= previous_end + 2
+            has_comment = "#" in lines[statement.lineno - 2] + lines[statement.lineno - 1]
+            if not continues_group and not has_comment:
+                unexplained.append(f"{path.relative_to(PACKAGE_DIRECTORY)}:{statement.lineno}")
+            previous_end = statement.end_lineno or statement.lineno
+    assert unexplained == []
