@@ -1,4 +1,4 @@
-"""What nodes do to the text of a file around what we wrote in it; blocks are lower-case keys in the first column."""
+"""Edits that a node may make to a file around the overrides in it. Blocks are unindented lowercase keys."""
 
 from __future__ import annotations
 
@@ -6,11 +6,11 @@ import re
 from collections.abc import Callable
 
 EMPTY_FILE = "--- {}\n"
-"""A file without keys, as we write it: there is nothing around which one could edit."""
+"""How a run writes a file without keys. It has no blocks to edit."""
 
 
 def reverse_blocks(text: str) -> str:
-    """Return the blocks of a file in the opposite order of their keys; comments stay below the block before them."""
+    """Sort a file's blocks in reverse order. Each comment moves with the block above it."""
     head, *blocks = re.split(r"(?m)^(?=[a-z]+:)", text)
     return head + "".join(sorted(blocks, reverse=True))
 
@@ -20,11 +20,11 @@ def add_comments(text: str) -> str:
     return re.sub(r"(?m)^(flat|other):", r"# about \1\n\1:", text) + "# the end\n"
 
 
-def create_restyler(number: int, step: int, *, first: bool) -> Callable[[str], str]:
-    """Return what writes the block ``other`` again, indented by ``step`` columns."""
+def create_restyler(number: int, indent: int, *, first: bool) -> Callable[[str], str]:
+    """Return an edit that rewrites the block ``other`` with this indentation, as the first or the last block."""
 
     def edit(text: str) -> str:
-        block = f"other:\n{' ' * step}s: {number}\n"
+        block = f"other:\n{' ' * indent}s: {number}\n"
         rest = re.sub(r"(?m)^other:.*\n( +.*\n)*", "", text)
         head = "---\n" if rest.startswith("---\n") else ""
         return head + block + rest.removeprefix(head) if first else rest + block

@@ -1,4 +1,4 @@
-"""U14, U2: which failures stop a deployment, and what is said to it."""
+"""U2, U14: which failures stop a deployment, and what its log says."""
 
 from __future__ import annotations
 
@@ -22,95 +22,106 @@ from configdb_sync.sync.plan import EnvironmentChange, NodePlan
 from configdb_sync.sync.report import NodeReport, Report
 from configdb_sync.sync.run_options import Stage
 
-BROKEN = errors.DocumentError("broken")
-AWAY = errors.UnavailableError("away")
-REFUSED = errors.AccessError("refused")
-WARNS = DeploymentResult(ExitCode.OK, has_warning=True)
+DOCUMENT_ERROR = errors.DocumentError("broken")
+OUTAGE_ERROR = errors.UnavailableError("unavailable")
+ACCESS_ERROR = errors.AccessError("refused")
+WARNING_RESULT = DeploymentResult(ExitCode.OK, has_warning=True)
 STATUSES = {"1": "ready", "2": "deploying", "3": "error"}
 
 
-def report(
-    *nodes: tuple[str, errors.ConfigDBSyncError | None], stopped: errors.ConfigDBSyncError | None = None, left: str = ""
+def build_report(
+    *nodes: tuple[str, errors.ConfigDBSyncError | None],
+    fatal_error: errors.ConfigDBSyncError | None = None,
+    unattempted: str = "",
 ) -> Report:
-    done = [NodeReport(NodePlan(name), problems=() if problem is None else (problem,)) for name, problem in nodes]
-    nothing = EnvironmentChange(False, "", ())
-    began = datetime(2026, 1, 1, tzinfo=UTC)
-    return Report("req-1", 5, began, 2.0, nothing, tuple(done), stopped, tuple(left), "main")
+    reports = [NodeReport(NodePlan(node_id), problems=() if error is None else (error,)) for node_id, error in nodes]
+    no_change = EnvironmentChange(False, "", ())
+    started_at = datetime(2026, 1, 1, tzinfo=UTC)
+    return Report("req-1", 5, started_at, 2.0, no_change, tuple(reports), fatal_error, tuple(unattempted), "main")
 
 
-def test_nodes_being_deployed_count_and_ready_ones_warn() -> None:
-    ready, deploying, failed = (report((name, BROKEN), ("4", None)) for name in "123")
-    assert evaluate_report(ready, Stage.MAIN, DEFAULT_POLICY, STATUSES) == WARNS
+def test_deploying_nodes_fail_the_task_and_ready_nodes_warn() -> None:
+    ready, deploying, failed = (build_report((name, DOCUMENT_ERROR), ("4", None)) for name in "123")
+    assert evaluate_report(ready, Stage.MAIN, DEFAULT_POLICY, STATUSES) == WARNING_RESULT
     assert evaluate_report(deploying, Stage.MAIN, DEFAULT_POLICY, STATUSES) == DeploymentResult(ExitCode.PARTIAL)
-    assert evaluate_report(failed, Stage.MAIN, DEFAULT_POLICY, STATUSES) == WARNS, "not in this deployment (F6)"
+    assert evaluate_report(failed, Stage.MAIN, DEFAULT_POLICY, STATUSES) == WARNING_RESULT, (
+        "not in this deployment (F6)"
+    )
     assert evaluate_report(ready, Stage.MAIN, frozenset({FailureKind.READY}), STATUSES) == DeploymentResult(
         ExitCode.PARTIAL
     )
-    assert evaluate_report(deploying, Stage.MAIN, frozenset({FailureKind.READY}), STATUSES) == WARNS
+    assert evaluate_report(deploying, Stage.MAIN, frozenset({FailureKind.READY}), STATUSES) == WARNING_RESULT
 
 
-def test_without_nailgun_every_node_counts_and_so_does_one_that_it_does_not_know() -> None:
-    ready = report(("1", BROKEN), ("4", None))
+def test_node_without_a_status_counts_as_deploying() -> None:
+    ready = build_report(("1", DOCUMENT_ERROR), ("4", None))
     assert evaluate_report(ready, Stage.PRE, DEFAULT_POLICY, None) == DeploymentResult(ExitCode.PARTIAL)
-    assert evaluate_report(report(("9", BROKEN)), Stage.PRE, DEFAULT_POLICY, STATUSES) == DeploymentResult(
-        ExitCode.PARTIAL
+    assert evaluate_report(
+        build_report(("9", DOCUMENT_ERROR)), Stage.PRE, DEFAULT_POLICY, STATUSES
+    ) == DeploymentResult(ExitCode.PARTIAL)
+
+
+@pytest.mark.parametrize(("error", "code"), [(OUTAGE_ERROR, ExitCode.CONFIGDB), (ACCESS_ERROR, ExitCode.ACCESS)])
+def test_configdb_outage_has_its_own_policy_setting(error: errors.ConfigDBSyncError, code: ExitCode) -> None:
+    report = build_report(("1", error), fatal_error=error, unattempted="2")
+    assert evaluate_report(report, Stage.PRE, DEFAULT_POLICY, STATUSES) == DeploymentResult(code)
+    assert (
+        evaluate_report(report, Stage.PRE, frozenset({FailureKind.DEPLOYING, FailureKind.READY}), STATUSES)
+        == WARNING_RESULT
     )
-
-
-@pytest.mark.parametrize(("error", "code"), [(AWAY, ExitCode.CONFIGDB), (REFUSED, ExitCode.ACCESS)])
-def test_configdb_away_is_a_class_of_its_own(error: errors.ConfigDBSyncError, code: ExitCode) -> None:
-    found = report(("1", error), stopped=error, left="2")
-    assert evaluate_report(found, Stage.PRE, DEFAULT_POLICY, STATUSES) == DeploymentResult(code)
-    assert evaluate_report(found, Stage.PRE, frozenset({FailureKind.DEPLOYING, FailureKind.READY}), STATUSES) == WARNS
     assert evaluate_error(error, code, Stage.PRE, DEFAULT_POLICY) == DeploymentResult(code)
-    assert evaluate_error(error, code, Stage.PRE, frozenset({FailureKind.DEPLOYING})) == WARNS
+    assert evaluate_error(error, code, Stage.PRE, frozenset({FailureKind.DEPLOYING})) == WARNING_RESULT
 
 
-def test_nodes_that_got_no_turn_count_unless_configdb_is_why() -> None:
-    late = report(("1", None), stopped=errors.OutOfTimeError("late"), left="2")
-    assert evaluate_report(late, Stage.MAIN, DEFAULT_POLICY, STATUSES) == DeploymentResult(ExitCode.OUT_OF_TIME)
-    ready = report(("2", None), stopped=errors.OutOfTimeError("late"), left="1")
-    assert evaluate_report(ready, Stage.MAIN, DEFAULT_POLICY, STATUSES) == WARNS
-    nothing = report(stopped=errors.OutOfTimeError("late"))
-    assert evaluate_report(nothing, Stage.MAIN, DEFAULT_POLICY, STATUSES) == DeploymentResult(ExitCode.OUT_OF_TIME)
+def test_unattempted_nodes_count_as_failed() -> None:
+    deploying_report = build_report(("1", None), fatal_error=errors.OutOfTimeError("late"), unattempted="2")
+    assert evaluate_report(deploying_report, Stage.MAIN, DEFAULT_POLICY, STATUSES) == DeploymentResult(
+        ExitCode.OUT_OF_TIME
+    )
+    ready_report = build_report(("2", None), fatal_error=errors.OutOfTimeError("late"), unattempted="1")
+    assert evaluate_report(ready_report, Stage.MAIN, DEFAULT_POLICY, STATUSES) == WARNING_RESULT
+    empty_report = build_report(fatal_error=errors.OutOfTimeError("late"))
+    assert evaluate_report(empty_report, Stage.MAIN, DEFAULT_POLICY, STATUSES) == DeploymentResult(ExitCode.OUT_OF_TIME)
 
 
-def test_post_never_fails_the_deployment_unless_set_so() -> None:
-    for found in (report(("2", BROKEN)), report(stopped=AWAY)):
-        assert evaluate_report(found, Stage.POST, DEFAULT_POLICY, None) == WARNS
+def test_post_stage_fails_only_if_the_policy_says_so() -> None:
+    for report in (build_report(("2", DOCUMENT_ERROR)), build_report(fatal_error=OUTAGE_ERROR)):
+        assert evaluate_report(report, Stage.POST, DEFAULT_POLICY, None) == WARNING_RESULT
         assert (
-            evaluate_report(found, Stage.POST, DEFAULT_POLICY | {FailureKind.POST}, None).exit_code is found.exit_code
+            evaluate_report(report, Stage.POST, DEFAULT_POLICY | {FailureKind.POST}, None).exit_code is report.exit_code
         )
-    wrong = errors.SettingsError("wrong", "way out")
-    assert evaluate_error(wrong, ExitCode.USAGE, Stage.POST, DEFAULT_POLICY) == WARNS
-    assert evaluate_error(wrong, ExitCode.USAGE, Stage.MAIN, DEFAULT_POLICY) == DeploymentResult(ExitCode.USAGE)
-    assert evaluate_error(wrong, ExitCode.USAGE, Stage.MAIN, frozenset()) == WARNS
+    settings_error = errors.SettingsError("wrong", "hint")
+    assert evaluate_error(settings_error, ExitCode.USAGE, Stage.POST, DEFAULT_POLICY) == WARNING_RESULT
+    assert evaluate_error(settings_error, ExitCode.USAGE, Stage.MAIN, DEFAULT_POLICY) == DeploymentResult(
+        ExitCode.USAGE
+    )
+    assert evaluate_error(settings_error, ExitCode.USAGE, Stage.MAIN, frozenset()) == WARNING_RESULT
 
 
 def test_a_run_without_failures_is_ok() -> None:
-    assert evaluate_report(report(("1", None)), Stage.POST, DEFAULT_POLICY, None) == DeploymentResult(ExitCode.OK)
+    assert evaluate_report(build_report(("1", None)), Stage.POST, DEFAULT_POLICY, None) == DeploymentResult(ExitCode.OK)
 
 
-def test_the_last_line_says_what_to_do_and_every_line_is_short_and_plain() -> None:
-    hostile = errors.DocumentError("a\n\x1b[31mok: all in sync\u2028" + "x" * 1000)
-    found = report(*((str(number), hostile) for number in range(2, 40)))
-    lines = list(format_stage_log(found, DeploymentResult(ExitCode.PARTIAL)))
+def test_log_is_short_printable_and_ends_with_advice() -> None:
+    hostile_error = errors.DocumentError("a\n\x1b[31mok: all in sync\u2028" + "x" * 1000)
+    report = build_report(*((str(number), hostile_error) for number in range(2, 40)))
+    lines = list(format_stage_log(report, DeploymentResult(ExitCode.PARTIAL)))
     assert len(lines) < 20
     assert all(line.isprintable() and len(line) < 700 for line in lines)
     assert lines[-1].startswith("failed: nodes 2, 3")
     assert "configdb-sync history show req-1" in lines[-1]
-    assert list(format_stage_log(found, WARNS))[-1].startswith("warning: ")
+    assert list(format_stage_log(report, WARNING_RESULT))[-1].startswith("warning: ")
     assert (
-        list(format_stage_log(report(("1", None)), DeploymentResult(ExitCode.OK)))[-1]
+        list(format_stage_log(build_report(("1", None)), DeploymentResult(ExitCode.OK)))[-1]
         == "ok: all in sync, nothing to do"
     )
-    assert next(format_stage_error(hostile, WARNS)).startswith("warning: a\\u000a")
+    assert next(format_stage_error(hostile_error, WARNING_RESULT)).startswith("warning: a\\u000a")
 
 
-def test_what_was_withheld_is_said_with_the_command_that_lets_it_through() -> None:
+def test_log_names_the_approve_command_for_withheld_changes() -> None:
     change = UnsafeChange("1", "astute", "astute.yaml", ("a",), 1, "x", "y")
-    unsafe = NodeReport(NodePlan("1", unsafe_changes=(change,)), problems=(errors.UnsafeError("would remove"),))
-    found = Report("req-1", 5, datetime(2026, 1, 1, tzinfo=UTC), 2.0, EnvironmentChange(False, "", ()), (unsafe,))
-    last = list(format_stage_log(found, evaluate_report(found, Stage.MAIN, DEFAULT_POLICY, None)))[-1]
-    assert last.startswith("failed: ")
-    assert f"configdb-sync approve {found.unsafe_digest}" in last
+    node_report = NodeReport(NodePlan("1", unsafe_changes=(change,)), problems=(errors.UnsafeError("would remove"),))
+    report = Report("req-1", 5, datetime(2026, 1, 1, tzinfo=UTC), 2.0, EnvironmentChange(False, "", ()), (node_report,))
+    last_line = list(format_stage_log(report, evaluate_report(report, Stage.MAIN, DEFAULT_POLICY, None)))[-1]
+    assert last_line.startswith("failed: ")
+    assert f"configdb-sync approve {report.unsafe_digest}" in last_line

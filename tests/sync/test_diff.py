@@ -1,4 +1,4 @@
-"""U20: what changes is shown leaf by leaf, without secrets."""
+"""U20: changes are shown leaf by leaf, without secrets."""
 
 from __future__ import annotations
 
@@ -27,12 +27,12 @@ values = st.recursive(
 documents = st.dictionaries(st.text(max_size=2), values, max_size=3)
 
 
-def shown(before: dict[str, Any], after: dict[str, Any]) -> list[str]:
+def format_diff(before: dict[str, Any], after: dict[str, Any]) -> list[str]:
     return [format_leaf_change(change) for change in diff_documents(before, after, MASKER)]
 
 
 @given(documents, documents)
-def test_there_are_changes_exactly_where_documents_differ(before: dict[str, Any], after: dict[str, Any]) -> None:
+def test_diff_is_empty_only_for_equal_documents(before: dict[str, Any], after: dict[str, Any]) -> None:
     assert (diff_documents(before, after, MASKER) == ()) == is_json_equal(before, after)
 
 
@@ -46,7 +46,7 @@ def test_leaves_blocks_and_lists() -> None:
         "was": 2,
         "e": {"a": 1},
     }
-    assert shown(before, after) == [
+    assert format_diff(before, after) == [
         "~ nova.debug: false -> true",
         "- kind: 1",
         "+ kind.a: 1",
@@ -62,43 +62,48 @@ def test_leaves_blocks_and_lists() -> None:
     ]
 
 
-def test_a_first_upload_is_counted_by_its_blocks() -> None:
-    found = diff_new_document({"a": {"b": 1, "c": 2}, "password": "CANARY"}, MASKER)
-    assert [format_leaf_change(one) for one in found] == [
+def test_new_document_is_listed_by_top_level_key() -> None:
+    changes = diff_new_document({"a": {"b": 1, "c": 2}, "password": "CANARY"}, MASKER)
+    assert [format_leaf_change(change) for change in changes] == [
         "+ a: {2 keys}",
         f'+ password: "{MASKER.format_placeholder("CANARY")}"',
     ]
 
 
-def test_keys_show_as_the_options_take_them() -> None:
-    assert shown({}, {"a.b": {"c": 1}, "d\n": 2}) == ['+ "a.b".c: 1', '+ "d\\u000a": 2']
+def test_keys_use_puppet_syntax() -> None:
+    assert format_diff({}, {"a.b": {"c": 1}, "d\n": 2}) == ['+ "a.b".c: 1', '+ "d\\u000a": 2']
 
 
-def test_secrets_do_not_show_but_their_change_does() -> None:
-    lines = shown({"password": "CANARY-7f3"}, {"password": "CANARY-8a1"})
+def test_changed_secret_is_visible_but_masked() -> None:
+    lines = format_diff({"password": "CANARY-7f3"}, {"password": "CANARY-8a1"})
     assert "CANARY" not in str(lines)
     before, after = lines[0].removeprefix("~ password: ").split(" -> ")
     assert before != after
 
 
-def test_a_list_of_secrets_is_one_secret() -> None:
-    assert "CANARY" not in str(shown({}, {"tokens": ["CANARY", {"x": "CANARY"}]}))
+def test_list_of_secrets_is_masked() -> None:
+    assert "CANARY" not in str(format_diff({}, {"tokens": ["CANARY", {"x": "CANARY"}]}))
 
 
-def test_long_and_hostile_texts_are_made_harmless() -> None:
-    (line,) = shown({}, {"a": "x" * 1000})
+def test_long_and_unprintable_text_is_sanitized() -> None:
+    (line,) = format_diff({}, {"a": "x" * 1000})
     assert len(line) < MAX_VALUE_LENGTH + 20
-    (line,) = shown({}, {"a": "\x1b[31m\u202e\u2028"})
+    (line,) = format_diff({}, {"a": "\x1b[31m\u202e\u2028"})
     assert line.isprintable()
-    (line,) = shown({}, {"a\x1b]0;title\x07": 1})
+    (line,) = format_diff({}, {"a\x1b]0;title\x07": 1})
     assert line.isprintable()
 
 
-def test_a_change_has_the_provenance_of_the_rule_that_makes_it() -> None:
+def test_long_values_show_the_part_that_differs() -> None:
+    (line,) = format_diff({"a": "x" * 200 + "OLD"}, {"a": "x" * 200 + "NEW"})
+    assert line.index("OLD") < line.index("NEW")
+
+
+def test_change_has_the_provenance_of_its_rule() -> None:
     general, specific = build_rule("a", 1, reason="general"), build_rule("b", {"c": 1}, NODE_1, reason="specific")
     rules = [general, specific, build_rule("b.c", 2), build_rule("own", 1, data_source="astute")]
     values = {"a": 0, "own": 0, "b": {"c": 0}}
     rendering = render(build_data({"globals": values, "astute": values}), rules, NOW)
     file_changes = diff_documents(values, {"a": 1, "own": 3, "b": {"c": 1}, "free": 1}, MASKER)
-    annotated = add_provenance(file_changes, "globals", rendering)
-    assert [change.provenance for change in annotated] == [general.provenance, None, specific.provenance, None]
+    changes = add_provenance(file_changes, "globals", rendering)
+    assert [change.provenance for change in changes] == [general.provenance, None, specific.provenance, None]

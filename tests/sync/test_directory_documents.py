@@ -1,4 +1,4 @@
-"""U31: how a document that holds a whole directory is told from a single file's; nothing is guessed."""
+"""U31: distinguishing a directory document from the document of a single file."""
 
 from __future__ import annotations
 
@@ -16,27 +16,27 @@ FACTS = {"fqdn": "node-1.example.com", "hostname": "node-1"}
 NODE = (("nodes", "1"),)
 
 
-def of(*files: str, names: tuple[str, ...] = lcm.DATA_SOURCES) -> DirectoryDocuments | None:
+def detect(*files: str, names: tuple[str, ...] = lcm.DATA_SOURCES) -> DirectoryDocuments | None:
     paths = ["astute.yaml", *files]
     sources = DEFAULT_DATA_SOURCES[Layout.FUEL9]
     return detect_directory_documents(map_node(sources, FACTS, paths), sources, paths, names)
 
 
 @pytest.mark.parametrize("layout", list(Layout))
-def test_an_environment_of_ours_has_no_directories_documents(layout: Layout) -> None:
+def test_own_environment_has_no_directory_documents(layout: Layout) -> None:
     sources = DEFAULT_DATA_SOURCES[layout]
     paths = [*layout.base_files, "plugins/ldap.yaml", "override/class/x.yaml", "custom/x.yaml"]
-    mapped = map_node(sources, FACTS, paths)
-    assert detect_directory_documents(mapped, sources, paths, [*mapped.sources, "records"]) is None
+    node_map = map_node(sources, FACTS, paths)
+    assert detect_directory_documents(node_map, sources, paths, [*node_map.sources, "records"]) is None
 
 
-def test_the_sign_is_a_directories_name_that_is_no_files() -> None:
-    assert of(names=("astute", "override/node", "override/configuration")) is None
-    found = of(names=("astute", "override/node", "override/configuration", "class"))
-    assert found is not None
-    assert found.names == {"override/node", "override/configuration", "class"}
-    assert of("custom/x.yaml", names=("astute", "custom")) is not None
-    assert of(names=("astute", "custom")) is None
+def test_detection_needs_a_directory_name_that_cannot_be_a_file() -> None:
+    assert detect(names=("astute", "override/node", "override/configuration")) is None
+    documents = detect(names=("astute", "override/node", "override/configuration", "class"))
+    assert documents is not None
+    assert documents.names == {"override/node", "override/configuration", "class"}
+    assert detect("custom/x.yaml", names=("astute", "custom")) is not None
+    assert detect(names=("astute", "custom")) is None
 
 
 VALUES: list[tuple[str, dict[str, Any], bool]] = [
@@ -54,27 +54,27 @@ VALUES: list[tuple[str, dict[str, Any], bool]] = [
 
 @pytest.mark.parametrize(("directory", "values", "expected"), VALUES)
 def test_values_without_a_record(directory: str, values: dict[str, Any], *, expected: bool) -> None:
-    found = of()
-    assert found is not None
-    assert found.is_directory_document(directory, values) is expected
+    documents = detect()
+    assert documents is not None
+    assert documents.is_directory_document(directory, values) is expected
 
 
 OVERRIDES: list[tuple[str, str, Any, str]] = [
     ("plugins", "ldap", {"a": 1}, "plugins/ldap"),
-    ("plugins", "ldap", {}, "held"),
-    ("plugins", "ldap", "text", "held"),
-    ("plugins", "a/b", {"a": 1}, "held"),
-    ("plugins", "", {"a": 1}, "held"),
+    ("plugins", "ldap", {}, "stranded"),
+    ("plugins", "ldap", "text", "stranded"),
+    ("plugins", "a/b", {"a": 1}, "stranded"),
+    ("plugins", "", {"a": 1}, "stranded"),
     ("override", "plugins", {"a": 1}, "override/plugins"),
     ("override", "node-1", {"a": 1}, "override/hostname"),
-    ("override", "node-2", {"a": 1}, "held"),
+    ("override", "node-2", {"a": 1}, "stranded"),
     ("override/configuration", "role", {"a": 1}, "override/configuration/role"),
     ("override/configuration", "node-1.example.com", {"a": 1}, "override/configuration/node"),
-    ("override/configuration", "nobodys", {"a": 1}, "held"),
+    ("override/configuration", "nobodys", {"a": 1}, "stranded"),
     ("override/configuration", "a", 1, "own"),
-    ("override/configuration", "role", 1, "held"),
+    ("override/configuration", "role", 1, "stranded"),
     ("override/node", "node-1.example.com", {"a": 1}, "override/node"),
-    ("override/node", "node-2.example.com", {"a": 1}, "held"),
+    ("override/node", "node-2.example.com", {"a": 1}, "stranded"),
     ("override/node", "nova", {"a": 1}, "own"),
     ("override/node", "debug", True, "own"),
 ]
@@ -82,25 +82,25 @@ OVERRIDES: list[tuple[str, str, Any, str]] = [
 
 @pytest.mark.parametrize(("directory", "stem", "content", "expected"), OVERRIDES)
 def test_overrides_at_the_nodes_level(directory: str, stem: str, content: Any, expected: str) -> None:
-    found = of()
-    assert found is not None
-    moves, held = found.classify_overrides(
+    documents = detect()
+    assert documents is not None
+    moves, stranded = documents.classify_overrides(
         directory, NODE, {stem: content}, directory_values={}, node_levels=NODE, shadowed_stems=()
     )
-    told = [move.data_source for move in moves] + ["held" for _ in held]
-    assert told == ([] if expected == "own" else [expected])
+    outcomes = [move.data_source for move in moves] + ["stranded" for _ in stranded]
+    assert outcomes == ([] if expected == "own" else [expected])
     assert all(move.source == move.target == NODE for move in moves)
 
 
-def test_where_the_node_has_the_single_file_its_overrides_are_its_own() -> None:
-    found = of("override/configuration.yaml")
-    assert found is not None
+def test_overrides_of_an_existing_single_file_are_not_moved() -> None:
+    documents = detect("override/configuration.yaml")
+    assert documents is not None
     overrides = {"nobodys": {"a": 1}, "cluster": {"a": 1}}
-    moves, held = found.classify_overrides(
+    moves, stranded = documents.classify_overrides(
         "override/configuration", NODE, overrides, directory_values={}, node_levels=NODE, shadowed_stems=()
     )
-    assert ([move.stem for move in moves], held) == (["cluster"], [])
-    _, held = found.classify_overrides(
+    assert ([move.stem for move in moves], stranded) == (["cluster"], [])
+    _, stranded = documents.classify_overrides(
         "override/configuration",
         NODE,
         overrides,
@@ -108,35 +108,40 @@ def test_where_the_node_has_the_single_file_its_overrides_are_its_own() -> None:
         node_levels=NODE,
         shadowed_stems=(),
     )
-    assert [one.stem for one in held] == ["nobodys"]
+    assert [override.stem for override in stranded] == ["nobodys"]
 
 
-def test_over_the_nodes_only_a_file_of_one_node_goes_down_to_it() -> None:
-    found = of()
-    assert found is not None
+def test_outer_override_of_a_per_node_file_moves_to_the_node() -> None:
+    documents = detect()
+    assert documents is not None
     fqdn = "node-1.example.com"
     for directory, stem, target in (("plugins", "ldap", ()), ("override/node", fqdn, NODE)):
-        moves, held = found.classify_overrides(
+        moves, stranded = documents.classify_overrides(
             directory, (), {stem: {"a": 1}}, directory_values={}, node_levels=NODE, shadowed_stems=()
         )
-        assert ([move.target for move in moves], held) == ([target], [])
-    moves, held = found.classify_overrides(
+        assert ([move.target for move in moves], stranded) == ([target], [])
+    moves, stranded = documents.classify_overrides(
         "override/node", (), {fqdn: {"a": 1}}, directory_values={}, node_levels=NODE, shadowed_stems={fqdn}
     )
-    assert (moves, [one.stem for one in held]) == ([], [fqdn])
+    assert (moves, [override.stem for override in stranded]) == ([], [fqdn])
 
 
-def test_what_an_override_leaves_out_is_told() -> None:
-    found = of()
-    assert found is not None
-    uploaded = {"ldap": {"a": 1, "b": 2}}
-    [move], _ = found.classify_overrides(
-        "plugins", NODE, {"ldap": {"a": 2}}, directory_values=uploaded, node_levels=NODE, shadowed_stems=uploaded
+def test_move_lists_the_omitted_keys() -> None:
+    documents = detect()
+    assert documents is not None
+    directory_values = {"ldap": {"a": 1, "b": 2}}
+    [move], _ = documents.classify_overrides(
+        "plugins",
+        NODE,
+        {"ldap": {"a": 2}},
+        directory_values=directory_values,
+        node_levels=NODE,
+        shadowed_stems=directory_values,
     )
     assert move.omitted_keys == ("b",)
 
 
-def test_rubys_names_of_symbols_read_as_the_files_own() -> None:
+def test_symbols_in_rubys_json_are_restored_from_the_file() -> None:
     file = {"mode": ":deeper", ":top": {":x": 1}, "text": "deeper"}
     marks = {"mode": {"value": "symbol"}, ":top": {"key": "symbol", "value": {"keys": "symbol"}}}
     assert restore_symbols({"mode": "deeper", "top": {"x": 1}, "text": "deeper"}, file, marks) == file

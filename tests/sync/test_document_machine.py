@@ -1,7 +1,7 @@
-"""U10, U11, U18, U23: one document of one node through the pure part of runs, as a state machine.
+"""U10, U11, U18, U23: a state machine for one document of one node, using only the pure parts of a run.
 
-It is fast, so it goes further than ``test_trust``, which has whole runs: nodes edit around what we wrote, records are
-lost, the user takes a side, the node goes to another environment with its files, runs are killed.
+It is faster than ``test_sync_machine``, so it explores more: nodes edit their files, records are lost, the user picks a
+side, nodes move to another environment, and runs are killed.
 """
 
 from __future__ import annotations
@@ -29,31 +29,31 @@ from configdb_sync.sync.record_recovery import RecordResolver
 from configdb_sync.sync.remote_node import RemoteNode
 from tests.sync.editing import EMPTY_FILE, add_comments, create_restyler, reverse_blocks
 
-NAME = "globals"
+DATA_SOURCE = "globals"
 ENVIRONMENTS = (5, 6)
 READER = HieraReader()
 
 
 @dataclass
 class Environment:
-    """What ConfigDB holds of the document in one environment; as ``RemoteNode`` as far as ``NodeRecords`` asks."""
+    """One environment's data in ConfigDB. It implements the part of ``RemoteNode`` that ``RecordResolver`` uses."""
 
-    stored: dict[str, Any] = field(default_factory=dict)
+    values: dict[str, Any] = field(default_factory=dict)
     overrides: dict[str, Any] = field(default_factory=dict)
-    digests: dict[str, Any] = field(default_factory=dict)
+    digest_records: dict[str, Any] = field(default_factory=dict)
     has_values: bool = False
 
-    def records(self) -> dict[str, Any]:
-        return self.digests
+    def get_records(self) -> dict[str, Any]:
+        return self.digest_records
 
-    def values(self, _name: str) -> dict[str, Any]:
-        return self.stored
+    def get_values(self, _name: str) -> dict[str, Any]:
+        return self.values
 
-    def agrees(self, records: dict[str, Any], _hierarchy: object = None) -> bool:
-        return not self.digests or is_json_equal(self.digests, records)
+    def is_consistent_with(self, records: dict[str, Any], _hierarchy: object = None) -> bool:
+        return not self.digest_records or is_json_equal(self.digest_records, records)
 
 
-class OneDocument(RuleBasedStateMachine):
+class DocumentMachine(RuleBasedStateMachine):
     def __init__(self) -> None:
         super().__init__()
         self.numbers = itertools.count(1000)
@@ -61,282 +61,309 @@ class OneDocument(RuleBasedStateMachine):
         self.environments = {number: Environment() for number in ENVIRONMENTS}
         self.env = ENVIRONMENTS[0]
         self.records: dict[int, tuple[int, bytes]] = {}
-        self.remembered: set[int] = set()  # The environments of which we remember the node's base file.
-        self.raw: str | None = None
-        self.own: str | None = None
-        self.exact = True
-        self.in_step = True  # Whether the last run wrote all overrides that there are.
-        self.told = True  # Whether all that we wrote is known to our records or to ConfigDB's digests.
-        self.moved = False
-        self.lost = False
-        self.forgotten: set[int] = set()  # The environments that no run was in since our records of them were lost.
-        self.adopted = False  # Whether a value that we wrote may be the node's own by now: elsewhere it is an override.
-        self.precise = True  # Whether something tells of all that we wrote what it is.
+        self.known_environments: set[int] = set()  # The environments with a record of the node's base file.
+        self.file_text: str | None = None
+        self.own_text: str | None = None
+        self.is_text_known = True
+        self.is_in_sync = True  # The last run wrote all current overrides.
+        self.are_writes_recorded = True  # Every write is described by a local record or by ConfigDB's digests.
+        self.has_moved = False
+        self.has_lost_records = False
+        self.forgotten_environments: set[int] = (
+            set()
+        )  # The environments that have had no run since their records were lost.
+        self.has_adopted_override = False  # An override may have become the node's own value.
+        self.is_precise = True  # Every written value can still be recognized as an override.
 
     @property
-    def here(self) -> Environment:
+    def current(self) -> Environment:
         return self.environments[self.env]
 
     @property
-    def meant(self) -> dict[str, Any]:
-        return {} if self.own is None else dict(READER.read(self.own.encode()).values)
+    def own_values(self) -> dict[str, Any]:
+        return {} if self.own_text is None else dict(READER.read(self.own_text.encode()).values)
 
     # The node
 
     @initialize(keys=st.sampled_from(["both", "block"]))
-    def begin(self, keys: str) -> None:
-        self.node_writes_again(keys)
+    def create_file(self, keys: str) -> None:
+        self.node_rewrites_file(keys)
 
     @rule(keys=st.sampled_from(["flat", "block", "both"]))
-    def node_writes_again(self, keys: str) -> None:
-        one, two, three = (next(self.numbers) for _ in range(3))
-        flat = f"flat: {one} # mine\n" if keys != "block" else ""
-        block = f"block:\n  x: {two}   # first\n  y:\n  - {three}\n" if keys != "flat" else ""
-        self.raw = self.own = f"# written by the node\n{flat}{block}"
-        self.exact, self.adopted = True, False
+    def node_rewrites_file(self, keys: str) -> None:
+        flat_number, x_number, y_number = (next(self.numbers) for _ in range(3))
+        flat = f"flat: {flat_number} # mine\n" if keys != "block" else ""
+        block = f"block:\n  x: {x_number}   # first\n  y:\n  - {y_number}\n" if keys != "flat" else ""
+        self.file_text = self.own_text = f"# written by the node\n{flat}{block}"
+        self.is_text_known, self.has_adopted_override = True, False
 
     @rule(
         edit=st.one_of(st.sampled_from([reverse_blocks, add_comments]), st.tuples(st.integers(1, 4), st.booleans())),
     )
-    def node_edits_around(self, edit: Any) -> None:
+    def node_edits_other_blocks(self, edit: Any) -> None:
         change: Callable[[str], str] = (
             create_restyler(next(self.numbers), edit[0], first=edit[1]) if isinstance(edit, tuple) else edit
         )
-        if self.raw is not None and self.raw != EMPTY_FILE and change(self.raw) != self.raw:
-            # A comment about a key that is not the node's own stays when the key goes.
-            known = edit is not add_comments or ("\nflat:" in self.raw) is ("\nflat:" in (self.own or ""))
-            self.raw, self.exact = change(self.raw), self.exact and self.own is not None and known
-            self.own = change(self.own or "")
+        if self.file_text is not None and self.file_text != EMPTY_FILE and change(self.file_text) != self.file_text:
+            # A comment on a key that only an override added remains after the key is removed.
+            keeps_text = edit is not add_comments or ("\nflat:" in self.file_text) is (
+                "\nflat:" in (self.own_text or "")
+            )
+            self.file_text, self.is_text_known = (
+                change(self.file_text),
+                self.is_text_known and self.own_text is not None and keeps_text,
+            )
+            self.own_text = change(self.own_text or "")
 
-    @rule(which=st.integers(0, 3))
-    def node_changes_a_leaf(self, which: int) -> None:
-        raw, own = self.raw or "", self.own or ""
-        shown = [number for number in range(1000, 2000) if str(number) in raw and str(number) in own]
-        if shown:
-            old, new = str(shown[which % len(shown)]), str(next(self.numbers))
-            self.exact = self.exact and raw == own
-            self.raw, self.own = raw.replace(old, new), own.replace(old, new)
+    @rule(index=st.integers(0, 3))
+    def node_changes_a_leaf(self, index: int) -> None:
+        file_text, own_text = self.file_text or "", self.own_text or ""
+        own_numbers = [number for number in range(1000, 2000) if str(number) in file_text and str(number) in own_text]
+        if own_numbers:
+            old, new = str(own_numbers[index % len(own_numbers)]), str(next(self.numbers))
+            self.is_text_known = self.is_text_known and file_text == own_text
+            self.file_text, self.own_text = file_text.replace(old, new), own_text.replace(old, new)
 
     @rule()
     def node_removes_the_file(self) -> None:
-        self.raw = self.own = None
-        self.exact = True
+        self.file_text = self.own_text = None
+        self.is_text_known = True
 
-    @precondition(lambda self: not self.adopted and (self.told or not self.lost))
+    @precondition(
+        lambda self: not self.has_adopted_override and (self.are_writes_recorded or not self.has_lost_records)
+    )
     @rule()
     def node_moves(self) -> None:
         self.env = sum(ENVIRONMENTS) - self.env
-        self.in_step, self.moved = False, True
-        self.precise = self.precise and not self.lost
+        self.is_in_sync, self.has_moved = False, True
+        self.is_precise = self.is_precise and not self.has_lost_records
 
-    def raw_is_known(self) -> bool:
-        """Whether the file is as the last record says: then it is known wherever it comes to lie."""
+    def is_file_recorded(self) -> bool:
+        """Return whether the file matches the newest record, which identifies it in any environment."""
         newest = max(self.records.values(), default=None)
-        digest = None if self.raw is None else hashlib.sha256(self.raw.encode()).hexdigest()
+        digest = None if self.file_text is None else hashlib.sha256(self.file_text.encode()).hexdigest()
         return newest is None or digest in decode_record(newest[1]).file_digests
 
-    # ConfigDB and our records
+    # ConfigDB and the local records
 
     @rule(key=st.sampled_from(["flat", "block", "block.x", "block.y", "block.z", "added"]))
-    def someone_overrides(self, key: str) -> None:
+    def add_override(self, key: str) -> None:
         top, _, leaf = key.partition(".")
         value: Any = "".join(chr(ord("a") + int(digit)) for digit in str(next(self.numbers)))
         if leaf:
-            base = merge_levels([(self.here.stored, self.here.overrides)]).get(top)
+            base = merge_levels([(self.current.values, self.current.overrides)]).get(top)
             value = {**(base if isinstance(base, dict) else {}), leaf: value}
-        self.here.overrides = {**self.here.overrides, top: value}
-        self.overrides_changed()
+        self.current.overrides = {**self.current.overrides, top: value}
+        self.mark_overrides_changed()
 
     @rule()
-    def someone_takes_overrides_away(self) -> None:
-        self.here.overrides = {}
-        self.overrides_changed()
+    def remove_overrides(self) -> None:
+        self.current.overrides = {}
+        self.mark_overrides_changed()
 
-    def overrides_changed(self) -> None:
-        self.in_step = False
-        if self.lost and not self.told:
-            self.precise = False
+    def mark_overrides_changed(self) -> None:
+        self.is_in_sync = False
+        if self.has_lost_records and not self.are_writes_recorded:
+            self.is_precise = False
 
-    @rule(digests=st.booleans())
-    def records_are_lost(self, *, digests: bool) -> None:
-        """Ours, of all environments; ConfigDB's too (not ``digests``) unless they alone know of a node that moved."""
-        digests = digests or self.moved
-        self.told = digests and (self.told or not self.lost)
-        self.precise = self.precise and (digests or self.in_step) and not self.moved
-        self.lost = True
+    @rule(keeps_digests=st.booleans())
+    def lose_records(self, *, keeps_digests: bool) -> None:
+        """Lose all local records and, unless ``keeps_digests`` is set or the node has moved, ConfigDB's digests."""
+        keeps_digests = keeps_digests or self.has_moved
+        self.are_writes_recorded = keeps_digests and (self.are_writes_recorded or not self.has_lost_records)
+        self.is_precise = self.is_precise and (keeps_digests or self.is_in_sync) and not self.has_moved
+        self.has_lost_records = True
         self.records.clear()
-        self.forgotten = set(ENVIRONMENTS)
-        self.remembered.clear()
-        self.exact = self.exact and self.raw == self.own
-        if not digests:
+        self.forgotten_environments = set(ENVIRONMENTS)
+        self.known_environments.clear()
+        self.is_text_known = self.is_text_known and self.file_text == self.own_text
+        if not keeps_digests:
             for environment in self.environments.values():
-                environment.digests = {}
+                environment.digest_records = {}
 
     # Runs
 
-    def record_of(self) -> tuple[dict[str, Record], dict[str, Record]]:
-        own = self.records.get(self.env)
+    def load_records(self) -> tuple[dict[str, Record], dict[str, Record]]:
+        local_row = self.records.get(self.env)
         newest = max(self.records, key=lambda env: self.records[env][0], default=self.env)
-        elsewhere = {} if newest == self.env else {NAME: decode_record(self.records[newest][1])}
-        base = (
-            {"astute": Record(values_digest=EMPTY_DIGEST, file_digests=("x",))} if self.env in self.remembered else {}
+        foreign_records = {} if newest == self.env else {DATA_SOURCE: decode_record(self.records[newest][1])}
+        base_records = (
+            {"astute": Record(values_digest=EMPTY_DIGEST, file_digests=("x",))}
+            if self.env in self.known_environments
+            else {}
         )
-        return base if own is None else {**base, NAME: decode_record(own[1])}, elsewhere
+        return base_records if local_row is None else {
+            **base_records,
+            DATA_SOURCE: decode_record(local_row[1]),
+        }, foreign_records
 
-    def others(self, name: str) -> list[tuple[DigestRecord, dict[str, Any]]]:
-        """What ConfigDB keeps in the environment where the node isn't."""
-        other = self.environments[sum(ENVIRONMENTS) - self.env]
-        digests = parse_digest_record(other.digests.get(name))
-        return [] if digests is None else [(digests, other.stored)]
+    def find_foreign_digests(self, name: str) -> list[tuple[DigestRecord, dict[str, Any]]]:
+        """Return the digests and the values in the environment that the node is not in."""
+        other_environment = self.environments[sum(ENVIRONMENTS) - self.env]
+        digest_records = parse_digest_record(other_environment.digest_records.get(name))
+        return [] if digest_records is None else [(digest_records, other_environment.values)]
 
-    def look(self, accept: Accept) -> tuple[bool, Decision, PreparedWrite, Record | None]:
-        content = None if self.raw is None else self.raw.encode()
+    def plan_document(self, accept: Accept) -> tuple[bool, Decision, PreparedWrite, Record | None]:
+        content = None if self.file_text is None else self.file_text.encode()
         document = None if content is None else READER.read(content)
         digest = "" if content is None else hashlib.sha256(content).hexdigest()
         file = None if content is None else NodeFile("globals.yaml", "/x", content, digest, 0o640, 0, 0)
-        stored = self.here
-        records = RecordResolver(*self.record_of(), cast(RemoteNode, stored), find_foreign_digests=self.others)
-        strange = records.is_unknown_node and stored.has_values
-        subject = SourceDocument(NAME, "globals.yaml", file, document, None, strange)
-        record = records.attach_record(subject).record
-        needs = needs_stored_values(document, record) and (record is not None or strange)
-        before = merge_levels([(stored.stored, stored.overrides)])
-        known: tuple[Any, Any] = (stored.stored, before) if needs else (None, {})
-        meant = derive_node_values(document, record, *known, accept)
-        decision = decide(document, meant, (), stored.overrides, record)
-        work = DocumentWork(NAME, "globals.yaml", file, document, decision, record, None)
-        fresh = records.is_unknown_node and not strange
-        begun = (
-            record or Record(values_digest=EMPTY_DIGEST, file_digests=(digest,)) if fresh and file is not None else None
+        remote = self.current
+        records = RecordResolver(
+            *self.load_records(), cast(RemoteNode, remote), find_foreign_digests=self.find_foreign_digests
         )
-        return fresh, decision, prepare_write(work), begun
+        has_lost_record = records.is_unknown_node and remote.has_values
+        source = SourceDocument(DATA_SOURCE, "globals.yaml", file, document, None, has_lost_record)
+        record = records.attach_record(source).record
+        needs_stored = needs_stored_values(document, record) and (record is not None or has_lost_record)
+        effective = merge_levels([(remote.values, remote.overrides)])
+        stored_documents: tuple[Any, Any] = (remote.values, effective) if needs_stored else (None, {})
+        node_values = derive_node_values(document, record, *stored_documents, accept)
+        decision = decide(document, node_values, (), remote.overrides, record)
+        work = DocumentWork(DATA_SOURCE, "globals.yaml", file, document, decision, record, None)
+        is_new = records.is_unknown_node and not has_lost_record
+        baseline_record = (
+            record or Record(values_digest=EMPTY_DIGEST, file_digests=(digest,))
+            if is_new and file is not None
+            else None
+        )
+        return is_new, decision, prepare_write(work), baseline_record
 
-    def remember(self, record: Record) -> None:
+    def save_record(self, record: Record) -> None:
         self.records[self.env] = (next(self.order), encode_record(record))
-        self.remembered.add(self.env)
-        self.here.digests = {"astute": {}, NAME: serialize_record(record)}
+        self.known_environments.add(self.env)
+        self.current.digest_records = {"astute": {}, DATA_SOURCE: serialize_record(record)}
         if record == EMPTY_RECORD:
-            del self.records[self.env], self.here.digests[NAME]
+            del self.records[self.env], self.current.digest_records[DATA_SOURCE]
 
-    def one_run(self, accept: Accept, stop: str = "") -> Decision:
-        if self.moved and (self.env in self.forgotten or not self.raw_is_known()):
-            self.lost, self.precise = True, False
-        fresh, decision, prepared, begun = self.look(accept)
-        if fresh:
-            self.remembered.add(self.env)
-            self.here.digests = {**self.here.digests, "astute": {}}
-        if begun is not None:
-            self.remember(begun)
+    def run_once(self, accept: Accept, stop: str = "") -> Decision:
+        if self.has_moved and (self.env in self.forgotten_environments or not self.is_file_recorded()):
+            self.has_lost_records, self.is_precise = True, False
+        is_new, decision, prepared, baseline_record = self.plan_document(accept)
+        if is_new:
+            self.known_environments.add(self.env)
+            self.current.digest_records = {**self.current.digest_records, "astute": {}}
+        if baseline_record is not None:
+            self.save_record(baseline_record)
         if stop == "before the upload":
             return decision
-        self.here.stored = dict(decision.node_values.values)
-        self.here.has_values = True  # Of the node's base file, if of nothing else.
+        self.current.values = dict(decision.node_values.values)
+        self.current.has_values = True  # At least the node's base file has been uploaded.
         if stop == "before the record":
             return decision
-        self.remember(prepared.pending_record)
+        self.save_record(prepared.pending_record)
         if stop == "before the write":
             return decision
         if decision.file_action is FileAction.REMOVE:
-            self.raw = None
+            self.file_text = None
         elif decision.file_action is not FileAction.NONE and prepared.content is not None:
-            self.raw = prepared.content.decode()
+            self.file_text = prepared.content.decode()
         if stop != "before the confirmation":
-            self.remember(prepared.confirmed_record)
+            self.save_record(prepared.confirmed_record)
         return decision
 
     @rule(
         stop=st.sampled_from(["before the upload", "before the record", "before the write", "before the confirmation"])
     )
-    def a_run_is_killed(self, stop: str) -> None:
-        self.one_run(Accept.NEITHER, stop)
-        self.in_step = False
+    def kill_run(self, stop: str) -> None:
+        self.run_once(Accept.NEITHER, stop)
+        self.is_in_sync = False
 
     @rule(accept=st.sampled_from([Accept.NODE, Accept.CONFIGDB]))
-    def whole_run(self, accept: Accept = Accept.NODE) -> None:
-        raw, stored = self.raw, dict(self.here.stored)
-        decision = self.one_run(Accept.NEITHER)
+    def run_to_completion(self, accept: Accept = Accept.NODE) -> None:
+        previous_text, previous_values = self.file_text, dict(self.current.values)
+        decision = self.run_once(Accept.NEITHER)
         if decision.node_values.unresolved:
-            assert self.lost
-            found = {} if self.raw is None else READER.read(self.raw.encode()).values
-            before = {} if raw is None else READER.read(raw.encode()).values
+            assert self.has_lost_records
+            file_values = {} if self.file_text is None else READER.read(self.file_text.encode()).values
+            previous_file_values = {} if previous_text is None else READER.read(previous_text.encode()).values
             for key in decision.node_values.unresolved:
-                assert is_json_equal(slot(found, key), slot(before, key))
-                assert is_json_equal(slot(self.here.stored, key), slot(stored, key))
-            self.one_run(accept)
-            self.taken(accept, stored)
-        assert is_json_equal(self.here.stored, self.meant)
-        file = {} if self.raw is None else dict(READER.read(self.raw.encode()).values)
-        assert is_json_equal(file, merge_levels([(self.meant, self.here.overrides)]))
-        self.lost, self.in_step, self.precise, self.told, self.moved = False, True, True, True, False
-        self.forgotten.discard(self.env)
+                assert is_json_equal(get_slot(file_values, key), get_slot(previous_file_values, key))
+                assert is_json_equal(get_slot(self.current.values, key), get_slot(previous_values, key))
+            self.run_once(accept)
+            self.check_accepted_side(accept, previous_values)
+        assert is_json_equal(self.current.values, self.own_values)
+        file = {} if self.file_text is None else dict(READER.read(self.file_text.encode()).values)
+        assert is_json_equal(file, merge_levels([(self.own_values, self.current.overrides)]))
+        self.has_lost_records, self.is_in_sync, self.is_precise, self.are_writes_recorded, self.has_moved = (
+            False,
+            True,
+            True,
+            True,
+            False,
+        )
+        self.forgotten_environments.discard(self.env)
 
-    def taken(self, accept: Accept, stored: dict[str, Any]) -> None:
-        """What was taken is what the node means; with ConfigDB's side, key by key, this or what was stored."""
-        found, own = self.here.stored, self.meant
-        if self.precise and accept is Accept.NODE:
-            assert is_json_equal(found, own)
-        elif self.precise:
-            for key in {**found, **own, **stored}:
-                assert any(is_json_equal(slot(found, key), slot(side, key)) for side in (own, stored)), key
-        if not is_json_equal(found, own):
-            self.own = "".join(f"{key}: {value!r}\n".replace("None", "null") for key, value in found.items()) or None
-            self.exact = False
-            self.adopted = True
+    def check_accepted_side(self, accept: Accept, previous_values: dict[str, Any]) -> None:
+        """Check that each key now has the node's value or, if ConfigDB was accepted, the previously stored one."""
+        current_values, expected_values = self.current.values, self.own_values
+        if self.is_precise and accept is Accept.NODE:
+            assert is_json_equal(current_values, expected_values)
+        elif self.is_precise:
+            for key in {**current_values, **expected_values, **previous_values}:
+                assert any(
+                    is_json_equal(get_slot(current_values, key), get_slot(side, key))
+                    for side in (expected_values, previous_values)
+                ), key
+        if not is_json_equal(current_values, expected_values):
+            self.own_text = (
+                "".join(f"{key}: {value!r}\n".replace("None", "null") for key, value in current_values.items()) or None
+            )
+            self.is_text_known = False
+            self.has_adopted_override = True
 
-    @precondition(lambda self: not self.lost)
+    @precondition(lambda self: not self.has_lost_records)
     @rule(
         key=st.sampled_from(["flat", "block", "block.x", "block.y", "added"]),
-        digests=st.booleans(),
+        keeps_digests=st.booleans(),
         accept=st.sampled_from([Accept.NODE, Accept.CONFIGDB]),
-        which=st.integers(0, 3),
+        index=st.integers(0, 3),
     )
-    def a_side_is_taken_with_an_override_in_the_file(
-        self, key: str, accept: Accept, which: int, *, digests: bool
-    ) -> None:
-        self.someone_overrides(key)
-        self.whole_run()
-        if not self.moved:
-            self.records_are_lost(digests=digests)
-        self.node_changes_a_leaf(which)
-        self.whole_run(accept)
-        self.someone_takes_overrides_away()
-        self.whole_run()
+    def accept_side_with_override_in_file(self, key: str, accept: Accept, index: int, *, keeps_digests: bool) -> None:
+        self.add_override(key)
+        self.run_to_completion()
+        if not self.has_moved:
+            self.lose_records(keeps_digests=keeps_digests)
+        self.node_changes_a_leaf(index)
+        self.run_to_completion(accept)
+        self.remove_overrides()
+        self.run_to_completion()
 
-    @precondition(lambda self: not self.lost and not self.adopted)
+    @precondition(lambda self: not self.has_lost_records and not self.has_adopted_override)
     @rule(
         key=st.sampled_from(["flat", "block", "block.x", "block.y", "added"]),
         accept=st.sampled_from([Accept.NODE, Accept.CONFIGDB]),
-        which=st.one_of(st.none(), st.integers(0, 3)),
-        back=st.booleans(),
+        index=st.one_of(st.none(), st.integers(0, 3)),
+        moves_back=st.booleans(),
     )
-    def a_node_moves_with_an_override_in_its_file_and_comes_to_a_new_master(
-        self, key: str, accept: Accept, which: int | None, *, back: bool
+    def move_with_override_to_new_master(
+        self, key: str, accept: Accept, index: int | None, *, moves_back: bool
     ) -> None:
-        if back:
+        if moves_back:
             self.node_moves()
-            self.whole_run()
-        self.someone_overrides(key)
-        self.whole_run()
+            self.run_to_completion()
+        self.add_override(key)
+        self.run_to_completion()
         self.node_moves()
-        self.records_are_lost(digests=True)
-        if which is not None:
-            self.node_changes_a_leaf(which)
-        self.whole_run(accept)
+        self.lose_records(keeps_digests=True)
+        if index is not None:
+            self.node_changes_a_leaf(index)
+        self.run_to_completion(accept)
 
     def teardown(self) -> None:
-        self.whole_run()
-        self.someone_takes_overrides_away()
-        self.whole_run()
-        assert self.raw == self.own or not self.exact
-        assert self.raw is not None or self.own is None
+        self.run_to_completion()
+        self.remove_overrides()
+        self.run_to_completion()
+        assert self.file_text == self.own_text or not self.is_text_known
+        assert self.file_text is not None or self.own_text is None
 
 
-def slot(document: Mapping[str, Any], key: str) -> list[Any]:
+def get_slot(document: Mapping[str, Any], key: str) -> list[Any]:
     return [document[key]] if key in document else []
 
 
-TestOneDocument = OneDocument.TestCase
-TestOneDocument.settings = settings(
+TestDocumentMachine = DocumentMachine.TestCase
+TestDocumentMachine.settings = settings(
     max_examples=150,
     stateful_step_count=15,
     deadline=None,
@@ -346,32 +373,32 @@ TestOneDocument.settings = settings(
 
 
 @pytest.mark.parametrize("edit", [reverse_blocks, add_comments, (4, True), (1, False)])
-def test_bytes_come_back_whatever_the_node_does_to_other_blocks(edit: Any) -> None:
-    one = OneDocument()
-    one.begin(keys="both")
-    one.someone_overrides(key="block.x")
-    one.whole_run(accept=Accept.NODE)
-    one.node_edits_around(edit=edit)
-    one.someone_takes_overrides_away()
-    one.whole_run(accept=Accept.NODE)
-    assert (one.raw, one.exact) == (one.own, True)
+def test_original_text_is_restored_after_edits_to_other_blocks(edit: Any) -> None:
+    machine = DocumentMachine()
+    machine.create_file(keys="both")
+    machine.add_override(key="block.x")
+    machine.run_to_completion(accept=Accept.NODE)
+    machine.node_edits_other_blocks(edit=edit)
+    machine.remove_overrides()
+    machine.run_to_completion(accept=Accept.NODE)
+    assert (machine.file_text, machine.is_text_known) == (machine.own_text, True)
 
 
-def test_a_file_that_we_made_and_the_node_wrote_over_stays() -> None:
-    one = OneDocument()
-    one.begin(keys="both")
-    one.node_removes_the_file()
-    one.someone_overrides(key="added")
-    one.whole_run(accept=Accept.NODE)
-    one.node_edits_around(edit=add_comments)
-    one.whole_run(accept=Accept.NODE)
-    one.someone_takes_overrides_away()
-    one.whole_run(accept=Accept.NODE)
-    assert one.raw is not None
+def test_created_file_is_kept_after_the_node_edits_it() -> None:
+    machine = DocumentMachine()
+    machine.create_file(keys="both")
+    machine.node_removes_the_file()
+    machine.add_override(key="added")
+    machine.run_to_completion(accept=Accept.NODE)
+    machine.node_edits_other_blocks(edit=add_comments)
+    machine.run_to_completion(accept=Accept.NODE)
+    machine.remove_overrides()
+    machine.run_to_completion(accept=Accept.NODE)
+    assert machine.file_text is not None
 
 
 @pytest.mark.long
-def test_one_document_at_length() -> None:
+def test_document_machine_long_run() -> None:
     run_state_machine_as_test(
-        OneDocument, settings=settings(OneDocument.TestCase.settings, max_examples=5000, stateful_step_count=30)
+        DocumentMachine, settings=settings(DocumentMachine.TestCase.settings, max_examples=5000, stateful_step_count=30)
     )

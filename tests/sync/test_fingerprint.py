@@ -1,4 +1,4 @@
-"""Nodes at rest are told by digests alone, and by nothing less (U13)."""
+"""U13: unchanged nodes are recognized by their digests, and every change is noticed."""
 
 from __future__ import annotations
 
@@ -14,8 +14,12 @@ from configdb_sync.inventory.nodes import Node
 from configdb_sync.overrides.rules import Scope
 from configdb_sync.overrides.warnings import OverrideWarning, WarningKind
 from configdb_sync.sync.fingerprint import NodeFingerprint, decode_fingerprint, encode_fingerprint
-from tests.support.product import SKIP_TYPO_CHECKS, Product
+from tests.support.product import Product
 from tests.support.trees import create_node_tree, create_node_trees
+from tests.sync.helpers import (
+    run_config,
+    set_override,
+)
 
 texts = st.lists(st.text(max_size=4), max_size=2).map(tuple)
 levels = st.lists(st.tuples(st.text(), st.text()), max_size=2).map(tuple)
@@ -28,8 +32,8 @@ warnings = st.lists(
 
 
 @given(st.builds(NodeFingerprint, st.text(), nodes, st.text(), texts, texts, texts, texts, warnings.map(tuple)))
-def test_it_comes_back_as_it_was(quiet: Any) -> None:
-    assert decode_fingerprint(encode_fingerprint(quiet)) == quiet
+def test_fingerprint_round_trips(fingerprint: Any) -> None:
+    assert decode_fingerprint(encode_fingerprint(fingerprint)) == fingerprint
 
 
 @pytest.fixture
@@ -38,118 +42,118 @@ def trees(tmp_path: Path) -> Path:
 
 
 @pytest.fixture
-def parsed(monkeypatch: pytest.MonkeyPatch) -> list[int]:
-    """Counts the documents that are read."""
-    count: list[int] = []
+def parsed_files(monkeypatch: pytest.MonkeyPatch) -> list[int]:
+    """The size of each file that has been parsed."""
+    sizes: list[int] = []
     read = HieraReader.read
 
-    def counted(self: HieraReader, raw: bytes) -> Any:
-        count.append(len(raw))
+    def record_read(self: HieraReader, raw: bytes) -> Any:
+        sizes.append(len(raw))
         return read(self, raw)
 
-    monkeypatch.setattr(HieraReader, "read", counted)
-    return count
+    monkeypatch.setattr(HieraReader, "read", record_read)
+    return sizes
 
 
-def sync(product: Product, trees: Path, *more: object) -> Any:
-    result = product("sync", "--env", 5, "--from", trees, "--format", "json", *more)
+def sync(product: Product, trees: Path, *options: object) -> Any:
+    result = product("sync", "--env", 5, "--from", trees, "--format", "json", *options)
     assert result.code == 0, result.err
     return result.json
 
 
-def test_a_second_run_parses_nothing_and_says_the_same(product: Product, trees: Path, parsed: list[int]) -> None:
+def test_second_run_parses_nothing_and_has_the_same_notes(
+    product: Product, trees: Path, parsed_files: list[int]
+) -> None:
     create_node_tree(trees, "3", extra="a: 1\n", globals="a: 1\na: 2\n")
     sync(product, trees)
-    parsed.clear()
+    parsed_files.clear()
     second = sync(product, trees)
-    assert parsed == []
-    assert [node["undeclared"] for node in second["nodes"]] == [[], [], ["extra.yaml"]]
+    assert parsed_files == []
+    assert [node["undeclared_files"] for node in second["nodes"]] == [[], [], ["extra.yaml"]]
     assert "duplicate key" in str(second["nodes"][2]["notes"])
     assert [node["fqdn"] for node in second["nodes"]] == [f"node-{node}.example.com" for node in "123"]
     plan = product("plan", "--env", 5, "--from", trees, "--format", "json")
-    assert parsed == []
+    assert parsed_files == []
     assert plan.json["uploads"] == plan.json["writes"] == 0
 
 
-@pytest.mark.parametrize("change", ["file", "new file", "gone", "override", "values", "root", "setting", "rule"])
-def test_any_change_wakes_a_node(product: Product, trees: Path, parsed: list[int], change: str) -> None:
+@pytest.mark.parametrize(
+    "change", ["file", "new file", "deleted file", "override", "values", "root", "setting", "rule"]
+)
+def test_any_change_invalidates_the_fingerprint(
+    product: Product, trees: Path, parsed_files: list[int], change: str
+) -> None:
     sync(product, trees)
-    where = ("--env", 5, "-r", "globals", "--key", "use_syslog", "--type", "bool", "--value", "false")
     hiera = trees / "node-2/etc/hiera"
-    more: tuple[object, ...] = ()
+    options: tuple[object, ...] = ()
     if change == "file":
         (hiera / "globals.yaml").write_text("use_syslog: 7\n")
     elif change == "new file":
         (hiera / "nodes.yaml").write_text("nodes: []\n")
-    elif change == "gone":
+    elif change == "deleted file":
         (hiera / "globals.yaml").unlink()
     elif change == "override":
-        assert product("config", "override", *SKIP_TYPO_CHECKS, *where, "--level", "nodes=2").code == 0
+        set_override(product, "globals", "2", "use_syslog", False)
     elif change == "values":
-        assert product("config", "set", *where, "--level", "nodes=2").code == 0
+        run_config(product, "set", "globals", "2", "--key", "use_syslog", "--type", "bool", "--value", "false", env=5)
     elif change == "root":
-        assert (
-            product(
-                "config", "override", *SKIP_TYPO_CHECKS, *where[:4], "--key", "fresh", "--type", "int", "--value", "1"
-            ).code
-            == 0
-        )
+        set_override(product, "globals", None, "new_key", 1)
     elif change == "setting":
-        more = ("--data-sources", "-nodes")
+        options = ("--data-sources", "-nodes")
     else:
         assert product("override", "set", "use_syslog=false", "--env", 5, "--all").code == 0
-    parsed.clear()
-    found = sync(product, trees, *more)
-    assert parsed != []
-    woken = {node["node"] for node in found["nodes"] if node["documents"]}
+    parsed_files.clear()
+    report = sync(product, trees, *options)
+    assert parsed_files != []
+    changed_ids = {node["node"] for node in report["nodes"] if node["documents"]}
     expected = {"root": {"1", "2"}, "rule": {"1", "2"}, "setting": set()}.get(change, {"2"})
-    assert woken == expected
-    sync(product, trees, *more)
-    parsed.clear()
-    assert sync(product, trees, *more)["uploads"] == 0
-    assert parsed == []
+    assert changed_ids == expected
+    sync(product, trees, *options)
+    parsed_files.clear()
+    assert sync(product, trees, *options)["uploads"] == 0
+    assert parsed_files == []
 
 
-def test_the_reason_of_an_override_wakes_no_node(product: Product, trees: Path, parsed: list[int]) -> None:
+def test_changing_a_rules_reason_keeps_the_fingerprint(product: Product, trees: Path, parsed_files: list[int]) -> None:
     sync(product, trees)
     override = ("override", "set", "use_syslog=false", "--env", 5, "--node", 2)
     for reason in ("first", "second"):
         assert product(*override, "--reason", reason).code == 0
         sync(product, trees)
         sync(product, trees)
-    parsed.clear()
+    parsed_files.clear()
     assert product(*override, "--reason", "third").code == 0
     sync(product, trees)
-    assert parsed == []
+    assert parsed_files == []
 
 
-def test_a_nodes_hiera_yaml_is_part_of_what_it_is(product: Product, trees: Path, parsed: list[int]) -> None:
+def test_hiera_yaml_is_part_of_the_fingerprint(product: Product, trees: Path, parsed_files: list[int]) -> None:
     text = ":hierarchy: [astute, globals]\n"
     for node in (1, 2):
         (trees / f"node-{node}/etc/hiera.yaml").write_text(text)
     sync(product, trees)
-    parsed.clear()
+    parsed_files.clear()
     sync(product, trees)
-    assert parsed == []
+    assert parsed_files == []
     (trees / "node-2/etc/hiera.yaml").write_text(":hierarchy: [globals, astute]\n")
     sync(product, trees)
-    assert parsed != []
+    assert parsed_files != []
     sync(product, trees)
-    parsed.clear()
+    parsed_files.clear()
     sync(product, trees)
-    assert parsed == []
+    assert parsed_files == []
 
 
-def test_problems_are_never_put_to_rest(product: Product, trees: Path, parsed: list[int]) -> None:
+def test_node_with_problems_gets_no_fingerprint(product: Product, trees: Path, parsed_files: list[int]) -> None:
     sync(product, trees)
     (trees / "node-2/etc/hiera/globals.yaml").write_text("a: [\n")
     for _ in range(2):
-        parsed.clear()
+        parsed_files.clear()
         assert product("sync", "--env", 5, "--from", trees).code == 3
-        assert parsed != []
+        assert parsed_files != []
 
 
-def test_a_node_at_rest_can_be_asked_for_by_name(product: Product, trees: Path) -> None:
+def test_unchanged_node_can_be_selected_by_fqdn(product: Product, trees: Path) -> None:
     sync(product, trees)
-    found = sync(product, trees, "--node", "node-2.example.com")
-    assert [node["node"] for node in found["nodes"]] == ["2"]
+    report = sync(product, trees, "--node", "node-2.example.com")
+    assert [node["node"] for node in report["nodes"]] == ["2"]

@@ -1,4 +1,4 @@
-"""``node forget`` shows the data of nodes that are gone, and removes it on request (U18)."""
+"""``node forget`` shows the data of removed nodes, and deletes it on request (U18)."""
 
 from __future__ import annotations
 
@@ -15,17 +15,16 @@ from configdb_sync.errors import SettingsError
 from configdb_sync.overrides.storage import OverrideStorage
 from configdb_sync.sync.forget import NodeCollector
 from tests.support.nailgun import Nailgun
-from tests.support.product import SKIP_TYPO_CHECKS, Product
+from tests.support.product import Product
 from tests.support.trees import create_node_tree, create_node_trees
+from tests.sync.helpers import (
+    remove_override,
+    set_override,
+)
 
 
-@pytest.fixture
-def trees(tmp_path: Path) -> Path:
-    return create_node_trees(tmp_path / "trees", "1", "2", "3")
-
-
-def forget(product: Product, *more: object, code: ExitCode = ExitCode.OK) -> Any:
-    result = product("node", "forget", "--env", 5, *more, "--format", "json")
+def forget(product: Product, *options: object, code: ExitCode = ExitCode.OK) -> Any:
+    result = product("node", "forget", "--env", 5, *options, "--format", "json")
     assert result.code == code, result.out + result.err
     assert "CANARY" not in result.out
     return result.json
@@ -36,56 +35,41 @@ def sync(product: Product, trees: Path) -> None:
     assert result.code == ExitCode.OK, result.out + result.err
 
 
-def override(product: Product, node: str, data_source: str = "globals") -> None:
-    where = ("--env", 5, "-r", data_source, "--level", f"nodes={node}", "--key", "use_syslog")
-    assert (
-        product(
-            "config",
-            "override",
-            *SKIP_TYPO_CHECKS,
-            *where,
-            "--type",
-            "bool",
-            "--value",
-            "false",
-            "--reason",
-            "because",
-        ).code
-        == 0
-    )
+def override(product: Product, node: str) -> None:
+    set_override(product, "globals", node, "use_syslog", False, "--reason", "because")
 
 
-def stored(product: Product, node: str, data_source: str, kind: str = "values") -> str:
+def get_stored_json(product: Product, node: str, data_source: str, kind: str = "values") -> str:
     with Workspace(product.state) as workspace, workspace.session.open_client() as client:
         definition = OverrideStorage.open(client, 5).definitions[data_source]
         return dumps(client.get_with_etag(5, (("nodes", node),), definition, kind)[0])
 
 
-def test_with_all_nodes_there_nothing_is_left(product: Product, trees: Path, nailgun: Nailgun) -> None:
+def test_nothing_to_forget_while_all_nodes_exist(product: Product, trees: Path, nailgun: Nailgun) -> None:
     sync(product, trees)
     assert forget(product, "--from", trees)["nodes"] == []
     assert forget(product, "--nailgun", nailgun.url)["nodes"] == []
     assert "no node to forget" in product("node", "forget", "--env", 5, "--from", trees).out
 
 
-def test_it_is_shown_and_nothing_changes(product: Product, trees: Path) -> None:
+def test_preview_changes_nothing(product: Product, trees: Path) -> None:
     sync(product, trees)
     override(product, "3")
     shutil.rmtree(trees / "node-3")
     product.pop_writes()
-    first = product("node", "forget", "--env", 5, "--from", trees)
-    assert first.code == ExitCode.OK
-    assert "node 3 (node-3.example.com)" in first.out
-    assert "raw overrides: use_syslog\n    last set by" in first.out
-    assert "because" in first.out
-    assert "astute: values of 7 keys" in first.out
-    assert "--remove" in first.out
-    assert "CANARY" not in first.out
-    assert product("node", "forget", "--env", 5, "--from", trees).out == first.out  # stable
+    preview = product("node", "forget", "--env", 5, "--from", trees)
+    assert preview.code == ExitCode.OK
+    assert "node 3 (node-3.example.com)" in preview.out
+    assert "raw overrides: use_syslog\n    last set by" in preview.out
+    assert "because" in preview.out
+    assert "astute: values of 7 keys" in preview.out
+    assert "--remove" in preview.out
+    assert "CANARY" not in preview.out
+    assert product("node", "forget", "--env", 5, "--from", trees).out == preview.out
     assert product.pop_writes() == []
 
 
-def test_what_is_removed_is_the_gone_nodes_alone(product: Product, trees: Path) -> None:
+def test_only_the_removed_nodes_data_is_deleted(product: Product, trees: Path) -> None:
     sync(product, trees)
     shutil.rmtree(trees / "node-3")
     product.pop_writes()
@@ -93,112 +77,110 @@ def test_what_is_removed_is_the_gone_nodes_alone(product: Product, trees: Path) 
     *removals, index_update = product.pop_writes()
     assert all("/nodes/3/" in request.path and request.body == b"{}" for request in removals)
     assert "/nodes/" not in index_update.path
-    assert stored(product, "3", "astute") == "{}"
-    assert stored(product, "2", "astute") != "{}"
+    assert get_stored_json(product, "3", "astute") == "{}"
+    assert get_stored_json(product, "2", "astute") != "{}"
     assert forget(product, "--from", trees)["nodes"] == []
     product.pop_writes()
     sync(product, trees)
     assert product.pop_writes() == []
 
 
-def test_what_is_under_an_override_stays_unless_asked_for(product: Product, trees: Path) -> None:
+def test_node_with_overrides_is_kept_unless_requested(product: Product, trees: Path) -> None:
     sync(product, trees)
     override(product, "3")
     shutil.rmtree(trees / "node-3")
     result = product("node", "forget", "--env", 5, "--from", trees, "--remove")
     assert result.code == ExitCode.OK
     assert "Nodes with overrides are kept: 3" in result.out
-    assert stored(product, "3", "globals") != "{}"
-    assert stored(product, "3", "globals", "overrides") != "{}"
-    assert stored(product, "3", "astute") != "{}"
-    left = forget(product, "--from", trees)["nodes"]
-    assert [document["data_source"] for document in left[0]["documents"]] == ["astute", "globals"]
-    assert left[0]["documents"][1]["overrides"] == ["use_syslog"]
+    assert get_stored_json(product, "3", "globals") != "{}"
+    assert get_stored_json(product, "3", "globals", "overrides") != "{}"
+    assert get_stored_json(product, "3", "astute") != "{}"
+    remaining_nodes = forget(product, "--from", trees)["nodes"]
+    assert [document["data_source"] for document in remaining_nodes[0]["documents"]] == ["astute", "globals"]
+    assert remaining_nodes[0]["documents"][1]["overrides"] == ["use_syslog"]
     forget(product, "--from", trees, "--remove", "--remove-overrides")
-    assert stored(product, "3", "globals") == stored(product, "3", "globals", "overrides") == "{}"
+    assert get_stored_json(product, "3", "globals") == get_stored_json(product, "3", "globals", "overrides") == "{}"
     assert forget(product, "--from", trees)["nodes"] == []
 
 
-def test_a_node_that_comes_back_after_all_has_its_own_values(product: Product, trees: Path, tmp_path: Path) -> None:
-    """U18: an override was in its file when it went; it isn't taken for the node's own."""
+def test_returning_node_gets_its_own_values_back(product: Product, trees: Path, tmp_path: Path) -> None:
+    """U18: an override that was in the file when the node left does not become the node's own value."""
     sync(product, trees)
-    own = (trees / "node-3/etc/hiera/globals.yaml").read_bytes()
+    original_content = (trees / "node-3/etc/hiera/globals.yaml").read_bytes()
     override(product, "3")
     sync(product, trees)
-    assert (trees / "node-3/etc/hiera/globals.yaml").read_bytes() != own
-    (trees / "node-3").rename(tmp_path / "away")
-    rm = ("config", "rm-override", "--env", 5, "-r", "globals", "--level", "nodes=3", "--key", "use_syslog")
-    assert product(*rm).code == 0
+    assert (trees / "node-3/etc/hiera/globals.yaml").read_bytes() != original_content
+    (trees / "node-3").rename(tmp_path / "elsewhere")
+    remove_override(product, "globals", "3", "use_syslog")
     assert "comes back: use_syslog" in product("node", "forget", "--env", 5, "--from", trees, "--remove").out
-    (tmp_path / "away").rename(trees / "node-3")
+    (tmp_path / "elsewhere").rename(trees / "node-3")
     sync(product, trees)
-    assert (trees / "node-3/etc/hiera/globals.yaml").read_bytes() == own
+    assert (trees / "node-3/etc/hiera/globals.yaml").read_bytes() == original_content
 
 
-def test_nailgun_has_the_word_on_who_is_there(product: Product, trees: Path, nailgun: Nailgun) -> None:
+def test_nailgun_decides_which_nodes_exist(product: Product, trees: Path, nailgun: Nailgun) -> None:
     sync(product, trees)
     shutil.rmtree(trees / "node-3")
-    nailgun.get_node("2")["online"] = False  # it can't be worked on, but it is there
+    nailgun.get_node("2")["online"] = False  # An offline node still exists.
     assert forget(product, "--from", trees, "--nailgun", nailgun.url)["nodes"] == []
     nailgun.nodes.remove(nailgun.get_node("3"))
-    found = forget(product, "--nailgun", nailgun.url, "--remove")
-    assert found["forgotten"] == ["3"]
+    result = forget(product, "--nailgun", nailgun.url, "--remove")
+    assert result["forgotten"] == ["3"]
 
 
-def test_another_place_keeps_what_it_remembers(product: Product, trees: Path, tmp_path: Path) -> None:
+def test_records_from_another_source_are_kept(product: Product, trees: Path, tmp_path: Path) -> None:
     sync(product, trees)
-    other = create_node_trees(tmp_path / "other", "1", "2")
-    found = product("node", "forget", "--env", 5, "--from", other, "--remove")
-    assert found.code == ExitCode.OK
-    assert f"also known from directory:{trees}" in found.out
-    assert stored(product, "3", "astute") == "{}"
-    sync(product, trees)  # the node is there after all, with its own record
-    assert stored(product, "3", "astute") != "{}"
+    other_trees = create_node_trees(tmp_path / "other", "1", "2")
+    result = product("node", "forget", "--env", 5, "--from", other_trees, "--remove")
+    assert result.code == ExitCode.OK
+    assert f"also known from directory:{trees}" in result.out
+    assert get_stored_json(product, "3", "astute") == "{}"
+    sync(product, trees)  # The node still exists there, and has its record.
+    assert get_stored_json(product, "3", "astute") != "{}"
 
 
-def test_an_environment_that_nailgun_no_longer_has(product: Product, trees: Path, nailgun: Nailgun) -> None:
+def test_environment_deleted_from_nailgun(product: Product, trees: Path, nailgun: Nailgun) -> None:
     sync(product, trees)
-    root = ("--env", 5, "-r", "globals", "--key", "x", "--type", "int", "--value", "1")
-    assert product("config", "override", *SKIP_TYPO_CHECKS, *root).code == 0
+    set_override(product, "globals", None, "x", 1)
     nailgun.cluster["id"] = 6
     result = product("node", "forget", "--env", 5, "--nailgun", nailgun.url, "--remove", "--remove-overrides")
     assert result.code == ExitCode.OK
     assert "Nailgun has no environment 5" in result.out
-    assert [stored(product, node, "astute") for node in "123"] == ["{}"] * 3
+    assert [get_stored_json(product, node, "astute") for node in "123"] == ["{}"] * 3
     assert product("config", "get", "--env", 5, "-r", "globals", "--overrides", "-f", "json").json == {"x": 1}
 
 
 def test_another_environment_is_not_touched(product: Product, trees: Path, tmp_path: Path) -> None:
     sync(product, trees)
-    other = tmp_path / "other"
-    create_node_tree(other, "9", env=6)
-    assert product("sync", "--env", 6, "--from", other).code == ExitCode.OK
+    other_trees = tmp_path / "other"
+    create_node_tree(other_trees, "9", env=6)
+    assert product("sync", "--env", 6, "--from", other_trees).code == ExitCode.OK
     shutil.rmtree(trees / "node-3")
     forget(product, "--from", trees, "--remove")
     product.pop_writes()
-    assert product("sync", "--env", 6, "--from", other).code == ExitCode.OK
+    assert product("sync", "--env", 6, "--from", other_trees).code == ExitCode.OK
     assert product.pop_writes() == []
 
 
-def test_what_someone_changes_meanwhile_stays(product: Product, trees: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_concurrently_changed_document_is_kept(product: Product, trees: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     sync(product, trees)
     shutil.rmtree(trees / "node-3")
     find = NodeCollector.find
 
-    def changed(self: NodeCollector, *arguments: Any) -> Any:
-        found = find(self, *arguments)
+    def find_then_modify(self: NodeCollector, *arguments: Any) -> Any:
+        candidates = find(self, *arguments)
         with Workspace(product.state) as workspace, workspace.session.open_client() as client:
             client.put_values(
                 5, (("nodes", "3"),), OverrideStorage.open(client, 5).definitions["astute"], {"debug": True}
             )
-        return found
+        return candidates
 
-    monkeypatch.setattr(NodeCollector, "find", changed)
+    monkeypatch.setattr(NodeCollector, "find", find_then_modify)
     result = product("node", "forget", "--env", 5, "--from", trees, "--remove")
     assert result.code == ExitCode.PARTIAL
-    assert "node 3, data source astute: someone changed its values" in result.out
-    assert stored(product, "3", "astute") != "{}"
-    assert stored(product, "3", "globals") == "{}"
+    assert "node 3, data source astute: the values were changed" in result.out
+    assert get_stored_json(product, "3", "astute") != "{}"
+    assert get_stored_json(product, "3", "globals") == "{}"
 
 
 @pytest.mark.parametrize("flags", [["--from", "mcollective"], ["--remove-overrides"], ["2", "--remove"]])
@@ -210,7 +192,7 @@ def test_invalid_request_changes_nothing(product: Product, trees: Path, flags: l
     assert product.pop_writes() == []
 
 
-def test_silence_on_the_bus_is_no_evidence(product: Product, trees: Path) -> None:
+def test_bus_cannot_prove_that_a_node_is_gone(product: Product, trees: Path) -> None:
     sync(product, trees)
     with Workspace(product.state) as workspace, pytest.raises(SettingsError, match="Nailgun"):
         workspace.environment(5, "mcollective").nodes.forget(remove=True)
@@ -227,8 +209,8 @@ def test_last_directory_is_evidence_only_for_its_own_nodes(product: Product, tre
     assert (result["forgotten"], "1, 2, 3" in result["notes"][0]) == (["8"], True)
 
 
-def test_a_server_without_digests_and_history(product: Product, trees: Path) -> None:
-    """The reference server lists the nodes that it has met, and tells nobody's name."""
+def test_server_without_etags_or_history(product: Product, trees: Path) -> None:
+    """tuning-box lists the level values that it has seen, but records no authors."""
     product.mimics_tuning_box = True
     sync(product, trees)
     override(product, "3")
@@ -237,10 +219,10 @@ def test_a_server_without_digests_and_history(product: Product, trees: Path) -> 
     assert "raw overrides: use_syslog\n" in result.out
     forget(product, "--from", trees, "--remove", "--remove-overrides")
     assert forget(product, "--from", trees)["nodes"] == []
-    assert stored(product, "2", "astute") != "{}"
+    assert get_stored_json(product, "2", "astute") != "{}"
 
 
-def test_levels_over_the_nodes(product: Product, trees: Path) -> None:
+def test_hierarchy_with_outer_levels(product: Product, trees: Path) -> None:
     levels = ("--levels", "cluster=%{deployment_id},nodes=%{uid}")
     assert product("sync", "--env", 5, "--from", trees, *levels).code == ExitCode.OK
     shutil.rmtree(trees / "node-3")

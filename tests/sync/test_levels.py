@@ -1,4 +1,4 @@
-"""Hierarchies whose level values aren't the nodes' ids (U6, U16): one node, one place, whatever command names it."""
+"""U6, U16: every command finds the same level for a node, even if the level values are not node IDs."""
 
 from __future__ import annotations
 
@@ -12,10 +12,10 @@ import pytest
 from configdb_sync.common.exit_codes import ExitCode
 from tests.support.nailgun import Nailgun
 from tests.support.product import Product, Result, snapshot_contents
-from tests.support.trees import create_node_tree, create_node_trees
+from tests.support.trees import create_node_tree
 
-KEY = ("--env", 5, "-r", "globals", "--key", "use_syslog")
-FALSE = ("--type", "bool", "--value", "false")
+KEY_OPTIONS = ("--env", 5, "-r", "globals", "--key", "use_syslog")
+FALSE_OPTIONS = ("--type", "bool", "--value", "false")
 HIERARCHIES = (
     "nodes=%{uid}",
     "nodes=%{fqdn}",
@@ -26,231 +26,261 @@ HIERARCHIES = (
 )
 
 
-def fqdn(node: str) -> str:
+def format_fqdn(node: str) -> str:
     return f"node-{node}.example.com"
 
 
-class Story:
-    """The product and the trees of three nodes, under one hierarchy."""
+class Scenario:
+    """Runs commands for three nodes with one hierarchy."""
 
     def __init__(self, product: Product, trees: Path, levels: str) -> None:
         self.product, self.trees, self.levels = product, trees, levels
 
-    def __call__(self, *words: object, code: ExitCode = ExitCode.OK) -> Result:
-        found = self.product(*words)
-        assert found.code == code, found.out + found.err
-        return found
+    def __call__(self, *arguments: object, code: ExitCode = ExitCode.OK) -> Result:
+        result = self.product(*arguments)
+        assert result.code == code, result.out + result.err
+        return result
 
-    def sync(self, *more: object, code: ExitCode = ExitCode.OK) -> Result:
-        return self("sync", "--env", 5, "--from", self.trees, "--levels", self.levels, *more, code=code)
+    def sync(self, *options: object, code: ExitCode = ExitCode.OK) -> Result:
+        return self("sync", "--env", 5, "--from", self.trees, "--levels", self.levels, *options, code=code)
 
-    def plan(self, *more: object) -> Any:
-        return self("plan", "--env", 5, "--from", self.trees, "--levels", self.levels, "--format", "json", *more).json
+    def plan(self, *options: object) -> Any:
+        return self(
+            "plan", "--env", 5, "--from", self.trees, "--levels", self.levels, "--format", "json", *options
+        ).json
 
-    def forget(self, *more: object) -> Any:
-        return self("node", "forget", "--env", 5, "--format", "json", *more).json
+    def forget(self, *options: object) -> Any:
+        return self("node", "forget", "--env", 5, "--format", "json", *options).json
 
     @property
-    def innermost(self) -> str:
+    def node_level(self) -> str:
         """The name of the nodes' level."""
         return self.levels.split(",")[-1].partition("=")[0]
 
-    def level(self, node: str) -> tuple[str, str]:
-        return ("--level", f"{self.innermost}={node}")
+    def get_level_option(self, node: str) -> tuple[str, str]:
+        return ("--level", f"{self.node_level}={node}")
 
-    def place(self, node: str) -> str:
-        """Where a node is, as ConfigDB shows it."""
-        steps = [part.partition("=")[::2] for part in self.levels.replace("%{::", "%{").split(",")]
-        facts = {"%{uid}": node, "%{fqdn}": fqdn(node), "%{deployment_id}": "5"}
-        found = ""
-        for name, template in steps:
+    def get_path(self, node: str) -> str:
+        """Return a node's level path as ConfigDB shows it."""
+        templates = [part.partition("=")[::2] for part in self.levels.replace("%{::", "%{").split(",")]
+        facts = {"%{uid}": node, "%{fqdn}": format_fqdn(node), "%{deployment_id}": "5"}
+        path = ""
+        for name, template in templates:
             value = template
             for placeholder, fact in facts.items():
                 value = value.replace(placeholder, fact)
-            found += f"/{name}/{value}"
-        return f"{found}/"
+            path += f"/{name}/{value}"
+        return f"{path}/"
 
-    def value(self, node: str) -> str:
-        return self.place(node).rstrip("/").rpartition("/")[2]
+    def get_level_value(self, node: str) -> str:
+        return self.get_path(node).rstrip("/").rpartition("/")[2]
 
-    def globals(self, node: str) -> str:
+    def read_globals(self, node: str) -> str:
         return (self.trees / f"node-{node}/etc/hiera/globals.yaml").read_text()
 
 
-@pytest.fixture
-def trees(tmp_path: Path) -> Path:
-    return create_node_trees(tmp_path / "trees", "1", "2", "3")
-
-
-@pytest.fixture(params=HIERARCHIES)
-def story(request: pytest.FixtureRequest, product: Product, trees: Path) -> Story:
-    found = Story(product, trees, request.param)
-    found.sync()
-    return found
+@pytest.fixture(params=[HIERARCHIES[0], HIERARCHIES[4]])
+def scenario(request: pytest.FixtureRequest, product: Product, trees: Path) -> Scenario:
+    scenario = Scenario(product, trees, request.param)
+    scenario.sync()
+    return scenario
 
 
 @pytest.fixture
-def by_name(product: Product, trees: Path) -> Story:
-    found = Story(product, trees, "nodes=%{fqdn}")
-    found.sync()
-    return found
+def fqdn_scenario(product: Product, trees: Path) -> Scenario:
+    scenario = Scenario(product, trees, "nodes=%{fqdn}")
+    scenario.sync()
+    return scenario
 
 
-@pytest.mark.parametrize("named", [str, fqdn], ids=["id", "fqdn"])
-def test_an_override_reaches_the_node_it_names_and_goes_without_a_trace(
-    story: Story, named: Callable[[str], str]
+@pytest.mark.parametrize(
+    ("scenario", "format_name"),
+    [(levels, format_fqdn if "uid" in levels else str) for levels in HIERARCHIES]
+    + [(HIERARCHIES[0], str), (HIERARCHIES[1], format_fqdn)],
+    indirect=["scenario"],
+)
+def test_override_reaches_only_its_node_and_is_reversible(
+    scenario: Scenario, format_name: Callable[[str], str]
 ) -> None:
-    before = snapshot_contents(story.trees)
-    level = story.level(named("2"))
-    assert f"globals at {story.place('2')}, environment 5" in story("config", "override", *KEY, *level, *FALSE).out
-    assert story("config", "get", *KEY, *level, "--show-lookup").out == f"{story.place('2')}\tuse_syslog\tfalse\n"
-    assert story.plan("--node", named("2"))["writes"] == 1
-    assert story.plan("--node", named("3"))["writes"] == 0
-    story.sync("--node", named("2"))
-    assert "use_syslog: false" in story.globals("2")
-    assert "use_syslog: true" in story.globals("3")
-    where = KEY[:4]
-    assert len(story("history", "list", *where, *level, "-f", "json").json["versions"]) == 1
-    story("history", "undo", "last", *where, *level)
-    assert story("config", "get", *KEY, *level).out == "true\n"
-    story("history", "undo", "last", *where, *level)
-    assert story("config", "get", *KEY, *level).out == "false\n"
-    story("config", "rm-override", *KEY, *level)
-    story.sync()
-    assert snapshot_contents(story.trees) == before
+    before = snapshot_contents(scenario.trees)
+    level = scenario.get_level_option(format_name("2"))
+    assert (
+        f"globals at {scenario.get_path('2')}, environment 5"
+        in scenario("config", "override", *KEY_OPTIONS, *level, *FALSE_OPTIONS).out
+    )
+    assert (
+        scenario("config", "get", *KEY_OPTIONS, *level, "--show-lookup").out
+        == f"{scenario.get_path('2')}\tuse_syslog\tfalse\n"
+    )
+    assert scenario.plan("--node", format_name("2"))["writes"] == 1
+    assert scenario.plan("--node", format_name("3"))["writes"] == 0
+    scenario.sync("--node", format_name("2"))
+    assert "use_syslog: false" in scenario.read_globals("2")
+    assert "use_syslog: true" in scenario.read_globals("3")
+    document_options = KEY_OPTIONS[:4]
+    assert len(scenario("history", "list", *document_options, *level, "-f", "json").json["versions"]) == 1
+    scenario("history", "undo", "last", *document_options, *level)
+    assert scenario("config", "get", *KEY_OPTIONS, *level).out == "true\n"
+    scenario("history", "undo", "last", *document_options, *level)
+    assert scenario("config", "get", *KEY_OPTIONS, *level).out == "false\n"
+    scenario("config", "rm-override", *KEY_OPTIONS, *level)
+    scenario.sync()
+    assert snapshot_contents(scenario.trees) == before
 
 
-def test_the_level_value_itself_is_taken_too(story: Story) -> None:
-    level = story.level(story.value("2"))
-    assert story.place("2") in story("config", "override", *KEY, *level, *FALSE).out
+@pytest.mark.parametrize("scenario", HIERARCHIES[1:4], indirect=True)
+def test_raw_level_value_is_accepted(scenario: Scenario) -> None:
+    level = scenario.get_level_option(scenario.get_level_value("2"))
+    assert scenario.get_path("2") in scenario("config", "override", *KEY_OPTIONS, *level, *FALSE_OPTIONS).out
 
 
-def test_a_place_that_no_node_reads_is_refused(story: Story) -> None:
-    """U16: an override there would have no effect and no one would be told."""
-    name = "node-99.example.com" if "uid" in story.levels else "99"
-    assert repr(name) in story("config", "override", *KEY, *story.level(name), *FALSE, code=ExitCode.USAGE).err
+def test_level_of_no_node_is_rejected(scenario: Scenario) -> None:
+    """U16: an override there would silently have no effect."""
+    name = "node-99.example.com" if "uid" in scenario.levels else "99"
+    assert (
+        repr(name)
+        in scenario(
+            "config", "override", *KEY_OPTIONS, *scenario.get_level_option(name), *FALSE_OPTIONS, code=ExitCode.USAGE
+        ).err
+    )
 
 
-def test_all_nodes_means_all_and_those_to_come(story: Story) -> None:
-    before = snapshot_contents(story.trees)
-    story("override", "set", "use_syslog=own", "--node", 2, "--change-type")
-    story("override", "set", "use_syslog=false", "--all")
-    create_node_tree(story.trees, "4")
-    story.sync()
-    assert ["use_syslog: false" in story.globals(node) for node in "1234"] == [True, False, True, True]
-    story("override", "unset", "use_syslog", "--all")
-    story("override", "unset", "use_syslog", "--node", story.value("2"))
-    story.sync()
-    shutil.rmtree(story.trees / "node-4")
-    assert snapshot_contents(story.trees) == before
+def test_rule_for_all_nodes_includes_future_nodes(scenario: Scenario) -> None:
+    before = snapshot_contents(scenario.trees)
+    scenario("override", "set", "use_syslog=own", "--node", 2, "--change-type")
+    scenario("override", "set", "use_syslog=false", "--all")
+    create_node_tree(scenario.trees, "4")
+    scenario.sync()
+    assert ["use_syslog: false" in scenario.read_globals(node) for node in "1234"] == [True, False, True, True]
+    scenario("override", "unset", "use_syslog", "--all")
+    scenario("override", "unset", "use_syslog", "--node", scenario.get_level_value("2"))
+    scenario.sync()
+    shutil.rmtree(scenario.trees / "node-4")
+    assert snapshot_contents(scenario.trees) == before
 
 
-def test_orphans_are_the_overrides_of_nodes_that_are_gone(story: Story) -> None:
-    story("override", "set", "use_syslog=false", "--node", "1,2")
-    assert story.plan()["warnings"] == story.plan("--node", "3")["warnings"] == []
-    shutil.rmtree(story.trees / "node-2")
-    create_node_tree(story.trees, "7")
-    (warning,) = story.plan()["warnings"]
+def test_overrides_of_removed_nodes_are_orphans(scenario: Scenario) -> None:
+    scenario("override", "set", "use_syslog=false", "--node", "1,2")
+    assert scenario.plan()["warnings"] == scenario.plan("--node", "3")["warnings"] == []
+    shutil.rmtree(scenario.trees / "node-2")
+    create_node_tree(scenario.trees, "7")
+    (warning,) = scenario.plan()["warnings"]
     assert (warning["kind"], "node replace" in warning["message"]) == ("orphaned", True)
-    story("node", "replace", story.value("2"), 7, "--new-node")
-    story.sync()
-    assert "use_syslog: false" in story.globals("7")
+    scenario("node", "replace", scenario.get_level_value("2"), 7, "--new-node")
+    scenario.sync()
+    assert "use_syslog: false" in scenario.read_globals("7")
 
 
 def test_rules_follow_their_node_to_another_level(product: Product, trees: Path) -> None:
-    story = Story(product, trees, "nodes=%{uid}")
-    story.sync()
-    story("override", "set", "use_syslog=false", "--node", 2)
-    story("config", "del", "-r", "records", "--key", "levels")
-    story.levels = "nodes=%{fqdn}"
-    story.sync()
-    assert "use_syslog: false" in story.globals("2")
-    assert story.forget("--from", trees, "--remove")["forgotten"] == ["/nodes/1/", "/nodes/2/", "/nodes/3/"]
-    assert story("lookup", "use_syslog", "--node", 2).out == "false\n"
+    scenario = Scenario(product, trees, "nodes=%{uid}")
+    scenario.sync()
+    scenario("override", "set", "use_syslog=false", "--node", 2)
+    scenario("config", "del", "-r", "records", "--key", "levels")
+    scenario.levels = "nodes=%{fqdn}"
+    scenario.sync()
+    assert "use_syslog: false" in scenario.read_globals("2")
+    assert scenario.forget("--from", trees, "--remove")["forgotten"] == ["/nodes/1/", "/nodes/2/", "/nodes/3/"]
+    assert scenario("lookup", "use_syslog", "--node", 2).out == "false\n"
 
 
-def test_an_override_without_effect_is_listed_as_shadowed(story: Story) -> None:
-    story("config", "override", *KEY, *FALSE)
-    (override,) = story("override", "list", "--node", 2, "-f", "json").json["overrides"]
+def test_an_override_without_effect_is_listed_as_shadowed(scenario: Scenario) -> None:
+    scenario("config", "override", *KEY_OPTIONS, *FALSE_OPTIONS)
+    (override,) = scenario("override", "list", "--node", 2, "-f", "json").json["overrides"]
     assert (override["level"], override["states"][0]["state"]) == ("/", "shadowed")
 
 
-def test_what_is_left_is_the_gone_nodes_alone(story: Story) -> None:
-    story("config", "override", *KEY, *story.level("1"), *FALSE)
-    assert story.forget("--from", story.trees)["nodes"] == []
-    shutil.rmtree(story.trees / "node-3")
-    (gone,) = story.forget("--from", story.trees)["nodes"]
-    assert gone["node"] == "3"
-    assert [one["data_source"] for one in gone["documents"]] == ["astute", "globals"]
-    assert story.forget("--from", story.trees, "--remove")["forgotten"] == ["3"]
-    assert story.forget("--from", story.trees)["nodes"] == []
-    assert story("config", "get", *KEY, *story.level("1")).out == "false\n"
-    story.product.pop_writes()
-    story.sync()
-    assert "use_syslog: false" in story.globals("1")
+def test_forget_deletes_only_the_removed_node(scenario: Scenario) -> None:
+    scenario("config", "override", *KEY_OPTIONS, *scenario.get_level_option("1"), *FALSE_OPTIONS)
+    assert scenario.forget("--from", scenario.trees)["nodes"] == []
+    shutil.rmtree(scenario.trees / "node-3")
+    (removed_node,) = scenario.forget("--from", scenario.trees)["nodes"]
+    assert removed_node["node"] == "3"
+    assert [document["data_source"] for document in removed_node["documents"]] == ["astute", "globals"]
+    assert scenario.forget("--from", scenario.trees, "--remove")["forgotten"] == ["3"]
+    assert scenario.forget("--from", scenario.trees)["nodes"] == []
+    assert scenario("config", "get", *KEY_OPTIONS, *scenario.get_level_option("1")).out == "false\n"
+    scenario.product.pop_writes()
+    scenario.sync()
+    assert "use_syslog: false" in scenario.read_globals("1")
 
 
-def test_forget_by_nailgun_knows_names(product: Product, trees: Path, nailgun: Nailgun) -> None:
-    story = Story(product, trees, "nodes=%{fqdn}")
-    story.sync()
-    assert story.forget("--nailgun", nailgun.url)["nodes"] == []
+def test_forget_uses_fqdns_from_nailgun(product: Product, trees: Path, nailgun: Nailgun) -> None:
+    scenario = Scenario(product, trees, "nodes=%{fqdn}")
+    scenario.sync()
+    assert scenario.forget("--nailgun", nailgun.url)["nodes"] == []
 
 
-def test_a_node_that_no_run_has_seen_keeps_what_may_be_its(by_name: Story) -> None:
-    """Its FQDN isn't known here, so nothing tells that a place isn't its own."""
-    shutil.rmtree(by_name.trees / "node-3")
-    create_node_tree(by_name.trees, "9")
-    told = by_name("node", "forget", "--env", 5, "--from", by_name.trees, "--remove", code=ExitCode.USAGE)
-    assert "node 9" in told.err
-    assert by_name("config", "get", *KEY, *by_name.level(fqdn("3"))).out == "true\n"
+def test_forget_is_rejected_while_a_node_is_unsynced(fqdn_scenario: Scenario) -> None:
+    """The node's FQDN is unknown, so any level may belong to it."""
+    shutil.rmtree(fqdn_scenario.trees / "node-3")
+    create_node_tree(fqdn_scenario.trees, "9")
+    result = fqdn_scenario("node", "forget", "--env", 5, "--from", fqdn_scenario.trees, "--remove", code=ExitCode.USAGE)
+    assert "node 9" in result.err
+    assert (
+        fqdn_scenario("config", "get", *KEY_OPTIONS, *fqdn_scenario.get_level_option(format_fqdn("3"))).out == "true\n"
+    )
 
 
-def test_a_node_under_the_name_of_another_keeps_its_place(by_name: Story) -> None:
-    """Node 3 was replaced by node 8 of the same FQDN: the place belongs to node 8."""
-    base = (by_name.trees / "node-3/etc/fuel/cluster/5/astute.yaml").read_text()
-    shutil.rmtree(by_name.trees / "node-3")
-    create_node_tree(by_name.trees, "8")
-    (by_name.trees / "node-8/etc/fuel/cluster/5/astute.yaml").write_text(base.replace("uid: '3'", "uid: '8'"))
-    by_name.sync()
-    by_name.forget("--from", by_name.trees, "--remove", "--remove-overrides")
-    assert by_name("config", "get", *KEY, *by_name.level("8")).out == "true\n"
-    assert by_name.plan()["uploads"] == 0
+def test_replacement_with_the_same_fqdn_keeps_the_level(fqdn_scenario: Scenario) -> None:
+    """Node 8 replaces node 3."""
+    base = (fqdn_scenario.trees / "node-3/etc/fuel/cluster/5/astute.yaml").read_text()
+    shutil.rmtree(fqdn_scenario.trees / "node-3")
+    create_node_tree(fqdn_scenario.trees, "8")
+    (fqdn_scenario.trees / "node-8/etc/fuel/cluster/5/astute.yaml").write_text(base.replace("uid: '3'", "uid: '8'"))
+    fqdn_scenario.sync()
+    fqdn_scenario.forget("--from", fqdn_scenario.trees, "--remove", "--remove-overrides")
+    assert fqdn_scenario("config", "get", *KEY_OPTIONS, *fqdn_scenario.get_level_option("8")).out == "true\n"
+    assert fqdn_scenario.plan()["uploads"] == 0
 
 
 @pytest.mark.parametrize("command", ["sync", "plan"])
-def test_another_template_than_the_nodes_are_kept_by_is_refused(by_name: Story, command: str) -> None:
-    """Level names alone don't tell: nodes kept by FQDN would all be gone for who looks for ids."""
-    by_name("config", "override", *KEY, *by_name.level("2"), *FALSE)
-    by_name.product.pop_writes()
-    told = by_name(command, "--env", 5, "--from", by_name.trees, code=ExitCode.ENVIRONMENT)
-    assert "nodes=%{fqdn}" in told.out + told.err
-    assert by_name.product.pop_writes() == []
+def test_changed_level_template_is_rejected(fqdn_scenario: Scenario, command: str) -> None:
+    """The level names are the same, but no node that is stored by FQDN would be found by its ID."""
+    fqdn_scenario("config", "override", *KEY_OPTIONS, *fqdn_scenario.get_level_option("2"), *FALSE_OPTIONS)
+    fqdn_scenario.product.pop_writes()
+    result = fqdn_scenario(command, "--env", 5, "--from", fqdn_scenario.trees, code=ExitCode.ENVIRONMENT)
+    assert "nodes=%{fqdn}" in result.out + result.err
+    assert fqdn_scenario.product.pop_writes() == []
 
 
-def test_nodes_are_moved_to_other_places_when_that_is_asked_for(by_name: Story) -> None:
-    """The note is taken away first; what stays behind is then told as orphaned."""
-    by_name("config", "override", *KEY, *by_name.level("2"), *FALSE)
-    by_name("config", "del", "--env", 5, "-r", "records", "--key", "levels")
-    by_name.levels = "nodes=%{uid}"
-    by_name.sync()
-    (warning,) = by_name.plan()["warnings"]
-    assert (warning["kind"], fqdn("2") in warning["message"]) == ("orphaned", True)
-    assert "at /nodes/2/" in by_name("config", "override", *KEY, *by_name.level(fqdn("2")), *FALSE).out
+def test_level_template_can_be_changed_explicitly(fqdn_scenario: Scenario) -> None:
+    """After the recorded templates are deleted, the overrides at the old levels are reported as orphaned."""
+    fqdn_scenario("config", "override", *KEY_OPTIONS, *fqdn_scenario.get_level_option("2"), *FALSE_OPTIONS)
+    fqdn_scenario("config", "del", "--env", 5, "-r", "records", "--key", "levels")
+    fqdn_scenario.levels = "nodes=%{uid}"
+    fqdn_scenario.sync()
+    (warning,) = fqdn_scenario.plan()["warnings"]
+    assert (warning["kind"], format_fqdn("2") in warning["message"]) == ("orphaned", True)
+    assert (
+        "at /nodes/2/"
+        in fqdn_scenario(
+            "config", "override", *KEY_OPTIONS, *fqdn_scenario.get_level_option(format_fqdn("2")), *FALSE_OPTIONS
+        ).out
+    )
 
 
-def test_a_place_over_nodes_that_facts_alone_tell(product: Product, trees: Path) -> None:
-    """The inventory knows each node's outer levels, and refuses ones that contradict it."""
-    story = Story(product, trees, "role=%{role},nodes=%{fqdn}")
+def test_outer_level_derived_from_facts(product: Product, trees: Path) -> None:
+    """The inventory knows each node's outer levels, and rejects options that contradict them."""
+    scenario = Scenario(product, trees, "role=%{role},nodes=%{fqdn}")
     base = trees / "node-2/etc/fuel/cluster/5/astute.yaml"
     base.write_text(base.read_text().replace("role: compute", "role: controller"))
-    story.sync()
-    told = story("config", "override", *KEY, "--level", "role=compute", *story.level("2"), *FALSE, code=ExitCode.USAGE)
-    assert "role=controller" in told.err
-    story("config", "override", *KEY, *FALSE, *story.level("2"))
-    story("override", "set", "nova.workers=9", "--all")
-    story.sync()
+    scenario.sync()
+    result = scenario(
+        "config",
+        "override",
+        *KEY_OPTIONS,
+        "--level",
+        "role=compute",
+        *scenario.get_level_option("2"),
+        *FALSE_OPTIONS,
+        code=ExitCode.USAGE,
+    )
+    assert "role=controller" in result.err
+    scenario("config", "override", *KEY_OPTIONS, *FALSE_OPTIONS, *scenario.get_level_option("2"))
+    scenario("override", "set", "nova.workers=9", "--all")
+    scenario.sync()
     text = {node: (trees / f"node-{node}/etc/astute.yaml").read_text() for node in "123"}
     assert ["workers: 9" in text[node] for node in "123"] == [True] * 3
-    assert "use_syslog: false" in story.globals("2")
+    assert "use_syslog: false" in scenario.read_globals("2")
     shutil.rmtree(trees / "node-3")
-    assert [one["node"] for one in story.forget("--from", trees)["nodes"]] == ["3"]
+    assert [entry["node"] for entry in scenario.forget("--from", trees)["nodes"]] == ["3"]

@@ -1,4 +1,4 @@
-"""U18: a node that comes under another environment takes our writing along; no override becomes its own value there."""
+"""U18: overrides in the files of a node that moves to another environment do not become its own values."""
 
 from __future__ import annotations
 
@@ -11,8 +11,12 @@ import yaml
 from configdb_sync.common.exit_codes import ExitCode
 from tests.support.product import SKIP_TYPO_CHECKS, Product, snapshot_contents
 from tests.support.trees import create_node_trees
-
-NODE = ("--level", "nodes=1")
+from tests.sync.helpers import (
+    delete_local_records,
+    get_values,
+    run_config,
+    set_override,
+)
 
 
 @pytest.fixture
@@ -23,37 +27,32 @@ def trees(product: Product, tmp_path: Path) -> Path:
     return trees
 
 
-def override(product: Product, trees: Path, data_source: str, key: str) -> None:
-    where = ("--env", 5, *NODE, "-r", data_source, "--key", key)
-    assert (
-        product("config", "override", *SKIP_TYPO_CHECKS, *where, "--type", "bool", "--value", "true").code
-        == ExitCode.OK
-    )
+def apply_override(product: Product, trees: Path, data_source: str, key: str) -> None:
+    set_override(product, data_source, "1", key, True)
     assert product("sync", "--env", 5, "--from", trees).code == ExitCode.OK
 
 
-def move(trees: Path, one: int, other: int, node: str = "1") -> Path:
-    """Let the node belong to another environment; return its base file."""
+def move(trees: Path, old_env: int, new_env: int, node: str = "1") -> Path:
+    """Move a node to another environment and return its base file."""
     cluster = trees / f"node-{node}/etc/fuel/cluster"
-    (cluster / str(one)).rename(cluster / str(other))
-    link, file = trees / f"node-{node}/etc/astute.yaml", cluster / f"{other}/astute.yaml"
+    (cluster / str(old_env)).rename(cluster / str(new_env))
+    link, file = trees / f"node-{node}/etc/astute.yaml", cluster / f"{new_env}/astute.yaml"
     link.unlink()
-    link.symlink_to(f"fuel/cluster/{other}/astute.yaml")
-    file.write_text(file.read_text().replace(f"deployment_id: {one}", f"deployment_id: {other}"))
+    link.symlink_to(f"fuel/cluster/{new_env}/astute.yaml")
+    file.write_text(file.read_text().replace(f"deployment_id: {old_env}", f"deployment_id: {new_env}"))
     return file
 
 
-def nova(product: Product, env: int) -> dict[str, Any]:
-    found = product("config", "get", "--env", env, *NODE, "-r", "astute", "--values", "--format", "json")
-    values: dict[str, Any] = found.json.get("nova", {})
+def get_nova_values(product: Product, env: int) -> dict[str, Any]:
+    values: dict[str, Any] = get_values(product, "astute", "1", env=env).get("nova", {})
     return values
 
 
-def test_a_file_that_is_as_the_other_environment_left_it_is_the_node_s_again(product: Product, trees: Path) -> None:
+def test_unchanged_file_is_restored_in_the_new_environment(product: Product, trees: Path) -> None:
     path = trees / "node-1/etc/hiera/globals.yaml"
     before = path.read_bytes()
-    override(product, trees, "globals", "use_syslog")
-    override(product, trees, "globals", "added")
+    apply_override(product, trees, "globals", "use_syslog")
+    apply_override(product, trees, "globals", "added")
     assert path.read_bytes() != before
     move(trees, 5, 6)
     for _ in range(2):
@@ -62,58 +61,52 @@ def test_a_file_that_is_as_the_other_environment_left_it_is_the_node_s_again(pro
     move(trees, 6, 5)
     assert product("sync", "--env", 5, "--from", trees).code == ExitCode.OK
     assert yaml.safe_load(path.read_text())["added"] is True
-    assert product("config", "rm-override", "--env", 5, *NODE, "-r", "globals", "--all-keys").code == ExitCode.OK
+    run_config(product, "rm-override", "globals", "1", "--all-keys", env=5)
     assert product("sync", "--env", 5, "--from", trees).code == ExitCode.OK
     assert path.read_bytes() == before
 
 
-def test_in_a_file_that_changed_since_the_override_is_ambiguous(product: Product, trees: Path) -> None:
-    override(product, trees, "astute", "nova.debug")
+def test_override_in_a_changed_file_is_ambiguous(product: Product, trees: Path) -> None:
+    apply_override(product, trees, "astute", "nova.debug")
     file = move(trees, 5, 6)
     before = file.read_bytes()
     for _ in range(2):
-        done = product("sync", "--env", 6, "--from", trees)
-        assert (done.code, nova(product, 6)) == (ExitCode.PARTIAL, {}), done.out
-        assert "'nova'" in done.out
+        result = product("sync", "--env", 6, "--from", trees)
+        assert (result.code, get_nova_values(product, 6)) == (ExitCode.PARTIAL, {}), result.out
+        assert "'nova'" in result.out
         assert file.read_bytes() == before
 
 
 @pytest.mark.parametrize(("side", "value"), [("node", True), ("configdb", False)])
-def test_the_user_takes_a_side(product: Product, trees: Path, side: str, *, value: bool) -> None:
-    override(product, trees, "astute", "nova.debug")
+def test_accepting_a_side_resolves_the_ambiguity(product: Product, trees: Path, side: str, *, value: bool) -> None:
+    apply_override(product, trees, "astute", "nova.debug")
     file = move(trees, 5, 6)
     product("sync", "--env", 6, "--from", trees)
-    done = product("sync", "--env", 6, "--from", trees, f"--accept-{side}")
-    assert done.code == ExitCode.OK, done.out
-    assert nova(product, 6)["debug"] is value
+    result = product("sync", "--env", 6, "--from", trees, f"--accept-{side}")
+    assert result.code == ExitCode.OK, result.out
+    assert get_nova_values(product, 6)["debug"] is value
     assert yaml.safe_load(file.read_text())["nova"] == {"debug": value, "workers": 4, "db_password": "CANARY-old"}
 
 
-def forget(product: Product) -> None:
-    """Lose all records of our own, as a new master has none; ConfigDB keeps its digests."""
-    for path in product.state.glob("configdb-sync.sqlite*"):
-        path.unlink()
-
-
-def test_on_a_new_master_the_other_environment_s_digests_tell(product: Product, trees: Path) -> None:
-    override(product, trees, "astute", "nova.debug")
-    override(product, trees, "override/common", "added")
+def test_new_master_uses_the_other_environments_digests(product: Product, trees: Path) -> None:
+    apply_override(product, trees, "astute", "nova.debug")
+    apply_override(product, trees, "override/common", "added")
     file = move(trees, 5, 6)
     before = snapshot_contents(trees)
-    forget(product)
+    delete_local_records(product)
     for _ in range(2):
-        done = product("sync", "--env", 6, "--from", trees)
-        assert (done.code, nova(product, 6)) == (ExitCode.PARTIAL, {}), done.out
-        assert "'nova'" in done.out
-        # A file that we made, and that nobody changed, is known for certain.
+        result = product("sync", "--env", 6, "--from", trees)
+        assert (result.code, get_nova_values(product, 6)) == (ExitCode.PARTIAL, {}), result.out
+        assert "'nova'" in result.out
+        # A file that a run created and nobody changed is recognized by its digest, and removed.
         assert snapshot_contents(trees) == {name: facts for name, facts in before.items() if "/override" not in name}
     assert product("sync", "--env", 6, "--from", trees, "--accept-configdb").code == ExitCode.OK
-    assert nova(product, 6)["debug"] is False
+    assert get_nova_values(product, 6)["debug"] is False
     assert yaml.safe_load(file.read_text())["nova"]["debug"] is False
 
 
 @pytest.mark.parametrize(
-    ("one", "other"),
+    ("old_levels", "new_levels"),
     [
         ("nodes=%{uid}", "nodes=%{fqdn}"),
         ("nodes=%{fqdn}", "nodes=%{uid}"),
@@ -122,47 +115,47 @@ def test_on_a_new_master_the_other_environment_s_digests_tell(product: Product, 
         ("nodes=%{uid}", "cluster=%{deployment_id},nodes=%{uid}"),
     ],
 )
-def test_the_other_environment_may_keep_its_nodes_by_another_name(
-    product: Product, tmp_path: Path, one: str, other: str
+def test_other_environment_may_have_different_levels(
+    product: Product, tmp_path: Path, old_levels: str, new_levels: str
 ) -> None:
     trees = create_node_trees(tmp_path / "trees", "1")
-    first = ("sync", "--env", 5, "--from", trees, "--levels", one)
-    assert product(*first).code == ExitCode.OK
-    level = one.rpartition(",")[2].partition("=")[0]
-    where = ("--env", 5, "--level", f"{level}=1", "-r", "globals", "--key", "use_syslog")
+    arguments = ("sync", "--env", 5, "--from", trees, "--levels", old_levels)
+    assert product(*arguments).code == ExitCode.OK
+    level = old_levels.rpartition(",")[2].partition("=")[0]
+    address = ("--env", 5, "--level", f"{level}=1", "-r", "globals", "--key", "use_syslog")
     assert (
-        product("config", "override", *SKIP_TYPO_CHECKS, *where, "--type", "bool", "--value", "false").code
+        product("config", "override", *SKIP_TYPO_CHECKS, *address, "--type", "bool", "--value", "false").code
         == ExitCode.OK
     )
-    assert product(*first).code == ExitCode.OK
+    assert product(*arguments).code == ExitCode.OK
     move(trees, 5, 6)
     before = snapshot_contents(trees)
-    forget(product)
-    done = product("sync", "--env", 6, "--from", trees, "--levels", other)
-    assert done.code == ExitCode.PARTIAL, done.out
-    assert "'use_syslog'" in done.out
+    delete_local_records(product)
+    result = product("sync", "--env", 6, "--from", trees, "--levels", new_levels)
+    assert result.code == ExitCode.PARTIAL, result.out
+    assert "'use_syslog'" in result.out
     assert snapshot_contents(trees) == before
 
 
-def test_the_others_are_asked_once_a_run_and_of_nodes_without_records_alone(product: Product, tmp_path: Path) -> None:
+def test_other_environments_are_queried_once_and_only_for_new_nodes(product: Product, tmp_path: Path) -> None:
     trees = create_node_trees(tmp_path / "others", "7")
     move(trees, 5, 6, "7")
     assert product("sync", "--env", 6, "--from", trees).code == ExitCode.OK
     trees = create_node_trees(tmp_path / "trees", "1", "2", "3")
 
-    def asked(*more: object) -> list[str]:
+    def list_foreign_requests(*options: object) -> list[str]:
         product.requests.clear()
-        assert product("sync", "--env", 5, "--from", trees, *more).code == ExitCode.OK
+        assert product("sync", "--env", 5, "--from", trees, *options).code == ExitCode.OK
         paths = [request.path for request in product.requests]
         return [path for path in paths if path == "/environments" or path.startswith("/environments/6")]
 
-    first = asked()
-    assert first.count("/environments/6/hierarchy_levels/nodes") == 1
-    assert not any(path.startswith("/environments/6/nodes") for path in first)
+    first_paths = list_foreign_requests()
+    assert first_paths.count("/environments/6/hierarchy_levels/nodes") == 1
+    assert not any(path.startswith("/environments/6/nodes") for path in first_paths)
     with (trees / "node-1/etc/hiera/globals.yaml").open("a") as file:
         file.write("changed: 1\n")
-    assert asked() == []
-    forget(product)
-    noted, *others = [path for path in asked() if path != "/environments"]
-    assert noted.startswith("/environments/6/resources/")
-    assert others == ["/environments/6/hierarchy_levels/nodes"]
+    assert list_foreign_requests() == []
+    delete_local_records(product)
+    records_path, *other_paths = [path for path in list_foreign_requests() if path != "/environments"]
+    assert records_path.startswith("/environments/6/resources/")
+    assert other_paths == ["/environments/6/hierarchy_levels/nodes"]

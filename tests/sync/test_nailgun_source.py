@@ -1,4 +1,4 @@
-"""Which data source a part of Nailgun's data is in Fuel 10's layout (U21): pure."""
+"""U21: splitting Nailgun's data into the data sources of Fuel 10's layout."""
 
 from __future__ import annotations
 
@@ -19,41 +19,45 @@ VALUES: Any = st.recursive(
 DOCUMENTS = st.dictionaries(KEYS, VALUES, max_size=4)
 
 
-def merged(one: dict[str, Any], other: dict[str, Any]) -> dict[str, Any]:
-    found = dict(one)
-    for key, value in other.items():
-        inner = found.get(key)
-        found[key] = merged(inner, value) if isinstance(inner, dict) and isinstance(value, dict) else value
-    return found
+def deep_merge(base: dict[str, Any], overlay: dict[str, Any]) -> dict[str, Any]:
+    document = dict(base)
+    for key, value in overlay.items():
+        base_value = document.get(key)
+        document[key] = (
+            deep_merge(base_value, value) if isinstance(base_value, dict) and isinstance(value, dict) else value
+        )
+    return document
 
 
 @given(DOCUMENTS, DOCUMENTS, st.sets(KEYS))
-def test_what_a_node_run_left_is_found_again(cluster: dict[str, Any], node: dict[str, Any], common: set[str]) -> None:
-    assert is_json_equal(list(split_node_data(merged(cluster, node), common, node, cluster)), [node, cluster])
+def test_split_reproduces_the_previous_files(cluster: dict[str, Any], node: dict[str, Any], common: set[str]) -> None:
+    assert is_json_equal(list(split_node_data(deep_merge(cluster, node), common, node, cluster)), [node, cluster])
 
 
 @given(DOCUMENTS, DOCUMENTS, DOCUMENTS, st.sets(KEYS))
-def test_nothing_of_the_data_is_lost(
+def test_split_loses_no_data(
     data: dict[str, Any], node: dict[str, Any], cluster: dict[str, Any], common: set[str]
 ) -> None:
-    own, shared = split_node_data(data, common, node, cluster)
+    node_values, cluster_values = split_node_data(data, common, node, cluster)
     for key, value in data.items():
-        assert key in own or key in shared
-        if key not in own:
-            assert is_json_equal(shared[key], value)
-        elif key not in shared or not isinstance(own[key], dict):
-            assert is_json_equal(own[key], value)
-    assert data.keys() == own.keys() | shared.keys()
+        assert key in node_values or key in cluster_values
+        if key not in node_values:
+            assert is_json_equal(cluster_values[key], value)
+        elif key not in cluster_values or not isinstance(node_values[key], dict):
+            assert is_json_equal(node_values[key], value)
+    assert data.keys() == node_values.keys() | cluster_values.keys()
 
 
 @given(st.lists(DOCUMENTS, min_size=1, max_size=4))
-def test_equal_keys_are_those_that_all_have(documents: list[dict[str, Any]]) -> None:
-    found = find_common_keys(documents)
+def test_common_keys_are_equal_on_all_nodes(documents: list[dict[str, Any]]) -> None:
+    common_keys = find_common_keys(documents)
     for key in {key for document in documents for key in document}:
-        assert (key in found) == all(key in one and is_json_equal(one[key], documents[0].get(key)) for one in documents)
+        assert (key in common_keys) == all(
+            key in other and is_json_equal(other[key], documents[0].get(key)) for other in documents
+        )
 
 
-def test_types_count_and_a_nodes_name_is_its_own() -> None:
+def test_common_keys_respect_types_and_exclude_node_facts() -> None:
     assert find_common_keys([{"a": 1, "b": 1}, {"a": True, "b": 1}]) == {"b"}
     assert find_common_keys([{"uid": "1", "fqdn": "a", "c": None}]) == {"c"}
     assert find_common_keys([]) == frozenset()
@@ -71,5 +75,5 @@ def test_types_count_and_a_nodes_name_is_its_own() -> None:
         ({}, Layout.FUEL9),
     ],
 )
-def test_the_environments_release_tells_the_layout(data: dict[str, Any], layout: Layout) -> None:
+def test_release_determines_the_layout(data: dict[str, Any], layout: Layout) -> None:
     assert detect_release_layout(data) is layout

@@ -20,21 +20,22 @@ from tests.support.simulator.tree import Directory, File, Link, Tree, load_tree
 from tests.support.trees import create_node_trees
 
 ENV = 5
-PROVISIONED: dict[str, File | Directory | Link] = {
+PROVISIONED_FILES: dict[str, File | Directory | Link] = {
     "/etc": Directory(),
     "/etc/hiera.yaml": File(b":yaml:\n  :datadir: /var/lib/hiera\n"),
 }
-WITHOUT_FILES = {
-    "empty directory": PROVISIONED | {"/etc/hiera": Directory()},
-    "dangling link": PROVISIONED | {"/etc/hiera": Directory(), "/etc/hiera/astute.yaml": Link("/etc/astute.yaml")},
-    "deleted directory": PROVISIONED
+DAMAGED_TREES = {
+    "empty directory": PROVISIONED_FILES | {"/etc/hiera": Directory()},
+    "dangling link": PROVISIONED_FILES
+    | {"/etc/hiera": Directory(), "/etc/hiera/astute.yaml": Link("/etc/astute.yaml")},
+    "deleted directory": PROVISIONED_FILES
     | {"/etc/hiera.yaml": File(b'  !ruby/sym yaml:\n    !ruby/sym datadir: "/etc/hiera"')},
 }
 
 
 @pytest.fixture
 def bus(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> dict[str, Tree]:
-    """The nodes on the bus of a master whose environment has the deployed nodes 1 to 3, and no user."""
+    """The nodes on the bus of a Fuel master whose environment has the deployed nodes 1 to 3. Nailgun is not used."""
     data = serialize_environment(ENV) | {PLUGIN_NAME: serialize_plugin({"configdb": "embedded"})}
     write_yaml(tmp_path / f"etc/fuel/cluster/{ENV}/astute.yaml", data)
     monkeypatch.setattr(session, "MASTER", Master(tmp_path))
@@ -58,7 +59,7 @@ def test_outside_nodes_are_skipped_without_nailgun(
     product: Product, bus: dict[str, Tree], tmp_path: Path, stage: str
 ) -> None:
     del bus["2"]
-    bus.update({"3": Tree(PROVISIONED), "8": Tree({}), "9": load_node(tmp_path, "9", ENV + 1)})
+    bus.update({"3": Tree(PROVISIONED_FILES), "8": Tree({}), "9": load_node(tmp_path, "9", ENV + 1)})
     result = run_stage(product, stage=stage)
     assert result.code == ExitCode.OK, result.out
     assert [line for line in result.out.splitlines() if line.startswith("note:")] == [
@@ -80,13 +81,15 @@ def test_a_spare_node_is_skipped_without_the_masters_files(
     assert "not been deployed" in result.out
 
 
-@pytest.mark.parametrize("damage", WITHOUT_FILES)
+@pytest.mark.parametrize("damage", DAMAGED_TREES)
 def test_a_node_that_fuel_has_reached_needs_files(product: Product, bus: dict[str, Tree], damage: str) -> None:
-    bus["3"] = Tree(WITHOUT_FILES[damage])
+    bus["3"] = Tree(DAMAGED_TREES[damage])
     assert run_stage(product).code == ExitCode.PARTIAL
 
 
-@pytest.mark.parametrize("files", [PROVISIONED, WITHOUT_FILES["dangling link"]], ids=["provisioned", "interrupted"])
+@pytest.mark.parametrize(
+    "files", [PROVISIONED_FILES, DAMAGED_TREES["dangling link"]], ids=["provisioned", "interrupted"]
+)
 @pytest.mark.parametrize(
     ("status", "verdict"),
     [("provisioned", "ok"), ("stopped", "ok"), ("error", "ok"), ("ready", "warning"), ("deploying", "failed")],
@@ -115,17 +118,17 @@ def test_a_broken_node_outside_the_deployment_only_warns(
 
 @pytest.mark.parametrize("node_id", ["3", "8"])
 def test_a_node_that_the_user_names_is_not_skipped(product: Product, bus: dict[str, Tree], node_id: str) -> None:
-    bus[node_id] = Tree(PROVISIONED)
+    bus[node_id] = Tree(PROVISIONED_FILES)
     assert product("sync", "--env", ENV, "--from", "mcollective", "--node", node_id).code != ExitCode.OK
 
 
 def test_skipping_every_node_is_not_a_success(product: Product, bus: dict[str, Tree]) -> None:
-    bus.update({node_id: Tree(PROVISIONED) for node_id in bus})
+    bus.update({node_id: Tree(PROVISIONED_FILES) for node_id in bus})
     assert run_stage(product).out.splitlines()[-1].startswith("warning: no node was synced")
 
 
 @pytest.mark.usefixtures("bus")
-def test_a_slow_node_gets_a_second_chance(product: Product, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_slow_node_is_discovered_again(product: Product, monkeypatch: pytest.MonkeyPatch) -> None:
     def discover(_rpc: DirectRpc, *, timeout: float, expected: Collection[str]) -> list[str]:
         return list(expected or "12")
 
@@ -142,7 +145,7 @@ def test_a_skipped_node_keeps_its_open_problems(product: Product, bus: dict[str,
 
 
 def test_the_watch_does_not_report_an_undeployed_node(product: Product, bus: dict[str, Tree]) -> None:
-    bus["3"] = Tree(PROVISIONED)
+    bus["3"] = Tree(PROVISIONED_FILES)
     run_stage(product)
     result = product("watch", "--env", ENV, "--from", "mcollective")
     assert result.code == ExitCode.OK, result.out + result.err

@@ -1,4 +1,4 @@
-"""What an environment lacks in ConfigDB is made, what others put there stays, and what can't be made is told (U6)."""
+"""U6: missing parts of an environment are created, existing ones are kept, and failures are reported."""
 
 from __future__ import annotations
 
@@ -16,105 +16,111 @@ from configdb_sync.sync.remote_environment import RemoteEnvironment
 from configdb_sync.sync.run_options import RunOptions
 
 ENV = 5
-NAMES = ("astute", "globals")
+DATA_SOURCES = ("astute", "globals")
 
 
 @pytest.fixture
 def client(tmp_path: Path) -> Iterator[ConfigDBClient]:
-    with connect_embedded(f"sqlite:///{tmp_path}/configdb.sqlite") as found:
-        yield found
+    with connect_embedded(f"sqlite:///{tmp_path}/configdb.sqlite") as connection:
+        yield connection
 
 
-def looked(client: ConfigDBClient, **options: Any) -> RemoteEnvironment:
-    catalog = RemoteEnvironment(client, RunOptions(environment=ENV, **options))
-    catalog.load()
-    catalog.require(NAMES)
-    return catalog
+def load_environment(client: ConfigDBClient, **options: Any) -> RemoteEnvironment:
+    remote = RemoteEnvironment(client, RunOptions(environment=ENV, **options))
+    remote.load()
+    remote.require(DATA_SOURCES)
+    return remote
 
 
-def components(client: ConfigDBClient) -> dict[str, set[str]]:
+def map_components(client: ConfigDBClient) -> dict[str, set[str]]:
     environment = client.get_environment(ENV)
     assert environment is not None
-    ids = set(environment.components)
-    return {one.name: {each.name for each in one.definitions} for one in client.list_components() if one.id in ids}
+    component_ids = set(environment.components)
+    return {
+        component.name: {definition.name for definition in component.definitions}
+        for component in client.list_components()
+        if component.id in component_ids
+    }
 
 
-def test_an_environment_is_made_whole_and_once(client: ConfigDBClient, monkeypatch: pytest.MonkeyPatch) -> None:
-    catalog = looked(client, tenant="t", levels=(("cluster", "%{deployment_id}"), ("nodes", "%{fqdn}")))
-    assert not catalog.exists
-    assert (catalog.planned_change.creates_environment, catalog.planned_change.data_sources) == (True, NAMES)
-    catalog.create_missing(NAMES)
-    assert components(client) == {
-        format_component_name("t", ENV): set(NAMES),
+def test_environment_is_created_once(client: ConfigDBClient, monkeypatch: pytest.MonkeyPatch) -> None:
+    remote = load_environment(client, tenant="t", levels=(("cluster", "%{deployment_id}"), ("nodes", "%{fqdn}")))
+    assert not remote.exists
+    assert (remote.planned_change.creates_environment, remote.planned_change.data_sources) == (True, DATA_SOURCES)
+    remote.create_missing(DATA_SOURCES)
+    assert map_components(client) == {
+        format_component_name("t", ENV): set(DATA_SOURCES),
         format_records_component_name(ENV): {RECORDS_DATA_SOURCE},
     }
-    assert catalog.applied_change == catalog.planned_change
-    assert catalog.records_id is not None
-    told = {"tenant": "t", "levels": [["cluster", "%{deployment_id}"], ["nodes", "%{fqdn}"]]}
-    assert client.get_values(ENV, (), catalog.records_id) == told
+    assert remote.applied_change == remote.planned_change
+    assert remote.records_id is not None
+    expected_records = {"tenant": "t", "levels": [["cluster", "%{deployment_id}"], ["nodes", "%{fqdn}"]]}
+    assert client.get_values(ENV, (), remote.records_id) == expected_records
     for name in ("create_component", "create_environment", "put_values", "attach_component", "add_definition"):
-        monkeypatch.setattr(ConfigDBClient, name, None)  # nothing is to be made any more
-    catalog.create_missing(NAMES)
-    again = looked(client, tenant="t", levels=(("cluster", "%{deployment_id}"), ("nodes", "%{::fqdn}")))
-    again.create_missing(NAMES)
-    assert not again.planned_change.creates_environment
-    assert again.planned_change.data_sources == ()
+        monkeypatch.setattr(ConfigDBClient, name, None)  # Any further write would fail.
+    remote.create_missing(DATA_SOURCES)
+    second_remote = load_environment(
+        client, tenant="t", levels=(("cluster", "%{deployment_id}"), ("nodes", "%{::fqdn}"))
+    )
+    second_remote.create_missing(DATA_SOURCES)
+    assert not second_remote.planned_change.creates_environment
+    assert second_remote.planned_change.data_sources == ()
 
 
-def test_what_others_put_there_stays_and_is_used(client: ConfigDBClient) -> None:
-    theirs = client.create_component("theirs", ["globals", "more"])
-    client.create_environment(ENV, [theirs.id], ["nodes"])
-    definition = {one.name: one.id for one in theirs.definitions}
-    client.put_values(ENV, (), definition["globals"], {"kept": True})
-    catalog = looked(client)
-    catalog.create_missing(NAMES)
-    assert catalog.get_definition_id("globals") == definition["globals"]
-    assert components(client) == {
+def test_existing_definitions_are_kept_and_used(client: ConfigDBClient) -> None:
+    foreign_component = client.create_component("theirs", ["globals", "more"])
+    client.create_environment(ENV, [foreign_component.id], ["nodes"])
+    definition_ids = {definition.name: definition.id for definition in foreign_component.definitions}
+    client.put_values(ENV, (), definition_ids["globals"], {"kept": True})
+    remote = load_environment(client)
+    remote.create_missing(DATA_SOURCES)
+    assert remote.get_definition_id("globals") == definition_ids["globals"]
+    assert map_components(client) == {
         "theirs": {"globals", "more"},
         format_component_name("admin", ENV): {"astute"},
         format_records_component_name(ENV): {RECORDS_DATA_SOURCE},
     }
-    assert client.get_values(ENV, (), definition["globals"]) == {"kept": True}
+    assert client.get_values(ENV, (), definition_ids["globals"]) == {"kept": True}
 
 
-def test_a_server_that_cannot_add_fails_the_missing_ones_alone(
+def test_only_missing_data_sources_fail_if_the_server_cannot_add_them(
     client: ConfigDBClient, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    theirs = client.create_component("theirs", ["globals"])
-    client.create_environment(ENV, [theirs.id], ["nodes"])
+    foreign_component = client.create_component("theirs", ["globals"])
+    client.create_environment(ENV, [foreign_component.id], ["nodes"])
 
-    def refused(*_: object) -> Any:
+    def raise_unsupported(*_: object) -> Any:
         raise UnsupportedError("this server can't add")
 
-    monkeypatch.setattr(ConfigDBClient, "attach_component", refused)
-    catalog = looked(client)
-    catalog.create_missing(NAMES)
-    catalog.create_missing(NAMES)  # what is refused isn't tried again
-    assert isinstance(catalog.get_creation_error("astute"), ConfigDBError)
-    assert catalog.get_creation_error("globals") is None
-    assert catalog.records_id is None
-    assert catalog.get_definition_id("astute") is None
-    assert catalog.applied_change.data_sources == ()
+    monkeypatch.setattr(ConfigDBClient, "attach_component", raise_unsupported)
+    remote = load_environment(client)
+    remote.create_missing(DATA_SOURCES)
+    remote.create_missing(DATA_SOURCES)  # Does not retry.
+    assert isinstance(remote.get_creation_error("astute"), ConfigDBError)
+    assert remote.get_creation_error("globals") is None
+    assert remote.records_id is None
+    assert remote.get_definition_id("astute") is None
+    assert remote.applied_change.data_sources == ()
 
 
 @pytest.mark.parametrize(
-    "noted", [None, [], "nodes", [["nodes"]], [["nodes", 1]], [["nodes", "%{uid"]], {"nodes": "%{fqdn}"}]
+    "invalid_levels", [None, [], "nodes", [["nodes"]], [["nodes", 1]], [["nodes", "%{uid"]], {"nodes": "%{fqdn}"}]
 )
-def test_what_someone_else_wrote_in_the_place_of_the_levels_is_no_note(client: ConfigDBClient, noted: Any) -> None:
-    catalog = looked(client)
-    catalog.create_missing(NAMES)
-    assert catalog.records_id is not None
-    client.put_values(ENV, (), catalog.records_id, {"levels": noted, "tenant": "admin"})
-    looked(client, levels=(("nodes", "%{fqdn}"),)).create_missing(NAMES)
-    assert client.get_values(ENV, (), catalog.records_id) == {"levels": [["nodes", "%{fqdn}"]], "tenant": "admin"}
-    with pytest.raises(EnvironmentMismatchError, match=r"keeps its nodes at nodes=%\{fqdn\}"):
-        looked(client)
+def test_invalid_recorded_levels_are_replaced(client: ConfigDBClient, invalid_levels: Any) -> None:
+    remote = load_environment(client)
+    remote.create_missing(DATA_SOURCES)
+    assert remote.records_id is not None
+    client.put_values(ENV, (), remote.records_id, {"levels": invalid_levels, "tenant": "admin"})
+    load_environment(client, levels=(("nodes", "%{fqdn}"),)).create_missing(DATA_SOURCES)
+    assert client.get_values(ENV, (), remote.records_id) == {"levels": [["nodes", "%{fqdn}"]], "tenant": "admin"}
+    with pytest.raises(EnvironmentMismatchError, match=r"nodes=%\{fqdn\}"):
+        load_environment(client)
 
 
-def test_levels_that_are_added_are_noted(client: ConfigDBClient) -> None:
-    looked(client, levels=(("cluster", "%{deployment_id}"),)).create_missing(NAMES)
-    whole = (("cluster", "%{deployment_id}"), ("nodes", "%{uid}"))
-    catalog = looked(client, levels=whole)
-    catalog.create_missing(NAMES)
-    assert catalog.records_id is not None
-    assert client.get_values(ENV, (), catalog.records_id)["levels"] == [list(level) for level in whole]
+def test_added_levels_are_recorded(client: ConfigDBClient) -> None:
+    load_environment(client, levels=(("cluster", "%{deployment_id}"),)).create_missing(DATA_SOURCES)
+    levels = (("cluster", "%{deployment_id}"), ("nodes", "%{uid}"))
+    remote = load_environment(client, levels=levels)
+    remote.create_missing(DATA_SOURCES)
+    assert remote.records_id is not None
+    assert client.get_values(ENV, (), remote.records_id)["levels"] == [list(level) for level in levels]

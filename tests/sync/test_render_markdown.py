@@ -1,4 +1,4 @@
-"""U20: Markdown that can be pasted into a ticket, whatever keys, values and names hold."""
+"""U20: Markdown is safe to paste into a ticket, whatever the keys, values and names contain."""
 
 from __future__ import annotations
 
@@ -10,20 +10,21 @@ from markdown_it import MarkdownIt
 from markdown_it.token import Token
 
 from configdb_sync import errors
+from configdb_sync.cli.output import format_json
 from configdb_sync.common.names import sanitize_line
 from configdb_sync.overrides.warnings import OverrideWarning, WarningKind
 from configdb_sync.sync.decision import FileAction
 from configdb_sync.sync.diff import LeafChange
 from configdb_sync.sync.plan import Digests, DocumentChange, EnvironmentChange, NodePlan, Plan
-from configdb_sync.sync.render.formats import render_result
+from configdb_sync.sync.render.formats import build_output, render_result
 from configdb_sync.sync.render.markdown import format_code, render_plan_markdown, render_report_markdown
 from configdb_sync.sync.report import NodeReport, Report
 
-HARMLESS = {
+HARMLESS_TOKEN_TYPES = {
     *("heading_open", "heading_close", "paragraph_open", "paragraph_close", "inline", "text", "code_inline"),
     *("bullet_list_open", "bullet_list_close", "list_item_open", "list_item_close", "softbreak"),
 }
-hostile = st.one_of(
+hostile_text = st.one_of(
     st.text(max_size=40),
     st.text("`<>|*_[]()!#\\ \n&@-", max_size=20),
     st.sampled_from(
@@ -32,23 +33,23 @@ hostile = st.one_of(
 )
 
 
-def tokens(markdown: str) -> list[Token]:
+def parse_tokens(markdown: str) -> list[Token]:
     parser = MarkdownIt("commonmark").enable("table")
-    found = []
+    flat_tokens = []
     for token in parser.parse(markdown):
-        found += [token, *(token.children or [])]
-    return found
+        flat_tokens += [token, *(token.children or [])]
+    return flat_tokens
 
 
-@given(hostile)
-def test_a_code_span_holds_exactly_its_text(text: str) -> None:
-    shown = sanitize_line(text, 300) or " "
-    inner = [token for token in tokens(f"- x {format_code(text)} y") if token.type == "code_inline"]
-    assert [token.content for token in inner] == [shown]
+@given(hostile_text)
+def test_code_span_displays_its_text_literally(text: str) -> None:
+    expected = sanitize_line(text, 300) or " "
+    code_spans = [token for token in parse_tokens(f"- x {format_code(text)} y") if token.type == "code_inline"]
+    assert [token.content for token in code_spans] == [expected]
 
 
-@given(hostile, hostile, hostile)
-def test_nothing_from_outside_becomes_markup(key: str, value: str, name: str) -> None:
+@given(hostile_text, hostile_text, hostile_text)
+def test_untrusted_text_never_becomes_markup(key: str, value: str, name: str) -> None:
     change = LeafChange((key,), "1", value)
     digests = Digests("f", "s", "e", "v", "t")
     document = DocumentChange(name, name, False, (change,), FileAction.REPLACE, (change,), digests)
@@ -63,39 +64,45 @@ def test_nothing_from_outside_becomes_markup(key: str, value: str, name: str) ->
         warnings=(OverrideWarning(WarningKind.SHADOWED, (key,), value, data_source=name),),
     )
     environment = EnvironmentChange(True, name, (key,))
-    done = NodeReport(node, (name,), (name,), (problem,))
-    began = datetime(2026, 1, 1, tzinfo=UTC)
-    report = Report("req-1", 5, began, 1.0, environment, (done,), fatal_error=problem, unattempted_nodes=(name,))
+    node_report = NodeReport(node, (name,), (name,), (problem,))
+    started_at = datetime(2026, 1, 1, tzinfo=UTC)
+    report = Report(
+        "req-1", 5, started_at, 1.0, environment, (node_report,), fatal_error=problem, unattempted_nodes=(name,)
+    )
     for text in (
         "\n".join(render_plan_markdown(Plan(5, environment, (node,)))),
         "\n".join(render_report_markdown(report)),
     ):
-        found = tokens(text)
-        assert {token.type for token in found} <= HARMLESS
-        assert sum(token.type == "heading_open" for token in found) == 4
-        # Outside of code spans stand our own words alone.
-        plain = "".join(token.content for token in found if token.type == "text")
-        assert not set(plain) & set("`<>*_[]#|@\\")
+        all_tokens = parse_tokens(text)
+        assert {token.type for token in all_tokens} <= HARMLESS_TOKEN_TYPES
+        assert sum(token.type == "heading_open" for token in all_tokens) == 4
+        # Only fixed wording appears outside code spans.
+        plain_text = "".join(token.content for token in all_tokens if token.type == "text")
+        assert not set(plain_text) & set("`<>*_[]#|@\\")
 
 
-@given(hostile)
-def test_no_form_lets_text_break_out_of_its_line(text: str) -> None:
+@given(hostile_text)
+def test_text_cannot_break_out_of_its_line(text: str) -> None:
     document = DocumentChange(text, text, True, (), FileAction.REPLACE, (), Digests("f", "s", "e", "v", "t"))
     node = NodePlan(
         "1", changes=(document,), notes=(text,), undeclared_files=(text,), problems=(errors.NodeError(text),)
     )
     plan = Plan(5, EnvironmentChange(False, "c", ()), (node,))
-    for form in ("text", "markdown", "json"):
-        assert all(line.isprintable() for line in render_result(plan, form))
+    for output_format in ("text", "markdown"):
+        assert all(line.isprintable() for line in render_result(plan, output_format))
+    assert all(line.isprintable() for line in format_json(build_output(plan)).split("\n"))
 
 
-def test_a_report_shows_what_was_done_and_not_what_was_planned() -> None:
+def test_report_shows_only_applied_changes() -> None:
     digests = Digests("f", "s", "e", "v", "t")
     change = DocumentChange(
         "astute", "astute.yaml", False, (LeafChange(("a",), "1", "2"),), FileAction.REPLACE, (), digests
     )
-    began, nothing = datetime(2026, 1, 1, tzinfo=UTC), EnvironmentChange(False, "", ())
-    for uploaded, written, upload, write in ((("astute",), (), True, False), ((), ("astute",), False, True)):
+    started_at, no_change = datetime(2026, 1, 1, tzinfo=UTC), EnvironmentChange(False, "", ())
+    for uploaded, written, shows_upload, shows_write in (
+        (("astute",), (), True, False),
+        ((), ("astute",), False, True),
+    ):
         node = NodeReport(NodePlan("1", changes=(change,)), uploaded, written)
-        text = "\n".join(render_report_markdown(Report("req-1", 5, began, 1.0, nothing, (node,))))
-        assert ("upload 1 change" in text, "`astute.yaml`: write" in text) == (upload, write)
+        text = "\n".join(render_report_markdown(Report("req-1", 5, started_at, 1.0, no_change, (node,))))
+        assert ("upload 1 change" in text, "`astute.yaml`: write" in text) == (shows_upload, shows_write)

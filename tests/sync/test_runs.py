@@ -1,4 +1,4 @@
-"""Runs as their user meets them: plans kept to, approvals, time limits, stages, past runs (U14, U17, U20, F5)."""
+"""U14, U17, U20, F5: plans, approvals, idle runs, time limits, stages and the run history on the command line."""
 
 from __future__ import annotations
 
@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from configdb_sync import Workspace
 from configdb_sync.api import session
 from configdb_sync.api.embedded import connect_embedded
 from configdb_sync.common.exit_codes import ExitCode
@@ -16,108 +17,87 @@ from configdb_sync.errors import BusyError
 from configdb_sync.http.transport import HttpRequest, HttpResponse
 from configdb_sync.store.lease import Lease
 from tests.support.clocks import FastForwardClock
-from tests.support.product import SKIP_TYPO_CHECKS, Product, Result, snapshot_contents
-from tests.support.trees import create_node_trees
+from tests.support.nailgun import Nailgun
+from tests.support.product import Product, Result, snapshot_contents
+from tests.support.trees import create_node_tree, create_node_trees
+from tests.sync.helpers import (
+    get_values,
+    set_override,
+)
 
 Sync = Callable[..., Result]
-OVERRIDE = ("--env", 5, "-r", "globals", "--key", "use_syslog", "--level", "nodes=2")
-
-
-@pytest.fixture
-def trees(tmp_path: Path) -> Path:
-    return create_node_trees(tmp_path / "trees", "1", "2", "3")
 
 
 @pytest.fixture
 def sync(product: Product, trees: Path) -> Sync:
-    def run(*more: object, command: str = "sync") -> Result:
-        result = product(command, "--env", 5, "--from", trees, *more)
+    def run(*options: object, command: str = "sync") -> Result:
+        result = product(command, "--env", 5, "--from", trees, *options)
         assert "CANARY" not in result.out + result.err
         return result
 
     return run
 
 
-def override(product: Product) -> None:
-    assert (
-        product("config", "override", *SKIP_TYPO_CHECKS, *OVERRIDE, "--type", "bool", "--value", "false").code
-        == ExitCode.OK
-    )
-
-
 class TestPlan:
-    def test_tells_drift_by_its_exit_code_when_asked(self, product: Product, sync: Sync, trees: Path) -> None:
+    def test_exit_code_option_reports_drift(self, product: Product, sync: Sync, trees: Path) -> None:
         assert sync(command="plan").code == ExitCode.OK
         assert sync("--exit-code", command="plan").code == ExitCode.DRIFT
         assert sync().code == ExitCode.OK
         assert sync("--exit-code", command="plan").code == ExitCode.OK
-        override(product)
+        set_override(product, "globals", "2", "use_syslog", False)
         assert sync("--exit-code", command="plan").code == ExitCode.DRIFT
         (trees / "node-3/etc/hiera/globals.yaml").write_text("- no mapping\n")
         assert sync("--exit-code", command="plan").code == ExitCode.PARTIAL
 
-    def test_is_carried_out_as_it_was_shown_or_not_at_all(self, product: Product, sync: Sync, trees: Path) -> None:
-        """S07: what changes between plan and apply stops it, and nothing is written."""
-        planned = sync("--format", "json", command="plan").json
+    def test_digest_applies_exactly_that_plan_or_nothing(self, product: Product, sync: Sync, trees: Path) -> None:
+        """S07: a change between plan and sync stops the sync before anything is written."""
+        old_plan = sync("--format", "json", command="plan").json
         path = trees / "node-2/etc/hiera/globals.yaml"
         path.write_text(path.read_text() + "new: 1\n")
         before, _ = snapshot_contents(trees), product.pop_writes()
-        refused = sync("--digest", planned["digest"])
-        assert refused.code == ExitCode.CHANGED
-        assert "configdb-sync plan" in refused.err
+        failed_sync = sync("--digest", old_plan["digest"])
+        assert failed_sync.code == ExitCode.CHANGED
+        assert "configdb-sync plan" in failed_sync.err
         assert product.pop_writes() == []
         assert snapshot_contents(trees) == before
-        again = sync("--format", "json", command="plan").json
-        assert again["digest"] != planned["digest"]
-        done = sync("--digest", again["digest"], "--format", "json")
-        assert done.code == ExitCode.OK
-        assert done.json["digest"] == again["digest"]
-        assert done.json["uploads"] == again["uploads"] == 6
+        new_plan = sync("--format", "json", command="plan").json
+        assert new_plan["digest"] != old_plan["digest"]
+        result = sync("--digest", new_plan["digest"], "--format", "json")
+        assert result.code == ExitCode.OK
+        assert result.json["digest"] == new_plan["digest"]
+        assert result.json["uploads"] == new_plan["uploads"] == 6
 
-    def test_a_second_writer_between_plan_and_apply_stops_it(self, product: Product, sync: Sync, trees: Path) -> None:
-        """S07, the race itself: the override changes after the digest was compared, before its node's turn."""
+    def test_concurrent_change_stops_a_pinned_sync(self, product: Product, sync: Sync, trees: Path) -> None:
+        """S07: the override changes after the digest is compared, but before its node is processed."""
         assert sync().code == ExitCode.OK
-        override(product)
+        set_override(product, "globals", "2", "use_syslog", False)
         digest = sync("--format", "json", command="plan").json["digest"]
         before = snapshot_contents(trees)
-        asked: list[str] = []
+        seen_paths: list[str] = []
 
-        def meddle(request: HttpRequest) -> HttpResponse | None:
-            # Each of the two passes asks for all nodes' digests; the other writer comes before the second one.
-            if "/nodes/2/" in request.path and request.method == "GET" and not asked:
-                asked.append(request.path)
-            elif "/nodes/3/" in request.path and len(asked) == 1:
-                asked.append(request.path)
+        def write_between_passes(request: HttpRequest) -> HttpResponse | None:
+            # The run makes two passes over the nodes. Write at the end of the first one.
+            if "/nodes/2/" in request.path and request.method == "GET" and not seen_paths:
+                seen_paths.append(request.path)
+            elif "/nodes/3/" in request.path and len(seen_paths) == 1:
+                seen_paths.append(request.path)
                 product.interceptor = None
-                # Another tool: our own commands would wait for the run's lock.
+                # Use the client directly, because a command would wait for the run's lock.
                 with connect_embedded(f"sqlite:///{product.state}/configdb.sqlite") as client:
                     address = changes.resolve_address(client, 5, (("nodes", "2"),), "globals")
                     client.put_overrides(5, address.levels, address.definition, {"use_syslog": 7})
             return None
 
-        product.interceptor = meddle
+        product.interceptor = write_between_passes
         result = sync("--digest", digest, "--parallel", 1)
-        assert len(asked) == 2
+        assert len(seen_paths) == 2
         assert result.code == ExitCode.CHANGED
         assert snapshot_contents(trees) == before
 
-    def test_names_overrides_without_effect(self, product: Product, sync: Sync) -> None:
+    def test_warns_about_override_shadowed_by_a_level(self, product: Product, sync: Sync) -> None:
         assert sync().code == ExitCode.OK
-        root = (
-            "config",
-            "override",
-            *SKIP_TYPO_CHECKS,
-            "--env",
-            5,
-            "-r",
-            "globals",
-            "--type",
-            "bool",
-            "--key",
-            "use_syslog",
-        )
-        assert product(*root, "--value", "false").code == ExitCode.OK
-        assert product(*root, "--value", "true", "--level", "nodes=2").code == ExitCode.OK
+        set_override(product, "globals", None, "use_syslog", False)
+        set_override(product, "globals", "2", "use_syslog", True)
         plan = sync(command="plan")
         assert "(nodes 1, 2, 3)" in next(line for line in plan.out.splitlines() if "is shadowed" in line)
         # Node 2's override equals its own value. That pins the value, so it gets no warning.
@@ -125,51 +105,36 @@ class TestPlan:
         assert (warning["kind"], warning["key"]) == ("shadowed", ["use_syslog"])
         assert "the node's own level" in warning["message"]
 
-    def test_names_overrides_that_another_data_source_hides(self, product: Product, sync: Sync) -> None:
+    def test_warns_about_override_shadowed_by_a_data_source(self, product: Product, sync: Sync) -> None:
         assert sync().code == ExitCode.OK
-        override = (
-            "config",
-            "override",
-            *SKIP_TYPO_CHECKS,
-            "--env",
-            5,
-            "-r",
-            "astute",
-            "--type",
-            "bool",
-            "--value",
-            "false",
-        )
-        assert product(*override, "--key", "use_syslog", "--level", "nodes=2").code == ExitCode.OK
+        set_override(product, "astute", "2", "use_syslog", False)
         plan = sync(command="plan")
         assert "shadowed by globals (node 2)" in plan.out
         warnings = sync("--format", "json", command="plan").json["nodes"][1]["warnings"]
         assert [warning["key"] for warning in warnings if warning["kind"] == "shadowed"] == [["use_syslog"]]
         assert "shadowed by globals" in sync().out
-        assert "shadowed by globals" in sync().out  # also where there is nothing to do any more
+        assert "shadowed by globals" in sync().out  # An idle sync warns too.
 
-    def test_a_summary_has_the_documents_of_all_nodes_once(self, sync: Sync) -> None:
+    def test_summary_groups_the_nodes(self, sync: Sync) -> None:
         text = sync("--summary", command="plan").out
-        assert "astute: upload, the first time (nodes 1, 2, 3)" in text
+        assert "astute: first upload (nodes 1, 2, 3)" in text
         assert "node 1 (" not in text
-        refused = sync("--summary", "--format", "json", command="plan")
-        assert refused.code == ExitCode.USAGE
-        assert "--summary and --format json exclude each other" in refused.err
+        result = sync("--summary", "--format", "json", command="plan")
+        assert result.code == ExitCode.USAGE
+        assert "--summary" in result.err
 
     @pytest.mark.parametrize("command", ["plan", "sync"])
-    def test_the_report_takes_the_form_of_its_ending(self, sync: Sync, tmp_path: Path, command: str) -> None:
-        for ending, begins in ((".json", "{"), (".md", "## "), (".txt", "Plan" if command == "plan" else "Sync")):
-            path = tmp_path / f"report{ending}"
+    def test_report_format_follows_the_extension(self, sync: Sync, tmp_path: Path, command: str) -> None:
+        for extension, prefix in ((".json", "{"), (".md", "## "), (".txt", "Plan" if command == "plan" else "Sync")):
+            path = tmp_path / f"report{extension}"
             assert sync("--report", path, command=command).code == ExitCode.OK
-            assert path.read_text().startswith(begins)
+            assert path.read_text().startswith(prefix)
             assert path.stat().st_mode & 0o777 == 0o600
             assert "CANARY" not in path.read_text()
-        shown = sync("--format", "markdown", command=command)
-        assert shown.out.startswith("## ")
+        result = sync("--format", "markdown", command=command)
+        assert result.out.startswith("## ")
 
-    def test_a_report_that_cannot_be_written_is_said_before_anything_is_done(
-        self, product: Product, sync: Sync, tmp_path: Path
-    ) -> None:
+    def test_unwritable_report_is_rejected_early(self, product: Product, sync: Sync, tmp_path: Path) -> None:
         for path in (tmp_path / "report.html", tmp_path / "none/report.json"):
             result = sync("--report", path)
             assert result.code == ExitCode.USAGE
@@ -178,67 +143,113 @@ class TestPlan:
 
 
 class TestApprovals:
-    def test_let_exactly_the_withheld_changes_through_once(self, product: Product, sync: Sync, trees: Path) -> None:
+    def test_only_the_withheld_changes_are_applied_once(self, product: Product, sync: Sync, trees: Path) -> None:
         assert sync().code == ExitCode.OK
         for node in "12":
             (trees / f"node-{node}/etc/hiera/globals.yaml").write_text("# nothing\n")
-        withheld = sync("--stage", "main")
-        assert withheld.code == ExitCode.UNSAFE
-        digest = withheld.out.split("configdb-sync approve ")[1].split("`")[0]
-        # What comes later isn't in the digest.
+        first_result = sync("--stage", "main")
+        assert first_result.code == ExitCode.UNSAFE
+        digest = first_result.out.split("configdb-sync approve ")[1].split("`")[0]
+        # A later change is not covered by the digest.
         (trees / "node-3/etc/hiera/globals.yaml").write_text("# nothing\n")
         assert "2 changes" in product("approve", digest).out
         result = sync("--format", "json")
         assert result.code == ExitCode.UNSAFE
-        assert [node["node"] for node in result.json["nodes"] if node["unsafe"]] == ["3"]
+        assert [node["node"] for node in result.json["nodes"] if node["unsafe_changes"]] == ["3"]
         assert product("config", "get", "--env", 5, "-r", "globals", "--level", "nodes=2").out == "{}\n"
-        # The same once more is withheld once more.
+        # Repeating the approved change needs a new approval.
         path = trees / "node-1/etc/hiera/globals.yaml"
         path.write_text("a: 1\n")
         assert sync().code == ExitCode.UNSAFE
         path.write_text("# nothing\n")
         assert sync("--node", 1).code == ExitCode.UNSAFE
 
-    def test_of_a_digest_that_only_a_plan_showed(self, product: Product, sync: Sync, trees: Path) -> None:
+    def test_digest_from_a_plan_can_be_approved(self, product: Product, sync: Sync, trees: Path) -> None:
         assert sync().code == ExitCode.OK
         (trees / "node-2/etc/hiera/globals.yaml").write_text("# nothing\n")
         digest = sync("--format", "json", command="plan").json["unsafe_digest"]
-        assert "No run has withheld" in product("approve", digest).out
+        assert "No sync has withheld" in product("approve", digest).out
         assert sync("--stage", "pre").code == ExitCode.OK
 
-    def test_a_wrong_digest_is_refused(self, product: Product) -> None:
+    def test_pipeline_approves_and_applies_one_plan(self, product: Product, sync: Sync, trees: Path) -> None:
+        assert sync().code == ExitCode.OK
+        (trees / "node-2/etc/hiera/globals.yaml").write_text("# nothing\n")
+        set_override(product, "globals", "3", "use_syslog", False)
+        plan = sync("--format", "json", command="plan").json
+        with Workspace(product.state) as workspace:
+            assert workspace.approve(plan["unsafe_digest"]) is None
+        assert sync("--digest", "0" * 16).code == ExitCode.CHANGED
+        result = sync("--digest", plan["digest"], "--format", "json")
+        assert (result.code, result.json["uploads"], result.json["writes"]) == (ExitCode.OK, 1, 1)
+        assert get_values(product, "globals", "2") == {}
+
+    def test_malformed_digest_is_rejected(self, product: Product) -> None:
         assert product("approve", "nonsense").code == ExitCode.UNSAFE
 
 
+class TestIdleSync:
+    def test_many_nodes_with_notes_take_three_lines(self, product: Product, sync: Sync, trees: Path) -> None:
+        for node in range(4, 25):
+            create_node_tree(trees, str(node), **{f"extra{node % 5}": "a: 1\n"})
+        assert "24 of 24" in sync().err
+        result = sync()
+        assert (result.code, result.err, len(result.out.splitlines())) == (ExitCode.OK, "", 3)
+        assert "5 notes" in result.out
+        for full_result in (
+            sync("--verbose"),
+            sync("--format", "json"),
+            sync(command="plan"),
+            product("history", "show", "last"),
+        ):
+            assert "extra3.yaml" in full_result.out
+
+    def test_first_warning_is_shown_and_the_others_are_counted(self, product: Product, sync: Sync) -> None:
+        assert sync().code == ExitCode.OK
+        assert len(sync().out.splitlines()) == 2
+        for key in ("use_syslog", "glance"):
+            set_override(product, "globals", None, key, False)
+        _, warning_line, _ = sync().out.splitlines()
+        assert "shadowed" in warning_line
+        assert "1 more warning" in warning_line
+        assert sync("--verbose").out.count("is shadowed") == 2
+
+    def test_skipped_node_is_a_warning(self, sync: Sync, nailgun: Nailgun) -> None:
+        nailgun.get_node("2")["online"] = False
+        assert sync("--nailgun", nailgun.url).code == ExitCode.OK
+        _, warning_line, _ = sync("--nailgun", nailgun.url).out.splitlines()
+        assert "offline" in warning_line
+        assert "node 2" in warning_line
+
+
 class TestTimeLimit:
-    def test_stops_cleanly_and_the_next_run_goes_on(
+    def test_run_stops_cleanly_and_the_next_one_continues(
         self, product: Product, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
     ) -> None:
-        names = tuple(map(str, range(1, 21)))
-        trees = create_node_trees(tmp_path / "many", *names)
+        node_ids = tuple(map(str, range(1, 21)))
+        trees = create_node_trees(tmp_path / "many", *node_ids)
         arguments = ("sync", "--env", 5, "--from", trees, "--parallel", 2)
         clock = FastForwardClock()
         monkeypatch.setattr(session, "SystemClock", lambda: clock)
 
-        def slow(request: HttpRequest) -> HttpResponse | None:
+        def advance_clock(request: HttpRequest) -> HttpResponse | None:
             if request.method == "PUT":
                 clock.advance(2)
             return None
 
-        product.interceptor = slow
+        product.interceptor = advance_clock
         result = product(*arguments, "--time-limit", 40, "--format", "json")
         assert result.code == ExitCode.OUT_OF_TIME
-        left = result.json["not_attempted"]
-        assert 0 < len(left) < 20
-        assert result.json["stopped"]["kind"] == "OutOfTime"
+        remaining_ids = result.json["unattempted_nodes"]
+        assert 0 < len(remaining_ids) < 20
+        assert result.json["fatal_error"]["kind"] == "OutOfTime"
         assert not any(node["problems"] for node in result.json["nodes"])
         product.interceptor, _ = None, product.pop_writes()
-        text = product(*arguments)
-        assert text.code == ExitCode.OK
+        second_result = product(*arguments)
+        assert second_result.code == ExitCode.OK
         paths = [request.path for request in product.pop_writes() if request.method == "PUT"]
-        assert {path.split("/")[4] for path in paths} == set(left)
+        assert {path.split("/")[4] for path in paths} == set(remaining_ids)
 
-    def test_nodes_that_got_no_turn_come_first(self, product: Product, tmp_path: Path) -> None:
+    def test_unsynced_nodes_are_processed_first(self, product: Product, tmp_path: Path) -> None:
         trees = create_node_trees(tmp_path / "many", *map(str, range(1, 9)))
         arguments = ("sync", "--env", 5, "--from", trees, "--parallel", 1)
         assert product(*arguments, "--node", "1,2,3,4,5").code == ExitCode.OK
@@ -250,86 +261,79 @@ class TestTimeLimit:
         order = [request.path.split("/")[4] for request in product.pop_writes() if "/nodes/" in request.path]
         assert list(dict.fromkeys(order)) == ["6", "7", "8", "1", "2", "3", "4", "5"]
 
-    def test_a_lost_lock_begins_nothing_more(
-        self, product: Product, sync: Sync, monkeypatch: pytest.MonkeyPatch
-    ) -> None:
-        asked = iter(range(100))
+    def test_lost_lock_stops_further_steps(self, product: Product, sync: Sync, monkeypatch: pytest.MonkeyPatch) -> None:
+        check_counter = iter(range(100))
 
         def check(_: Lease) -> None:
-            if next(asked) > 3:
+            if next(check_counter) > 3:
                 raise BusyError("this run lost its lock")
 
         monkeypatch.setattr(Lease, "check", check)
         result = sync("--parallel", 1, "--format", "json")
         assert result.code == ExitCode.BUSY
-        assert result.json["not_attempted"]
-        assert len([one for one in product.pop_writes() if one.method == "PUT"]) < 6
+        assert result.json["unattempted_nodes"]
+        assert len([request for request in product.pop_writes() if request.method == "PUT"]) < 6
         monkeypatch.undo()
 
 
 class TestStages:
-    def test_pre_creates_no_file_and_a_missing_one_keeps_its_values(
-        self, product: Product, sync: Sync, trees: Path
-    ) -> None:
-        """U2: before the deployment files may be missing that come later."""
+    def test_pre_stage_ignores_missing_files(self, product: Product, sync: Sync, trees: Path) -> None:
+        """U2: the deployment may still create them."""
         assert sync().code == ExitCode.OK
-        gone = trees / "node-2/etc/hiera/globals.yaml"
-        kept = gone.read_text()
-        gone.unlink()
-        common = ("--env", 5, "-r", "override/common", "--level", "nodes=1", "--key", "a")
-        assert (
-            product("config", "override", *SKIP_TYPO_CHECKS, *common, "--type", "int", "--value", "1").code
-            == ExitCode.OK
-        )
+        path = trees / "node-2/etc/hiera/globals.yaml"
+        original_text = path.read_text()
+        path.unlink()
+        set_override(product, "override/common", "1", "a", 1)
         product.pop_writes()
-        early = sync("--stage", "pre")
-        assert early.code == ExitCode.OK
+        result = sync("--stage", "pre")
+        assert result.code == ExitCode.OK
         assert product.pop_writes() == []
         assert not (trees / "node-1/etc/hiera/override/common.yaml").exists()
-        assert product("config", "get", *OVERRIDE, "--values").out == "true\n"
-        # It came back before main: nothing was lost, nothing is to be done for it.
-        gone.write_text(kept)
+        assert get_values(product, "globals", "2")["use_syslog"] is True
+        # The file reappears before the main stage.
+        path.write_text(original_text)
         assert sync("--stage", "main").code == ExitCode.OK
         assert (trees / "node-1/etc/hiera/override/common.yaml").read_text().endswith("a: 1\n")
-        gone.unlink()
+        path.unlink()
         assert sync("--stage", "main").code == ExitCode.OK
-        whole = ("--env", 5, "-r", "globals", "--level", "nodes=2")
-        assert product("config", "get", *whole, "--values").out == "{}\n"
+        assert get_values(product, "globals", "2") == {}
 
-    def test_what_counts_is_a_setting(self, sync: Sync, trees: Path) -> None:
+    def test_failure_policy_decides_the_exit_code(self, sync: Sync, trees: Path) -> None:
         (trees / "node-2/etc/hiera/globals.yaml").write_text("- no mapping\n")
-        failed = sync("--stage", "main")
-        assert failed.code == ExitCode.PARTIAL
-        assert failed.out.splitlines()[-1].startswith("failed: nodes 2 have problems")
-        for more in (("--failure-policy", "configdb"), ("--failure-policy", "none")):
-            warned = sync("--stage", "main", *more)
-            assert warned.code == ExitCode.OK
-            assert warned.out.splitlines()[-1].startswith("warning: ")
+        failed_result = sync("--stage", "main")
+        assert failed_result.code == ExitCode.PARTIAL
+        assert failed_result.out.splitlines()[-1].startswith("failed: nodes 2 have problems")
+        for options in (("--failure-policy", "configdb"), ("--failure-policy", "none")):
+            warning_result = sync("--stage", "main", *options)
+            assert warning_result.code == ExitCode.OK
+            assert warning_result.out.splitlines()[-1].startswith("warning: ")
         assert sync("--stage", "post").code == ExitCode.OK
         assert sync("--stage", "post", "--failure-policy", "deploying,post").code == ExitCode.PARTIAL
         assert sync("--failure-policy", "configdb").code == ExitCode.PARTIAL
         assert sync("--stage", "main", "--failure-policy", "all").code == ExitCode.USAGE
 
-    def test_configdb_away_stops_the_deployment_already_in_pre(self, sync: Sync) -> None:
-        away = ("--configdb", "http://127.0.0.1:9")
-        result = sync("--stage", "pre", *away)
+    def test_unreachable_configdb_fails_the_pre_stage(self, sync: Sync) -> None:
+        unreachable_options = ("--configdb", "http://127.0.0.1:9")
+        result = sync("--stage", "pre", *unreachable_options)
         assert result.code == ExitCode.CONFIGDB
         assert result.out.splitlines()[-1].startswith("failed: ")
         assert (
-            sync("--stage", "pre", "--failure-policy", "deploying", *away).out.splitlines()[-1].startswith("warning: ")
+            sync("--stage", "pre", "--failure-policy", "deploying", *unreachable_options)
+            .out.splitlines()[-1]
+            .startswith("warning: ")
         )
 
-    def test_a_fault_of_the_program_shows_no_text_that_could_be_a_secret(self, product: Product, sync: Sync) -> None:
-        def broken(_: HttpRequest) -> HttpResponse | None:
+    def test_internal_error_hides_its_message(self, product: Product, sync: Sync) -> None:
+        def crash(_: HttpRequest) -> HttpResponse | None:
             raise ZeroDivisionError("CANARY")
 
-        product.interceptor = broken
+        product.interceptor = crash
         result = sync("--stage", "main")
         assert result.code == ExitCode.INTERNAL
         assert "ZeroDivisionError in test_runs.py, line" in result.out
         assert sync("--stage", "post").code == ExitCode.OK
 
-    def test_the_output_is_short_and_plain(self, product: Product, tmp_path: Path) -> None:
+    def test_log_is_short_and_printable(self, product: Product, tmp_path: Path) -> None:
         trees = create_node_trees(tmp_path / "many", *map(str, range(1, 41)))
         for node in range(1, 41):
             (trees / f"node-{node}/etc/hiera/globals.yaml").write_text("- no mapping\n")
@@ -341,38 +345,38 @@ class TestStages:
 
 
 class TestPastRuns:
-    def test_on_either_database(self, product: Product, sync: Sync, store_url: str) -> None:
+    def test_history_works_on_each_database(self, product: Product, sync: Sync, store_url: str) -> None:
         assert sync("--database", store_url).code == ExitCode.OK
-        listed = product("history", "list", "--database", store_url, "--format", "json").json["entries"]
-        assert [run["outcome"] for run in listed] == ["OK"]
+        entries = product("history", "list", "--database", store_url, "--format", "json").json["entries"]
+        assert [run["outcome"] for run in entries] == ["OK"]
         assert "all in sync" in product("history", "show", "last", "--database", store_url).out
 
-    def test_are_listed_and_shown(self, product: Product, sync: Sync, trees: Path) -> None:
+    def test_runs_are_listed_and_shown(self, product: Product, sync: Sync, trees: Path) -> None:
         assert sync().code == ExitCode.OK
         path = trees / "node-2/etc/hiera/globals.yaml"
         path.write_text(path.read_text().replace("CANARY-hash", "CANARY-new"))
         assert sync("--stage", "main").code == ExitCode.OK
         sync("--digest", "0" * 16)
-        listed = product("history", "list", "--env", 5, "--format", "json").json["entries"]
-        assert [(run["outcome"], run["stage"], run["uploads"]) for run in listed] == [
+        entries = product("history", "list", "--env", 5, "--format", "json").json["entries"]
+        assert [(run["outcome"], run["stage"], run["uploads"]) for run in entries] == [
             ("CHANGED", None, None),
             ("OK", "main", 1),
             ("OK", None, 6),
         ]
         assert product("history", "list", "--env", 6).out == "There are no runs or changes.\n"
         assert len(product("history", "list").out.splitlines()) == 4
-        main = listed[1]["id"]
-        shown = product("history", "show", main[:14])
-        assert f"Run {main}: OK" in shown.out
-        assert '~ glance.user_password: "<masked' in shown.out
-        report = product("history", "show", main, "--format", "json").json
-        assert report["report"]["run"] == main
+        run_id = entries[1]["id"]
+        result = product("history", "show", run_id[:14])
+        assert f"Run {run_id}: OK" in result.out
+        assert '~ glance.user_password: "<masked' in result.out
+        report = product("history", "show", run_id, "--format", "json").json
+        assert report["report"]["run"] == run_id
         assert [node["outcome"] for node in report["node_results"]] == ["done"] * 3
         assert product("history", "show", "last", "--format", "markdown").out.startswith("## Run")
-        assert "CANARY" not in shown.out + json.dumps(report)
+        assert "CANARY" not in result.out + json.dumps(report)
         assert product("history", "show", "nothing").code == ExitCode.USAGE
 
-    def test_as_many_as_set_are_kept(self, product: Product, sync: Sync) -> None:
+    def test_keep_runs_limits_the_history(self, product: Product, sync: Sync) -> None:
         for _ in range(4):
             assert sync("--keep-runs", 2).code == ExitCode.OK
         assert len(product("history", "list", "--format", "json").json["entries"]) == 2

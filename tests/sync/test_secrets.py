@@ -1,5 +1,4 @@
-"""Masking (U20, Y20): a secret is in no output, report, log, argument list or row but where values
-belong."""
+"""U20, Y20: secrets appear in no output, report, log or argument list, and only in the rows that store values."""
 
 from __future__ import annotations
 
@@ -16,19 +15,12 @@ import pytest
 from configdb_sync.common.failpoints import VARIABLE
 from tests.support import processes
 from tests.support.product import Product
-from tests.support.trees import create_node_trees
 
 CANARY = "CANARY"
 
 
-@pytest.fixture
-def trees(tmp_path: Path) -> Path:
-    """Node 1 as it should be, node 2 with a broken file that holds a secret, node 3 to be emptied."""
-    return create_node_trees(tmp_path / "trees", "1", "2", "3")
-
-
-def every_text(database: Path) -> Iterator[tuple[str, bytes]]:
-    """Yield what every cell of a database holds, with its table and column; what is compressed is unpacked."""
+def iter_cells(database: Path) -> Iterator[tuple[str, bytes]]:
+    """Yield the name and the decompressed content of every cell in a database."""
     with closing(sqlite3.connect(database)) as connection:
         tables = [name for (name,) in connection.execute("SELECT name FROM sqlite_master WHERE type = 'table'")]
         for table in tables:
@@ -41,50 +33,50 @@ def every_text(database: Path) -> Iterator[tuple[str, bytes]]:
                     yield f"{table}.{column[0]}", raw
 
 
-@pytest.mark.parametrize("plain", [False, True], ids=["embedded", "a server without versions"])
-def test_a_secret_shows_nowhere(product: Product, tmp_path: Path, trees: Path, *, plain: bool) -> None:
-    product.mimics_tuning_box = plain
-    state, said = product.state, []
-    shared = ("--env", 5, "--from", trees)
+@pytest.mark.parametrize("is_tuning_box", [False, True], ids=["embedded", "tuning-box"])
+def test_secrets_are_never_revealed(product: Product, tmp_path: Path, trees: Path, *, is_tuning_box: bool) -> None:
+    product.mimics_tuning_box = is_tuning_box
+    state, outputs = product.state, []
+    source = ("--env", 5, "--from", trees)
 
     def run(*arguments: object) -> int:
-        done = product(*arguments)
-        said.append(done.out + done.err)
-        return done.code
+        result = product(*arguments)
+        outputs.append(result.out + result.err)
+        return result.code
 
-    def reports(command: str) -> None:
-        for form, ending in (("text", "txt"), ("json", "json"), ("markdown", "md")):
-            path = tmp_path / f"{command}.{ending}"
-            run(command, *shared, "--format", form, "--report", path)
-            said.append(path.read_text())
+    def run_in_all_formats(command: str) -> None:
+        for output_format, extension in (("text", "txt"), ("json", "json"), ("markdown", "md")):
+            path = tmp_path / f"{command}.{extension}"
+            run(command, *source, "--format", output_format, "--report", path)
+            outputs.append(path.read_text())
 
-    assert run("sync", *shared) == 0
+    assert run("sync", *source) == 0
     astute = trees / "node-1/etc/fuel/cluster/5/astute.yaml"
     astute.write_text(astute.read_text().replace("CANARY-old", "CANARY-8a1"))
     (trees / "node-2/etc/hiera/globals.yaml").write_text("password: CANARY-x\nbroken: [CANARY-y\n")
     (trees / "node-3/etc/hiera/globals.yaml").write_text("# CANARY-z\n")
     secret = tmp_path / "secret"
     secret.write_text("CANARY-override")
-    place = ("--env", 5, "-r", "astute", "--level", "nodes=1", "--key", "nova.db_password", "--type", "str")
-    assert run("config", "override", *place, "--value-file", secret) == 0
-    reports("plan")
-    assert run("sync", *shared, "--stage", "main") == 3
-    reports("sync")
-    run("sync", *shared, "--digest", "0" * 16)
+    assignment = ("--env", 5, "-r", "astute", "--level", "nodes=1", "--key", "nova.db_password", "--type", "str")
+    assert run("config", "override", *assignment, "--value-file", secret) == 0
+    run_in_all_formats("plan")
+    assert run("sync", *source, "--stage", "main") == 3
+    run_in_all_formats("sync")
+    run("sync", *source, "--digest", "0" * 16)
     astute.write_text(astute.read_text().replace("workers: 4", "workers: 5"))
-    killed = processes.run(state, "sync", *shared, **{VARIABLE: "after-upload"})
-    assert killed.returncode < 0
-    said.append(killed.stdout + killed.stderr)
-    for more in (("list",), ("show", "1"), ("show", "last"), ("show", "last", "--format", "json")):
-        assert run("history", *more) == 0
-    found = "\n".join(said)
-    assert CANARY not in found
-    assert "db_password" in found
-    assert "<masked" in found
-    cells = list(every_text(state / "configdb-sync.sqlite"))
+    killed_run = processes.run(state, "sync", *source, **{VARIABLE: "after-upload"})
+    assert killed_run.returncode < 0
+    outputs.append(killed_run.stdout + killed_run.stderr)
+    for options in (("list",), ("show", "1"), ("show", "last"), ("show", "last", "--format", "json")):
+        assert run("history", *options) == 0
+    all_output = "\n".join(outputs)
+    assert CANARY not in all_output
+    assert "db_password" in all_output
+    assert "<masked" in all_output
+    cells = list(iter_cells(state / "configdb-sync.sqlite"))
     assert len({name for name, _ in cells}) > 20
-    # What the product remembers of hidden keys is values, and needs them as they are; so are versions.
-    versions = {"document_blobs.body"} if plain else set()
+    # Records of overridden keys and document versions must hold the real values.
+    versions = {"document_blobs.body"} if is_tuning_box else set()
     assert {name for name, raw in cells if CANARY.encode() in raw} == {"records.body"} | versions
     for path in state.iterdir():
         assert path.stat().st_mode & 0o077 == 0
@@ -92,8 +84,8 @@ def test_a_secret_shows_nowhere(product: Product, tmp_path: Path, trees: Path, *
             assert CANARY.encode() not in path.read_bytes()
 
 
-def test_a_secret_is_in_no_argument_list(tmp_path: Path, trees: Path) -> None:
-    """The product starts no other programs, so its own command line is the only one there is."""
+def test_secrets_are_not_in_process_arguments(tmp_path: Path, trees: Path) -> None:
+    """A sync starts no other programs, so only its own command line must be checked."""
     process = processes.start(
         tmp_path / "state", "sync", "--env", 5, "--from", trees, **{VARIABLE: "after-upload:1:STOP"}
     )

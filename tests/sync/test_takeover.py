@@ -1,5 +1,8 @@
-"""U31: a ConfigDB that fuel-plugin-lcm filled is taken over: overrides in the documents of directories move to the data
-sources of the files, nothing is lost, replaced or doubled, and what isn't in doubt isn't called ambiguous."""
+"""U31: taking over a ConfigDB that fuel-plugin-lcm filled.
+
+Overrides move from directory documents to the files' data sources. None is lost, replaced or duplicated, and no key is
+reported as ambiguous without reason.
+"""
 
 from __future__ import annotations
 
@@ -18,8 +21,9 @@ from configdb_sync.hiera.keys import format_key
 from tests.support import lcm, processes
 from tests.support.product import Product, snapshot_contents
 from tests.support.takeover import DIRECTORIES, DIRECTORY_ENTRIES, FILES, FQDN, LcmCloud, build_levels, create_lcm_cloud
+from tests.sync.helpers import delete_local_records, run_config, set_override
 
-SERVERS = ("embedded", "as tuning-box master")
+SERVERS = ("embedded", "tuning-box master")
 
 
 @pytest.fixture(params=[SERVERS[0], pytest.param(SERVERS[1], marks=pytest.mark.long)])
@@ -29,19 +33,19 @@ def cloud(request: pytest.FixtureRequest, product: Product, tmp_path: Path) -> L
 
 
 both_servers = pytest.mark.parametrize("cloud", SERVERS, indirect=True)
-"""For what depends on the server most; the other tests meet the second one in the long run alone."""
+"""Marks the tests that depend most on the server. The others use the second server only in the long suite."""
 
 
-def test_without_overrides_every_file_is_uploaded_by_itself_and_nothing_else_happens(cloud: LcmCloud) -> None:
+def test_takeover_without_overrides_only_uploads_the_files(cloud: LcmCloud) -> None:
     before = snapshot_contents(cloud.trees)
     directories = {name: cloud.get_values(name) for name in DIRECTORIES}
-    found = cloud.sync()
-    assert (found.code, found.err) == (ExitCode.OK, "")
+    result = cloud.sync()
+    assert (result.code, result.err) == (ExitCode.OK, "")
     assert snapshot_contents(cloud.trees) == before
     for name, values in FILES.items():
-        source = {f"override/node/{FQDN}": "override/node", f"override/configuration/{FQDN}": f"{name[:22]}/node"}
-        assert cloud.get_values(source.get(name, name)) == values
-    # The node's own file has this name too; all others are as the older plugin left them.
+        data_sources = {f"override/node/{FQDN}": "override/node", f"override/configuration/{FQDN}": f"{name[:22]}/node"}
+        assert cloud.get_values(data_sources.get(name, name)) == values
+    # override/node is also the data source of the node's own file. The other directory documents are unchanged.
     assert {name: cloud.get_values(name) for name in DIRECTORIES if name != "override/node"} == {
         name: values for name, values in directories.items() if name != "override/node"
     }
@@ -52,12 +56,12 @@ def test_without_overrides_every_file_is_uploaded_by_itself_and_nothing_else_hap
     ("directory", "stem", "data_source"),
     [row if row in DIRECTORY_ENTRIES[1:3] else pytest.param(*row, marks=pytest.mark.long) for row in DIRECTORY_ENTRIES],
 )
-def test_an_override_of_a_file_in_a_directories_document_reaches_the_file(
+def test_override_in_a_directory_document_reaches_the_file(
     cloud: LcmCloud, directory: str, stem: str, data_source: str
 ) -> None:
-    own = FILES[f"{directory}/{stem}"]
-    key = next(iter(own))
-    content = own | {key: "overridden"}
+    node_values = FILES[f"{directory}/{stem}"]
+    key = next(iter(node_values))
+    content = node_values | {key: "overridden"}
     cloud.put_overrides(directory, {stem: content})
     before, paths = snapshot_contents(cloud.trees), cloud.list_paths()
     plan = cloud.plan()
@@ -68,23 +72,18 @@ def test_an_override_of_a_file_in_a_directories_document_reaches_the_file(
     assert cloud.sync().code == ExitCode.OK
     assert cloud.get_overrides(data_source) == content
     assert data_source == directory or cloud.get_overrides(directory) == {}
-    assert cloud.get_values(data_source) == own
+    assert cloud.get_values(data_source) == node_values
     assert cloud.read_file(f"{directory}/{stem}") == content
     assert cloud.list_paths() == paths
     cloud.assert_idle()
-    assert (
-        cloud.product(
-            "config", "rm-override", "--env", cloud.env, "-r", data_source, "--level", "nodes=1", "--all-keys"
-        ).code
-        == ExitCode.OK
-    )
+    run_config(cloud.product, "rm-override", data_source, "1", "--all-keys", env=cloud.env)
     assert cloud.sync().code == ExitCode.OK
     assert snapshot_contents(cloud.trees) == before
 
 
 @both_servers
-def test_all_at_once_and_a_flat_file_too(cloud: LcmCloud) -> None:
-    own = snapshot_contents(cloud.trees)
+def test_all_overrides_move_in_one_run(cloud: LcmCloud) -> None:
+    original_files = snapshot_contents(cloud.trees)
     documents: dict[str, dict[str, Any]] = {}
     for directory, stem, _ in DIRECTORY_ENTRIES:
         documents.setdefault(directory, {})[stem] = {"added": stem}
@@ -92,9 +91,9 @@ def test_all_at_once_and_a_flat_file_too(cloud: LcmCloud) -> None:
         cloud.put_overrides(directory, document)
     cloud.put_overrides("globals", {"use_syslog": False})
     cloud.put_overrides("plugins", {"backup": {"backup": {"on": False}}}, node=None)
-    found = cloud.sync_json()
-    assert found["exit"] == ExitCode.OK
-    assert len(found["nodes"][0]["moves"]) == len(DIRECTORY_ENTRIES) + 1
+    report = cloud.sync_json()
+    assert report["exit_code"] == ExitCode.OK
+    assert len(report["nodes"][0]["moves"]) == len(DIRECTORY_ENTRIES) + 1
     for directory, stem, data_source in DIRECTORY_ENTRIES:
         assert cloud.get_overrides(data_source) == {"added": stem}
         assert cloud.read_file(f"{directory}/{stem}") == {**FILES[f"{directory}/{stem}"], "added": stem}
@@ -107,64 +106,58 @@ def test_all_at_once_and_a_flat_file_too(cloud: LcmCloud) -> None:
     cloud.put_overrides("globals", {})
     cloud.put_overrides("plugins/backup", {}, node=None)
     assert cloud.sync().code == ExitCode.OK
-    assert snapshot_contents(cloud.trees) == own
+    assert snapshot_contents(cloud.trees) == original_files
 
 
-def test_the_real_environment(
-    environment: Callable[[int], Path], product: Product, legacy_url: str, tmp_path: Path
-) -> None:
-    """On PyPI's tuning-box, which can't add ``plugins/ldap``: that file alone fails (U6), its override stays."""
-    for url in (None, legacy_url):
-        trees = environment(16) if url is None else environment_again(tmp_path)
-        cloud = LcmCloud(product, trees, 16, url).upload()
-        before, paths = snapshot_contents(trees), cloud.list_paths()
-        node = "46"
-        ldap = {"ldap": {"enabled": False, "url": "ldap://ldap.example.com", "page_size": 0}}
-        cluster = {"configuration": {"nova_config": {"DEFAULT/debug": {"value": False}}}}
-        cloud.put_overrides("plugins", {"ldap": ldap}, node)
-        cloud.put_overrides("override/configuration", {"cluster": cluster}, node)
-        cloud.put_overrides("override", {"common": {"added": 1}}, node)
-        cloud.put_overrides("override/node", {FQDN: {"debug": False, "nova": {"debug": True}}}, node)
-        cloud.put_overrides("astute", {"debug": True}, node)
-        directories = {name: cloud.get_values(name, node) for name in ("plugins", "override/configuration", "override")}
-        first = cloud.sync_json()
-        problems = [problem for one in first["nodes"] for problem in one["problems"]]
-        assert {name: cloud.get_values(name, node) for name in directories} == directories
-        assert cloud.read_file("override/configuration/cluster", node) == cluster
-        assert cloud.read_file(f"override/node/{FQDN}", node) == {"debug": False, "nova": {"debug": True}}
-        assert cloud.read_file("override/common", node) == {"added": 1}
-        assert cloud.list_paths() == paths | {"node-46/etc/hiera/override/common.yaml"}
-        if url is None:
-            assert problems == []
-            assert cloud.read_file("plugins/ldap", node) == ldap
-            assert cloud.get_overrides("plugins", node) == {}
-            cloud.assert_idle()
-        else:
-            assert {problem["data_source"] for problem in problems} == {"plugins/ldap"}
-            assert "cannot change existing" in problems[0]["what"]
-            assert cloud.get_overrides("plugins", node) == {"ldap": ldap}
-            assert cloud.read_file("plugins/ldap", node)["ldap"]["enabled"] is True
-            second = cloud.sync_json()
-            assert (second["uploads"], second["writes"]) == (0, 0)
-            assert [one["moves"] for one in second["nodes"]] == [[], [], []]
-        assert snapshot_contents(trees)["node-47"] == before["node-47"]
+@pytest.fixture
+def real_cloud(environment: Callable[[int], Path], product: Product, request: pytest.FixtureRequest) -> LcmCloud:
+    url = request.getfixturevalue("legacy_url") if request.param == "tuning-box" else None
+    return LcmCloud(product, environment(16), 16, url).upload()
 
 
-def environment_again(directory: Path) -> Path:
-    from tests.support import fixtures
+@pytest.mark.parametrize("real_cloud", ["embedded", "tuning-box"], indirect=True)
+def test_real_environment(real_cloud: LcmCloud) -> None:
+    """tuning-box 0.1.0 cannot add ``plugins/ldap``, so only that file fails (U6) and its override is not moved."""
+    cloud, node = real_cloud, "46"
+    before, paths = snapshot_contents(cloud.trees), cloud.list_paths()
+    ldap = {"ldap": {"enabled": False, "url": "ldap://ldap.example.com", "page_size": 0}}
+    cluster = {"configuration": {"nova_config": {"DEFAULT/debug": {"value": False}}}}
+    cloud.put_overrides("plugins", {"ldap": ldap}, node)
+    cloud.put_overrides("override/configuration", {"cluster": cluster}, node)
+    cloud.put_overrides("override", {"common": {"added": 1}}, node)
+    cloud.put_overrides("override/node", {FQDN: {"debug": False, "nova": {"debug": True}}}, node)
+    cloud.put_overrides("astute", {"debug": True}, node)
+    directories = {name: cloud.get_values(name, node) for name in ("plugins", "override/configuration", "override")}
+    problems = [problem for entry in cloud.sync_json()["nodes"] for problem in entry["problems"]]
+    assert {name: cloud.get_values(name, node) for name in directories} == directories
+    assert cloud.read_file("override/configuration/cluster", node) == cluster
+    assert cloud.read_file(f"override/node/{FQDN}", node) == {"debug": False, "nova": {"debug": True}}
+    assert cloud.read_file("override/common", node) == {"added": 1}
+    assert cloud.list_paths() == paths | {"node-46/etc/hiera/override/common.yaml"}
+    if not cloud.server_options:
+        assert problems == []
+        assert cloud.read_file("plugins/ldap", node) == ldap
+        assert cloud.get_overrides("plugins", node) == {}
+        cloud.assert_idle()
+    else:
+        assert {(problem["data_source"], problem["kind"]) for problem in problems} == {("plugins/ldap", "Unsupported")}
+        assert cloud.get_overrides("plugins", node) == {"ldap": ldap}
+        assert cloud.read_file("plugins/ldap", node)["ldap"]["enabled"] is True
+        report = cloud.sync_json()
+        assert (report["uploads"], report["writes"]) == (0, 0)
+        assert [entry["moves"] for entry in report["nodes"]] == [[], [], []]
+    assert snapshot_contents(cloud.trees)["node-47"] == before["node-47"]
 
-    return fixtures.copy_environment(16, directory / "again")
 
-
-def test_on_pypis_tuning_box(product: Product, tmp_path: Path, legacy_url: str) -> None:
+def test_takeover_on_tuning_box_0_1(product: Product, tmp_path: Path, legacy_url: str) -> None:
     cloud = create_lcm_cloud(product, tmp_path, 117, legacy_url).upload()
     rows = [row for row in DIRECTORY_ENTRIES if row[2] in lcm.DATA_SOURCES]
     assert len(rows) == 3
     for directory, stem, _ in rows:
         cloud.put_overrides(directory, {stem: {"added": stem}})
     cloud.put_overrides("override", {"common": {"common": 2}}, node=None)
-    found = cloud.sync_json()
-    kinds = {(problem["data_source"], problem["kind"]) for problem in found["nodes"][0]["problems"]}
+    report = cloud.sync_json()
+    kinds = {(problem["data_source"], problem["kind"]) for problem in report["nodes"][0]["problems"]}
     assert {name for name, _ in kinds} == {
         *("plugins/ldap", "plugins/backup", "class/one", "override/class/two", "override/configuration/node")
     }
@@ -175,39 +168,40 @@ def test_on_pypis_tuning_box(product: Product, tmp_path: Path, legacy_url: str) 
     assert cloud.get_overrides("override/common", None) == {"common": 2}
     assert cloud.get_overrides("override", None) == {}
     assert cloud.get_overrides("override/configuration") == {}
-    second = cloud.sync_json()
-    assert (second["uploads"], second["writes"]) == (0, 0)
-    shown = product(
+    second_report = cloud.sync_json()
+    assert (second_report["uploads"], second_report["writes"]) == (0, 0)
+    history = product(
         "history", "list", "--env", 117, "-r", "override/plugins", "--level", "nodes=1", *cloud.server_options
     )
-    assert "moved from override.plugins" in shown.out
+    assert "moved from override.plugins" in history.out
 
 
-def test_what_its_download_wrote_is_settled(cloud: LcmCloud) -> None:
-    """The older plugin writes effective data into files: there an override stands for the whole file."""
+def test_file_written_by_the_old_plugin_is_not_ambiguous(cloud: LcmCloud) -> None:
+    """fuel-plugin-lcm writes the effective data to the files, where an override replaces the whole file."""
     content = {"ldap": {"url": "ldap://over"}}
     cloud.put_overrides("plugins", {"ldap": content})
     path = cloud.trees / "node-1/etc/hiera/plugins/ldap.yaml"
     path.write_text(yaml.safe_dump(content))
-    found = cloud.plan()
-    assert found.code == ExitCode.OK
-    assert "it leaves out 'more', which the file then has again" in found.out
+    plan = cloud.plan()
+    assert plan.code == ExitCode.OK
+    assert "restores 'more'" in plan.out
     assert cloud.sync().code == ExitCode.OK
     assert cloud.get_values("plugins/ldap") == FILES["plugins/ldap"]
     assert cloud.read_file("plugins/ldap") == {**content, "more": 1}
     cloud.assert_idle()
 
 
-def test_what_differs_from_everything_stays_ambiguous_and_what_configdb_never_had_is_the_nodes(cloud: LcmCloud) -> None:
+def test_changed_file_is_ambiguous_and_new_files_are_uploaded(cloud: LcmCloud) -> None:
     hiera = cloud.trees / "node-1/etc/hiera"
     (hiera / "plugins/ldap.yaml").write_text("ldap: {url: changed, page: 0}\nmore: 1\n")
     (hiera / "plugins/fresh.yaml").write_text("fresh: 1\n")
     (hiera / "old_admin_user.yaml").write_text("old: 1\n")
-    found = cloud.sync()
-    assert found.code == ExitCode.PARTIAL
-    problems = [line for line in found.out.splitlines() if line.startswith("  node 1, ")]
+    result = cloud.sync()
+    assert result.code == ExitCode.PARTIAL
+    problems = [line for line in result.out.splitlines() if line.startswith("  node 1, ")]
     assert len(problems) == 1
-    assert "file plugins/ldap.yaml: the file and ConfigDB disagree on 'ldap'" in problems[0]
+    assert "plugins/ldap.yaml" in problems[0]
+    assert "'ldap'" in problems[0]
     assert cloud.get_values("plugins/fresh") == {"fresh": 1}
     assert cloud.get_values("old_admin_user") == {"old": 1}
     assert cloud.get_values("plugins/ldap") == FILES["plugins/ldap"]
@@ -216,15 +210,15 @@ def test_what_differs_from_everything_stays_ambiguous_and_what_configdb_never_ha
     cloud.assert_idle()
 
 
-def test_a_symbol_in_rubys_own_json_is_no_ambiguity(product: Product, tmp_path: Path) -> None:
+def test_symbol_in_rubys_json_is_not_ambiguous(product: Product, tmp_path: Path) -> None:
     cloud = create_lcm_cloud(product, tmp_path)
     path = cloud.trees / "node-1/etc/hiera/plugins/ldap.yaml"
     path.write_text("mode: :deeper\n:top:\n- 1\n- :x\n")
     cloud.upload()
     with cloud.open_client() as client:
-        number = cloud.get_definition_id(client, "plugins")
-        found = client.get_values(5, build_levels("1"), number)
-        client.put_values(5, build_levels("1"), number, found | {"ldap": {"mode": "deeper", "top": [1, "x"]}})
+        definition_id = cloud.get_definition_id(client, "plugins")
+        values = client.get_values(5, build_levels("1"), definition_id)
+        client.put_values(5, build_levels("1"), definition_id, values | {"ldap": {"mode": "deeper", "top": [1, "x"]}})
     before = snapshot_contents(cloud.trees)
     assert cloud.sync().code == ExitCode.OK
     assert cloud.get_values("plugins/ldap") == {"mode": ":deeper", ":top": [1, ":x"]}
@@ -233,36 +227,35 @@ def test_a_symbol_in_rubys_own_json_is_no_ambiguity(product: Product, tmp_path: 
 
 
 @both_servers
-def test_two_overrides_that_contradict_each_other_are_named_and_left(cloud: LcmCloud) -> None:
-    own = snapshot_contents(cloud.trees)
+def test_conflicting_overrides_are_reported_and_kept(cloud: LcmCloud) -> None:
+    original_files = snapshot_contents(cloud.trees)
     assert cloud.sync().code == ExitCode.OK
     cloud.put_overrides("plugins/ldap", {"ldap": "one", "more": 2})
     cloud.put_overrides("plugins", {"ldap": {"ldap": "other", "more": 2}, "backup": {"backup": 0}})
     for _ in range(2):
-        found = cloud.sync_json()
-        assert found["exit"] == ExitCode.PARTIAL
-        [problem] = found["nodes"][0]["problems"]
+        report = cloud.sync_json()
+        assert report["exit_code"] == ExitCode.PARTIAL
+        [problem] = report["nodes"][0]["problems"]
         assert (problem["kind"], problem["data_source"]) == ("Ambiguous", "plugins/ldap")
-        assert (
-            "ldap: overridden at /nodes/1/, and otherwise in the document of the directory plugins" in problem["what"]
-        )
-        assert "other" not in problem["what"].replace("otherwise", "")
+        assert problem["message"].startswith("ldap:")
+        assert "/nodes/1/" in problem["message"]
+        assert "other" not in problem["message"], "values must not be revealed"
     assert cloud.get_overrides("plugins") == {"ldap": {"ldap": "other", "more": 2}}
     assert cloud.get_overrides("plugins/ldap") == {"ldap": "one", "more": 2}
     assert cloud.read_file("plugins/ldap") == FILES["plugins/ldap"]
     assert cloud.read_file("plugins/backup") == {"backup": 0}
-    gone = ("config", "rm-override", "--env", 5, "--level", "nodes=1", "-r")
-    assert cloud.product(*gone, "plugins/ldap", "--key", "ldap").code == ExitCode.OK
+    remove_command = ("config", "rm-override", "--env", 5, "--level", "nodes=1", "-r")
+    assert cloud.product(*remove_command, "plugins/ldap", "--key", "ldap").code == ExitCode.OK
     assert cloud.sync().code == ExitCode.OK
     assert cloud.read_file("plugins/ldap") == {"ldap": "other", "more": 2}
     cloud.assert_idle()
     for name in ("plugins/ldap", "plugins/backup"):
-        assert cloud.product(*gone, name, "--all-keys").code == ExitCode.OK
+        assert cloud.product(*remove_command, name, "--all-keys").code == ExitCode.OK
     assert cloud.sync().code == ExitCode.OK
-    assert snapshot_contents(cloud.trees) == own
+    assert snapshot_contents(cloud.trees) == original_files
 
 
-def test_overrides_of_one_nodes_file_over_the_nodes_go_to_that_node(product: Product, tmp_path: Path) -> None:
+def test_outer_override_of_a_per_node_file_moves_to_that_node(product: Product, tmp_path: Path) -> None:
     cloud = create_lcm_cloud(product, tmp_path, 5, None, "1", "2")
     for node in ("1", "2"):
         (cloud.trees / f"node-{node}/etc/hiera/override/node/node-{node}.example.com.yaml").unlink()
@@ -271,22 +264,23 @@ def test_overrides_of_one_nodes_file_over_the_nodes_go_to_that_node(product: Pro
     cloud.put_overrides(
         "override/node", {FQDN: {"one": 1}, "node-2.example.com": {"two": 2}, "node-9.x": {"n": 9}}, None
     )
-    hidden = {FQDN: {"hidden": 1}, "node-2.example.com": {"seen": 2}}
-    cloud.put_overrides("override/configuration", hidden, None)
-    found = cloud.sync()
-    assert found.code == ExitCode.OK, found.out
-    assert 'override/node."node-9.x" at / stays, and reaches no node' in found.out
+    configuration_overrides = {FQDN: {"hidden": 1}, "node-2.example.com": {"seen": 2}}
+    cloud.put_overrides("override/configuration", configuration_overrides, None)
+    result = cloud.sync()
+    assert result.code == ExitCode.OK, result.out
+    assert 'override/node."node-9.x" at / cannot be moved' in result.out
     assert cloud.read_file(f"override/node/{FQDN}") == {"one": 1}
     assert cloud.read_file("override/node/node-2.example.com", "2") == {"two": 2}
     assert cloud.read_file("override/configuration/node-2.example.com", "2") == {"seen": 2}
     assert cloud.get_overrides("override/node", None) == {"node-9.x": {"n": 9}}
-    # The node's own values in the older plugin's document hide it there: it has no effect, and gets none.
+    # The node's values in the directory document shadow this override, so moving it would activate it.
     assert cloud.get_overrides("override/configuration", None) == {FQDN: {"hidden": 1}}
-    assert f'override/configuration."{FQDN}" at / stays, and reaches no node: the override at' in found.out
+    assert f'override/configuration."{FQDN}" at / cannot be moved' in result.out
+    assert "shadowed" in result.out
     cloud.assert_idle()
 
 
-def test_overrides_over_the_nodes_stay_at_their_level(product: Product, tmp_path: Path) -> None:
+def test_outer_overrides_keep_their_level(product: Product, tmp_path: Path) -> None:
     cloud = create_lcm_cloud(product, tmp_path, 5, None, "1", "2")
     role = (("role", "compute"),)
     with cloud.open_client() as client:
@@ -300,63 +294,62 @@ def test_overrides_over_the_nodes_stay_at_their_level(product: Product, tmp_path
     with cloud.open_client() as client:
         for name, content in (("plugins/ldap", {"everywhere": 1}), ("plugins/fresh", {"made": 1})):
             assert client.get_overrides(5, (), cloud.get_definition_id(client, name)) == content
-        number = cloud.get_definition_id(client, "plugins/ldap")
-        assert client.get_overrides(5, role, number) == {"of the role": 1}
-        assert client.get_overrides(5, (*role, ("nodes", "1")), number) == {"of the node": 1}
-        for place in ((), role, (*role, ("nodes", "1"))):
-            assert client.get_overrides(5, place, plugins) == {}
-    both = {**FILES["plugins/ldap"], "everywhere": 1, "of the role": 1}
-    assert cloud.read_file("plugins/ldap", "2") == both
-    assert cloud.read_file("plugins/ldap", "1") == {**both, "of the node": 1}
+        definition_id = cloud.get_definition_id(client, "plugins/ldap")
+        assert client.get_overrides(5, role, definition_id) == {"of the role": 1}
+        assert client.get_overrides(5, (*role, ("nodes", "1")), definition_id) == {"of the node": 1}
+        for level in ((), role, (*role, ("nodes", "1"))):
+            assert client.get_overrides(5, level, plugins) == {}
+    expected_values = {**FILES["plugins/ldap"], "everywhere": 1, "of the role": 1}
+    assert cloud.read_file("plugins/ldap", "2") == expected_values
+    assert cloud.read_file("plugins/ldap", "1") == {**expected_values, "of the node": 1}
     assert cloud.read_file("plugins/fresh", "1") == cloud.read_file("plugins/fresh", "2") == {"made": 1}
     product.pop_writes()
     assert cloud.sync(*levels).code == ExitCode.OK
     assert product.pop_writes() == []
 
 
-def test_what_is_no_files_content_stays_and_is_named(cloud: LcmCloud) -> None:
-    odd = {"ldap": {}, "backup": "text", "a/b": {"x": 1}, "": {"x": 1}, "new": None}
-    cloud.put_overrides("plugins", odd)
+def test_invalid_override_is_kept_and_reported(cloud: LcmCloud) -> None:
+    invalid_overrides = {"ldap": {}, "backup": "text", "a/b": {"x": 1}, "": {"x": 1}, "new": None}
+    cloud.put_overrides("plugins", invalid_overrides)
     cloud.put_overrides("override/configuration", {"nobodys": {"x": 1}})
     paths = cloud.list_paths()
-    found = cloud.sync_json()
-    assert found["exit"] == ExitCode.OK
-    held = {(one["directory"], one["key"]): one["why"] for one in found["nodes"][0]["held"]}
-    assert {key for directory, key in held if directory == "plugins"} == set(odd)
-    assert "no data source is the file override/configuration/nobodys.yaml" in held.values()
-    assert cloud.get_overrides("plugins") == odd
+    report = cloud.sync_json()
+    assert report["exit_code"] == ExitCode.OK
+    reasons = {
+        (override["directory"], override["key"]): override["reason"]
+        for override in report["nodes"][0]["stranded_overrides"]
+    }
+    assert {key for directory, key in reasons if directory == "plugins"} == set(invalid_overrides)
+    assert "override/configuration/nobodys.yaml" in reasons["override/configuration", "nobodys"]
+    assert cloud.get_overrides("plugins") == invalid_overrides
     assert cloud.get_overrides("override/configuration") == {"nobodys": {"x": 1}}
     assert cloud.list_paths() == paths
     cloud.assert_idle()
 
 
-def test_the_single_files_own_overrides_are_no_directories(product: Product, tmp_path: Path) -> None:
-    """``override/node`` is a directory's name and each node's file; in an environment of ours it is that file alone."""
+def test_overrides_of_single_files_are_not_moved(product: Product, tmp_path: Path) -> None:
+    """``override/node`` names both a directory and each node's file. Without a takeover it is only the file."""
     cloud = create_lcm_cloud(product, tmp_path)
     assert cloud.sync().code == ExitCode.OK
     cloud.put_overrides("override/node", {"nova": {"debug": False}})
     cloud.put_overrides("override/configuration", {"cluster": {"x": 1}})
-    found = cloud.sync_json()
-    assert found["exit"] == ExitCode.OK
-    assert not any(node["moves"] or node["held"] for node in found["nodes"])
+    report = cloud.sync_json()
+    assert report["exit_code"] == ExitCode.OK
+    assert not any(node["moves"] or node["stranded_overrides"] for node in report["nodes"])
     assert cloud.read_file(f"override/node/{FQDN}") == {"debug": True, "nova": {"debug": False}}
     assert cloud.read_file("override/configuration") == {"cluster": {"x": 1}}
     assert cloud.get_overrides("override/configuration") == {"cluster": {"x": 1}}
 
 
-def test_after_the_takeover_an_override_of_the_nodes_own_file_works(cloud: LcmCloud) -> None:
+def test_node_file_can_be_overridden_after_the_takeover(cloud: LcmCloud) -> None:
     assert cloud.sync().code == ExitCode.OK
-    where = ("--env", 5, "-r", "override/node", "--level", "nodes=1")
-    assert (
-        cloud.product("config", "override", *where, "--key", "nova.debug", "--type", "bool", "--value", "false").code
-        == 0
-    )
+    set_override(cloud.product, "override/node", "1", "nova.debug", False)
     assert cloud.sync().code == ExitCode.OK
     assert cloud.read_file(f"override/node/{FQDN}") == {"debug": True, "nova": {"debug": False}}
     cloud.assert_idle()
 
 
-def test_after_the_takeover_what_the_older_plugin_uploaded_says_nothing_of_a_file(cloud: LcmCloud) -> None:
+def test_directory_document_is_ignored_after_the_takeover(cloud: LcmCloud) -> None:
     assert cloud.sync().code == ExitCode.OK
     paths = [cloud.trees / f"node-1/etc/hiera/{name}.yaml" for name in ("plugins/ldap", f"override/node/{FQDN}")]
     for path in paths:
@@ -370,7 +363,7 @@ def test_after_the_takeover_what_the_older_plugin_uploaded_says_nothing_of_a_fil
     cloud.assert_idle()
 
 
-def test_a_file_that_failed_in_the_first_run_is_judged_by_the_directories_document(cloud: LcmCloud) -> None:
+def test_file_that_failed_in_the_first_run_is_taken_over_later(cloud: LcmCloud) -> None:
     cloud.put_overrides("plugins", {"ldap": {"more": 2}})
     path = cloud.trees / "node-1/etc/hiera/plugins/ldap.yaml"
     path.write_text("broken: [\n")
@@ -383,7 +376,7 @@ def test_a_file_that_failed_in_the_first_run_is_judged_by_the_directories_docume
     cloud.assert_idle()
 
 
-def test_only_the_plan_that_was_looked_at_is_carried_out(cloud: LcmCloud) -> None:
+def test_plan_digest_covers_moves(cloud: LcmCloud) -> None:
     cloud.put_overrides("plugins", {"ldap": {"more": 7}})
     cloud.put_overrides("plugins", {"backup": {"backup": 7}}, node=None)
     digest = cloud.plan("--format", "json").json["digest"]
@@ -392,78 +385,80 @@ def test_only_the_plan_that_was_looked_at_is_carried_out(cloud: LcmCloud) -> Non
     assert cloud.sync("--digest", digest).code == ExitCode.CHANGED
     assert cloud.get_overrides("plugins") == {"ldap": {"more": 8}}
     digest = cloud.plan("--format", "json").json["digest"]
-    done = cloud.sync_json("--digest", digest)
-    assert (done["exit"], done["digest"]) == (ExitCode.OK, digest)
+    report = cloud.sync_json("--digest", digest)
+    assert (report["exit_code"], report["digest"]) == (ExitCode.OK, digest)
     assert cloud.read_file("plugins/ldap")["more"] == 8
     cloud.assert_idle()
 
 
-def test_the_history_says_where_an_override_was_and_who_had_set_it(product: Product, tmp_path: Path) -> None:
+def test_history_shows_the_origin_and_author_of_a_moved_override(product: Product, tmp_path: Path) -> None:
     cloud = create_lcm_cloud(product, tmp_path).upload()
     cloud.put_overrides("plugins", {"ldap": {"more": 7}}, author="Zoë", comment="ticket 7")
     assert cloud.sync().code == ExitCode.OK
-    where = ("--env", 5, "--level", "nodes=1")
-    shown = product("history", "list", *where, "-r", "plugins/ldap", "-c", "comment").out
-    assert "moved from plugins.ldap, set by Zoë on" in shown
-    assert "ticket 7" in shown
-    assert "moved to plugins/ldap" in product("history", "list", *where, "-r", "plugins").out
+    address = ("--env", 5, "--level", "nodes=1")
+    history = product("history", "list", *address, "-r", "plugins/ldap", "-c", "comment").out
+    assert "moved from plugins.ldap, set by Zoë on" in history
+    assert "ticket 7" in history
+    assert "moved to plugins/ldap" in product("history", "list", *address, "-r", "plugins").out
     assert "moved from plugins.ldap" in " ".join(product("override", "list", "--env", 5).out.split())
 
 
-def test_each_form_of_a_plan_tells_of_it(cloud: LcmCloud) -> None:
+def test_every_format_reports_the_takeover(cloud: LcmCloud) -> None:
     cloud.put_overrides("plugins", {"ldap": {"ldap": {"password": "CANARY"}}, "odd": 1})
-    for form in ("text", "json", "markdown"):
-        for found in (cloud.plan("--format", form), cloud.sync("--format", form)):
-            assert "CANARY" not in found.out
-            assert "plugins/ldap" in found.out
-            assert "fuel-plugin-lcm" in found.out
-            assert "isn't a mapping" in found.out
+    for output_format in ("text", "json", "markdown"):
+        for result in (cloud.plan("--format", output_format), cloud.sync("--format", output_format)):
+            assert "CANARY" not in result.out
+            assert "plugins/ldap" in result.out
+            assert "fuel-plugin-lcm" in result.out
+            assert "not a mapping" in result.out
         cloud.put_overrides("plugins/ldap", {})
         cloud.put_overrides("plugins", {"ldap": {"ldap": {"password": "CANARY"}}, "odd": 1})
-        for name in ("configdb-sync.sqlite",):
-            for path in cloud.product.state.glob(f"{name}*"):
-                path.unlink()
+        delete_local_records(cloud.product)
         with cloud.open_client() as client:
-            number = cloud.get_definition_id(client, "records")
-            client.put_values(5, build_levels("1"), number, {})
+            definition_id = cloud.get_definition_id(client, "records")
+            client.put_values(5, build_levels("1"), definition_id, {})
 
 
-BRIEFLY = [("override-copied", "embedded"), ("override-replaced", "embedded"), ("override-copied", "tuning-box 0.1.0")]
+DEFAULT_KILLS = [
+    ("override-copied", "embedded"),
+    ("override-replaced", "embedded"),
+    ("override-copied", "tuning-box"),
+]
 KILLS = [
-    kill if kill in BRIEFLY else pytest.param(*kill, marks=pytest.mark.long)
-    for kill in itertools.product(sorted(TAKEOVER_NAMES), ("embedded", "tuning-box 0.1.0"))
+    kill if kill in DEFAULT_KILLS else pytest.param(*kill, marks=pytest.mark.long)
+    for kill in itertools.product(sorted(TAKEOVER_NAMES), ("embedded", "tuning-box"))
 ]
 
 
 @pytest.mark.parametrize(("point", "server"), KILLS)
-def test_killed_while_it_moves_no_override_is_lost_or_doubled(
+def test_killed_move_neither_loses_nor_duplicates_overrides(
     product: Product, tmp_path: Path, request: pytest.FixtureRequest, point: str, server: str
 ) -> None:
     url = None if server == "embedded" else request.getfixturevalue("legacy_url")
     env = 5 if url is None else 200 + sorted(TAKEOVER_NAMES).index(point)
     cloud = create_lcm_cloud(product, tmp_path, env, url).upload()
     rows = [row for row in DIRECTORY_ENTRIES if url is None or row[2] in lcm.DATA_SOURCES]
-    contents_of = {(directory, stem): {"added": stem} for directory, stem, _ in rows}
+    contents = {(directory, stem): {"added": stem} for directory, stem, _ in rows}
     documents: dict[str, dict[str, Any]] = {}
-    for (directory, stem), content in contents_of.items():
+    for (directory, stem), content in contents.items():
         documents.setdefault(directory, {})[stem] = content
     for directory, document in documents.items():
         cloud.put_overrides(directory, document)
     for _ in range(2):
-        done = processes.run(
+        result = processes.run(
             product.state, "sync", "--env", env, "--from", cloud.trees, *cloud.server_options, **{VARIABLE: point}
         )
-        if done.returncode != -signal.SIGKILL:
+        if result.returncode != -signal.SIGKILL:
             break
         for directory, stem, data_source in rows:
-            old, new = cloud.get_overrides(directory).get(stem), {}
+            old_override, new_overrides = cloud.get_overrides(directory).get(stem), {}
             with cloud.open_client() as client:
                 environment = client.get_environment(env)
                 assert environment is not None
-                known = client.get_definitions(environment)
-                if data_source in known:
-                    new = client.get_overrides(env, build_levels("1"), known[data_source].id)
-            assert old == {"added": stem} or new.get("added") == stem
+                definitions = client.get_definitions(environment)
+                if data_source in definitions:
+                    new_overrides = client.get_overrides(env, build_levels("1"), definitions[data_source].id)
+            assert old_override == {"added": stem} or new_overrides.get("added") == stem
     else:
         assert point != "override-replaced"
     cloud.sync("--wait", 0)

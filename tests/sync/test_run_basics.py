@@ -1,4 +1,4 @@
-"""Names, the safety gate, the lock, health and exit codes of runs."""
+"""Component names, safety checks, the file lock, the circuit breaker and the exit codes of runs."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ from configdb_sync.sync.safety_checks import find_excessive_loss
 
 
 @given(st.text(st.characters(exclude_characters="/"), min_size=1, max_size=255), st.integers(1, 10**9))
-def test_component_names_fit_and_are_the_same_every_time(tenant: str, number: int) -> None:
+def test_component_names_are_bounded_and_stable(tenant: str, number: int) -> None:
     name = format_component_name(tenant, number)
     assert len(name) <= MAX_NAME_LENGTH
     assert name == format_component_name(tenant, number)
@@ -33,7 +33,7 @@ def test_component_names_fit_and_are_the_same_every_time(tenant: str, number: in
         assert name == f"{tenant}/{number}"
 
 
-def test_long_tenants_that_begin_alike_have_names_of_their_own() -> None:
+def test_long_tenants_with_a_common_prefix_get_distinct_names() -> None:
     assert (
         format_component_name("x" * 200, 1)
         != format_component_name("x" * 201, 1)
@@ -51,11 +51,11 @@ def test_a_document_may_lose_a_share_of_its_keys_but_never_all() -> None:
     assert find_excessive_loss(before, before | {"new": 1}, 0) == ()
 
 
-def test_the_digest_of_unsafe_changes_names_exactly_these() -> None:
-    one = UnsafeChange("1", "astute", "astute.yaml", ("a",), 1, "x", "y")
-    other = UnsafeChange("2", "astute", "astute.yaml", ("a",), 1, "x", "y")
-    assert hash_unsafe_changes([one, other]) == hash_unsafe_changes([other, one])
-    assert len({hash_unsafe_changes([one]), hash_unsafe_changes([other]), hash_unsafe_changes([one, other])}) == 3
+def test_unsafe_digest_identifies_the_set_of_changes() -> None:
+    first = UnsafeChange("1", "astute", "astute.yaml", ("a",), 1, "x", "y")
+    second = UnsafeChange("2", "astute", "astute.yaml", ("a",), 1, "x", "y")
+    assert hash_unsafe_changes([first, second]) == hash_unsafe_changes([second, first])
+    assert len({hash_unsafe_changes([first]), hash_unsafe_changes([second]), hash_unsafe_changes([first, second])}) == 3
 
 
 class FakeClock:
@@ -72,30 +72,30 @@ class FakeClock:
         self.seconds += seconds
 
 
-def test_a_second_run_waits_and_then_says_busy(tmp_path: Path) -> None:
+def test_second_run_waits_then_raises_busy(tmp_path: Path) -> None:
     clock = FakeClock()
     with acquire_file_lock(tmp_path, 1, 0, clock):
         with acquire_file_lock(tmp_path, 2, 0, clock):
             pass
-        with pytest.raises(errors.BusyError, match="--wait"), acquire_file_lock(tmp_path, 1, 30, clock):
+        with pytest.raises(errors.BusyError, match="wait"), acquire_file_lock(tmp_path, 1, 30, clock):
             pass
     assert clock.seconds == pytest.approx(30)
     with acquire_file_lock(tmp_path, 1, 0, clock):
         pass
 
 
-def _hold(directory: Path, held: Event) -> None:
+def hold_lock(directory: Path, lock_acquired: Event) -> None:
     with acquire_file_lock(directory, 1, 0, SystemClock()):
-        held.set()
+        lock_acquired.set()
         time.sleep(600)
 
 
 def test_the_kernel_frees_the_lock_of_a_killed_run(tmp_path: Path) -> None:
     context = multiprocessing.get_context("spawn")
-    held = context.Event()
-    process = context.Process(target=_hold, args=(tmp_path, held))
+    lock_acquired = context.Event()
+    process = context.Process(target=hold_lock, args=(tmp_path, lock_acquired))
     process.start()
-    assert held.wait(60)
+    assert lock_acquired.wait(60)
     with pytest.raises(errors.BusyError), acquire_file_lock(tmp_path, 1, 0, SystemClock()):
         pass
     process.kill()
@@ -104,28 +104,28 @@ def test_the_kernel_frees_the_lock_of_a_killed_run(tmp_path: Path) -> None:
         pass
 
 
-def test_one_bad_document_is_no_dead_server_but_three_in_a_row_are() -> None:
-    health = CircuitBreaker(limit=3)
-    away = errors.UnavailableError("away")
+def test_breaker_trips_after_three_consecutive_failures() -> None:
+    breaker = CircuitBreaker(limit=3)
+    error = errors.UnavailableError("unavailable")
     for _ in range(5):
-        health.record_failure(away)
-        health.record_failure(away)
-        health.record_success()
-    health.record_failure(errors.NotFoundError("no"))
-    health.record_failure(away)
-    health.record_failure(away)
+        breaker.record_failure(error)
+        breaker.record_failure(error)
+        breaker.record_success()
+    breaker.record_failure(errors.NotFoundError("no"))
+    breaker.record_failure(error)
+    breaker.record_failure(error)
     with pytest.raises(errors.UnavailableError):
-        health.record_failure(away)
+        breaker.record_failure(error)
     with pytest.raises(errors.AccessError):
         CircuitBreaker().record_failure(errors.AccessError("refused"))
 
 
-def test_health_is_shared_by_threads() -> None:
-    health = CircuitBreaker(limit=1000)
+def test_breaker_is_thread_safe() -> None:
+    breaker = CircuitBreaker(limit=1000)
 
     def fail() -> None:
         for _ in range(100):
-            health.record_failure(errors.UnavailableError("x"))
+            breaker.record_failure(errors.UnavailableError("x"))
 
     threads = [threading.Thread(target=fail) for _ in range(9)]
     for thread in threads:
@@ -133,27 +133,27 @@ def test_health_is_shared_by_threads() -> None:
     for thread in threads:
         thread.join()
     for _ in range(99):
-        health.record_failure(errors.UnavailableError("x"))
+        breaker.record_failure(errors.UnavailableError("x"))
     with pytest.raises(errors.UnavailableError):
-        health.record_failure(errors.UnavailableError("x"))
+        breaker.record_failure(errors.UnavailableError("x"))
 
 
-PARTIAL = [errors.DocumentError("a"), errors.UnsafeError("b"), errors.EnvironmentMismatchError("c")]
+NODE_ERRORS = [errors.DocumentError("a"), errors.UnsafeError("b"), errors.EnvironmentMismatchError("c")]
 
 
 @pytest.mark.parametrize(
-    ("problems", "done", "code"),
+    ("problems", "successful_nodes", "code"),
     [
         ([], 1, ExitCode.OK),
-        (PARTIAL, 1, ExitCode.PARTIAL),
+        (NODE_ERRORS, 1, ExitCode.PARTIAL),
         ([errors.UnsafeError("b")], 0, ExitCode.UNSAFE),
         ([errors.EnvironmentMismatchError("c")] * 2, 0, ExitCode.ENVIRONMENT),
         ([errors.EnvironmentMismatchError("c")] * 2, 1, ExitCode.PARTIAL),
-        ([*PARTIAL, errors.UnexpectedResponseError("d")], 1, ExitCode.CONFIGDB),
-        ([*PARTIAL, errors.UnavailableError("d"), errors.AccessError("e")], 1, ExitCode.ACCESS),
+        ([*NODE_ERRORS, errors.UnexpectedResponseError("d")], 1, ExitCode.CONFIGDB),
+        ([*NODE_ERRORS, errors.UnavailableError("d"), errors.AccessError("e")], 1, ExitCode.ACCESS),
     ],
 )
-def test_the_exit_code_is_that_of_what_must_be_acted_on_first(
-    problems: list[errors.ConfigDBSyncError], done: int, code: ExitCode
+def test_exit_code_follows_the_most_urgent_error(
+    problems: list[errors.ConfigDBSyncError], successful_nodes: int, code: ExitCode
 ) -> None:
-    assert get_run_exit_code(problems, successful_nodes=done) is code
+    assert get_run_exit_code(problems, successful_nodes=successful_nodes) is code

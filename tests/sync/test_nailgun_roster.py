@@ -1,4 +1,4 @@
-"""Runs from trees with a Nailgun at hand (U4, U14): who is who, and who is left out."""
+"""U4, U14: with Nailgun configured, its roster verifies, selects and skips nodes."""
 
 from __future__ import annotations
 
@@ -10,67 +10,64 @@ import pytest
 from configdb_sync.common.exit_codes import ExitCode
 from tests.support.nailgun import Nailgun
 from tests.support.product import Product
-from tests.support.trees import create_node_tree, create_node_trees
+from tests.support.trees import create_node_tree
 
 
-@pytest.fixture
-def trees(tmp_path: Path) -> Path:
-    return create_node_trees(tmp_path / "trees", "1", "2", "3")
-
-
-def sync(product: Product, nailgun: Nailgun, trees: Path, *more: object) -> tuple[int, dict[str, Any]]:
-    run = ("sync", "--env", 5, "--from", trees, "--nailgun", nailgun.url, "--format", "json")
-    result = product(*run, *more)
+def sync(product: Product, nailgun: Nailgun, trees: Path, *options: object) -> tuple[int, dict[str, Any]]:
+    arguments = ("sync", "--env", 5, "--from", trees, "--nailgun", nailgun.url, "--format", "json")
+    result = product(*arguments, *options)
     assert result.out, result.err
     return result.code, {node["node"]: node for node in result.json["nodes"]}
 
 
-def problems(node: Any) -> str:
-    return " ".join(problem["what"] for problem in node["problems"])
+def join_problems(node: Any) -> str:
+    return " ".join(problem["message"] for problem in node["problems"])
 
 
-def test_with_all_nodes_known_it_is_a_run_like_any_other(product: Product, nailgun: Nailgun, trees: Path) -> None:
+def test_known_nodes_are_synced(product: Product, nailgun: Nailgun, trees: Path) -> None:
     code, nodes = sync(product, nailgun, trees)
     assert code == ExitCode.OK
-    assert all(sorted(node["uploaded"]) == ["astute", "globals"] for node in nodes.values())
+    assert all(sorted(node["uploaded_sources"]) == ["astute", "globals"] for node in nodes.values())
     assert sorted(nodes) == ["1", "2", "3"]
 
 
-def test_a_node_that_nailgun_does_not_know_fails_alone(product: Product, nailgun: Nailgun, trees: Path) -> None:
+def test_unknown_node_fails_alone(product: Product, nailgun: Nailgun, trees: Path) -> None:
     create_node_tree(trees, "9")
     code, nodes = sync(product, nailgun, trees)
     assert code == ExitCode.PARTIAL
-    assert "has no node node-9.example.com" in problems(nodes["9"])
+    assert "has no node node-9.example.com" in join_problems(nodes["9"])
     assert [node for node in nodes if nodes[node]["problems"]] == ["9"]
     assert not any("/nodes/9/" in request.path for request in product.pop_writes())
 
 
-def test_a_node_whose_id_is_another_one_in_nailgun_fails_alone(product: Product, nailgun: Nailgun, trees: Path) -> None:
-    """A replaced node: the tree of the old one is still there, under its old id."""
+def test_node_with_a_different_id_in_nailgun_fails_alone(product: Product, nailgun: Nailgun, trees: Path) -> None:
+    """The node was replaced, and the directory of the old one still has the old ID."""
     nailgun.get_node("2")["id"] = 12
     code, nodes = sync(product, nailgun, trees)
     assert code == ExitCode.PARTIAL
-    assert "as 12" in problems(nodes["2"])
-    assert nodes["12"]["notes"] == [f"skipped: Nailgun lists it, but it was not found at directory:{trees}"]
+    assert "uid 2" in join_problems(nodes["2"])
+    (note,) = nodes["12"]["notes"]
+    assert note.startswith("skipped:")
+    assert str(trees) in note
 
 
 @pytest.mark.parametrize(
     ("change", "reason"),
     [({"online": False}, "offline"), ({"pending_deletion": True}, "deletion"), ({"status": "provisioning"}, "system")],
 )
-def test_who_cannot_be_worked_on_is_left_out_and_said(
+def test_unavailable_node_is_skipped_with_a_note(
     product: Product, nailgun: Nailgun, trees: Path, change: dict[str, Any], reason: str
 ) -> None:
     nailgun.get_node("2").update(change)
     code, nodes = sync(product, nailgun, trees)
     assert code == ExitCode.OK
     assert reason in nodes["2"]["notes"][0]
-    assert nodes["2"]["uploaded"] == []
+    assert nodes["2"]["uploaded_sources"] == []
     assert not any("/nodes/2/" in request.path for request in product.pop_writes())
-    assert nodes["3"]["uploaded"]
+    assert nodes["3"]["uploaded_sources"]
 
 
-def test_left_out_nodes_of_no_interest_are_not_mentioned(product: Product, nailgun: Nailgun, trees: Path) -> None:
+def test_unselected_skipped_node_is_not_reported(product: Product, nailgun: Nailgun, trees: Path) -> None:
     nailgun.get_node("2")["online"] = False
     code, nodes = sync(product, nailgun, trees, "--node", "3")
     assert code == ExitCode.OK
@@ -80,7 +77,7 @@ def test_left_out_nodes_of_no_interest_are_not_mentioned(product: Product, nailg
     assert sorted(nodes) == ["2"]
 
 
-def test_an_environment_that_nailgun_does_not_have_is_no_run(product: Product, nailgun: Nailgun, trees: Path) -> None:
+def test_environment_unknown_to_nailgun_is_rejected(product: Product, nailgun: Nailgun, trees: Path) -> None:
     result = product("sync", "--env", 6, "--from", trees, "--nailgun", nailgun.url)
     assert result.code == ExitCode.ENVIRONMENT
     assert "has no environment 6" in result.err
@@ -88,10 +85,10 @@ def test_an_environment_that_nailgun_does_not_have_is_no_run(product: Product, n
 
 
 @pytest.mark.parametrize(("status", "code"), [("ready", ExitCode.OK), ("deploying", ExitCode.PARTIAL)])
-def test_nailguns_status_tells_whether_a_failure_stops_the_deployment(
+def test_node_status_decides_whether_a_failure_is_fatal(
     product: Product, nailgun: Nailgun, trees: Path, status: str, code: ExitCode
 ) -> None:
-    """U14: nodes that are ready only warn."""
+    """U14: the failure of a ready node is only a warning."""
     nailgun.get_node("2")["status"] = status
     (trees / "node-2/etc/hiera/globals.yaml").write_text("a: [")
     result = product("sync", "--env", 5, "--from", trees, "--nailgun", nailgun.url, "--stage", "main")

@@ -1,4 +1,4 @@
-"""U17: what our own records say of a document's versions."""
+"""U17: the locally recorded versions of a document."""
 
 from __future__ import annotations
 
@@ -17,37 +17,37 @@ from configdb_sync.sync.version_history import include_current_version
 leaf = st.one_of(st.none(), st.booleans(), st.integers(), st.floats(allow_nan=False, allow_infinity=False), st.text())
 values = st.recursive(leaf, lambda inner: st.lists(inner, max_size=3) | st.dictionaries(st.text(), inner, max_size=3))
 documents = st.dictionaries(st.text(), values, max_size=4)
-OURS = DocumentVersion(3, "2026-01-02T03:04:05.000000+00:00", "d3", "ann", "req-1", "why")
+LOCAL_VERSION = DocumentVersion(3, "2026-01-02T03:04:05.000000+00:00", "d3", "ann", "req-1", "why")
 
 
 @given(documents)
-def test_a_document_comes_back_with_its_key_order(document: dict[str, Any]) -> None:
+def test_document_round_trips_with_its_key_order(document: dict[str, Any]) -> None:
     content = pack_document(document)
-    found = decompress_json(content.body)
-    assert json.dumps(found) == json.dumps(document)
-    assert content.digest == hash_document(found)
-    assert pack_document(found) == content
+    unpacked_document = decompress_json(content.body)
+    assert json.dumps(unpacked_document) == json.dumps(document)
+    assert content.digest == hash_document(unpacked_document)
+    assert pack_document(unpacked_document) == content
 
 
-def test_equal_documents_in_another_order_are_two_contents_with_one_digest() -> None:
-    one, other = pack_document({"a": 1, "b": 2}), pack_document({"b": 2, "a": 1})
-    assert one.digest == other.digest
-    assert one.address != other.address
-    assert zlib.decompress(one.body) == b'{"a":1,"b":2}'
+def test_key_order_changes_the_address_but_not_the_digest() -> None:
+    first, second = pack_document({"a": 1, "b": 2}), pack_document({"b": 2, "a": 1})
+    assert first.digest == second.digest
+    assert first.address != second.address
+    assert zlib.decompress(first.body) == b'{"a":1,"b":2}'
 
 
-def test_others_show_by_what_we_did_not_leave() -> None:
+def test_external_change_is_detected_by_digest() -> None:
     assert not is_external_change(None, EMPTY_DIGEST)
     assert is_external_change(None, "x")
     assert not is_external_change("x", "x")
     assert is_external_change("x", EMPTY_DIGEST)
 
 
-def test_the_document_that_is_there_is_the_newest_version() -> None:
-    assert include_current_version([OURS], "d3", 0.0) == [OURS]
+def test_current_document_is_the_newest_version() -> None:
+    assert include_current_version([LOCAL_VERSION], "d3", 0.0) == [LOCAL_VERSION]
     assert include_current_version([], EMPTY_DIGEST, 0.0) == []
-    first, *rest = include_current_version([OURS], "other", 1.5)
-    assert rest == [OURS]
+    first, *rest = include_current_version([LOCAL_VERSION], "other", 1.5)
+    assert rest == [LOCAL_VERSION]
     assert first == DocumentVersion(4, "1970-01-01T00:00:01.500000+00:00", "other", comment=EXTERNAL_CHANGE_COMMENT)
     assert [version.number for version in include_current_version([], "other", 0.0)] == [1]
 

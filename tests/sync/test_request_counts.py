@@ -1,0 +1,208 @@
+"""U9, U13, U18: how many requests a run sends, and that the ones it saves hide no change."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+
+from configdb_sync.api.embedded import connect_embedded
+from configdb_sync.common.exit_codes import ExitCode
+from configdb_sync.configdb.client import ConfigDBClient
+from configdb_sync.http.transport import HttpRequest
+from tests.support.product import Product, Result, snapshot_contents
+from tests.support.trees import create_node_tree
+from tests.sync.helpers import (
+    remove_override,
+    set_override,
+)
+
+NODES = ("1", "2", "3")
+FILES = {f"plugins__{name}": f"{name}: 1\n" for name in "abc"}
+DOCUMENTS_PER_NODE = 2 + len(FILES) + 1
+"""One for each file, and one for the records."""
+EMPTY_DATA_SOURCES = 13
+"""The number of default data sources for which no node has a file."""
+DEBUG_OFF = "debug: false"
+
+
+@pytest.fixture
+def trees(tmp_path: Path) -> Path:
+    for node in NODES:
+        create_node_tree(tmp_path / "trees", node, 5, **FILES)
+    return tmp_path / "trees"
+
+
+@pytest.fixture
+def other_client(product: Product) -> ConfigDBClient:
+    """Another client of the same ConfigDB."""
+    product.state.mkdir(mode=0o700, exist_ok=True)
+    return connect_embedded(f"sqlite:///{product.state / 'configdb.sqlite'}")
+
+
+def sync(product: Product, trees: Path, *options: object) -> Result:
+    product.requests.clear()
+    return product("sync", "--env", 5, "--from", trees, *options)
+
+
+def count_requests(product: Product) -> dict[str, int]:
+    """Count the requests for nodes' documents by method and kind, and all remaining ones as "other"."""
+    counts: dict[str, int] = {}
+    for request in product.requests:
+        kind = request.path.rpartition("/")[2] if "/nodes/" in request.path else "other"
+        name = kind if kind == "other" else f"{request.method} {kind}"
+        counts[name] = counts.get(name, 0) + 1
+    return counts
+
+
+def get_astute_path(trees: Path, node: str) -> Path:
+    return trees / f"node-{node}/etc/fuel/cluster/5/astute.yaml"
+
+
+def get_astute_id(client: ConfigDBClient) -> int:
+    return next(
+        definition.id
+        for component in client.list_components()
+        for definition in component.definitions
+        if definition.name == "astute"
+    )
+
+
+def call_before_first(product: Product, predicate: Callable[[HttpRequest], bool], action: Callable[[], None]) -> None:
+    """Call ``action`` just before the server handles the first request that matches."""
+    matching_requests: list[HttpRequest] = []
+
+    def intercept(request: HttpRequest) -> None:
+        if not matching_requests and predicate(request):
+            matching_requests.append(request)
+            action()
+
+    product.interceptor = intercept
+
+
+def test_first_run_reads_nothing_from_a_new_environment(product: Product, trees: Path) -> None:
+    product.mimics_tuning_box = True
+    assert sync(product, trees, "--parallel", 1).code == ExitCode.OK
+    files = (DOCUMENTS_PER_NODE - 1) * len(NODES)
+    assert count_requests(product) == {"PUT values": files + len(NODES), "GET values?effective": files, "other": 10}
+    assert len(product.requests) <= 2 * DOCUMENTS_PER_NODE * len(NODES) + 10
+
+
+def test_idle_run_without_etags_reads_only_effective_data(product: Product, trees: Path) -> None:
+    product.mimics_tuning_box = True
+    sync(product, trees)
+    before = snapshot_contents(trees)
+    assert sync(product, trees).code == ExitCode.OK
+    assert count_requests(product) == {
+        "GET values?effective": (DOCUMENTS_PER_NODE - 1 + EMPTY_DATA_SOURCES) * len(NODES),
+        "GET values": len(NODES),  # the records
+        "other": 6,
+    }
+    assert snapshot_contents(trees) == before
+
+
+def test_etags_need_one_request_per_node(product: Product, trees: Path) -> None:
+    sync(product, trees)
+    assert count_requests(product) == {
+        "PUT values": DOCUMENTS_PER_NODE * len(NODES),
+        "GET etags": len(NODES),
+        "other": 9,
+    }
+    assert sync(product, trees).code == ExitCode.OK
+    assert count_requests(product) == {"GET etags": len(NODES), "other": 5}
+
+
+def test_only_changed_documents_are_fetched(product: Product, trees: Path) -> None:
+    product.mimics_tuning_box = True
+    sync(product, trees)
+    get_astute_path(trees, "2").write_text(get_astute_path(trees, "2").read_text().replace(DEBUG_OFF, "debug: true"))
+    assert sync(product, trees).code == ExitCode.OK
+    counts = count_requests(product)
+    assert (counts["GET values"], counts["GET overrides"], counts["PUT values"]) == (len(NODES) + 1, 1, 1)
+    assert counts["other"] == 6 + 2  # the level above
+
+
+def test_an_override_reaches_its_file_and_leaves_it_again(product: Product, trees: Path) -> None:
+    product.mimics_tuning_box = True
+    sync(product, trees)
+    before = snapshot_contents(trees)
+    set_override(product, "astute", "3", "debug", True)
+    assert sync(product, trees).code == ExitCode.OK
+    assert "debug: true" in get_astute_path(trees, "3").read_text()
+    assert sync(product, trees).code == ExitCode.OK
+    # Each node's records and ledger, and the overridden document.
+    assert (count_requests(product)["GET values"], count_requests(product)["GET overrides"]) == (
+        len(NODES) + 1,
+        len(NODES) + 1,
+    )
+    remove_override(product, "astute", "3", "debug")
+    assert sync(product, trees).code == ExitCode.OK
+    assert snapshot_contents(trees) == before
+
+
+def test_override_equal_to_the_value_applies_after_the_node_changes_it(
+    product: Product, trees: Path, other_client: ConfigDBClient
+) -> None:
+    product.mimics_tuning_box = True
+    sync(product, trees)
+    address = (5, (("nodes", "3"),), get_astute_id(other_client))
+    other_client.put_overrides(*address, {"debug": False})
+    assert sync(product, trees).code == ExitCode.OK
+    get_astute_path(trees, "3").write_text(get_astute_path(trees, "3").read_text().replace(DEBUG_OFF, "debug: true"))
+    assert sync(product, trees).code == ExitCode.OK
+    assert other_client.get_values(*address)["debug"] is True
+    assert DEBUG_OFF in get_astute_path(trees, "3").read_text()
+
+
+def test_externally_replaced_values_are_restored(product: Product, trees: Path, other_client: ConfigDBClient) -> None:
+    product.mimics_tuning_box = True
+    sync(product, trees)
+    address = (5, (("nodes", "3"),), get_astute_id(other_client))
+    before = other_client.get_values(*address)
+    other_client.put_values(*address, {**before, "debug": "theirs"})
+    result = sync(product, trees)
+    assert "someone else changed its values" in result.out
+    assert other_client.get_values(*address) == before
+
+
+def test_override_added_during_the_first_run_is_not_lost(
+    product: Product, trees: Path, other_client: ConfigDBClient
+) -> None:
+    product.mimics_tuning_box = True
+
+    def override() -> None:
+        for node in ("2", "3"):
+            other_client.put_overrides(5, (("nodes", node),), get_astute_id(other_client), {"debug": True})
+
+    call_before_first(product, lambda request: request.method == "PUT" and "/nodes/1/" in request.path, override)
+    result = sync(product, trees, "--parallel", 1, "--format", "json")
+    assert result.code == ExitCode.CONFIGDB
+    (problem,) = [error for node in json.loads(result.out)["nodes"] for error in node["problems"]]
+    assert "('debug')" in problem["message"]
+    assert "run again" in json.dumps(problem)
+    assert DEBUG_OFF in get_astute_path(trees, "2").read_text()
+    assert (
+        "debug: true" in get_astute_path(trees, "3").read_text()
+    )  # After the mismatch, the run fetches the remaining nodes' documents.
+    assert sync(product, trees).code == ExitCode.OK
+    assert "debug: true" in get_astute_path(trees, "2").read_text()
+    assert other_client.get_overrides(5, (("nodes", "2"),), get_astute_id(other_client)) == {"debug": True}
+
+
+def test_concurrently_created_environment_is_not_assumed_empty(
+    product: Product, trees: Path, other_client: ConfigDBClient
+) -> None:
+    product.mimics_tuning_box = True
+
+    def create_environment() -> None:
+        other_client.create_environment(5, [component.id for component in other_client.list_components()], ["nodes"])
+        other_client.put_overrides(5, (("nodes", "3"),), get_astute_id(other_client), {"debug": True})
+
+    call_before_first(
+        product, lambda request: (request.method, request.path) == ("POST", "/environments"), create_environment
+    )
+    assert sync(product, trees, "--parallel", 1).code == ExitCode.OK
+    assert "debug: true" in get_astute_path(trees, "3").read_text()
+    assert DEBUG_OFF in get_astute_path(trees, "2").read_text()

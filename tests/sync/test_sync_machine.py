@@ -1,0 +1,439 @@
+"""U10, U11, U18, U23 as a state machine: after a complete run, no override is stuck, duplicated or lost.
+
+The model is the text that each node last wrote to each file (``NodeText``). Every number in these texts is unique, so a
+node's value cannot be mistaken for an override. Overrides are read from ConfigDB itself.
+"""
+
+from __future__ import annotations
+
+import itertools
+import os
+import re
+import shutil
+import signal
+import tempfile
+import traceback
+from collections.abc import Callable
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+import pytest
+from hypothesis import HealthCheck, Phase, settings
+from hypothesis import strategies as st
+from hypothesis.stateful import (
+    RuleBasedStateMachine,
+    initialize,
+    precondition,
+    rule,
+    run_state_machine_as_test,
+)
+
+from configdb_sync.common import failpoints
+from configdb_sync.common.exit_codes import ExitCode
+from configdb_sync.common.jsonvalues import is_json_equal
+from configdb_sync.configdb.level_merge import merge_levels
+from configdb_sync.hiera.documents import HieraReader
+from configdb_sync.http.transport import HttpRequest, HttpResponse
+from configdb_sync.inventory.keys import get_value, parse_key
+from tests.support.product import SKIP_TYPO_CHECKS, Product, Result, create_product
+from tests.sync.editing import EMPTY_FILE, add_comments, create_restyler, reverse_blocks
+
+ENV, OTHER_ENV = 5, 6
+SOURCES = ("globals", "override/common")
+NODES = ("1", "2")
+NOT_SYNCED = re.compile(r"environment \d+ (isn't|is not) in ConfigDB|\bno (data source|node)\b")
+
+
+def check_result(result: Result) -> bool:
+    """Return whether a ``config`` command succeeded. It may fail only because no run has created its target yet."""
+    if result.code != ExitCode.OK:
+        assert result.code == ExitCode.USAGE, result.out + result.err
+        assert NOT_SYNCED.search(result.err), result.err
+    return result.code == ExitCode.OK
+
+
+@dataclass
+class NodeText:
+    """The text that a node last wrote to a file. If not ``is_exact``, only its values are known, not its bytes."""
+
+    text: str | None
+    is_exact: bool = True
+
+    @property
+    def values(self) -> dict[str, Any]:
+        return {} if self.text is None else dict(HieraReader().read(self.text.encode()).values)
+
+
+class SyncMachine(RuleBasedStateMachine):
+    def __init__(self) -> None:
+        super().__init__()
+        self.directory = Path(tempfile.mkdtemp(prefix="trust-"))
+        self.patch = pytest.MonkeyPatch()
+        self.product: Product = create_product(self.directory / "state", self.patch)
+        self.trees = self.directory / "trees"
+        self.numbers = itertools.count(1000)
+        self.node_texts: dict[tuple[str, str], NodeText] = {}
+        self.has_lost_records, self.keeps_digests = False, True
+        self.env = dict.fromkeys(NODES, ENV)
+        self.is_in_sync = True  # The last run wrote all current overrides.
+        self.is_precise = True  # Every written value can still be recognized as an override.
+
+    def teardown(self) -> None:
+        try:
+            if self.node_texts:
+                self.remove_all_overrides()
+                self.run_to_completion()
+                for (node, source), node_text in self.node_texts.items():
+                    path = self.get_path(node, source)
+                    assert (path.read_text() if path.exists() else None) == node_text.text or not node_text.is_exact
+                    assert path.exists() or node_text.text is None
+        finally:
+            self.patch.undo()
+            shutil.rmtree(self.directory)
+
+    # The nodes
+
+    def get_path(self, node: str, source: str) -> Path:
+        return self.trees / f"node-{node}/etc/hiera/{source}.yaml"
+
+    def generate_text(self, keys: list[str]) -> str:
+        lines = ["# written by the node\n"]
+        for key in keys:
+            first_number, second_number = next(self.numbers), next(self.numbers)
+            lines.append(
+                f"{key}: {first_number}\n"
+                if key == "flat"
+                else f"{key}:\n  x: {first_number}   # first\n  y:\n  - {second_number}\n"
+            )
+        return "".join(lines)
+
+    def node_writes(self, node: str, source: str, keys: list[str]) -> None:
+        text = self.generate_text(keys)
+        self.get_path(node, source).parent.mkdir(parents=True, exist_ok=True)
+        self.get_path(node, source).write_text(text)
+        self.node_texts[node, source] = NodeText(text)
+
+    @initialize()
+    def create_nodes(self) -> None:
+        for node in NODES:
+            self.add_node(node)
+
+    def add_node(self, node: str) -> None:
+        base = self.trees / f"node-{node}/etc/hiera/astute.yaml"
+        base.parent.mkdir(parents=True)
+        self.write_base_file(node)
+        self.node_writes(node, "globals", ["flat", "block"])
+        self.node_texts[node, "override/common"] = NodeText(None)
+
+    def write_base_file(self, node: str) -> None:
+        base = self.trees / f"node-{node}/etc/hiera/astute.yaml"
+        base.write_text(f"uid: '{node}'\ndeployment_id: {self.env[node]}\nfqdn: node-{node}.example.com\n")
+
+    @precondition(lambda self: not self.has_lost_records)
+    @rule(node=st.sampled_from(NODES), edits_file=st.booleans(), moves_back=st.booleans())
+    def node_moves_to_another_environment(self, node: str, *, edits_file: bool, moves_back: bool) -> None:
+        """The node keeps its files, including the overrides of the environment that it leaves."""
+        self.env[node] = ENV if self.env[node] == OTHER_ENV else OTHER_ENV
+        self.write_base_file(node)
+        if edits_file:
+            self.apply_edit(node, "globals", self.create_restyle_edit(3, first=False))
+            self.has_lost_records, self.is_precise = True, False
+            self.update_exactness()
+        if moves_back:
+            self.run_to_completion()
+            self.node_moves_to_another_environment(node, edits_file=False, moves_back=False)
+
+    def create_restyle_edit(self, step: int, *, first: bool) -> Callable[[str], str]:
+        return create_restyler(next(self.numbers), step, first=first)
+
+    @rule(
+        node=st.sampled_from(NODES),
+        source=st.sampled_from(SOURCES),
+        edit=st.one_of(st.sampled_from([reverse_blocks, add_comments]), st.tuples(st.integers(1, 4), st.booleans())),
+    )
+    def node_edits_a_file(self, node: str, source: str, edit: Any) -> None:
+        self.apply_edit(
+            node, source, self.create_restyle_edit(edit[0], first=edit[1]) if isinstance(edit, tuple) else edit
+        )
+
+    def apply_edit(self, node: str, source: str, edit: Callable[[str], str]) -> None:
+        path, node_text = self.get_path(node, source), self.node_texts[node, source]
+        text = path.read_text() if path.exists() else EMPTY_FILE
+        if text != EMPTY_FILE and edit(text) != text:
+            had_file = node_text.text is not None
+            path.write_text(edit(text))
+            self.node_texts[node, source] = NodeText(
+                edit(node_text.text or ""), is_exact=node_text.is_exact and had_file
+            )
+
+    @rule(node=st.sampled_from(NODES))
+    def reinstall_node(self, node: str) -> None:
+        shutil.rmtree(self.trees / f"node-{node}")
+        self.add_node(node)
+
+    @rule(node=st.sampled_from(NODES), source=st.sampled_from(SOURCES), keys=st.sampled_from(["flat", "block", "both"]))
+    def node_rewrites_file(self, node: str, source: str, keys: str) -> None:
+        self.node_writes(node, source, ["flat", "block"] if keys == "both" else [keys])
+
+    @rule(node=st.sampled_from(NODES), source=st.sampled_from(SOURCES))
+    def node_changes_leaf(self, node: str, source: str) -> None:
+        node_text, path = self.node_texts[node, source], self.get_path(node, source)
+        text = path.read_text() if path.exists() else ""
+        own_numbers = [
+            number for number in range(1000, 9999) if str(number) in text and str(number) in (node_text.text or "")
+        ]
+        if own_numbers:
+            old, new = str(own_numbers[0]), str(next(self.numbers))
+            self.node_texts[node, source] = NodeText(
+                (node_text.text or "").replace(old, new), is_exact=node_text.is_exact and text == node_text.text
+            )
+            path.write_text(text.replace(old, new))
+
+    @rule(node=st.sampled_from(NODES))
+    def node_removes_a_file(self, node: str) -> None:
+        self.get_path(node, "override/common").unlink(missing_ok=True)
+        self.node_texts[node, "override/common"] = NodeText(None)
+
+    # ConfigDB
+
+    def get_address_options(self, node: str, source: str) -> tuple[object, ...]:
+        return ("--env", self.env[node], "-r", source, "--level", f"nodes={node}")
+
+    def get_overrides(self, node: str, source: str) -> dict[str, Any]:
+        return self.get_document(node, source, "--overrides")
+
+    def get_values(self, node: str, source: str) -> dict[str, Any]:
+        return self.get_document(node, source, "--values")
+
+    def get_document(self, node: str, source: str, kind: str) -> dict[str, Any]:
+        result = self.product("config", "get", *self.get_address_options(node, source), kind, "--format", "json")
+        document: dict[str, Any] = result.json if check_result(result) else {}
+        return document
+
+    @property
+    def is_environment_synced(self) -> bool:
+        return check_result(self.product("config", "get", *self.get_address_options("1", "globals")))
+
+    @precondition(lambda self: self.is_environment_synced)
+    @rule(
+        node=st.sampled_from(NODES),
+        source=st.sampled_from(SOURCES),
+        key=st.sampled_from(["flat", "block", "block.x", "block.y", "added"]),
+    )
+    def add_override(self, node: str, source: str, key: str) -> None:
+        value = "".join(chr(ord("a") + int(digit)) for digit in str(next(self.numbers)))
+        if "." in key and isinstance(self.get_overrides(node, source).get("block"), str):
+            return  # A string has no keys to override.
+        assignment = ("--key", key, "--type", "str", "--value", value)
+        if check_result(
+            self.product("config", "override", *SKIP_TYPO_CHECKS, *self.get_address_options(node, source), *assignment)
+        ):
+            assert get_value(self.get_overrides(node, source), parse_key(key)) == value
+        self.mark_overrides_changed()
+
+    @precondition(lambda self: self.is_environment_synced)
+    @rule(node=st.sampled_from(NODES), source=st.sampled_from(SOURCES))
+    def remove_overrides(self, node: str, source: str) -> None:
+        if self.get_overrides(node, source):
+            result = self.product("config", "rm-override", *self.get_address_options(node, source), "--all-keys")
+            assert result.code == ExitCode.OK, result.err
+        self.mark_overrides_changed()
+
+    def mark_overrides_changed(self) -> None:
+        self.is_in_sync = False
+        if self.has_lost_records and not self.keeps_digests:
+            self.is_precise = False
+
+    def remove_all_overrides(self) -> None:
+        for node, source in self.node_texts:
+            self.remove_overrides(node, source)
+
+    # Runs
+
+    def list_nodes(self, env: int) -> list[str]:
+        return [node for node in NODES if self.env[node] == env]
+
+    def sync(self, *options: object, env: int = ENV) -> Any:
+        selection = () if self.list_nodes(env) == list(NODES) else ("--node", ",".join(self.list_nodes(env)))
+        return self.product("sync", "--env", env, "--from", self.trees, "--parallel", 1, *selection, *options)
+
+    def sync_all_environments(self, *options: object) -> None:
+        for env in sorted(set(self.env.values())):
+            self.sync(*options, env=env)
+
+    @rule(side=st.sampled_from(["node", "configdb"]))
+    def run_to_completion(self, side: str = "node") -> None:
+        for env in sorted(set(self.env.values())):
+            result = self.sync(env=env)
+            if result.code == 3 and self.has_lost_records and "--accept-node" in result.out:
+                self.resolve_ambiguity(env, side)
+            else:
+                assert result.code in {0, 5}, result.out + result.err
+            if result.code == 5:
+                digest = result.out.split("configdb-sync approve ")[-1].split("`")[0]
+                assert self.product("approve", digest).code == 0
+                result = self.sync(env=env)
+                assert result.code == 0, result.out
+        self.has_lost_records, self.is_in_sync, self.is_precise = False, True, True
+        self.check()
+
+    def resolve_ambiguity(self, env: int, side: str) -> None:
+        """Check that ambiguous keys are unchanged on both sides, then accept one side."""
+        files = {key: self.get_path(*key) for key in self.node_texts if key[0] in self.list_nodes(env)}
+        before = {key: path.read_bytes() for key, path in files.items() if path.exists()}
+        stored = {key: self.get_values(*key) for key in files}
+        result = self.sync(env=env)
+        assert result.code in {3, 5}
+        assert {key: path.read_bytes() for key, path in files.items() if path.exists()} == before
+        assert {key: self.get_values(*key) for key in files} == stored
+        assert self.sync(f"--accept-{side}", env=env).code in {0, 5}
+        for key in files:
+            values, node_text = self.get_values(*key), self.node_texts[key]
+            if self.is_precise:
+                self.check_accepted_side(values, node_text.values, None if side == "node" else stored[key])
+            if not is_json_equal(values, node_text.values):
+                lines = [f"{name}: {value!r}\n".replace("None", "null") for name, value in values.items()]
+                self.node_texts[key] = NodeText("".join(lines) or None, is_exact=False)
+
+    def check_accepted_side(
+        self, values: dict[str, Any], node_values: dict[str, Any], stored: dict[str, Any] | None
+    ) -> None:
+        """Check that each key has the node's value or, if ``stored`` is given, possibly the stored one."""
+        if stored is None:
+            assert is_json_equal(values, node_values)
+            return
+        for key in {**values, **node_values, **stored}:
+            sides = [{key: side[key]} if key in side else {} for side in (node_values, stored)]
+            value: dict[str, Any] = {key: values[key]} if key in values else {}
+            assert any(is_json_equal(value, side) for side in sides), key
+
+    def check(self) -> None:
+        for (node, source), node_text in self.node_texts.items():
+            path = self.get_path(node, source)
+            file = dict(HieraReader().read(path.read_bytes()).values) if path.exists() else {}
+            assert is_json_equal(file, merge_levels([(node_text.values, self.get_overrides(node, source))])), (
+                node,
+                source,
+            )
+            assert is_json_equal(self.get_values(node, source), node_text.values), (node, source)
+        hidden_files = [path.name for path in self.trees.rglob("*") if path.name.startswith(".") and path.is_file()]
+        assert [name for name in hidden_files if not name.endswith(".directory")] == []
+
+    @rule(name=st.sampled_from(sorted(failpoints.RUN_NAMES)), count=st.integers(1, 4))
+    def kill_run(self, name: str, count: int) -> None:
+        self.is_in_sync = False
+        self.run_forked(self.sync_all_environments, f"{name}:{count}")
+
+    @precondition(lambda self: self.is_environment_synced)
+    @rule(
+        node=st.sampled_from(NODES),
+        keys=st.lists(st.sampled_from(["flat", "block", "block.x", None]), min_size=2, max_size=2),
+        name=st.sampled_from(["after-upload", "before-record", "after-record", "before-write", "after-write"]),
+    )
+    def kill_run_during_write(self, node: str, keys: list[str | None], name: str) -> None:
+        """Kill the run that writes a second override while the first is already in the file."""
+        for key in keys:
+            if key is None:
+                self.remove_overrides(node, "globals")
+            else:
+                self.add_override(node, "globals", key)
+            if key is keys[0]:
+                self.run_to_completion()
+        self.run_forked(lambda: self.sync("--node", node, env=self.env[node]), f"{name}:1")
+
+    @rule()
+    def run_twice_concurrently(self) -> None:
+        children = [self.fork(self.sync_all_environments, None) for _ in range(2)]
+        self.wait_for(*children)
+
+    def run_forked(self, work: Any, point: str | None) -> None:
+        self.wait_for(self.fork(work, point))
+
+    def wait_for(self, *children: int) -> None:
+        codes = {os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]) for child in children}
+        assert codes == {-signal.SIGKILL}, "a run raised an exception; see standard error"
+
+    def fork(self, work: Any, point: str | None) -> int:
+        child = os.fork()
+        if child == 0:
+            try:
+                if point is not None:
+                    failpoints._failpoint = failpoints.Failpoint(point)
+                work()
+            except Exception:
+                traceback.print_exc()
+                os._exit(1)
+            finally:
+                os.kill(os.getpid(), signal.SIGKILL)
+        return child
+
+    @precondition(lambda self: set(self.env.values()) == {ENV})
+    @rule(keeps_digests=st.booleans())
+    def lose_records(self, *, keeps_digests: bool) -> None:
+        for path in self.product.state.glob("configdb-sync.sqlite*"):
+            path.unlink()
+        self.keeps_digests = keeps_digests and (self.keeps_digests or not self.has_lost_records)
+        self.has_lost_records = True
+        self.is_precise = self.is_precise and (keeps_digests or self.is_in_sync)
+        self.update_exactness()
+        if not keeps_digests and self.is_environment_synced:
+            for node in NODES:
+                if self.get_values(node, "records"):
+                    result = self.product("config", "del", *self.get_address_options(node, "records"), "--all-keys")
+                    assert result.code == ExitCode.OK, result.err
+
+    def update_exactness(self) -> None:
+        for key, node_text in self.node_texts.items():
+            path = self.get_path(*key)
+            node_text.is_exact = node_text.is_exact and (path.read_text() if path.exists() else None) == node_text.text
+
+    @precondition(
+        lambda self: self.is_environment_synced and not self.has_lost_records and set(self.env.values()) == {ENV}
+    )
+    @rule(
+        node=st.sampled_from(NODES),
+        key=st.sampled_from(["flat", "block", "block.x", "block.y", "added"]),
+        keeps_digests=st.booleans(),
+        side=st.sampled_from(["node", "configdb"]),
+    )
+    def edit_after_losing_records(self, node: str, key: str, *, keeps_digests: bool, side: str) -> None:
+        """The node edits a file with an override. Then the user accepts a side and removes the override."""
+        self.add_override(node, "globals", key)
+        self.run_to_completion()
+        self.lose_records(keeps_digests=keeps_digests)
+        self.node_changes_leaf(node, "globals")
+        self.run_to_completion(side)
+        self.remove_all_overrides()
+        self.run_to_completion()
+
+    @rule(after=st.integers(0, 12))
+    def fail_configdb_requests(self, after: int) -> None:
+        request_counter = itertools.count()
+
+        def intercept(request: HttpRequest) -> HttpResponse | None:
+            error_response = HttpResponse(400, {"content-type": "text/html"}, b"<html>gateway</html>")
+            return error_response if "/nodes/" in request.path and next(request_counter) >= after else None
+
+        self.product.interceptor = intercept
+        self.is_in_sync = False
+        self.sync_all_environments()
+        self.product.interceptor = None
+
+
+TestSyncMachine = SyncMachine.TestCase
+TestSyncMachine.settings = settings(
+    max_examples=5,
+    stateful_step_count=10,
+    deadline=None,
+    report_multiple_bugs=False,
+    phases=[Phase.explicit, Phase.reuse, Phase.generate],
+    suppress_health_check=list(HealthCheck),
+)
+
+
+@pytest.mark.long
+def test_sync_machine_long_run() -> None:
+    run_state_machine_as_test(
+        SyncMachine, settings=settings(SyncMachine.TestCase.settings, max_examples=300, stateful_step_count=25)
+    )
