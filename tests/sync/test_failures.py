@@ -477,7 +477,7 @@ def test_local_database_failure_stops_the_run(
     product.interceptor = drop_table
     code, output = sync(product, trees, "--parallel", 1)
     assert code == expected_code
-    assert "database" in output
+    assert "the state database" in output
     assert "SQL" not in output.replace("sqlite", "") + caplog.text
     assert table == "nodes" or path.read_text() == text
 

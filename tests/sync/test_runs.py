@@ -190,7 +190,7 @@ class TestApprovals:
 class TestIdleSync:
     def test_many_nodes_with_notes_take_three_lines(self, product: Product, sync: Sync, trees: Path) -> None:
         for node in range(4, 25):
-            create_node_tree(trees, str(node), **{f"extra{node % 5}": "a: 1\n"})
+            create_node_tree(trees, str(node), 5, **{f"extra{node % 5}": "a: 1\n"})
         assert "24 of 24" in sync().err
         result = sync()
         assert (result.code, result.err, len(result.out.splitlines())) == (ExitCode.OK, "", 3)

@@ -42,7 +42,7 @@ from tests.sync.editing import EMPTY_FILE, add_comments, create_restyler, revers
 ENV, OTHER_ENV = 5, 6
 SOURCES = ("globals", "override/common")
 NODES = ("1", "2")
-NOT_SYNCED = re.compile(r"environment \d+ (isn't|is not) in ConfigDB|\bno (data source|node)\b")
+NOT_SYNCED = re.compile(r"environment \d+ does not exist in ConfigDB|\bno (data source|node)\b")
 
 
 def check_result(result: Result) -> bool:
