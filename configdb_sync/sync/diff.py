@@ -6,8 +6,6 @@ import functools
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
 
-import msgspec
-
 from configdb_sync.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent
 from configdb_sync.common.masking import Masker, Path
 from configdb_sync.common.value_format import format_difference, format_masked_value
@@ -36,14 +34,6 @@ class LeafChange:
         if self.before is None:
             return "+"
         return "-" if self.after is None else "~"
-
-
-def change_json(change: LeafChange) -> dict[str, Json]:
-    """Return a change as JSON values."""
-    fields: dict[str, Json] = {"key": list(change.path), "before": change.before, "after": change.after}
-    if change.provenance is not None:
-        fields["override"] = msgspec.to_builtins(change.provenance)
-    return fields
 
 
 def diff_documents(before: Document, after: Document, masker: Masker) -> tuple[LeafChange, ...]:

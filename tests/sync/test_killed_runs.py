@@ -21,6 +21,7 @@ from configdb_sync.store.lease import LEASE_SECONDS
 from tests.support import processes
 from tests.support.product import Product, snapshot_contents
 from tests.support.trees import create_node_trees
+from tests.sync.helpers import fork, wait_for_child
 
 OVERRIDE_OPTIONS = ("--env", 5, "-r", "astute", "--level", "nodes=2", "--key", "nova.debug")
 
@@ -30,8 +31,7 @@ def pop_put_paths(product: Product) -> list[str]:
 
 
 def run_until_killed(product: Product, trees: Path, point: str, *options: object) -> None:
-    result = processes.run(product.state, "sync", "--env", 5, "--from", trees, *options, **{VARIABLE: point})
-    assert result.returncode == -signal.SIGKILL, result.stderr
+    assert wait_for_child(fork(lambda: product("sync", "--env", 5, "--from", trees, *options), point))
 
 
 @contextmanager

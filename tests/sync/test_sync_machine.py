@@ -7,12 +7,9 @@ node's value cannot be mistaken for an override. Overrides are read from ConfigD
 from __future__ import annotations
 
 import itertools
-import os
 import re
 import shutil
-import signal
 import tempfile
-import traceback
 from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
@@ -38,6 +35,7 @@ from configdb_sync.http.transport import HttpRequest, HttpResponse
 from configdb_sync.inventory.keys import get_value, parse_key
 from tests.support.product import SKIP_TYPO_CHECKS, Product, Result, create_product
 from tests.sync.editing import EMPTY_FILE, add_comments, create_restyler, reverse_blocks
+from tests.sync.helpers import fork, wait_for_child
 
 ENV, OTHER_ENV = 5, 6
 SOURCES = ("globals", "override/common")
@@ -323,7 +321,7 @@ class SyncMachine(RuleBasedStateMachine):
     @rule(name=st.sampled_from(sorted(failpoints.RUN_NAMES)), count=st.integers(1, 4))
     def kill_run(self, name: str, count: int) -> None:
         self.is_in_sync = False
-        self.run_forked(self.sync_all_environments, f"{name}:{count}")
+        wait_for_child(fork(self.sync_all_environments, f"{name}:{count}"))
 
     @precondition(lambda self: self.is_environment_synced)
     @rule(
@@ -340,33 +338,12 @@ class SyncMachine(RuleBasedStateMachine):
                 self.add_override(node, "globals", key)
             if key is keys[0]:
                 self.run_to_completion()
-        self.run_forked(lambda: self.sync("--node", node, env=self.env[node]), f"{name}:1")
+        wait_for_child(fork(lambda: self.sync("--node", node, env=self.env[node]), f"{name}:1"))
 
     @rule()
     def run_twice_concurrently(self) -> None:
-        children = [self.fork(self.sync_all_environments, None) for _ in range(2)]
-        self.wait_for(*children)
-
-    def run_forked(self, work: Any, point: str | None) -> None:
-        self.wait_for(self.fork(work, point))
-
-    def wait_for(self, *children: int) -> None:
-        codes = {os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]) for child in children}
-        assert codes == {-signal.SIGKILL}, "a run raised an exception; see standard error"
-
-    def fork(self, work: Any, point: str | None) -> int:
-        child = os.fork()
-        if child == 0:
-            try:
-                if point is not None:
-                    failpoints._failpoint = failpoints.Failpoint(point)
-                work()
-            except Exception:
-                traceback.print_exc()
-                os._exit(1)
-            finally:
-                os.kill(os.getpid(), signal.SIGKILL)
-        return child
+        for process_id in [fork(self.sync_all_environments) for _ in range(2)]:
+            wait_for_child(process_id)
 
     @precondition(lambda self: set(self.env.values()) == {ENV})
     @rule(keeps_digests=st.booleans())

@@ -7,7 +7,6 @@ reported as ambiguous without reason.
 from __future__ import annotations
 
 import itertools
-import signal
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -16,12 +15,12 @@ import pytest
 import yaml
 
 from configdb_sync.common.exit_codes import ExitCode
-from configdb_sync.common.failpoints import TAKEOVER_NAMES, VARIABLE
+from configdb_sync.common.failpoints import TAKEOVER_NAMES
 from configdb_sync.hiera.keys import format_key
-from tests.support import lcm, processes
+from tests.support import lcm
 from tests.support.product import Product, snapshot_contents
 from tests.support.takeover import DIRECTORIES, DIRECTORY_ENTRIES, FILES, FQDN, LcmCloud, build_levels, create_lcm_cloud
-from tests.sync.helpers import delete_local_records, run_config, set_override
+from tests.sync.helpers import delete_local_records, fork, run_config, set_override, wait_for_child
 
 SERVERS = ("embedded", "tuning-box master")
 
@@ -445,10 +444,7 @@ def test_killed_move_neither_loses_nor_duplicates_overrides(
     for directory, document in documents.items():
         cloud.put_overrides(directory, document)
     for _ in range(2):
-        result = processes.run(
-            product.state, "sync", "--env", env, "--from", cloud.trees, *cloud.server_options, **{VARIABLE: point}
-        )
-        if result.returncode != -signal.SIGKILL:
+        if not wait_for_child(fork(cloud.sync, point)):
             break
         for directory, stem, data_source in rows:
             old_override, new_overrides = cloud.get_overrides(directory).get(stem), {}

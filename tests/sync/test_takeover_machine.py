@@ -7,9 +7,7 @@ override exists exactly once and is in its file.
 from __future__ import annotations
 
 import itertools
-import os
 import shutil
-import signal
 import tempfile
 from pathlib import Path
 from typing import Any
@@ -26,6 +24,7 @@ from configdb_sync.configdb.level_merge import merge_levels
 from tests.support import lcm
 from tests.support.product import create_product
 from tests.support.takeover import DIRECTORY_ENTRIES, FQDN, LcmCloud, build_levels, create_lcm_cloud
+from tests.sync.helpers import fork, wait_for_child
 
 FAILPOINTS = sorted(failpoints.TAKEOVER_NAMES | failpoints.RUN_NAMES)
 ENTRIES = [row for row in DIRECTORY_ENTRIES if row[0] in {"plugins", "override/node", "override/configuration"}]
@@ -106,14 +105,7 @@ class TakeoverMachine(RuleBasedStateMachine):
     @rule(point=st.sampled_from(FAILPOINTS), count=st.integers(1, 3))
     def kill_run(self, point: str, count: int) -> None:
         before = {target: self.read_overrides(*target) for target in self.targets}
-        child = os.fork()
-        if child == 0:
-            try:
-                failpoints._failpoint = failpoints.Failpoint(f"{point}:{count}")
-                self.cloud.sync("--parallel", 1)
-            finally:
-                os.kill(os.getpid(), signal.SIGKILL)
-        os.waitpid(child, 0)
+        wait_for_child(fork(lambda: self.cloud.sync("--parallel", 1), f"{point}:{count}"))
         for target in self.targets:
             self.check_move(before[target], self.read_overrides(*target))
 

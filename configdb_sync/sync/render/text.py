@@ -4,11 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
-from datetime import datetime
-from typing import Any
 
 from configdb_sync.common.names import format_names, sanitize_line
-from configdb_sync.store.runs import RunNode, StoredRun
 from configdb_sync.sync.decision import FileAction
 from configdb_sync.sync.diff import LeafChange
 from configdb_sync.sync.plan import DocumentChange, EnvironmentChange, NodePlan, Plan
@@ -204,46 +201,3 @@ def _render_section(title: str, lines: Sequence[str]) -> Iterator[str]:
             yield f"  {sanitize_line(line)}"
         if len(lines) > MAX_SECTION_LINES:
             yield f"  ... and {len(lines) - MAX_SECTION_LINES} more; the JSON output lists all of them"
-
-
-def format_run(run: StoredRun) -> str:
-    """Return a run's line in the history."""
-    return (
-        f"{run.id[:12]}  {format_log_time(run.started)}  env {run.environment}  {_format_kind(run):<9}"
-        f"  {run.outcome:<11}  {_format_totals(run)}  {sanitize_line(run.author, 40)}"
-    )
-
-
-def render_run(run: StoredRun, nodes: Sequence[RunNode], report: Mapping[str, Any] | None) -> Iterator[str]:
-    """Yield the lines about one run: who and where, then its report, else the nodes that it was done with."""
-    yield f"Run {run.id}: {run.outcome}"
-    yield (
-        f"  {_format_kind(run)} of environment {run.environment}, {sanitize_line(run.source)},"
-        f" begun {format_log_time(run.started)} by {sanitize_line(run.author)} on {sanitize_line(run.host)} (process {run.pid})"
-    )
-    if run.digest:
-        yield f"  plan digest {run.digest}"
-    yield ""
-    if report is not None:
-        yield from report["text"]
-        return
-    yield f"It left no report. Done with {format_count(len(nodes), 'node')}:"
-    for node in nodes:
-        yield f"  node {sanitize_line(node.node)}: {node.outcome}, {node.uploads} uploaded, {node.writes} written"
-
-
-def format_log_time(time: datetime) -> str:
-    """Return the time of a history entry."""
-    return time.strftime("%Y-%m-%d %H:%M:%S")
-
-
-def _format_kind(run: StoredRun) -> str:
-    return run.kind if run.stage is None else f"{run.kind} {run.stage}"
-
-
-def _format_totals(run: StoredRun) -> str:
-    if run.nodes is None or run.finished is None:
-        return "ended early" if run.finished else "no report"
-    seconds = (run.finished - run.started).total_seconds()
-    problems = f", {format_count(run.problems, 'problem')}" if run.problems else ""
-    return f"{format_count(run.nodes, 'node')}, {run.uploads} uploaded, {run.writes} written{problems}, {seconds:.1f} s"
