@@ -56,7 +56,7 @@ def test_removal_leaves_nothing_on_the_nodes(laboratory: Laboratory, server: Ser
         assert snapshot_contents(foreign_node.root) == foreign_contents
         second_removal = product(*REMOVE, *bus_options, "--node", "1,2,9", "--mco-timeout", 2)
         assert second_removal.code == 3
-        assert sorted(second_removal.out.splitlines())[:2] == [f"node {name}: not installed" for name in (1, 2)]
+        assert {"node 1: not installed", "node 2: not installed"} <= set(second_removal.out.splitlines())
         assert "node 9: failed: the node did not respond" in second_removal.out
         log = "".join(node.log for node in laboratory.nodes.values())
         new_lines = set(log.splitlines()) - earlier_lines
